@@ -21,6 +21,7 @@ pub mod client;
 pub mod coordinate;
 pub mod definition;
 pub mod event;
+pub mod federation;
 pub mod go_json;
 pub mod health;
 pub mod kept;

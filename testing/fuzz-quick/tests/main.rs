@@ -66,6 +66,7 @@ targets! {
     protoactor in "../../fuzz/targets/protoactor.rs",
     query_template in "../../fuzz/targets/query_template.rs",
     raft_messages in "../../fuzz/targets/raft_messages.rs",
+    replication in "../../fuzz/targets/replication.rs",
     snapshot in "../../fuzz/targets/snapshot.rs",
     target in "../../fuzz/targets/target.rs",
 }

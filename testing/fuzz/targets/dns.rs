@@ -53,6 +53,7 @@ fuzz_target!(|bytes: &[u8]| {
             let mut responder = Responder::new(zone.clone(), Shuffle::new(bytes.len() as u64));
             match responder.respond(&*STATE, bytes, transport, &foreign, &mut out) {
                 Outcome::Ignored | Outcome::Forward => {}
+                Outcome::Fetch(name) => panic!("a state alone knows no datacenter, yet needs {name:?}"),
                 Outcome::Learn(subjects) => panic!("a whole state lacks {subjects:?}"),
                 Outcome::Answered(_) | Outcome::Resolve(_) | Outcome::Execute(_) => check(bytes, &out, transport),
             }

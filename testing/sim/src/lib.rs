@@ -9,6 +9,7 @@ pub mod cluster;
 pub mod directory;
 pub mod failover;
 pub mod faults;
+pub mod federation;
 pub mod history;
 pub mod host;
 pub mod machine;

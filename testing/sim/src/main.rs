@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Parser;
 use quorate_harness::{Seeds, SimulatedTime, Simulator, option, paused_runtime};
-use quorate_sim::failover;
 use quorate_sim::run::{Plan, Summary, Violation, run};
 use quorate_sim::sabotage::Sabotage;
+use quorate_sim::{failover, federation};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -34,6 +34,10 @@ struct Arguments {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "intact")]
     #[arg(conflicts_with_all = ["sabotage", "only"])]
     failover: Option<failover::Variant>,
+    /// Simulates three datacenters instead, intact or broken in this way. One has that many servers, the others one each.
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "intact")]
+    #[arg(conflicts_with_all = ["sabotage", "only", "failover"])]
+    datacenters: Option<federation::Variant>,
     /// Checks only this property.
     #[arg(long)]
     only: Option<String>,
@@ -52,6 +56,7 @@ impl Arguments {
         let mut options = vec![format!("--servers={}", self.servers), format!("--seconds={}", self.seconds)];
         options.extend(self.sabotage.map(|sabotage| option("sabotage", sabotage)));
         options.extend(self.failover.map(|variant| option("failover", variant)));
+        options.extend(self.datacenters.map(|variant| option("datacenters", variant)));
         options.extend(self.only.iter().map(|only| format!("--only={only}")));
         Simulator { package: env!("CARGO_PKG_NAME"), options, replay_options: &[] }
     }
@@ -102,8 +107,8 @@ fn run_here(arguments: &Arguments) -> ExitCode {
     run.fail_on_panic("panic");
     // Each simulated second takes a fraction of this, even without optimisation.
     run.fail_after(Duration::from_secs(10) * (10 + arguments.seconds as u32));
-    let variant = arguments.failover;
-    match run.simulate(move || simulate(plan, variant)) {
+    let (failover, datacenters) = (arguments.failover, arguments.datacenters);
+    match run.simulate(move || simulate(plan, failover, datacenters)) {
         Ok(Ok(summary)) => {
             println!("seed {seed}: {summary}");
             ExitCode::SUCCESS
@@ -117,8 +122,15 @@ fn run_here(arguments: &Arguments) -> ExitCode {
 }
 
 /// Runs one seed, and returns a line about it.
-fn simulate(plan: Plan, failover: Option<failover::Variant>) -> Result<String, Violation> {
+fn simulate(
+    plan: Plan,
+    failover: Option<failover::Variant>,
+    datacenters: Option<federation::Variant>,
+) -> Result<String, Violation> {
     let runtime = paused_runtime();
+    if let Some(variant) = datacenters {
+        return runtime.block_on(federation::run(&plan, variant));
+    }
     if let Some(variant) = failover {
         let promotions = runtime.block_on(failover::run(plan.seed, plan.servers, variant))?;
         return Ok(format!("{promotions} promotions kept all properties"));

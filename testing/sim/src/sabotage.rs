@@ -58,6 +58,7 @@ impl Sabotage {
             trusts_leaders: self == Self::LongLease,
             removes_failed_voters: self == Self::HastyAutopilot,
             alters_entries_at: (self == Self::AlteredEntries).then_some(cluster.machines[0].id),
+            ..Default::default()
         };
         of_nodes.begin();
     }

@@ -25,7 +25,7 @@ const STABILIZATION: Duration = Duration::from_secs(1);
 
 /// How long an agent trusts what it knows about a token. A server does so for no less than it waits for a leader.
 pub const ACL_TTL: Duration = Duration::from_secs(2);
-const MANAGEMENT_SECRET: &str = "management";
+pub(crate) const MANAGEMENT_SECRET: &str = "management";
 
 /// Where servers listen for other nodes, and all nodes for gossip.
 const NODE_PORT: u16 = 8300;
@@ -107,6 +107,7 @@ pub fn others(machine: &Machine, life: &Life, addresses: &[IpAddr], expected: us
         cluster: machine.cluster.get(),
         keep_cluster: Arc::new(move |cluster| kept.keep(cluster)),
         gossip,
+        wan: None,
         tls: Arc::new(Tls::new(&life.host, TlsSettings::default()).expect("plain connections need nothing")),
         limits: Limits::default(),
         is_allowed: Arc::new(|_| true),
@@ -124,7 +125,7 @@ pub fn others(machine: &Machine, life: &Life, addresses: &[IpAddr], expected: us
 }
 
 /// Faster than usual, so that a run sees members fail and return.
-fn watching() -> swim::Config {
+pub(crate) fn watching() -> swim::Config {
     swim::Config {
         probe_interval: Duration::from_millis(500),
         probe_timeout: Duration::from_millis(200),

@@ -81,6 +81,29 @@ fn each_broken_failover_is_noticed() {
 }
 
 #[test]
+fn three_datacenters_keep_all_properties() {
+    let output = simulate(&["--datacenters", "--seed=1", "--runs=6"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
+#[test]
+fn each_broken_federation_is_noticed() {
+    for (variant, property, first) in [
+        ("hidden-revocations", "revoked", 1),
+        ("torn-copies", "transactions", 1),
+        ("kept-policies", "convergence", 1),
+        ("hasty-handover", "one-primary", 2),
+        ("dependent", "local-progress", 1),
+    ] {
+        let is_noticed = |seed: u64| {
+            let output = simulate(&[&format!("--datacenters={variant}"), &format!("--seed={seed}"), "--servers=1"]);
+            text(&output).contains(&format!("{property} violated"))
+        };
+        assert!(seeds_from(first).any(is_noticed), "{property} did not notice {variant}");
+    }
+}
+
+#[test]
 fn the_same_seed_gives_the_same_run() {
     let run = || text(&simulate(&["--seed=77", "--servers=3", "--seconds=10"]));
     let first = run();

@@ -66,6 +66,14 @@ impl Client {
         raw(&url, response).await
     }
 
+    /// Reads a route of the catalog, and also returns the datacenters that did not answer if the client's is `*`.
+    pub async fn raw_get_with_missing(&self, path: &str, query: &Query) -> Result<(RawAnswer, Vec<String>), Error> {
+        let (url, response) = self.send(Method::GET, target(path, &[], query), None, wait_of(query)).await?;
+        let names = response.headers().get("x-quorate-missing-datacenters").and_then(|value| value.to_str().ok());
+        let missing = names.into_iter().flat_map(|names| names.split(',')).map(str::to_owned).collect();
+        Ok((raw(&url, response).await?, missing))
+    }
+
     /// Writes to any route.
     pub async fn raw_put(&self, path: &str, parameters: &[(&str, &str)], body: Vec<u8>) -> Result<RawAnswer, Error> {
         self.raw_write(Method::PUT, target(path, parameters, &Query::default()), body).await

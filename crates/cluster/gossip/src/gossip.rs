@@ -188,6 +188,11 @@ impl Gossip {
         self.shared.with_pool(|pool, now| pool.force_leave(now, name, prune))
     }
 
+    /// Forgets a member that the owner no longer admits, even if it is alive. Each of the others has to do the same.
+    pub fn expel(&self, name: &str) {
+        self.shared.with_pool(|pool, now| pool.expel(now, &name.into()));
+    }
+
     /// Installs a decryption key on all members. As with the next three, each answer comes directly and through
     /// `relay_factor` others.
     pub async fn install_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {

@@ -55,7 +55,7 @@ use vivaldi::Vivaldi;
 pub use admission::{Admit, Candidate};
 pub use answering::AnswerError;
 pub use asking::{AskError, QUERIES_MAX};
-pub use config::{CLUSTER_TAG, Config, ID_TAG, RECONNECT_TIMEOUT_TAG};
+pub use config::{CLUSTER_TAG, Config, DATACENTER_TAG, ID_TAG, RECONNECT_TIMEOUT_TAG};
 pub use leaving::UnknownMember;
 pub use member::Member;
 pub use query::{Ask, Asked, QUERY_TIMEOUT_MAX, QueryId};

@@ -248,6 +248,16 @@ impl Swim {
         self.settle();
     }
 
+    /// Acts as if a member had said that it leaves.
+    pub fn declare_left(&mut self, now: Duration, node: &Name) {
+        self.wake(now);
+        if let Some(place) = self.table.find(node) {
+            let incarnation = self.table.get(place).incarnation;
+            self.hear_dead(&Claim { incarnation, node: node.clone(), from: node.clone() });
+        }
+        self.settle();
+    }
+
     /// Announces that this member is leaving. [`Event::Departed`] follows when they know.
     pub fn leave(&mut self, now: Duration) {
         self.wake(now);

@@ -12,7 +12,7 @@ use crate::enrol::{self, Registrar};
 use crate::foreign;
 use crate::greet::{self, GreetError};
 use crate::identity::{Identity, Role};
-use crate::inbound::Peer;
+use crate::inbound::{Handler, Peer};
 use crate::local::Local;
 use crate::quota::{Limits, Place, Quota};
 use crate::tls::Current;
@@ -29,6 +29,8 @@ pub(crate) struct Greeter {
     calls_max: u32,
     servers: Arc<Quota>,
     clients: Arc<Quota>,
+    /// For the servers of other datacenters; `None` if they are refused.
+    remote_servers: Option<Arc<Quota>>,
     registrar: Option<Arc<dyn Registrar>>,
 }
 
@@ -75,10 +77,19 @@ impl From<std::io::Error> for NotAccepted {
 }
 
 impl Greeter {
-    pub(crate) fn new(local: Arc<Local>, limits: Limits, registrar: Option<Arc<dyn Registrar>>) -> Self {
+    pub(crate) fn new(local: Arc<Local>, limits: Limits, handler: &dyn Handler) -> Self {
         let turns = Turns::new(local.host.clone());
         let [servers, clients] = [(); 2].map(|()| Arc::new(Quota::new(limits)));
-        Self { local, turns, calls_max: limits.calls_per_connection_max, servers, clients, registrar }
+        let remote_servers = handler.serves_other_datacenters().then(|| Arc::new(Quota::new(limits)));
+        Self {
+            local,
+            turns,
+            calls_max: limits.calls_per_connection_max,
+            servers,
+            clients,
+            remote_servers,
+            registrar: handler.registrar(),
+        }
     }
 
     /// Identifies the caller and checks that it may connect.
@@ -88,7 +99,7 @@ impl Greeter {
         address: SocketAddr,
     ) -> Result<Accepted, NotAccepted> {
         let tls = self.local.tls.current();
-        let mut doubt = None;
+        let mut chain = Vec::new();
         let mut first = stream.read_u8().await?;
         if first == ENROLMENT {
             return self.enrol(&tls, stream, address).await;
@@ -100,7 +111,7 @@ impl Greeter {
             }
             greet::write(&mut stream, &[], &Greeting::Secured).await?;
             let issuers = self.registrar.as_ref().map(|registrar| registrar.issuers()).unwrap_or_default();
-            (stream, doubt) = self.turns.run(tls.accept(stream, issuers)).await?;
+            (stream, chain) = self.turns.run(tls.accept(stream, issuers)).await?;
             first = stream.read_u8().await?;
         } else if first == PROTOCOL && tls.is_required {
             // Read first: unread bytes would reset the connection, and the caller would never see the reason.
@@ -116,21 +127,31 @@ impl Greeter {
             return deny(stream, "it did not begin with a hello".to_owned()).await;
         };
         let here = self.local.identity();
-        let quota = match identity.role {
-            Role::Server => &self.servers,
-            Role::Client => &self.clients,
-        };
         let accepted = choose_version(oldest, newest).and_then(|version| {
-            check(&here, &identity, doubt)?;
-            Ok((version, quota.connect(address.ip())?))
+            let quota = self.quota_of(&here, &identity)?;
+            if identity.role == Role::Server {
+                let remote = Some(&*identity.datacenter).filter(|there| *there != here.datacenter);
+                tls.check_server(&chain, remote)
+                    .map_err(|doubt| format!("{identity} is not accepted as a server: {doubt}"))?;
+            }
+            Ok((version, quota, quota.connect(address.ip())?))
         });
-        let (version, place) = match accepted {
+        let (version, quota, place) = match accepted {
             Ok(accepted) => accepted,
             Err(text) => return deny(stream, text).await,
         };
         let welcome = Greeting::Welcome { version, calls_max: self.calls_max, identity: here };
         greet::write(&mut stream, &[], &welcome).await?;
         Ok(Accepted { stream, peer: Peer { identity, address }, quota: quota.clone(), place })
+    }
+
+    /// The quota of a caller, if it belongs here.
+    fn quota_of(&self, here: &Identity, caller: &Identity) -> Result<&Arc<Quota>, String> {
+        match (caller.role, &self.remote_servers) {
+            (Role::Server, Some(quota)) if caller.datacenter != here.datacenter => Ok(quota),
+            (Role::Server, _) => check_local(here, caller).map(|()| &self.servers),
+            (Role::Client, _) => check_local(here, caller).map(|()| &self.clients),
+        }
     }
 
     /// Answers a request for a certificate. That ends the connection, whatever the answer.
@@ -156,8 +177,8 @@ fn choose_version(oldest: u8, newest: u8) -> Result<u8, String> {
     ))
 }
 
-/// Whether the caller belongs here. `doubt` says why it can't be a server.
-fn check(here: &Identity, caller: &Identity, doubt: Option<String>) -> Result<(), String> {
+/// Whether the caller is of this datacenter and cluster.
+fn check_local(here: &Identity, caller: &Identity) -> Result<(), String> {
     if here.datacenter != caller.datacenter {
         let (here, there) = (&here.datacenter, &caller.datacenter);
         return Err(format!("this server is in datacenter {here:?}, and the calling node in {there:?}"));
@@ -170,10 +191,7 @@ fn check(here: &Identity, caller: &Identity, doubt: Option<String>) -> Result<()
              to move a server from one to the other, stop it, move its data directory aside and start it again"
         ));
     }
-    match doubt {
-        Some(doubt) if caller.role == Role::Server => Err(format!("{caller} is not accepted as a server: {doubt}")),
-        _ => Ok(()),
-    }
+    Ok(())
 }
 
 /// Tells the caller why it is refused.

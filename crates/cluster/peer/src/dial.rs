@@ -45,6 +45,8 @@ pub(crate) struct Dialler {
     pub(crate) local: Arc<Local>,
     /// Where answers are charged while they arrive.
     pub(crate) account: Arc<Account>,
+    /// The datacenter whose servers are called, unless it is this node's.
+    pub(crate) remote: Option<String>,
 }
 
 impl Dialler {
@@ -71,6 +73,11 @@ impl Dialler {
                     return Err(DialProblem::NotGreeted(format!("it chose version {version}, which is unknown here")));
                 }
                 check_identity(&identity, target)?;
+                let datacenter = self.remote.clone().unwrap_or_else(|| self.local.identity().datacenter);
+                if identity.datacenter != datacenter {
+                    let found = format!("{identity} of datacenter {:?}", identity.datacenter);
+                    return Err(DialProblem::WrongNode { found, wanted: format!("a server of {datacenter:?}") });
+                }
                 Ok((stream, calls_max))
             }
             Greeting::Denial(text) => Err(DialProblem::Denied(text)),
@@ -85,7 +92,8 @@ impl Dialler {
             return Ok(stream);
         }
         let stream = request_tls(stream, SECURED).await?;
-        let secured = tls.connect(stream, self.local.tls.issued()).await.map_err(GreetError::from);
+        let secured =
+            tls.connect(stream, self.local.tls.issued(), self.remote.as_deref()).await.map_err(GreetError::from);
         Ok(secured.inspect_err(|error| self.notice_refusal(error))?)
     }
 

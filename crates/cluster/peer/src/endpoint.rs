@@ -29,6 +29,9 @@ use crate::tls::Tls;
 /// while a different node could serve the request. The attempt goes on, for later calls.
 const CONNECTION_WAIT: Duration = Duration::from_millis(500);
 
+/// The same for a different datacenter. With TLS, a connection takes four round trips.
+const REMOTE_CONNECTION_WAIT: Duration = Duration::from_millis(1_500);
+
 /// Calls other nodes, each over the one connection to that node, and answers their calls. Clones share all of it.
 ///
 /// A connection is opened for the first call and kept until it has been idle for five minutes.
@@ -36,6 +39,7 @@ const CONNECTION_WAIT: Duration = Duration::from_millis(500);
 pub struct Endpoint {
     local: Arc<Local>,
     links: Arc<Links>,
+    connection_wait: Duration,
 }
 
 impl Endpoint {
@@ -44,7 +48,13 @@ impl Endpoint {
     pub fn new(host: Host, identity: Identity, tls: Arc<Tls>, registry: &Registry) -> Self {
         let metrics = Metrics::new(registry, identity.role);
         let local = Arc::new(Local::new(host, identity, tls, metrics));
-        Self { links: Arc::new(Links::new(local.clone())), local }
+        Self { links: Arc::new(Links::new(local.clone(), None)), local, connection_wait: CONNECTION_WAIT }
+    }
+
+    /// An endpoint for calling the servers of a different datacenter, with connections and a memory budget of its own.
+    pub fn for_datacenter(&self, datacenter: &str) -> Self {
+        let links = Arc::new(Links::new(self.local.clone(), Some(datacenter.to_owned())));
+        Self { links, local: self.local.clone(), connection_wait: REMOTE_CONNECTION_WAIT }
     }
 
     /// Listens at one of this machine's addresses, and answers calls.
@@ -63,7 +73,7 @@ impl Endpoint {
     /// Waits until a node is connected. Calls do the same, so this is for callers that have something else to do if it
     /// takes long.
     pub async fn reach(&self, to: &Target) -> Result<(), CallError> {
-        self.links.to(to).open(to, Instant::now() + CONNECTION_WAIT).await.map(drop)
+        self.links.to(to).open(to, Instant::now() + self.connection_wait).await.map(drop)
     }
 
     /// Checks that a node is at this address, with a connection of its own that ends after the greetings. Calls to that
@@ -102,7 +112,7 @@ impl Endpoint {
     ) -> Result<T, CallError> {
         let link = self.links.to(to);
         loop {
-            let connection = link.open(to, call.deadline.min(Instant::now() + CONNECTION_WAIT)).await?;
+            let connection = link.open(to, call.deadline.min(Instant::now() + self.connection_wait)).await?;
             match start(&connection, call.clone()) {
                 Ok(started) => return Ok(started),
                 Err(NotStarted::Refused(error)) => return Err(error),

@@ -55,7 +55,7 @@ pub async fn enrol(host: &Host, tls: &Tls, address: &str, request: &[u8]) -> Res
         }
         let (stream, _) = connect(host, &resolve(host, address).await?).await?;
         let stream = request_tls(stream, ENROLMENT).await?;
-        let mut stream = tls.connect(stream, None).await.map_err(GreetError::from)?;
+        let mut stream = tls.connect(stream, None, None).await.map_err(GreetError::from)?;
         write(&mut stream, CONTENT, request).await.map_err(GreetError::from)?;
         match read(&mut stream).await? {
             (CONTENT, answer) => Ok(answer),

@@ -62,6 +62,11 @@ pub trait Handler: Send + Sync + 'static {
         Box::pin(async { Err(Refusal::Refused(text)) })
     }
 
+    /// Whether servers of other datacenters may call. If so, the handler must look at each caller's datacenter.
+    fn serves_other_datacenters(&self) -> bool {
+        false
+    }
+
     /// What issues certificates to client agents, if this server does that. It is asked once, when listening begins.
     fn registrar(&self) -> Option<Arc<dyn Registrar>> {
         None

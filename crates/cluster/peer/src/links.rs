@@ -25,10 +25,10 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    pub(crate) fn new(local: Arc<Local>) -> Self {
+    pub(crate) fn new(local: Arc<Local>, remote: Option<String>) -> Self {
         let spawner = Spawner::new(&local.host);
         let account = Account::new(HELD_BYTES_MAX, &Registry::default());
-        Self { dialler: Arc::new(Dialler { local, account }), spawner, by_id: Mutex::default() }
+        Self { dialler: Arc::new(Dialler { local, account, remote }), spawner, by_id: Mutex::default() }
     }
 
     /// The link to a node.

@@ -1,4 +1,5 @@
-//! Resource quotas: one shared by all servers and one by all client agents, so that thousands of agents can't crowd out
+//! Resource quotas: one each for local servers, remote servers and client agents,
+//! so that thousands of agents can't crowd out
 //! traffic between servers.
 
 use std::net::IpAddr;

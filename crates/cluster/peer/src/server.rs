@@ -75,7 +75,7 @@ impl Server {
         let address = listener.local_address()?;
         let inner = Arc::new(Inner {
             links,
-            greeter: Greeter::new(local.clone(), limits, handler.registrar()),
+            greeter: Greeter::new(local.clone(), limits, &*handler),
             greeting_timeout: limits.greeting_timeout,
             greetings: Arc::new(Semaphore::new(GREETINGS_MAX)),
             greeting_addresses: Arc::new(Clients::new(limits.connections_per_address_max)),

@@ -189,11 +189,19 @@ impl Current {
         self.server_name.is_some()
     }
 
+    /// The name in the certificates of this datacenter's servers, or of a `remote` one's, if it is verified.
+    fn server_name(&self, remote: Option<&str>) -> Result<Option<ServerName<'static>>, TlsError> {
+        let (Some(own), Some(datacenter)) = (&self.server_name, remote) else { return Ok(self.server_name.clone()) };
+        let name = format!("server.{datacenter}.{}", own.to_str().splitn(3, '.').nth(2).unwrap_or_default());
+        ServerName::try_from(name.clone()).map(Some).map_err(|_| TlsError::Name(name))
+    }
+
     /// Does the TLS handshake on a stream that was opened here. An `issued` certificate replaces the configured one.
     pub(crate) async fn connect(
         &self,
         stream: Box<dyn Stream>,
         issued: Option<Arc<SingleCertAndKey>>,
+        remote: Option<&str>,
     ) -> io::Result<Box<dyn Stream>> {
         let Some(mut config) = self.outgoing.clone() else { return Ok(stream) };
         if let Some(issued) = issued {
@@ -201,26 +209,25 @@ impl Current {
         }
         // Without a name to verify, none is sent. An address in its place isn't sent either.
         let unnamed = || ServerName::IpAddress(std::net::Ipv4Addr::UNSPECIFIED.into());
-        let name = self.server_name.clone().unwrap_or_else(unnamed);
+        let name = self.server_name(remote).map_err(io::Error::other)?.unwrap_or_else(unnamed);
         Ok(Box::new(TlsConnector::from(config).connect(name, stream).await?))
     }
 
-    /// Does the TLS handshake on a stream that was accepted here. Also returns why the other side can't be a server, if
-    /// that was verified. The certificate of a client agent may be from one of `issuers`.
+    /// Does the TLS handshake on a stream that was accepted here. Also returns the other side's certificates.
+    /// The certificate of a client agent may be from one of `issuers`.
     pub(crate) async fn accept(
         &self,
         stream: Box<dyn Stream>,
         issuers: Vec<CertificateDer<'static>>,
-    ) -> io::Result<(Box<dyn Stream>, Option<String>)> {
-        let Some(incoming) = &self.incoming else { return Ok((stream, None)) };
+    ) -> io::Result<(Box<dyn Stream>, Vec<CertificateDer<'static>>)> {
+        let Some(incoming) = &self.incoming else { return Ok((stream, Vec::new())) };
         let config = match self.is_required && !issuers.is_empty() {
             true => self.parts.trusting(incoming, issuers),
             false => incoming.config.clone(),
         };
         let stream = TlsAcceptor::from(config).accept(stream).await?;
-        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        let doubt = if self.is_required { self.check_server(chain).err() } else { None };
-        Ok((Box::new(stream), doubt))
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        Ok((Box::new(stream), chain))
     }
 
     /// Does the TLS handshake on a stream that was accepted here, without asking for a certificate.
@@ -230,12 +237,17 @@ impl Current {
         Ok(Box::new(TlsAcceptor::from(config).accept(stream).await?))
     }
 
-    /// Whether a caller's certificate may be a server's. Only the configured authorities count here.
-    fn check_server(&self, chain: &[CertificateDer<'_>]) -> Result<(), String> {
+    /// Whether a caller's certificate may be a server's, here or in a `remote` datacenter.
+    /// Only the configured authorities count here.
+    pub(crate) fn check_server(&self, chain: &[CertificateDer<'_>], remote: Option<&str>) -> Result<(), String> {
+        if !self.is_required {
+            return Ok(());
+        }
+        let name = self.server_name(remote).map_err(|error| error.to_string())?;
         let (certificate, intermediates) = chain.split_first().ok_or("it has no certificate")?;
         let verify =
             |name| self.parts.roots.verify(certificate, intermediates, Purpose::Client, name, self.parts.clock.now());
-        match verify(self.server_name.as_ref()) {
+        match verify(name.as_ref()) {
             Ok(()) => Ok(()),
             Err(Refusal::WrongName { wanted, .. } | Refusal::CommonNameOnly(wanted)) if verify(None).is_ok() => {
                 Err(format!("its certificate is not valid for {wanted}, as a server's must be"))

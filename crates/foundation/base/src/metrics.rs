@@ -111,6 +111,11 @@ impl Registry {
         }
     }
 
+    /// Stops reporting a metric of something that no longer exists.
+    pub fn remove(&self, name: &MetricName) {
+        self.inner.metrics.write().unwrap_or_else(PoisonError::into_inner).remove(name);
+    }
+
     fn find_or_insert(&self, name: MetricName, make: impl FnOnce() -> Handle) -> Handle {
         if let Some(found) = self.inner.metrics.read().unwrap_or_else(PoisonError::into_inner).get(&name) {
             return found.clone();

@@ -14,6 +14,7 @@ use crate::finder::{End, Finder};
 use crate::follow::FOLLOWED_MAX;
 use crate::name::{Lookup, Target};
 use crate::record::{Answer, Data, Owner, Record};
+use crate::remote::ALL;
 use crate::wire_name::WireName;
 
 /// The most servers that are listed as name servers, as in Consul: with their addresses they fit into 512 bytes.
@@ -27,6 +28,7 @@ impl<'s> Finder<'s, '_> {
         let exists = match lookup {
             Lookup::Apex => self.apex(kind, &mut answer),
             Lookup::NameServer => self.name_server(kind, &mut answer),
+            Lookup::Remote { datacenter, rest } => return self.in_remote(datacenter, rest, kind),
             Lookup::Parent => true,
             Lookup::Node(name) => self.node(name, kind, &mut answer),
             Lookup::Service { name, tag } => self.service(name, tag, kind, &mut answer),
@@ -47,9 +49,23 @@ impl<'s> Finder<'s, '_> {
             _ if exists => Rcode::NOERROR,
             _ => Rcode::NXDOMAIN,
         };
-        if answer.answers.is_empty() || matches!(self.end, End::NoData | End::NoName) {
+        if answer.rcode == Rcode::NXDOMAIN && !self.silent.is_empty() {
+            // The name may well exist, so resolvers must not remember that it doesn't.
+            answer.rcode = Rcode::SERVFAIL;
+        } else if answer.answers.is_empty() || matches!(self.end, End::NoData | End::NoName) {
             answer.authority = vec![self.soa()];
         }
+        answer
+    }
+
+    /// The same for a name in a different datacenter, or in all of them.
+    fn in_remote(&mut self, datacenter: &str, rest: &str, kind: Rtype) -> Answer<'s> {
+        let there = self.enter(datacenter, rest);
+        let silent = self.silent.iter().filter(|_| datacenter == ALL);
+        let mut answer = self.answer(there, kind);
+        answer.additional.extend(
+            silent.map(|name| self.record(Owner::Question, 0, Data::Txt(format!("missing-datacenter={name}").into()))),
+        );
         answer
     }
 
@@ -285,7 +301,7 @@ impl<'s> Finder<'s, '_> {
                     self.follow(name, Rtype::ANY, Owner::Target(number), &mut answer.additional, FOLLOWED_MAX);
                 }
             }
-            if matches!(target, Target::Node(_)) && self.zone.settings.node_meta_txt {
+            if matches!(target, Target::Node(_) | Target::NodeIn(..)) && self.zone.settings.node_meta_txt {
                 answer.additional.extend(catalog::meta_texts(&instance.node.meta).map(|text| Record {
                     owner: Owner::Target(number),
                     ttl,
@@ -299,12 +315,16 @@ impl<'s> Finder<'s, '_> {
     /// address of its own or the node's name is not valid in DNS.
     fn target(&self, instance: &Instance<'s>, place: Place<'s>) -> Option<Target<'s>> {
         let writable = |target: Target<'s>| self.is_writable(target).then_some(target);
+        let of_address =
+            |address| instance.datacenter.map_or(Target::Address(address), |it| Target::AddressIn(address, it));
         match place {
             Place::Name(name) => writable(Target::Text(name)),
             Place::Address(address) if instance.is_at_node(place) => {
-                writable(Target::Node(&instance.node.name)).or(Some(Target::Address(address)))
+                let node = &instance.node.name;
+                writable(instance.datacenter.map_or(Target::Node(node), |it| Target::NodeIn(node, it)))
+                    .or(Some(of_address(address)))
             }
-            Place::Address(address) => Some(Target::Address(address)),
+            Place::Address(address) => Some(of_address(address)),
         }
     }
 }

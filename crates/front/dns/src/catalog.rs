@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use domain::base::iana::Rtype;
+use quorate_protocol::Execution;
 use quorate_state::{CheckStatus, Node, Service, State};
 
 /// A healthy instance.
@@ -14,6 +15,8 @@ pub(crate) struct Instance<'s> {
     pub(crate) service: &'s Service,
     /// The worst status of its checks and its node's.
     pub(crate) status: CheckStatus,
+    /// `None` for this datacenter.
+    pub(crate) datacenter: Option<&'s String>,
 }
 
 /// The same, with ownership.
@@ -74,7 +77,7 @@ impl Family {
 /// `only_passing`, warning.
 pub(crate) fn in_service<'s>(state: &'s State, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
     let instances = judged(state, name, tag, only_passing);
-    instances.map(|(node, service, status)| Instance { node, service, status }).collect()
+    instances.map(|(node, service, status)| Instance { node, service, status, datacenter: None }).collect()
 }
 
 /// The same, with ownership.
@@ -114,15 +117,16 @@ fn is_same(known: &str, asked: &str) -> bool {
 
 impl<'s> From<&'s Found> for Instance<'s> {
     fn from(found: &'s Found) -> Self {
-        Self { node: &found.node, service: &found.service, status: found.status }
+        Self { node: &found.node, service: &found.service, status: found.status, datacenter: None }
     }
 }
 
-impl<'s> From<&'s quorate_protocol::Instance> for Instance<'s> {
-    fn from(found: &'s quorate_protocol::Instance) -> Self {
-        let status = found.checks.iter().map(|check| check.status).max().unwrap_or(CheckStatus::Passing);
-        Self { node: &found.node, service: &found.service, status }
-    }
+/// The instances that a server has found.
+pub(crate) fn in_execution(found: &Execution) -> impl Iterator<Item = Instance<'_>> {
+    found.instances.iter().map(|it| {
+        let status = it.checks.iter().map(|check| check.status).max().unwrap_or(CheckStatus::Passing);
+        Instance { node: &it.node, service: &it.service, status, datacenter: found.datacenter.as_ref() }
+    })
 }
 
 impl<'s> Instance<'s> {

@@ -8,12 +8,14 @@ use std::net::IpAddr;
 use domain::base::iana::Rcode;
 use quorate_base::duration::GoDuration;
 use quorate_node::Subject;
-use quorate_state::{Node, Service, State, fold};
+use quorate_state::{CheckStatus, Node, Service, State, fold};
 
 use crate::catalog::{self, Found, Instance};
 use crate::foreign::Foreign;
+use crate::name::{Lookup, in_datacenter};
 use crate::random::Shuffle;
 use crate::record::{Data, Owner, Record};
+use crate::remote::{Fetched, RemoteName, RemoteSubject};
 use crate::source::Source;
 use crate::zone::{Domain, Zone};
 
@@ -55,6 +57,12 @@ pub(crate) struct Finder<'s, 'r> {
     pub(crate) missing: Vec<Subject>,
     /// The first prepared query that must run before the answer is complete.
     pub(crate) unexecuted: Option<Box<str>>,
+    /// The first name that other datacenters must be asked about.
+    pub(crate) unfetched: Option<Box<RemoteName>>,
+    /// Where the next node, service or query is looked up, instead of the catalog.
+    remote: Option<&'s Fetched>,
+    /// The datacenters that did not answer.
+    pub(crate) silent: &'s [Box<str>],
     /// Whether the answer has instances from a prepared query, whose order may depend on the client.
     pub(crate) is_for_client: bool,
     /// The foreign records in the answer, by owner, type and data. Each is written once (RFC 2181, 5).
@@ -82,6 +90,9 @@ impl<'s, 'r> Finder<'s, 'r> {
             unresolved: Vec::new(),
             missing: Vec::new(),
             unexecuted: None,
+            unfetched: None,
+            remote: None,
+            silent: &[],
             is_for_client: false,
             written: HashSet::new(),
             end: End::Somewhere,
@@ -98,8 +109,34 @@ impl<'s, 'r> Finder<'s, 'r> {
         self.zone.settings.node_ttl_seconds
     }
 
+    /// Turns to a different datacenter for one look-up, which it returns.
+    pub(crate) fn enter<'a>(&mut self, datacenter: &str, rest: &'a str) -> Lookup<'a> {
+        let lookup = in_datacenter(rest);
+        let subject = match lookup {
+            Lookup::Node(name) => RemoteSubject::Node(name.into()),
+            Lookup::Service { name, tag } => RemoteSubject::Service(name.into(), tag.map(Box::from)),
+            Lookup::Query(name) => RemoteSubject::Query(name.into()),
+            _ => RemoteSubject::Datacenter,
+        };
+        let name = RemoteName { datacenter: datacenter.into(), subject };
+        let Some(fetched) = self.source.remote(&name) else {
+            self.unfetched.get_or_insert_with(|| name.into());
+            return Lookup::Nothing;
+        };
+        self.silent = &fetched.missing;
+        if fetched.node.is_none() && fetched.found.is_empty() {
+            return if fetched.exists { Lookup::Parent } else { Lookup::Nothing };
+        }
+        self.remote = Some(fetched);
+        lookup
+    }
+
     /// The healthy instances of a service.
     pub(crate) fn in_service(&mut self, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
+        if let Some(fetched) = self.remote.take() {
+            let worst = if only_passing { CheckStatus::Passing } else { CheckStatus::Warning };
+            return fetched.found.iter().flat_map(catalog::in_execution).filter(|it| it.status <= worst).collect();
+        }
         let state = self.known_or(self.source.service(name), || Subject::service(name));
         self.shown(state.map_or_else(Vec::new, |state| catalog::in_service(state, name, tag, only_passing)))
     }
@@ -126,21 +163,28 @@ impl<'s, 'r> Finder<'s, 'r> {
     /// The instances that a prepared query found, in its order, and how long they may be cached. `None` if there are
     /// none.
     pub(crate) fn in_query(&mut self, name: &str) -> Option<(Vec<Instance<'s>>, u32)> {
-        let Some(executed) = self.source.query(name) else {
-            self.unexecuted.get_or_insert_with(|| name.into());
-            return None;
+        let found = match (self.remote.take(), self.source.query(name)) {
+            (Some(fetched), _) => fetched.found.first(),
+            (None, Some(executed)) => executed.found.as_deref(),
+            (None, None) => {
+                self.unexecuted.get_or_insert_with(|| name.into());
+                None
+            }
         };
-        let found = executed.found.as_ref().filter(|found| !found.instances.is_empty())?;
+        let found = found.filter(|found| !found.instances.is_empty())?;
         self.is_for_client = true;
         let ttl = match GoDuration::parse(&found.dns_ttl) {
             Ok(ttl) => ttl.to_std().as_secs().min(TTL_SECONDS_MAX) as u32,
             Err(_) => self.zone.service_ttl(&fold(&found.service)),
         };
-        Some((found.instances.iter().map(Instance::from).collect(), ttl))
+        Some((catalog::in_execution(found).collect(), ttl))
     }
 
     /// The node with this name.
     pub(crate) fn node_named(&mut self, name: &str) -> Option<&'s Node> {
+        if let Some(fetched) = self.remote.take() {
+            return fetched.node.as_deref();
+        }
         let state = self.known_or(self.source.node(name), || Subject::node(name));
         state?.node(name).filter(|node| self.shows_node(&node.name)).map(|node| &**node)
     }

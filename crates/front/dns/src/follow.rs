@@ -132,6 +132,10 @@ impl<'s> Finder<'s, '_> {
                 Some((instances.iter().filter_map(|instance| self.place_of(instance, family)).collect(), ttl))
             }
             Lookup::Address(address) => Some((vec![Place::Address(address)], self.node_ttl())),
+            Lookup::Remote { datacenter, rest } => {
+                let there = self.enter(datacenter, rest);
+                self.places(there, family)
+            }
             Lookup::Nothing => None,
             _ => Some((Vec::new(), 0)),
         }

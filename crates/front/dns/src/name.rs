@@ -22,6 +22,8 @@ pub(crate) enum Lookup<'a> {
     Address(IpAddr),
     /// A name below `in-addr.arpa` or `ip6.arpa` that contains a complete address.
     Reverse(IpAddr),
+    /// One of the above, or a parent, with the label of a different datacenter. [`in_datacenter`] reads the `rest`.
+    Remote { datacenter: &'a str, rest: &'a str },
     /// The zone itself.
     Apex,
     /// `ns` in the zone, which the SOA record names: the servers.
@@ -103,22 +105,34 @@ fn in_zone<'a>(inside: &'a str, datacenter: &str) -> Lookup<'a> {
     if inside == "ns" {
         return Lookup::NameServer;
     }
-    if inside == datacenter {
-        return Lookup::Parent;
-    }
-    // The kind is the last label, or the second last before a datacenter.
+    // The kind is the last label, or it comes before `DC` or `DC.dc`.
     let (before, last) = split_last(inside);
-    if let Some(lookup) = of_kind(last, before) {
+    if let Some(lookup) = of_kind(last, before).filter(|_| inside != datacenter) {
         return lookup;
     }
-    let (name, kind) = split_last(before);
-    match of_kind(kind, name) {
-        // An address is the same in every datacenter.
-        Some(lookup @ Lookup::Address(_)) => lookup,
-        Some(lookup) if last == datacenter => lookup,
-        Some(_) => Lookup::Nothing,
-        None => without_kind(if last == datacenter { before } else { inside }),
+    if inside == "dc" {
+        return Lookup::Parent;
     }
+    let (rest, named) = match in_datacenter(before) {
+        Lookup::Nothing if last == "dc" => split_last(before),
+        _ => (before, last),
+    };
+    match in_datacenter(rest) {
+        // An address is the same in every datacenter.
+        lookup @ Lookup::Address(_) => lookup,
+        lookup if named == datacenter => lookup,
+        Lookup::Nothing => Lookup::Nothing,
+        _ => match without_kind(inside) {
+            Lookup::Nothing => Lookup::Remote { datacenter: named, rest },
+            lookup => lookup,
+        },
+    }
+}
+
+/// What a name refers to, given the part before its datacenter.
+pub(crate) fn in_datacenter(rest: &str) -> Lookup<'_> {
+    let (name, kind) = split_last(rest);
+    if rest.is_empty() { Lookup::Parent } else { of_kind(kind, name).unwrap_or_else(|| without_kind(rest)) }
 }
 
 /// What a name without a kind refers to: RFC 2782 has no label between protocol and domain.
@@ -211,6 +225,10 @@ pub(crate) enum Target<'a> {
     Service(&'a str),
     /// `HEXIP.addr.DC` of the zone.
     Address(IpAddr),
+    /// A node's name in this datacenter. Thin references keep all records small.
+    NodeIn(&'a String, &'a String),
+    /// The same for an address.
+    AddressIn(IpAddr, &'a String),
     /// A label of the zone.
     InZone(&'static str),
     /// Any name in its usual notation.
@@ -227,6 +245,10 @@ impl WireName {
             Target::Address(address) => {
                 let mut digits = [0; 32];
                 name.label(hexadecimal(address, &mut digits))?.label(b"addr")?.label(zone.datacenter.as_bytes())?
+            }
+            Target::NodeIn(node, datacenter) => name.labels(node)?.label(b"node")?.label(datacenter.as_bytes())?,
+            Target::AddressIn(address, datacenter) => {
+                name.label(hexadecimal(address, &mut [0; 32]))?.label(b"addr")?.label(datacenter.as_bytes())?
             }
             Target::InZone(label) => name.label(label.as_bytes())?,
             Target::Text(text) => {

@@ -11,6 +11,7 @@ use crate::name::{Lookup, Text};
 use crate::query::{BAD_VERSION, Edns, Query, Unreadable};
 use crate::random::Shuffle;
 use crate::record::Answer;
+use crate::remote::RemoteName;
 use crate::source::Source;
 use crate::wire_name::wire_of_text;
 use crate::write::{self, Frame};
@@ -43,6 +44,8 @@ pub enum Outcome {
     /// The answer needs the result of this prepared query. Respond again with that; until then, the written answer
     /// lacks it. The request has an address only if the packet names a subnet.
     Execute(Box<Execute>),
+    /// The answer needs what other datacenters say about this. Respond again with that.
+    Fetch(Box<RemoteName>),
 }
 
 /// What a question was about, for metrics.
@@ -145,6 +148,9 @@ impl Responder {
         if let Some(name) = finder.unexecuted {
             let (agent, address) = ((&*zone.settings.node_name).into(), query.edns.and_then(Edns::address));
             return Outcome::Execute(Box::new(Execute { name, agent, address, ..Execute::default() }));
+        }
+        if let Some(name) = finder.unfetched {
+            return Outcome::Fetch(name);
         }
         let unresolved = finder.unresolved;
         if !unresolved.is_empty() && frame.may_ask_recursors() {

@@ -14,11 +14,13 @@ use quorate_base::metrics::Registry;
 use quorate_node::{AgentToken, Handle, View};
 use quorate_protocol::{Answer, Body, Caller, Consistency, Execute, Refusal, Reply, Request};
 
+use crate::fetch::fetch;
 use crate::foreign::Foreign;
 use crate::health::Health;
 use crate::measure::Metrics;
 use crate::random::Shuffle;
 use crate::recursor::{RecursorTransport, Recursors};
+use crate::remote::{ALL, Fetched, RemoteName, translate_instances};
 use crate::respond::{self, Asked, Outcome, Responder, Transport};
 use crate::source::{Executed, WithQueries};
 use crate::waits::{WaitPermit, Waits};
@@ -137,7 +139,14 @@ impl Worker {
             if let Outcome::Execute(execute) = &outcome
                 && let Some(executed) = self.service.execute_now(&state, execute, client)
             {
-                let source = WithQueries(&state, &[executed]);
+                let source = WithQueries(&state, &[executed], &[]);
+                outcome = self.responder.respond(&source, packet, transport, &self.nothing, out);
+            }
+            if let Outcome::Fetch(name) = &outcome
+                && *name.datacenter != *ALL
+                && self.service.0.node.lacks_datacenter(&name.datacenter)
+            {
+                let source = WithQueries(&state, &[], &[(RemoteName::clone(name), Fetched::default())]);
                 outcome = self.responder.respond(&source, packet, transport, &self.nothing, out);
             }
             match outcome {
@@ -152,6 +161,7 @@ impl Worker {
         let place = match outcome {
             Some(Outcome::Forward) => inner.waits.outside(client),
             Some(Outcome::Execute(_)) => inner.waits.query(client),
+            Some(Outcome::Fetch(_)) => inner.waits.remote(client),
             _ => inner.waits.zone(client),
         };
         match place {
@@ -200,7 +210,7 @@ impl Service {
             false => Consistency::Default,
         };
         let (mut out, mut foreign, mut outside_rounds) = (Vec::new(), Foreign::default(), 0);
-        let mut executed = Vec::new();
+        let (mut executed, mut fetched) = (Vec::new(), Vec::new());
         let mut view = inner.node.view(&inner.caller(), consistency).await;
         for _ in 0..ROUNDS_MAX {
             match outcome {
@@ -213,7 +223,11 @@ impl Service {
                         view = inner.node.complete(known, consistency, subjects).await;
                     }
                 }
-                Some(Outcome::Execute(execute)) => match self.execute(&execute, wait.client, consistency).await {
+                Some(Outcome::Fetch(name)) => {
+                    let found = Box::pin(fetch(&inner.node, inner.caller(), &name, &zone.settings)).await;
+                    fetched.push((*name, found));
+                }
+                Some(Outcome::Execute(execute)) => match self.execute(zone, &execute, wait.client, consistency).await {
                     Ok(result) => executed.push(result),
                     Err(refusal) => {
                         tracing::debug!(query = ?execute.name, %refusal, "a prepared query failed");
@@ -234,7 +248,13 @@ impl Service {
             if !responder.zone().is(zone) {
                 responder.set_zone(zone.clone());
             }
-            outcome = Some(responder.respond(&WithQueries(known, &executed), packet, transport, &foreign, &mut out));
+            outcome = Some(responder.respond(
+                &WithQueries(known, &executed, &fetched),
+                packet,
+                transport,
+                &foreign,
+                &mut out,
+            ));
         }
         out
     }
@@ -246,12 +266,24 @@ impl Service {
     }
 
     /// Has the node run a prepared query.
-    async fn execute(&self, execute: &Execute, client: IpAddr, consistency: Consistency) -> Result<Executed, Refusal> {
+    async fn execute(
+        &self,
+        zone: &Zone,
+        execute: &Execute,
+        client: IpAddr,
+        consistency: Consistency,
+    ) -> Result<Executed, Refusal> {
         let request = Request::by(self.0.caller(), Body::Execute(Box::new(for_client(execute, client)), consistency));
         if let Reply::Answered(answered) = self.0.node.serve(request).await.reply().await?
             && let Answer::Execution(found) = &answered.answer.answer
         {
-            return Ok(Executed { name: execute.name.clone(), found: found.clone() });
+            let mut found = found.clone();
+            if let Some(remote) =
+                found.as_mut().filter(|it| it.datacenter.is_some() && zone.settings.translates_addresses)
+            {
+                translate_instances(Arc::make_mut(remote));
+            }
+            return Ok(Executed { name: execute.name.clone(), found });
         }
         Err(Refusal::Other("the node gave the wrong kind of reply".to_owned()))
     }

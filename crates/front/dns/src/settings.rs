@@ -13,6 +13,8 @@ pub struct Settings {
     pub alt_domain: Option<String>,
     /// The datacenter, which may follow `node`, `service` and `addr` in a name.
     pub datacenter: String,
+    /// Whether nodes and services of other datacenters are given out at their WAN addresses.
+    pub translates_addresses: bool,
     /// How long answers about nodes may be cached, in seconds. With Consul's default of 0, resolvers ask every time.
     pub node_ttl_seconds: u32,
     /// The same for services, by name. A key may end in `*` to match a prefix. Exact names win over prefixes, and
@@ -90,6 +92,7 @@ impl Default for Settings {
             domain: "consul".into(),
             alt_domain: None,
             datacenter: "dc1".into(),
+            translates_addresses: false,
             node_ttl_seconds: 0,
             service_ttl_seconds: BTreeMap::new(),
             only_passing: false,

@@ -7,6 +7,8 @@ use quorate_node::View;
 use quorate_protocol::{Execution, Permissions};
 use quorate_state::{Index, State};
 
+use crate::remote::{Fetched, RemoteName};
+
 /// A catalog, of which some parts may not be known yet.
 pub trait Source {
     /// A state that has everything about a service. `None` if that is not known yet.
@@ -23,6 +25,12 @@ pub trait Source {
     fn query(&self, _name: &str) -> Option<&Executed> {
         None
     }
+    /// What other datacenters have said about a name. `None` if they were not asked yet. By default there are no others.
+    fn remote(&self, _name: &RemoteName) -> Option<&Fetched> {
+        static NOTHING: Fetched = Fetched { exists: false, node: None, found: Vec::new(), missing: Vec::new() };
+        Some(&NOTHING)
+    }
+
     /// What may be shown of it; `None` for everything.
     fn permissions(&self) -> Option<&Permissions> {
         None
@@ -50,6 +58,10 @@ impl Source for State {
 }
 
 impl Source for View {
+    fn remote(&self, _: &RemoteName) -> Option<&Fetched> {
+        None
+    }
+
     fn service(&self, name: &str) -> Option<&State> {
         self.about_service(name)
     }
@@ -84,10 +96,14 @@ pub struct Executed {
     pub found: Option<Arc<Execution>>,
 }
 
-/// A catalog, with the results of the prepared queries that ran so far.
-pub struct WithQueries<'a>(pub &'a dyn Source, pub &'a [Executed]);
+/// A catalog, with the results of the prepared queries that ran so far, and the answers of other datacenters.
+pub struct WithQueries<'a>(pub &'a dyn Source, pub &'a [Executed], pub &'a [(RemoteName, Fetched)]);
 
 impl Source for WithQueries<'_> {
+    fn remote(&self, name: &RemoteName) -> Option<&Fetched> {
+        self.2.iter().find(|(asked, _)| asked == name).map(|(_, fetched)| fetched).or_else(|| self.0.remote(name))
+    }
+
     fn service(&self, name: &str) -> Option<&State> {
         self.0.service(name)
     }

@@ -19,11 +19,15 @@ const ZONE_MAX: usize = 512;
 /// The same per client.
 const ZONE_PER_CLIENT_MAX: usize = ZONE_MAX / 4 * 3;
 
+/// How many questions may wait for other datacenters. That is several times a link's budget, so one slow datacenter leaves room.
+const REMOTE_MAX: usize = 4_096;
+
 /// The places of all questions.
 pub(crate) struct Waits {
     outside: Places,
     zone: Places,
     queries: Places,
+    remote: Places,
 }
 
 struct Places {
@@ -43,6 +47,7 @@ impl Waits {
             outside: Places::new(OUTSIDE_MAX, OUTSIDE_PER_CLIENT_MAX),
             zone: Places::new(ZONE_MAX, ZONE_PER_CLIENT_MAX),
             queries: Places::new(ZONE_MAX, ZONE_PER_CLIENT_MAX),
+            remote: Places::new(REMOTE_MAX, REMOTE_MAX / 4 * 3),
         }
     }
 
@@ -54,6 +59,11 @@ impl Waits {
     /// A slot for a client's question about the zone, if one is free.
     pub(crate) fn zone(&self, client: IpAddr) -> Option<WaitPermit> {
         self.zone.take(client)
+    }
+
+    /// A slot for a client's question about a different datacenter, if one is free.
+    pub(crate) fn remote(&self, client: IpAddr) -> Option<WaitPermit> {
+        self.remote.take(client)
     }
 
     /// A slot for a client's prepared query, if one is free.

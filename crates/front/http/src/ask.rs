@@ -6,14 +6,15 @@ use hyper::header::{HeaderValue, RETRY_AFTER};
 use quorate_api::query::Meta;
 use quorate_base::duration::GoDuration;
 use quorate_protocol as protocol;
-use quorate_protocol::{Answered, Consistency, Freshness, Query, Reply as NodeReply, Served, Wait, Waiting};
+use quorate_protocol::{Answer, Answered, Consistency, Freshness, Query, Reply as NodeReply, Served, Wait, Waiting};
 use quorate_state::Key;
 
 use crate::answers::Rendered;
 use crate::call::Call;
+use crate::everywhere;
 use crate::options::Options;
 use crate::render::Form;
-use crate::reply::{self, Outcome, Refused, Reply};
+use crate::reply::{self, Outcome, Refused, Reply, show_freshness};
 use crate::shared::Shared;
 
 /// A query, and how its answer is shown.
@@ -45,12 +46,16 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
         consistency => consistency,
     };
     let ask = protocol::Ask { query, consistency, wait, near: near(&call) };
+    let remote = call.remote_datacenter();
+    if everywhere::is_asked(&call, remote.as_deref(), form) {
+        return Box::pin(everywhere::answer(call, ask, form)).await;
+    }
     let served = match form.settles_for_stale() && consistency == Consistency::Default {
         // Boxed, so that other requests don't pay for this future's size.
         true => Box::pin(fresh_or_stale(&call, ask)).await,
-        false => call.serve(protocol::Body::Ask(ask)).await,
+        false => call.serve_in(remote.as_deref().unwrap_or_default(), protocol::Body::Ask(ask)).await,
     };
-    let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key, accepts_gzip };
+    let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key, remote, accepts_gzip };
     match served {
         Served::Now(reply) => Outcome::Ready(asker.reply(reply).await),
         Served::Later(waiting) => Outcome::Parked(Box::pin(wait_for(waiting, Box::new(asker)))),
@@ -73,7 +78,15 @@ pub(crate) async fn answer_now(call: Call, body: protocol::Body, options: Option
     call.server.requests.increment();
     let reply = call.serve(body).await.reply().await;
     // Nobody shares the answer, so it is compressed on its way out like any other.
-    let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key: None, accepts_gzip: false };
+    let asker = Asker {
+        pretty: call.pretty(),
+        remote: call.remote_datacenter(),
+        server: call.server,
+        options,
+        form,
+        key: None,
+        accepts_gzip: false,
+    };
     Outcome::Ready(asker.reply(reply).await)
 }
 
@@ -104,6 +117,8 @@ struct Asker {
     form: Form,
     /// The key that was asked for: the answer does not contain it.
     key: Option<Key>,
+    /// The datacenter that was asked, unless it is this one.
+    remote: Option<Box<str>>,
     pretty: bool,
     accepts_gzip: bool,
 }
@@ -149,6 +164,10 @@ impl Asker {
     async fn render(&self, answered: &Answered) -> Result<Arc<Rendered>, Refused> {
         let (server, answer) = (self.server.clone(), answered.answer.clone());
         let (form, key, pretty) = (self.form, self.key.clone(), self.pretty);
+        let remote = match &answer.answer {
+            Answer::Execution(Some(found)) if found.datacenter.is_some() => found.datacenter.as_deref().map(Box::from),
+            _ => self.remote.clone(),
+        };
         let is_long = answer.answer.is_long();
         let meta = Meta {
             index: answer.index,
@@ -160,7 +179,15 @@ impl Asker {
         };
         let render = move || {
             let key = key.as_ref().map_or(&[][..], Key::as_bytes);
-            let mut encoded = form.render(&answer.answer, key, &server.node, meta, pretty);
+            let datacenter = remote.as_deref().unwrap_or(server.node.datacenter());
+            let mut encoded = form.render(
+                &server.translated(&answer.answer, datacenter),
+                key,
+                &server.node,
+                datacenter,
+                meta,
+                pretty,
+            );
             encoded.body = server.large.count(encoded.body)?;
             Ok::<_, Refused>(Arc::new(Rendered::new(encoded)))
         };
@@ -210,13 +237,4 @@ impl Asker {
 pub(crate) fn unexpected(reply: &NodeReply) -> Refused {
     tracing::error!(?reply, "internal error: the node gave the wrong kind of reply");
     Refused::internal("internal error: the node gave the wrong kind of reply")
-}
-
-/// Puts the index and the freshness of an answer into its headers.
-pub(crate) fn show_freshness(reply: &mut Reply, index: u64, freshness: Freshness) {
-    let headers = reply.headers_mut();
-    headers.insert(reply::INDEX, HeaderValue::from(index));
-    headers.insert(reply::KNOWN_LEADER, reply::truth(freshness.known_leader));
-    headers.insert(reply::LAST_CONTACT, HeaderValue::from(freshness.last_contact_ms));
-    headers.insert(reply::QUERY_BACKEND, HeaderValue::from_static("blocking-query"));
 }

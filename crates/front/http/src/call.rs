@@ -10,7 +10,9 @@ use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
 use quorate_node::AgentToken;
 use quorate_protocol as protocol;
-use quorate_protocol::{Access, Caller, Consistency, Permissions, Resource, Served};
+use quorate_protocol::{
+    Access, Caller, Consistency, FederationReply, FederationRequest, Permissions, Resource, Served,
+};
 
 use crate::body::RequestBody;
 use crate::encode;
@@ -141,6 +143,37 @@ impl Call {
         let request =
             protocol::Request { datacenter: datacenter.into(), caller: self.caller(), client: self.peer, body };
         self.server.node.serve(request).await
+    }
+
+    /// The datacenter that the query names, unless that is this one.
+    pub(crate) fn remote_datacenter(&self) -> Option<Box<str>> {
+        Some(self.parameters.first("dc")).filter(|name| self.server.node.is_remote(name)).map(Into::into)
+    }
+
+    /// The caller's permissions there.
+    pub(crate) async fn remote_permissions(&self) -> Result<Option<Permissions>, Refused> {
+        let Some(datacenter) = self.remote_datacenter() else { return Ok(None) };
+        Ok(Some(self.server.node.permissions_in(&datacenter, &self.caller()).await?))
+    }
+
+    /// Asks a datacenter about the federation. Servers of older releases answer like those without a WAN pool.
+    pub(crate) async fn ask_federation(
+        &self,
+        datacenter: &str,
+        request: FederationRequest,
+    ) -> Result<Option<FederationReply>, protocol::Refusal> {
+        match self.serve_in(datacenter, request.into()).await.reply().await {
+            Err(protocol::Refusal::Other(_)) if self.server.node.has_older_servers() => Err(protocol::Refusal::NoPath),
+            reply => reply.map(protocol::Reply::into_federation),
+        }
+    }
+
+    /// This datacenter, then the others by distance.
+    pub(crate) async fn datacenters(&self) -> Result<Vec<Box<str>>, Refused> {
+        match self.serve_in("", protocol::Body::Datacenters).await.reply().await? {
+            protocol::Reply::Datacenters(names) => Ok(names),
+            other => Err(protocol::unexpected_reply(&other).into()),
+        }
     }
 
     /// Asks something that never waits.

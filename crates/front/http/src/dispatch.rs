@@ -110,9 +110,10 @@ async fn check_own_permission(call: &Call, route: &Route, place: usize) -> Resul
     // Boxed, so that other requests don't pay for the size of these futures.
     let (permissions, resource, access) = match route.verbs[place].needs {
         Needs::Own(resource, access) => (Box::pin(call.permissions()).await?, resource, access),
-        Needs::Cluster(resource, access) => {
-            (Box::pin(node.cluster_permissions(&call.caller())).await?, resource, access)
-        }
+        Needs::Cluster(resource, access) => match Box::pin(call.remote_permissions()).await? {
+            Some(permissions) => (permissions, resource, access),
+            None => (Box::pin(node.cluster_permissions(&call.caller())).await?, resource, access),
+        },
         Needs::Nothing | Needs::To(..) | Needs::Sees(_) => return Ok(()),
     };
     Ok(permissions.require(resource, access, &*call.server.settings.node_name)?)
@@ -137,8 +138,11 @@ fn admit(server: &Shared, peer: Peer, head: &Parts) -> Result<Admitted, Box<Repl
         return Err(Box::new(last(status, "431 Request Header Fields Too Large")));
     }
     let (route, rest_at) = find_route(head)?;
-    let common =
-        CommonHeaders { gzip: gzip::is_accepted(&head.headers), default_policy: acl::default_policy(&server.node) };
+    let common = CommonHeaders {
+        gzip: gzip::is_accepted(&head.headers),
+        default_policy: acl::default_policy(&server.node),
+        translates_addresses: server.settings.translates_addresses,
+    };
     let refused = |reply: Reply| Box::new(common.add_to(reply));
     if let Some(refusal) = in_force.rules.blocked(head.uri.path()) {
         return Err(refused(refusal));
@@ -366,6 +370,7 @@ struct CommonHeaders {
     gzip: bool,
     /// What holds where no ACL rule applies.
     default_policy: &'static str,
+    translates_addresses: bool,
 }
 
 impl CommonHeaders {
@@ -373,6 +378,9 @@ impl CommonHeaders {
         let mut reply = self.compress(reply);
         reply.headers_mut().insert(VARY, HeaderValue::from_static("Accept-Encoding"));
         reply.headers_mut().insert(reply::DEFAULT_ACL_POLICY, HeaderValue::from_static(self.default_policy));
+        if self.translates_addresses {
+            reply.headers_mut().insert("x-consul-translate-addresses", reply::truth(true));
+        }
         reply
     }
 

@@ -22,6 +22,7 @@ mod connection;
 mod date;
 mod dispatch;
 mod encode;
+mod everywhere;
 mod go;
 mod gzip;
 mod large;

@@ -84,7 +84,7 @@ pub(crate) fn executed<'a>(found: &'a Execution, datacenter: &'a str, meta: api:
         dns: api::Dns { ttl: found.dns_ttl.clone() },
         datacenter: if found.peer.is_empty() { datacenter } else { "" },
         peer_name: &found.peer,
-        failovers: 0,
+        failovers: found.failovers as _,
         meta,
     }
 }

@@ -187,8 +187,15 @@ impl Form {
 
     /// The answer as this route shows it. It always has the kind that the route asked for. `meta` is for
     /// answers that are never shared.
-    pub(crate) fn render(self, answer: &Answer, key: &[u8], node: &Handle, meta: Meta, pretty: bool) -> Encoded {
-        let datacenter = node.datacenter();
+    pub(crate) fn render(
+        self,
+        answer: &Answer,
+        key: &[u8],
+        node: &Handle,
+        datacenter: &str,
+        meta: Meta,
+        pretty: bool,
+    ) -> Encoded {
         match (self, answer) {
             (Self::Acl(form), Answer::Acl(entries)) => match form.render(entries, node, pretty) {
                 Ok(json) => Encoded::json(json),

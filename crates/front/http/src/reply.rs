@@ -8,6 +8,7 @@ use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Response, StatusCode};
+use quorate_protocol::Freshness;
 use tokio::sync::mpsc;
 
 /// An answer.
@@ -185,4 +186,13 @@ impl Refused {
         }
         reply
     }
+}
+
+/// Puts the index and the freshness of an answer into its headers.
+pub(crate) fn show_freshness(reply: &mut Reply, index: u64, freshness: Freshness) {
+    let headers = reply.headers_mut();
+    headers.insert(INDEX, HeaderValue::from(index));
+    headers.insert(KNOWN_LEADER, truth(freshness.known_leader));
+    headers.insert(LAST_CONTACT, HeaderValue::from(freshness.last_contact_ms));
+    headers.insert(QUERY_BACKEND, HeaderValue::from_static("blocking-query"));
 }

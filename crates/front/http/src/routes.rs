@@ -20,6 +20,7 @@ mod autopilot;
 mod ca;
 mod catalog;
 mod coordinate;
+mod datacenters;
 mod event;
 mod filtering;
 mod health;
@@ -232,6 +233,7 @@ impl From<Refusal> for Refused {
             Refusal::NotRead(ReadError::TooManyWatches(error)) => Self::overloaded(error.to_string()),
             Refusal::NoRoom(error) => error.into(),
             Refusal::Busy(error) => Self::overloaded(error.to_string()),
+            Refusal::LinkBusy(text) => Self::overloaded(text),
             Refusal::TooCostly(text) => Self::bad_request(text),
             Refusal::Denied(text) => Self::forbidden(text),
             off @ Refusal::AclsDisabled => Self { status: StatusCode::UNAUTHORIZED, text: off.to_string().into() },

@@ -100,6 +100,8 @@ pub struct Settings {
     pub data_directory: String,
     /// Whether all JSON is indented, as in Consul's development mode.
     pub pretty_always: bool,
+    /// Whether nodes and services of other datacenters are shown at their WAN addresses.
+    pub translates_addresses: bool,
     /// The largest body of all other requests except snapshots, in bytes.
     pub body_bytes_max: usize,
     /// The longest time-to-live of a session.
@@ -136,6 +138,7 @@ impl Default for Settings {
             gossip_port: 8301,
             data_directory: String::new(),
             pretty_always: false,
+            translates_addresses: false,
             body_bytes_max: 4 * 1024 * 1024,
             session_ttl_max: GoDuration(DAY * GoDuration::SECOND.0),
             connections_max: 32_768,

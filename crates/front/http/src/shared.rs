@@ -2,6 +2,7 @@
 //!
 //! It does not know routes or connections, which are built on it.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -13,6 +14,7 @@ use quorate_base::clients::{ClientGuard, Clients};
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::{Counter, Gauge, Registry};
 use quorate_node::{Handle, Permits};
+use quorate_protocol::{Answer, translate};
 use tokio::sync::watch;
 
 use crate::answers::RenderedAnswers;
@@ -131,6 +133,12 @@ impl Shared {
     /// Sets the date of a reply, last of all. Hyper would use a clock that never goes back.
     pub(crate) fn date(&self, reply: &mut Reply) {
         reply.headers_mut().entry(DATE).or_insert_with(|| self.dates.of(self.node.host().wall.now_ms()));
+    }
+
+    /// A datacenter's answer, with the addresses that this agent gives out.
+    pub(crate) fn translated<'a>(&self, answer: &'a Answer, datacenter: &str) -> Cow<'a, Answer> {
+        let is_wanted = self.settings.translates_addresses && self.node.is_remote(datacenter);
+        is_wanted.then(|| translate::answer(answer)).flatten().map_or(Cow::Borrowed(answer), Cow::Owned)
     }
 
     /// Whether the server is stopping.

@@ -55,7 +55,6 @@ const CACHE_RATE: &str = "cached answers follow each change, without a rate limi
 const NO_UI: &str = "there is no web interface yet";
 const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
 const PEERING: &str = "clusters are not peered yet";
-const WAN: &str = "datacenters are not connected yet";
 
 /// The one key with a dot in its name. Elsewhere a dot separates group and key.
 pub(super) const WITH_DOT: &str = "disable_compat_1.9";
@@ -105,9 +104,9 @@ static KEYS: &[Key] = &[
     key("advertise_addr", Text, Served),
     key("advertise_addr_ipv4", Text, WarnedThat(OTHER_FAMILY)),
     key("advertise_addr_ipv6", Text, WarnedThat(OTHER_FAMILY)),
-    key("advertise_addr_wan", Text, WarnedThat(WAN)),
-    key("advertise_addr_wan_ipv4", Text, WarnedThat(WAN)),
-    key("advertise_addr_wan_ipv6", Text, WarnedThat(WAN)),
+    key("advertise_addr_wan", Text, Served),
+    key("advertise_addr_wan_ipv4", Text, Served),
+    key("advertise_addr_wan_ipv6", Text, Served),
     key("ae_interval", Duration, WarnedThat("the catalog is compared every one to two minutes")),
     key("alt_domain", Text, Served),
     key("auto_reload_config", Bool, MootIf("false", "files are only read again on SIGHUP and quorate reload")),
@@ -192,7 +191,7 @@ static KEYS: &[Key] = &[
     key("session_ttl_min", Duration, Served),
     key("snapshot_agent", AnyObject, Moot),
     key("tagged_addresses", TextMap, WarnedThat("the node has the addresses that are advertised")),
-    key("translate_wan_addrs", Bool, MootIf("false", WAN)),
+    key("translate_wan_addrs", Bool, Served),
     key("use_streaming_backend", Bool, Moot),
     key("version", Text, Moot),
     key("version_metadata", Text, Moot),

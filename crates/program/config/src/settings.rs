@@ -20,6 +20,7 @@ mod cluster;
 mod coordinates;
 mod dns;
 mod failover;
+mod federation;
 mod gossip;
 mod http;
 mod limits;
@@ -41,6 +42,7 @@ pub use self::cluster::{ClusterSettings, PortsNeeded};
 pub use self::coordinates::CoordinateSettings;
 pub use self::dns::DnsSettings;
 pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
+pub use self::federation::{FederationSettings, WanSettings};
 pub use self::gossip::GossipSettings;
 pub use self::http::{HttpSettings, SocketAccess};
 pub use self::limits::Limits;
@@ -68,6 +70,8 @@ pub struct Settings {
     pub coordinates: CoordinateSettings,
     /// The datacenter; lower-case letters, digits, `-` and `_`.
     pub datacenter: String,
+    /// Other datacenters.
+    pub federation: FederationSettings,
     /// What the node is called.
     pub node: NodeSettings,
     /// Where it listens, and what it advertises.
@@ -131,6 +135,10 @@ pub struct Addresses {
     pub gossip: SocketAddr,
     /// The address that is advertised to other nodes, for both.
     pub advertise: IpAddr,
+    /// The address that is advertised to other datacenters.
+    pub advertise_wan: IpAddr,
+    /// The same by family; the last of each counts.
+    wan_by_family: Vec<IpAddr>,
     /// Where HTTP is served; nowhere if the port is disabled.
     pub http: Vec<SocketAddr>,
 }
@@ -138,9 +146,14 @@ pub struct Addresses {
 impl Addresses {
     /// The advertised address by purpose, as the node's registration carries it.
     pub fn tagged(&self) -> BTreeMap<String, String> {
-        let family = if self.advertise.is_ipv4() { "ipv4" } else { "ipv6" };
-        let purposes = ["lan".to_owned(), "wan".to_owned(), format!("lan_{family}"), format!("wan_{family}")];
-        purposes.into_iter().map(|purpose| (purpose, self.advertise.to_string())).collect()
+        let of_family = |network, ip: &IpAddr| (format!("{network}_ipv{}", if ip.is_ipv4() { 4 } else { 6 }), *ip);
+        let main = [
+            ("lan".to_owned(), self.advertise),
+            ("wan".to_owned(), self.advertise_wan),
+            of_family("lan", &self.advertise),
+        ];
+        let all = main.into_iter().chain(self.wan_by_family.iter().map(|ip| of_family("wan", ip)));
+        all.map(|(purpose, ip)| (purpose, ip.to_string())).collect()
     }
 }
 
@@ -184,7 +197,7 @@ pub(super) fn resolve(
     resolver.check_durations();
     resolver.treat_unserved();
     let datacenter = resolver.datacenter();
-    let acl = resolver.acl(&datacenter);
+    let acl = resolver.acl();
     let node = resolver.node(machine);
     let (addresses, sockets) = resolver.addresses(machine);
     let http = resolver.http_settings(sockets);
@@ -202,6 +215,7 @@ pub(super) fn resolve(
     let log = resolver.log();
     let process = resolver.process();
     let gossip = resolver.gossip();
+    let federation = resolver.federation(&addresses);
     let coordinates = resolver.coordinates();
     let (failover, lease) = resolver.failover(http.tls.as_ref());
     let is_clean = resolver.is_clean();
@@ -220,6 +234,7 @@ pub(super) fn resolve(
         certificates,
         coordinates,
         datacenter,
+        federation,
         node,
         addresses,
         limits,
@@ -284,7 +299,8 @@ impl Resolver<'_> {
         let nodes = SocketAddr::new(bind, self.node_port("ports.server", 8300));
         let gossip = SocketAddr::new(self.ip("serf_lan").unwrap_or(bind), self.node_port("ports.serf_lan", 8301));
         let (http, sockets) = self.http();
-        (Addresses { nodes, gossip, advertise, http }, sockets)
+        let (advertise_wan, wan_by_family) = self.wan_addresses(advertise);
+        (Addresses { nodes, gossip, advertise, advertise_wan, wan_by_family, http }, sockets)
     }
 
     /// A port for other nodes; 0 if it is disabled.

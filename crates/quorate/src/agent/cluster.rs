@@ -11,12 +11,12 @@ use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
 use quorate_gossip::keyring::{self, Keyring};
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
-use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NotJoined};
+use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NotJoined, WanConfig};
 use quorate_peer::Tls;
 use quorate_protocol::{NodeId, PoolTags};
 
 use super::cluster_ports::ClusterPorts;
-use super::data_directory::gossip_directory;
+use super::data_directory::{gossip_directory, wan_directory};
 use super::identity::{self, Identity};
 use quorate_config::Settings;
 use quorate_config::settings::Mode;
@@ -37,9 +37,10 @@ pub(super) fn config(
         cluster: Identity::cluster(host, directory)?,
         keep_cluster: keep_cluster(host, directory, id),
         gossip: gossip(settings, directory, metrics),
+        wan: wan(settings, directory),
         tls,
         limits: settings.peers.limits,
-        is_allowed: is_allowed(settings),
+        is_allowed: is_allowed(&settings.gossip.member_networks),
         join: cluster.start_join.clone(),
         retry_join: Joining {
             addresses: cluster.retry_join.clone(),
@@ -60,6 +61,7 @@ pub(super) fn for_ports(mut config: ClusterConfig, ports: &ClusterPorts) -> Clus
     }
     if ports.closed.is_some() {
         config.retry_join.addresses.clear();
+        config.wan = None;
     }
     config
 }
@@ -87,8 +89,8 @@ pub(super) fn kept_keys(settings: &Settings) -> anyhow::Result<Option<Keyring>> 
     Keyring::load(&*Host::real().disk, &directory).with_context(|| directory.join(keyring::FILE).display().to_string())
 }
 
-fn is_allowed(settings: &Settings) -> Arc<dyn Fn(IpAddr) -> bool + Send + Sync> {
-    let networks = settings.gossip.member_networks.clone();
+fn is_allowed(networks: &[quorate_http::Network]) -> Arc<dyn Fn(IpAddr) -> bool + Send + Sync> {
+    let networks = networks.to_vec();
     Arc::new(move |address| networks.is_empty() || networks.iter().any(|network| network.contains(address)))
 }
 
@@ -114,6 +116,22 @@ fn gossip(settings: &Settings, directory: &Path, metrics: &Registry) -> quorate_
         metrics: metrics.clone(),
         ..quorate_gossip::Settings::new(settings.node.name.clone(), settings.addresses.gossip)
     }
+}
+
+fn wan(settings: &Settings, directory: &Path) -> Option<WanConfig> {
+    let pool = settings.federation.pool.as_ref()?;
+    // The gossip metrics stay those of the LAN pool.
+    let lan = gossip(settings, directory, &Registry::default());
+    let gossip = quorate_gossip::Settings {
+        bind: pool.bind,
+        advertise: Some((settings.addresses.advertise_wan, pool.bind.port()).into()),
+        directory: lan.directory.map(|_| wan_directory(directory)),
+        config: PoolConfig { swim: pool.watching.clone(), reconnect_timeout: pool.reconnect_timeout, ..lan.config },
+        ..lan
+    };
+    let addresses = [&pool.start_join[..], &pool.retry_join].concat();
+    let join = Joining { addresses, interval: pool.retry_interval, retries_max: pool.retries_max };
+    Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join })
 }
 
 fn coordinates(settings: &Settings) -> CoordinateConfig {

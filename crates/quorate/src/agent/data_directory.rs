@@ -33,6 +33,11 @@ pub(super) fn gossip_directory(directory: &Path) -> PathBuf {
     directory.join("gossip")
 }
 
+/// The same for the WAN pool.
+pub(super) fn wan_directory(directory: &Path) -> PathBuf {
+    gossip_directory(directory).join("wan")
+}
+
 /// The file in the data directory that keeps the node's id.
 pub(super) fn id_file(directory: &Path) -> PathBuf {
     directory.join("node-id")

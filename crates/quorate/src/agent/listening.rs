@@ -69,6 +69,7 @@ pub(super) fn listen_dns(settings: &Settings) -> anyhow::Result<Vec<Listeners>> 
 pub(super) fn zone(settings: &Settings, dns: &DnsSettings) -> anyhow::Result<Zone> {
     let settings = quorate_dns::Settings {
         datacenter: settings.datacenter.clone(),
+        translates_addresses: settings.federation.translates_addresses,
         node_name: settings.node.name.clone(),
         ..dns.zone.clone()
     };

@@ -68,6 +68,8 @@ pub(super) fn node_config(
         name: settings.node.name.clone(),
         datacenter: settings.datacenter.clone(),
         peers: None,
+        primary_datacenter: settings.federation.primary.clone(),
+        wan: None,
         issuing: None,
         gossip: None,
         registration: registration::of_agent(settings, id),
@@ -130,6 +132,7 @@ pub(super) fn http_settings(settings: &Settings, id: NodeId, file_limit: Option<
             Mode::Disk(path) => path.display().to_string(),
         },
         pretty_always: settings.mode == Mode::Dev,
+        translates_addresses: settings.federation.translates_addresses,
         connections_max: open_files::bound_connections(
             defaults.connections_max,
             file_limit,

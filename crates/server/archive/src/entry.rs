@@ -82,6 +82,7 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         | Record::Mark(..)
         | Record::Staging(..)
         | Record::Staged(_)
+        | Record::Federation(_)
         | Record::Ca(_) => {}
     }
 }

@@ -10,6 +10,7 @@ use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration};
 
+use crate::Wan;
 use crate::acl::{AclConfig, AgentTokens};
 use crate::ca::Issuing;
 use crate::client::RequestRate;
@@ -27,8 +28,12 @@ pub struct Config {
     pub name: String,
     /// The settings of Raft, its log and its snapshots. `None` for a client agent, which forwards requests to servers.
     pub consensus: Option<quorate_consensus::Config>,
-    /// The node's datacenter. Requests for any other are refused.
+    /// The node's datacenter.
     pub datacenter: String,
+    /// The datacenter whose ACLs hold here, if the configuration names one.
+    pub primary_datacenter: Option<String>,
+    /// How this server reaches other datacenters.
+    pub wan: Option<Arc<Wan>>,
     /// How requests get to other servers. Without it, anything that only the leader may answer is refused.
     pub peers: Option<Arc<dyn Peers>>,
     /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
@@ -97,6 +102,8 @@ impl Config {
             consensus: None,
             datacenter: "dc1".to_owned(),
             peers: None,
+            primary_datacenter: None,
+            wan: None,
             gossip: None,
             issuing: None,
             registration: Registration { node, ..Registration::default() },

@@ -12,11 +12,12 @@ use bytes::Bytes;
 use quorate_base::{Account, Host};
 use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
 use quorate_protocol::{
-    Access, Body, Caller, ClusterHealth, Consistency, Execute, Execution, Permissions, Proposal, ProposeError, Refusal,
-    Reply, Request, Resource, Served, Status, unexpected_reply,
+    Access, Ask, Body, Caller, ClusterHealth, Consistency, Execute, Execution, Permissions, Proposal, ProposeError,
+    Refusal, Reply, Request, Resource, Served, Status, Waiting, unexpected_reply,
 };
-use quorate_state::{Operation, Registration, Response};
+use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response};
 
+use crate::Gathered;
 use crate::acl::{AclConfig, AgentToken, AgentTokens};
 use crate::client::Subject;
 use crate::leader::{Controller, within_answer_time};
@@ -68,9 +69,39 @@ impl Handle {
         }
     }
 
-    /// Refuses the name of a different datacenter. An empty name stands for this one.
-    pub fn check_datacenter(&self, name: &str) -> Result<(), Refusal> {
-        self.0.role.router().check_datacenter(name)
+    /// Asks all datacenters in parallel. A wait ends when [the sum of their indices](Gathered::index) changes.
+    pub fn ask_everywhere(
+        &self,
+        caller: Caller,
+        client: Option<IpAddr>,
+        ask: Ask,
+    ) -> BoxFuture<'static, Result<Gathered, Refusal>> {
+        let node = self.clone();
+        Box::pin(async move {
+            let ask_in = |datacenter: &str, wait| -> Waiting {
+                let body = Body::Ask(Ask { wait, ..ask.clone() });
+                let (node, request) =
+                    (node.clone(), Request { datacenter: datacenter.into(), caller: caller.clone(), client, body });
+                Box::pin(async move { node.serve(request).await.reply().await })
+            };
+            node.0.datacenters.gather(ask.wait, &ask_in).await
+        })
+    }
+
+    /// Whether a request names a different datacenter. An empty name stands for this one.
+    pub fn is_remote(&self, datacenter: &str) -> bool {
+        self.0.local.is_remote(datacenter)
+    }
+
+    /// Whether it is known without asking that there is no other datacenter of this name.
+    pub fn lacks_datacenter(&self, name: &str) -> bool {
+        self.0.datacenters.lacks(name)
+    }
+
+    /// Whether this datacenter's servers are known to be of a release without federation.
+    pub fn has_older_servers(&self) -> bool {
+        let route = self.0.role.router().route();
+        route.target().is_some() && route.format() < FORMAT_OF_FEDERATION
     }
 
     /// Reserves a blocking-query slot for a request that waits on something other than the node's state.
@@ -82,8 +113,9 @@ impl Handle {
     pub fn end_waits(&self) {
         self.0.parked.nudge_all();
         self.0.pool.end_waits();
+        self.0.datacenters.queries.end_waits();
         if let Some(client) = self.0.role.client() {
-            client.waits.end();
+            client.queries.end_waits();
         }
     }
 }
@@ -150,7 +182,16 @@ impl Handle {
         Box::pin(self.0.acl.cluster_permissions(caller))
     }
 
-    /// Requires `operator:read` in the same way, on a state of this consistency.
+    /// The permissions that a different datacenter gives a caller.
+    pub fn permissions_in<'a>(
+        &'a self,
+        datacenter: &'a str,
+        caller: &'a Caller,
+    ) -> BoxFuture<'a, Result<Permissions, Refusal>> {
+        Box::pin(self.0.datacenters.permissions_in(datacenter, caller))
+    }
+
+    /// Requires `operator:read` as the servers decide it, on a state of this consistency.
     pub fn require_operator_read<'a>(
         &'a self,
         caller: &'a Caller,
@@ -211,6 +252,7 @@ impl Handle {
         store.metrics.parked.set(self.0.parked.waiters() as f64);
         store.metrics.session_deadlines.set(store.sessions.count() as f64);
         self.account().refresh_metrics();
+        self.0.datacenters.replication();
     }
 }
 
@@ -234,6 +276,11 @@ impl Handle {
     /// The node's datacenter.
     pub fn datacenter(&self) -> &str {
         self.0.local.datacenter()
+    }
+
+    /// The datacenter whose ACLs hold here. A client agent knows only what its configuration says.
+    pub fn primary_datacenter(&self) -> String {
+        self.0.local.remote_primary(&self.0.store.published()).unwrap_or(self.datacenter()).to_owned()
     }
 
     /// Whether this node is a server, and not a client agent.

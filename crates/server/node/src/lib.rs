@@ -10,10 +10,10 @@
 //! | module | what it does |
 //! |---|---|
 //! | `local`, `store`, `workers` | who this node is; the published state and its watches; threads for expensive work |
-//! | `route` | where a request goes |
+//! | `route`, `wan` | where a request goes; the links to other datacenters |
 //! | `server`, `client`, `role` | the two kinds of node |
 //! | `acl` | who may do what |
-//! | `reads`, `writes`, `ca`, `leader`, `pool` | the parts that answer requests |
+//! | `reads`, `writes`, `ca`, `leader`, `pool`, `datacenters` | the parts that answer requests |
 //! | `node`, `handle` | which part answers which request; the front |
 //! | `cluster`, `enrolment`, `restore` | connections and bootstrap; a client agent's certificate; snapshot restores |
 //!
@@ -25,9 +25,11 @@
 
 mod acl;
 mod ca;
+mod calls;
 mod client;
 mod cluster;
 mod config;
+mod datacenters;
 mod enrolment;
 mod generations;
 mod handle;
@@ -47,6 +49,7 @@ mod start;
 mod store;
 #[cfg(test)]
 mod tests;
+mod wan;
 mod workers;
 mod writes;
 
@@ -58,8 +61,9 @@ pub use quorate_consensus::{
 pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template, proxy_destination};
 pub use self::ca::{Introducer, Issuing, Newcomer};
 pub use self::client::{RequestRate, Subject};
-pub use self::cluster::{Cluster, ClusterConfig, ClusterError, KeepCluster, start as start_cluster};
+pub use self::cluster::{Cluster, ClusterConfig, ClusterError, KeepCluster, WanConfig, start as start_cluster};
 pub use self::config::{Config, READ_WAIT};
+pub use self::datacenters::Gathered;
 pub use self::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
 pub use self::generations::Generations;
 pub use self::handle::Handle;
@@ -77,4 +81,5 @@ pub use self::server::{Leadership, LeadershipWatch};
 #[cfg(feature = "sabotage")]
 pub use self::store::clocks::history::last_change_of_leader;
 pub use self::store::watch::{Watch, Woken};
+pub use self::wan::Wan;
 pub use self::workers::{Permit, Permits};

@@ -3,7 +3,7 @@
 use quorate_base::Host;
 use quorate_consensus::{NodeId, Progress, Role};
 use quorate_protocol::Status;
-use quorate_state::Format;
+use quorate_state::{Format, State};
 
 /// This node's identity and machine. None of it changes while the node runs.
 pub(crate) struct Local {
@@ -11,6 +11,8 @@ pub(crate) struct Local {
     pub(crate) id: NodeId,
     pub(crate) name: String,
     pub(crate) datacenter: String,
+    /// The primary datacenter, if the configuration names one.
+    pub(crate) configured_primary: Option<String>,
     /// The newest format that this node claims to read.
     pub(crate) format_newest: Format,
 }
@@ -22,6 +24,22 @@ impl Local {
 
     pub(crate) fn datacenter(&self) -> &str {
         &self.datacenter
+    }
+
+    /// The datacenter whose ACLs hold here, unless that is this one.
+    pub(crate) fn remote_primary<'a>(&'a self, state: &'a State) -> Option<&'a str> {
+        let configured = self.configured_primary.as_ref().unwrap_or(&self.datacenter);
+        Some(state.primary(configured)).filter(|primary| *primary != self.datacenter)
+    }
+
+    /// Whether the configuration names a different datacenter as the primary.
+    pub(crate) fn is_configured_as_secondary(&self) -> bool {
+        self.configured_primary.as_ref().is_some_and(|primary| self.is_remote(primary))
+    }
+
+    /// Whether a request names a different datacenter. An empty name stands for this one.
+    pub(crate) fn is_remote(&self, datacenter: &str) -> bool {
+        !datacenter.is_empty() && datacenter != self.datacenter
     }
 
     /// The status of this node, if it takes no part in consensus.

@@ -25,6 +25,7 @@ const NAMED_UNUSABLE_MAX: usize = 20;
 /// abandoned.
 pub struct Restore {
     handle: Handle,
+    datacenter: Box<str>,
     caller: Caller,
     /// Who is charged for the step in flight. What is staged has its own limit, because a state may be far larger than
     /// a client's share, and there is only one restore at a time.
@@ -151,11 +152,14 @@ impl Reading {
 impl Restore {
     /// Starts replacing the state of a datacenter with an archive that arrives in pieces.
     pub fn begin(node: &Handle, datacenter: &str, caller: Caller, client: Option<IpAddr>) -> Result<Self, Refusal> {
-        node.check_datacenter(datacenter)?;
+        if node.is_remote(datacenter) && node.lacks_datacenter(datacenter) {
+            return Err(Refusal::NoPath);
+        }
         let id = node.host().random.uuid();
         Ok(Self {
             client,
             handle: node.clone(),
+            datacenter: datacenter.into(),
             caller,
             id,
             reading: Reading::default(),
@@ -229,7 +233,7 @@ impl Restore {
     }
 
     async fn propose(&self, step: RestoreStep) -> Result<(), RestoreError> {
-        propose(&self.handle, self.caller.clone(), step).await
+        propose(&self.handle, &self.datacenter, self.caller.clone(), step).await
     }
 }
 
@@ -238,9 +242,10 @@ impl Drop for Restore {
         if !self.is_begun {
             return;
         }
-        let (handle, caller, id) = (self.handle.clone(), self.caller.clone(), self.id);
+        let (handle, datacenter, caller, id) =
+            (self.handle.clone(), self.datacenter.clone(), self.caller.clone(), self.id);
         self.handle.host().spawn(async move {
-            if let Err(error) = propose(&handle, caller, RestoreStep::Abandon(id)).await {
+            if let Err(error) = propose(&handle, &datacenter, caller, RestoreStep::Abandon(id)).await {
                 tracing::warn!(restore = %id, %error, "could not clean up a failed restore; the leader will do it");
             }
         });
@@ -251,9 +256,9 @@ fn check_size(bytes: u64) -> Result<(), RestoreError> {
     if bytes > RESTORE_BYTES_MAX { Err(RestoreError::TooLarge { limit: RESTORE_BYTES_MAX }) } else { Ok(()) }
 }
 
-async fn propose(node: &Handle, caller: Caller, step: RestoreStep) -> Result<(), RestoreError> {
+async fn propose(node: &Handle, datacenter: &str, caller: Caller, step: RestoreStep) -> Result<(), RestoreError> {
     let body = Body::Propose(Proposal { operation: Operation::Restore(step), term: None });
-    let request = Request::by(caller, body);
+    let request = Request::by(caller, body).to(datacenter);
     match node.serve(request).await.reply().await? {
         Reply::Written(Response::Refused(refusal)) => Err(RestoreError::Refused(refusal.to_string())),
         _ => Ok(()),

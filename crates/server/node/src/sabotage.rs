@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use quorate_consensus::{AppendEntries, Application, Consensus, NodeId, Payload, Rpc, RpcError, RpcReply, VoteReply};
-use quorate_protocol::codec;
-use quorate_state::{Changes, Command, KeyOperation, KeyVerb, Operation, SessionReference, State, Topic};
+use quorate_protocol::{Update, codec};
+use quorate_state::{Change, Changes, Command, KeyOperation, KeyVerb, Operation, SessionReference, State, Topic};
 
 /// The ways in which nodes can be broken.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,6 +29,12 @@ pub struct Sabotage {
     pub removes_failed_voters: bool,
     /// This server receives different values from those that were written.
     pub alters_entries_at: Option<NodeId>,
+    /// Secondaries don't tell a new primary about the tokens that were deleted.
+    pub hides_revocations: bool,
+    /// Copies get only a part of what has changed.
+    pub tears_copies: bool,
+    /// Copies keep what their source has deleted.
+    pub keeps_deleted: bool,
 }
 
 static HOW: OnceLock<Sabotage> = OnceLock::new();
@@ -145,4 +151,15 @@ fn alter(rpc: &mut Rpc) {
             *carried = codec::encode_command(&command, format).expect("only a number changed").into();
         }
     }
+}
+
+/// What a broken replica does instead of an update.
+pub(crate) fn spoil_update(mut update: Update) -> Update {
+    let how = Sabotage::current();
+    update.to_revoke.retain(|_| !how.hides_revocations);
+    update.changes.retain(|change| !(how.keeps_deleted && matches!(change, Change::AclGone(_))));
+    if how.tears_copies && matches!(update.changes[..], [_, .., Change::Key(..)]) {
+        update.changes.pop();
+    }
+    update
 }

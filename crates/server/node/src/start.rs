@@ -13,6 +13,7 @@ use crate::acl::{Acl, AclWriter};
 use crate::ca::Ca;
 use crate::client::Client;
 use crate::config::Config;
+use crate::datacenters::Datacenters;
 use crate::handle::Handle;
 use crate::leader::{Duty, LeaderState, run_duties};
 use crate::local::Local;
@@ -68,12 +69,19 @@ fn boxed_assemble(
 async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> Result<Node, StartError> {
     let links = config.links();
     let Config { id, name, datacenter, format_newest, gossip, metrics, autopilot, .. } = config;
-    let local = Arc::new(Local { host: host.clone(), id, name, datacenter, format_newest });
+    let local = Arc::new(Local {
+        host: host.clone(),
+        id,
+        name,
+        datacenter,
+        configured_primary: config.primary_datacenter,
+        format_newest,
+    });
     let store = Arc::new(Store::new(config.watches_max, &metrics));
     let workers = Arc::new(Workers::new(host, config.account.clone()));
     let role = match config.consensus {
         Some(settings) => {
-            let settings = quorate_consensus::Config { metrics, id, ..settings };
+            let settings = quorate_consensus::Config { metrics: metrics.clone(), id, ..settings };
             Role::Server(Server::start(settings, local.clone(), store.clone(), transport, links, gossip.clone()).await?)
         }
         None => Role::Client(Client::start(
@@ -85,19 +93,11 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
             &metrics,
         )),
     };
-    let acl = Acl::new(
-        local.clone(),
-        store.clone(),
-        workers.clone(),
-        role.clone(),
-        gossip.clone(),
-        config.acl,
-        config.tokens,
-    );
+    let base = (local.clone(), store.clone(), workers.clone());
+    let acl = Acl::new(base.clone(), role.clone(), gossip.clone(), config.wan.clone(), config.acl, config.tokens);
     let (acl, parked) = (Arc::new(acl), Arc::new(Parked::new(config.parked_max, config.account)));
-    let (base, cache) =
-        ((local.clone(), store.clone(), workers.clone()), AnswerCache::new(config.cached_answer_bytes_max));
-    let reads = Reads::new(base, role.clone(), acl.clone(), parked.clone(), cache, autopilot.clone());
+    let cache = AnswerCache::new(config.cached_answer_bytes_max);
+    let reads = Arc::new(Reads::new(base.clone(), role.clone(), acl.clone(), parked.clone(), cache, autopilot.clone()));
     let writes = Writes { store: store.clone(), workers: workers.clone(), role: role.clone(), acl: acl.clone() };
     let ca = Ca {
         local: local.clone(),
@@ -111,12 +111,15 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     let tombstone_ttl = Duration::from_millis(config.tombstone_ttl_ms);
     let leader =
         LeaderState::new(local.clone(), store.clone(), role.clone(), config.registration, autopilot, tombstone_ttl);
-    let pool = Pool::new(local.clone(), store.clone(), workers.clone(), acl.clone(), parked.clone(), gossip);
+    let pool = Arc::new(Pool::new(base.clone(), acl.clone(), parked.clone(), gossip, config.wan));
+    let datacenters =
+        Datacenters::new(base, role.clone(), acl.clone(), reads.clone(), parked.clone(), pool.clone(), metrics);
     Ok(Node {
         acl_writer: AclWriter::new(acl.clone(), config.web),
-        reads: Arc::new(reads),
+        reads,
         leader: Arc::new(leader),
-        pool: Arc::new(pool),
+        pool,
+        datacenters: Arc::new(datacenters),
         restore_step_bytes: config.restore_step_bytes,
         local,
         store,
@@ -131,9 +134,10 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
 
 /// Starts what runs beside a server.
 #[inline(never)]
-fn spawn_tasks(node: &Node, duties: Vec<Arc<dyn Duty>>) {
+fn spawn_tasks(node: &Node, mut duties: Vec<Arc<dyn Duty>>) {
     let Some(server) = node.role.server() else { return };
     let (host, acl, gossip) = (&node.local.host, node.acl.clone(), node.pool.gossip.clone());
+    duties.push(node.datacenters.clone());
     host.spawn(run_duties(node.leader.clone(), server.clone(), acl, gossip, node.parked.clone(), duties));
     host.spawn(end_waits_when_lost(Arc::downgrade(server), node.parked.clone()));
     host.spawn(Server::catch_up(Arc::downgrade(server)));

@@ -175,11 +175,12 @@ async fn an_answer_that_may_lack_something_counts_only_for_those_who_came_before
         filter: Default::default(),
     };
     let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
-    let seen = client(&node).current(Caller::anonymous(), ask.clone()).await.expect("an answer").answer.index;
+    let seen = client(&node).queries.current(Caller::anonymous(), ask.clone()).await.expect("an answer").answer.index;
     servers.delay.send_replace(Duration::from_secs(1));
     let wait = async || {
         let wait = Wait { seen, at_most: Duration::from_mins(1) };
-        let answered = client(&node).wait(Caller::anonymous(), ask.clone(), wait).await.expect("an answer");
+        let answered =
+            client(&node).queries.wait("".into(), Caller::anonymous(), ask.clone(), wait).await.expect("an answer");
         let Answer::Instances(found) = &answered.answer.answer else { panic!("{answered:?}") };
         found.len()
     };

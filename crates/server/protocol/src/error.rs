@@ -32,9 +32,20 @@ pub enum ReadError {
 /// Why a request was not answered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The request is for a different datacenter, which can't be reached from here.
+    /// The request is for a datacenter that is not known here.
     #[error("No path to datacenter")]
     NoPath,
+    /// A different datacenter did not answer. No local server would do better.
+    #[error("{0}")]
+    Remote(String),
+    /// Too many requests are in flight to a datacenter. Nothing was sent.
+    #[error("{0}")]
+    LinkBusy(String),
+    /// Only the primary datacenter may do this. Nothing was changed.
+    #[error(
+        "the primary datacenter is moving, or the datacenters disagree on primary_datacenter; see quorate operator datacenters"
+    )]
+    NotPrimary,
     /// The state did not answer the operation. The error says whether it may still have been carried out.
     #[error(transparent)]
     NotWritten(#[from] ProposeError),
@@ -95,6 +106,11 @@ impl Refusal {
     /// The error of a node that runs without gossip.
     pub fn no_pool() -> Self {
         Self::Other("this agent has no gossip pool".to_owned())
+    }
+
+    /// The error for a reply of the wrong kind. It is not logged, because it may hold keys.
+    pub fn wrong_reply() -> Self {
+        Self::Other("a server gave an answer that does not belong to the request".to_owned())
     }
 
     /// The error while the node is shutting down.

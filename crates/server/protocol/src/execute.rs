@@ -28,6 +28,11 @@ pub struct Execute {
 }
 
 impl Execute {
+    /// The same for a different datacenter, where the nodes and addresses of this one mean nothing.
+    pub fn for_remote(&self) -> Self {
+        Self { near: "_ip".into(), address: None, ..self.clone() }
+    }
+
     /// Runs the query that the name was resolved to. `seed` orders the instances that are equally near, and `shows`
     /// leaves out those that the caller may not see.
     pub fn run(
@@ -53,7 +58,7 @@ impl Execute {
         });
         instances.truncate(self.limit.unwrap_or(usize::MAX));
         let (service, peer) = (selector.service.clone(), selector.peer.clone());
-        Ok(Execution { service, peer, dns_ttl: query.dns_ttl.clone(), instances })
+        Ok(Execution { service, peer, dns_ttl: query.dns_ttl.clone(), instances, datacenter: None, failovers: 0 })
     }
 
     /// The node whose neighbours come first.

@@ -17,17 +17,20 @@ pub mod codec;
 mod error;
 mod events;
 mod execute;
+mod federation;
 mod freshness;
 pub mod message;
 mod permissions;
 mod pool;
 mod query;
+mod replication;
 mod request;
 mod retry;
 mod selection;
 mod served;
 mod status;
 pub mod tags;
+pub mod translate;
 mod txn;
 
 pub use caller::Caller;
@@ -35,6 +38,9 @@ pub use certificates::{Applicant, CaRequest, CertificateNames, Grant};
 pub use error::{Busy, Outcome, ProposeError, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};
 pub use execute::Execute;
+pub use federation::{
+    Amendment, FederationReply, FederationRequest, Heartbeat, LinkState, LinkStatus, ReplicationStatus,
+};
 pub use freshness::{Consistency, Freshness};
 pub use permissions::{
     ACLS_TAG, Access, AclFilter, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Permissions, Resource,
@@ -48,6 +54,7 @@ pub use query::{
 };
 pub use quorate_consensus::{BoxFuture, Member, NodeId, Progress, Role};
 pub use quorate_gossip::KeyReport;
+pub use replication::{Delta, Pull, Update};
 pub use request::{
     AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
     StatusFreshness, Wait,

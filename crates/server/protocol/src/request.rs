@@ -21,6 +21,7 @@ use crate::caller::Caller;
 use crate::certificates::{CaRequest, Grant};
 use crate::events::{Event, EventList};
 use crate::execute::Execute;
+use crate::federation::{FederationReply, FederationRequest};
 use crate::freshness::{Consistency, Freshness};
 use crate::permissions::Holder;
 use crate::pool::{PoolReply, PoolRequest};
@@ -51,6 +52,11 @@ impl Request {
     pub fn by(caller: Caller, body: Body) -> Self {
         Self { datacenter: "".into(), caller, client: None, body }
     }
+
+    /// The same request to this datacenter.
+    pub fn to(self, datacenter: &str) -> Self {
+        Self { datacenter: datacenter.into(), ..self }
+    }
 }
 
 /// What is asked.
@@ -74,7 +80,7 @@ pub enum Body {
     Status(StatusFreshness),
     /// The number of entries of each kind. Answered by [`Reply::Counts`].
     Counts,
-    /// The datacenters that can be asked. Answered by [`Reply::Datacenters`].
+    /// The datacenters that can be asked: this one, then the others by distance. Answered by [`Reply::Datacenters`].
     Datacenters,
     /// The read index for a read of this consistency. Servers ask the leader. Answered by [`Reply::ReadIndex`].
     ReadIndex(Consistency),
@@ -104,6 +110,8 @@ pub enum Body {
     Logout,
     /// A message from a server to the leader's failover controller. Answered by [`Reply::Control`].
     Control(Bytes),
+    /// A request about several datacenters.
+    Federation(Box<FederationRequest>),
 }
 
 /// A step of logging in.
@@ -258,6 +266,27 @@ pub enum Reply {
     AuthUrl(Secret),
     /// What the controller answered.
     Control(Bytes),
+    /// Something about several datacenters.
+    Federation(Box<FederationReply>),
+}
+
+impl From<FederationRequest> for Body {
+    fn from(request: FederationRequest) -> Self {
+        Self::Federation(Box::new(request))
+    }
+}
+
+impl From<FederationReply> for Reply {
+    fn from(reply: FederationReply) -> Self {
+        Self::Federation(Box::new(reply))
+    }
+}
+
+impl Reply {
+    /// Its content, if it is about several datacenters.
+    pub fn into_federation(self) -> Option<FederationReply> {
+        if let Self::Federation(reply) = self { Some(*reply) } else { None }
+    }
 }
 
 /// The answer to a query.

@@ -27,6 +27,7 @@ impl Effect {
         match body {
             Body::Ask(_) | Body::Explain(..) | Body::Execute(..) | Body::Resolve => Self::Query,
             Body::Txn(txn) if !txn.writes => Self::Idempotent,
+            Body::Federation(request) if request.repeats_safely() => Self::Idempotent,
             Body::RenewSession(_)
             | Body::Events(_)
             | Body::Save(_)
@@ -46,6 +47,7 @@ impl Effect {
             | Body::Acl(_)
             | Body::Login(_)
             | Body::Logout
+            | Body::Federation(_)
             | Body::Control(_) => Self::Write,
         }
     }
@@ -88,6 +90,9 @@ impl Retry {
             )
             | Refusal::NotRead(ReadError::TooManyWatches(_))
             | Refusal::NoPath
+            | Refusal::Remote(_)
+            | Refusal::LinkBusy(_)
+            | Refusal::NotPrimary
             | Refusal::Filter(_)
             | Refusal::NoRoom(_)
             | Refusal::Busy(_)

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-use quorate_gossip::pool::{CLUSTER_TAG as CLUSTER, ID_TAG as ID};
+use quorate_gossip::pool::{CLUSTER_TAG as CLUSTER, DATACENTER_TAG as DATACENTER, ID_TAG as ID};
 use quorate_gossip::wire::serf::Status;
 use quorate_state::Format;
 use uuid::Uuid;
@@ -18,7 +18,6 @@ pub type Tags = BTreeMap<String, String>;
 pub(crate) const PROGRAM: &str = "quorate";
 /// Consul's tag for a server that forms a cluster alone.
 const ALONE: &str = "bootstrap";
-const DATACENTER: &str = "dc";
 const EXPECTED: &str = "expect";
 const FORMAT: &str = "format";
 const PORT: &str = "port";
@@ -28,6 +27,36 @@ pub const ROLE: &str = "role";
 /// Follows the datacenter's name on the wire. Consul refuses members of other datacenters and logs the name, so this
 /// keeps us out of its pools and tells its operator why. Nobody else gets to see it.
 const NOT_CONSUL: &str = " (of Quorate, not Consul)";
+
+/// Follows the role on the wire of the WAN pool. That keeps the two kinds of pool apart, and us out of Consul's WAN pool.
+const IN_WAN: &str = " (WAN, of Quorate)";
+
+/// The tag in the LAN pool with a server's port in the WAN pool.
+pub const WAN_PORT: &str = "wan_join_port";
+
+/// The tag in the WAN pool with the id of a server's federation.
+pub const FEDERATION: &str = "federation";
+
+/// The datacenter of a member of the WAN pool, or why it doesn't belong there.
+pub fn wan_datacenter<'a>(name: &str, tags: &'a Tags) -> Result<&'a str, String> {
+    let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
+    let datacenter = tag(DATACENTER).trim_end_matches(NOT_CONSUL);
+    if tag(PROGRAM).is_empty() {
+        Err(format!("Member '{name}' is not a server of Quorate"))
+    } else if tag(ROLE).strip_suffix(IN_WAN) != Some(SERVER) {
+        Err(format!("Member '{name}' is not a server in a WAN pool; join a server's ports.serf_wan"))
+    } else if !is_datacenter_name(datacenter) {
+        Err(format!("{datacenter:?} is not the name of a datacenter"))
+    } else {
+        Ok(datacenter)
+    }
+}
+
+/// Whether a datacenter can have this name.
+pub fn is_datacenter_name(name: &str) -> bool {
+    !name.is_empty()
+        && name.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || matches!(it, b'-' | b'_'))
+}
 
 /// The role of servers.
 pub const SERVER: &str = "consul";
@@ -65,8 +94,10 @@ pub struct Member {
 impl From<&quorate_gossip::pool::Member> for Member {
     fn from(member: &quorate_gossip::pool::Member) -> Self {
         let mut tags = member.tags();
-        if let Some(datacenter) = tags.get_mut(DATACENTER) {
-            datacenter.truncate(datacenter.trim_end_matches(NOT_CONSUL).len());
+        for (name, suffix) in [(DATACENTER, NOT_CONSUL), (ROLE, IN_WAN)] {
+            if let Some(value) = tags.get_mut(name) {
+                value.truncate(value.trim_end_matches(suffix).len());
+            }
         }
         Self {
             name: member.name().to_string(),
@@ -93,6 +124,11 @@ impl Member {
     /// Whether it is a Quorate agent, rather than a plain serf agent.
     pub fn is_agent(&self) -> bool {
         self.tags.contains_key(PROGRAM)
+    }
+
+    /// Its datacenter.
+    pub fn datacenter(&self) -> &str {
+        self.tags.get(DATACENTER).map_or("", String::as_str)
     }
 
     /// Its id, if it has a valid one.
@@ -209,6 +245,15 @@ impl Own {
         tags
     }
 
+    /// The tags of this server in the WAN pool.
+    pub fn wan_tags(&self, federation: Option<Uuid>) -> Tags {
+        let mut tags = self.tags();
+        tags.remove(WAN_PORT);
+        tags.insert(ROLE.to_owned(), format!("{SERVER}{IN_WAN}"));
+        tags.extend(federation.map(|id| (FEDERATION.to_owned(), id.to_string())));
+        tags
+    }
+
     /// Whether a member with these tags may be in the pool of this node, which belongs to cluster `own`. The error is a
     /// sentence for both logs. `address` is the member's advertised address.
     pub fn admit(&self, name: &str, address: IpAddr, tags: &Tags, own: Option<Uuid>) -> Result<(), String> {
@@ -219,6 +264,9 @@ impl Own {
             }
             // A plain serf agent takes part in gossip only.
             return Ok(());
+        }
+        if tag(ROLE).ends_with(IN_WAN) {
+            return Err(format!("{name:?} at {address} is in a WAN pool, and this is a LAN pool; check the port"));
         }
         let (there, here) = (tag(DATACENTER).trim_end_matches(NOT_CONSUL), &self.datacenter);
         if there != here {

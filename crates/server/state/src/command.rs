@@ -6,8 +6,8 @@ use uuid::Uuid;
 
 use crate::record::Record;
 use crate::{
-    AclOperation, Autopilot, BuiltInCa, Check, Format, Index, Key, Node, NodeCoordinate, PreparedQuery, Service,
-    Session, SessionId, parse_id,
+    AclOperation, Autopilot, BuiltInCa, Check, FederationOperation, Format, Index, Key, Node, NodeCoordinate,
+    PreparedQuery, Service, Session, SessionId, parse_id,
 };
 
 /// One entry of the log.
@@ -64,6 +64,8 @@ pub enum Operation {
     /// Change documents. Exists since format 6. Answered with [`crate::Response::Flag`]: whether they were still as the
     /// proposer knew them.
     Documents(Box<DocumentChange>),
+    /// Change this datacenter's part in a federation. Exists since format 7.
+    Federation(Box<FederationOperation>),
 }
 
 /// A change of the documents, in which the failover controller keeps its data. The state doesn't look into them.
@@ -119,6 +121,27 @@ pub enum KeyVerb {
     CheckSession(SessionReference),
     /// Fail if the key exists.
     CheckNotExists,
+}
+
+impl KeyVerb {
+    /// Whether it can change anything.
+    pub fn writes(&self) -> bool {
+        match self {
+            Self::Set(_)
+            | Self::Cas(..)
+            | Self::Lock(..)
+            | Self::Unlock(..)
+            | Self::Delete
+            | Self::DeleteCas(_)
+            | Self::DeleteTree => true,
+            Self::Get
+            | Self::GetOrEmpty
+            | Self::GetTree
+            | Self::CheckIndex(_)
+            | Self::CheckSession(_)
+            | Self::CheckNotExists => false,
+        }
+    }
 }
 
 /// A session as a client names it. It may not even be a UUID, in which case no session matches.

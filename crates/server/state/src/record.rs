@@ -5,8 +5,8 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    AclEntry, Autopilot, BuiltInCa, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session,
-    Topic,
+    AclEntry, Autopilot, BuiltInCa, Change, Check, FederationMember, Feed, Index, Key, KeyEntry, Node, NodeCoordinate,
+    PreparedQuery, Replica, Revocation, Service, Session, Topic,
 };
 
 /// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
@@ -51,6 +51,21 @@ pub enum Record {
     Document(Key, Arc<[u8]>),
     /// The index at which a document was last written or deleted.
     DocumentsChanged(Index),
+    /// Something about other datacenters. Exists since format 7.
+    Federation(Box<FederationRecord>),
+}
+
+/// Something about other datacenters. It belongs to the cluster, so archives don't have it.
+#[derive(Clone, Debug, PartialEq)]
+pub enum FederationRecord {
+    /// This datacenter and its federation.
+    Member(FederationMember),
+    /// A copy.
+    Replica(Feed, Replica),
+    /// The next step of an unfinished update of a copy.
+    Step(Feed, Arc<[Change]>),
+    /// A token that was revoked at an index.
+    Revoked(Revocation, Index),
 }
 
 /// The number of an encoding of commands and records, on disk and between servers. Higher ones can express more.
@@ -60,7 +75,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 6;
+pub const FORMAT_NEWEST: Format = 7;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::apply::Staging;
-use crate::{Header, Index, Key, KeyEntry, Record, SessionId, State, Topic};
+use crate::{AclEntry, Header, Index, Key, KeyEntry, Record, SessionId, State, Topic};
 
 impl State {
     /// All records, including those of an unfinished restore. Nodes come before what is on them.
@@ -29,6 +29,7 @@ impl State {
             acl,
             ca,
             documents,
+            federated,
             marks: _,
             staging: _,
         } = self;
@@ -45,6 +46,7 @@ impl State {
             .chain(ca.iter().cloned().map(Record::Ca))
             .chain(documents.contents.iter().map(|(key, content)| Record::Document(key.clone(), content.clone())))
             .chain(documents.changed.map(Record::DocumentsChanged))
+            .chain(federated.records().map(|record| Record::Federation(Box::new(record))))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
@@ -161,6 +163,7 @@ impl StateBuilder {
             Record::Ca(saved) => self.state.ca = Some(saved),
             Record::Document(key, content) => drop(self.state.documents.contents.insert(key, content)),
             Record::DocumentsChanged(index) => self.state.documents.changed = Some(index),
+            Record::Federation(record) => Arc::make_mut(&mut self.state.federated).push(*record),
             Record::LockDelay(key, until_ms) => keys.delay(key, until_ms),
             Record::Mark(topic, index) => self.marks.push((topic, index)),
             Record::Staging(id, steps) => {
@@ -223,7 +226,11 @@ impl StateBuilder {
             state.queries.remove(id);
         }
         for missing in state.acl.missing() {
-            Arc::make_mut(&mut state.acl).release(&missing);
+            // In a federation, a global token's auth method may be in a different datacenter.
+            let copies = if state.federation().is_some() { state.acl.global_tokens_of(&missing) } else { Vec::new() };
+            let acl = Arc::make_mut(&mut state.acl);
+            acl.release(&missing);
+            copies.into_iter().for_each(|token| acl.put(AclEntry::Token(token)));
         }
         state
     }
@@ -238,7 +245,12 @@ fn carried_index(record: &Record) -> Index {
         | Record::AclBootstrap(index)
         | Record::DocumentsChanged(index) => return *index,
         Record::Coordinate(coordinate) => return coordinate.modified,
-        Record::LockDelay(..) | Record::Staging(..) | Record::Staged(_) | Record::Ca(_) | Record::Document(..) => {
+        Record::LockDelay(..)
+        | Record::Staging(..)
+        | Record::Staged(_)
+        | Record::Ca(_)
+        | Record::Document(..)
+        | Record::Federation(_) => {
             return 0;
         }
         Record::Key(_, entry) => entry.stamp,

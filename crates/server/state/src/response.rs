@@ -59,6 +59,9 @@ pub enum Refusal {
     /// A lock verb named a session that doesn't exist.
     #[error("invalid session {}", quote(.0))]
     InvalidSession(String),
+    /// Only the primary datacenter may write this.
+    #[error("this datacenter is not the primary")]
+    NotPrimary,
     /// Any other reason, worded as clients expect.
     #[error("{0}")]
     Invalid(String),

@@ -1,6 +1,6 @@
 //! The state: its tables and its header.
 //!
-//! There are seven families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
+//! There are eight families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
 //! when each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
 //! new clone after each batch.
 
@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::apply::Staging;
 use crate::marks::Marks;
-use crate::tables::{Acl, Catalog, Coordinates, Documents, Keys, Queries, Sessions};
+use crate::tables::{Acl, Catalog, Coordinates, Documents, Federated, Keys, Queries, Sessions};
 use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Topic};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
@@ -30,6 +30,7 @@ pub struct State {
     /// `None` until a client agent has asked for a certificate.
     pub(crate) ca: Option<Arc<BuiltInCa>>,
     pub(crate) documents: Documents,
+    pub(crate) federated: Arc<Federated>,
     pub(crate) marks: Marks,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
@@ -50,6 +51,7 @@ impl PartialEq for State {
             && self.acl == other.acl
             && self.ca == other.ca
             && self.documents == other.documents
+            && self.federated == other.federated
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
             && own(self) == own(other)

@@ -60,6 +60,10 @@ pub enum Topic {
     Rules,
     /// All auth methods and binding rules.
     Logins,
+    /// The federation.
+    Federation,
+    /// How far the copies from other datacenters are.
+    Replicas,
 }
 
 impl Topic {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use super::Pool;
-use super::config::{CLUSTER_TAG, ID_TAG};
+use super::config::{CLUSTER_TAG, DATACENTER_TAG, ID_TAG};
 use crate::swim::{Others, Owner, Profile, Refused};
 use crate::wire::message::{Alive, Condition, Exchange};
 use crate::wire::serf::{Status, Tags, decode_tags, find_tag};
@@ -31,7 +31,7 @@ pub(super) fn owner(admit: Box<Admit>) -> Owner {
     let admit = move |alive: &Alive, others: Others<'_>| {
         let tags = decode_tags(&alive.meta).map_err(|error| format!("its tags can't be read: {error}"))?;
         admit(Candidate { name: &alive.node, address: alive.address, tags: &tags })?;
-        tags.get(CLUSTER_TAG).map_or(Ok(()), |cluster| check_cluster(cluster, others))
+        tags.get(CLUSTER_TAG).map_or(Ok(()), |cluster| check_cluster(cluster, tags.get(DATACENTER_TAG), others))
     };
     let is_same = |known: &Profile, alive: &Alive| id(&known.meta).is_some_and(|known| id(&alive.meta) == Some(known));
     Owner { admit: Box::new(admit), is_same: Box::new(is_same), ..Owner::default() }
@@ -41,9 +41,10 @@ fn id(meta: &[u8]) -> Option<String> {
     find_tag(meta, ID_TAG).filter(|id| !id.is_empty())
 }
 
-/// Compares with the first member that names its cluster. The rest were already compared with that member.
-fn check_cluster(cluster: &str, mut others: Others<'_>) -> Result<(), String> {
-    match (&mut others).find_map(|other| Some((other, find_tag(&other.meta, CLUSTER_TAG)?))) {
+/// Compares with the first member of its datacenter that names its cluster. The rest were already compared with that member.
+fn check_cluster(cluster: &str, datacenter: Option<&String>, others: Others<'_>) -> Result<(), String> {
+    let mut neighbours = others.filter(|other| find_tag(&other.meta, DATACENTER_TAG).as_ref() == datacenter);
+    match neighbours.find_map(|other| Some((other, find_tag(&other.meta, CLUSTER_TAG)?))) {
         Some((Profile { node, address, .. }, here)) if here != cluster => {
             Err(format!("it belongs to a different cluster ({cluster}) than {node:?} at {address} ({here})"))
         }

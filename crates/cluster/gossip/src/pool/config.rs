@@ -29,6 +29,9 @@ pub const ID_TAG: &str = "id";
 /// The tag in which a member may name its cluster. Members that name different ones are kept apart.
 pub const CLUSTER_TAG: &str = "cluster";
 
+/// The tag in which a member may name its datacenter. Each datacenter in a pool has a cluster of its own.
+pub const DATACENTER_TAG: &str = "dc";
+
 impl Default for Config {
     fn default() -> Self {
         Self {

@@ -70,6 +70,14 @@ impl Pool {
         self.settle(now);
     }
 
+    /// See [`Gossip::expel`](crate::Gossip::expel).
+    pub fn expel(&mut self, now: Duration, node: &Name) {
+        self.swim.declare_left(now, node);
+        self.settle(now);
+        self.swim.forget(now, node);
+        self.settle(now);
+    }
+
     /// When this member first joins, it will also hear earlier events, as far as the others remember them.
     pub fn want_history(&mut self) {
         self.knows_events = true;

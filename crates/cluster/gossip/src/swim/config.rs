@@ -88,6 +88,19 @@ pub struct InvalidConfig {
 }
 
 impl Config {
+    /// The defaults between datacenters: those of Consul's `gossip_wan`.
+    pub fn wan() -> Self {
+        Self {
+            gossip_interval: Duration::from_millis(500),
+            probe_interval: Duration::from_secs(5),
+            probe_timeout: Duration::from_secs(3),
+            suspicion_mult: 6,
+            push_pull_interval: Duration::from_secs(60),
+            gossip_to_the_dead_time: Duration::from_secs(60),
+            ..Self::default()
+        }
+    }
+
     /// Checks that each setting is in its range.
     pub fn check(&self) -> Result<(), InvalidConfig> {
         let (ms, second, hour) = (Duration::from_millis, Duration::from_secs(1), Duration::from_hours(1));

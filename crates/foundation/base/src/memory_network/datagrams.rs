@@ -34,7 +34,7 @@ impl MemoryDatagrams {
             return Err(rustix::io::Errno::MSGSIZE.into());
         }
         let datagram: Datagram = (bytes.into(), self.address);
-        for delay in self.network.datagram_delays() {
+        for delay in self.network.datagram_delays(self.address.ip(), to.ip()) {
             let Ok(permit) = self.in_flight.clone().try_acquire_owned() else { break };
             let (network, datagram) = (self.network.clone(), datagram.clone());
             #[allow(clippy::disallowed_methods, reason = "a datagram in flight outlives the crash of its sender")]

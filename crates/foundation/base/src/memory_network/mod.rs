@@ -70,6 +70,11 @@ impl MemoryNetwork {
         self.lock().rules.weather = weather;
     }
 
+    /// Makes every message in one direction take this much longer.
+    pub fn set_distance(&self, from: IpAddr, to: IpAddr, delay: Duration) {
+        self.lock().rules.distances.insert((from, to), delay);
+    }
+
     /// Cuts one direction.
     pub fn cut(&self, from: IpAddr, to: IpAddr) {
         self.lock().rules.cut.insert((from, to));
@@ -89,13 +94,13 @@ impl MemoryNetwork {
 /// How messages travel.
 impl MemoryNetwork {
     /// The delays of all copies of a datagram sent now; empty if it is lost.
-    fn datagram_delays(&self) -> Vec<Duration> {
-        self.lock().rules.delays()
+    fn datagram_delays(&self, from: IpAddr, to: IpAddr) -> Vec<Duration> {
+        self.lock().rules.delays(from, to)
     }
 
     /// The delay of bytes sent now on a connection.
-    fn stream_delay(&self) -> Duration {
-        self.datagram_delays().first().copied().unwrap_or(RESEND_AFTER)
+    fn stream_delay(&self, from: IpAddr, to: IpAddr) -> Duration {
+        self.datagram_delays(from, to).first().copied().unwrap_or(RESEND_AFTER)
     }
 
     /// Whether this direction is cut.
@@ -111,7 +116,7 @@ impl MemoryNetwork {
 
     /// Waits until bytes sent now on a connection get through.
     async fn transmit(&self, from: IpAddr, to: IpAddr) {
-        sleep(self.stream_delay()).await;
+        sleep(self.stream_delay(from, to)).await;
         while self.is_cut_either_way(from, to) {
             sleep(RESEND_AFTER).await;
         }

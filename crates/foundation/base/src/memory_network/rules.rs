@@ -1,6 +1,6 @@
 //! The rules of a network: how long messages take, which ones are lost, and which directions are cut.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::Range;
 use std::time::Duration;
@@ -35,18 +35,21 @@ pub(super) struct Rules {
     pub(super) weather: Weather,
     /// The directions that carry nothing.
     pub(super) cut: BTreeSet<(IpAddr, IpAddr)>,
+    /// What some directions add to every delay.
+    pub(super) distances: BTreeMap<(IpAddr, IpAddr), Duration>,
 }
 
 impl Rules {
     pub(super) fn new(seed: u64) -> Self {
-        Self { random: SplitMix64::new(seed), weather: Weather::FAIR, cut: BTreeSet::new() }
+        Self { random: SplitMix64::new(seed), weather: Weather::FAIR, cut: BTreeSet::new(), distances: BTreeMap::new() }
     }
 
     /// The delays of all copies of a message sent now; empty if it is lost.
-    pub(super) fn delays(&mut self) -> Vec<Duration> {
+    pub(super) fn delays(&mut self, from: IpAddr, to: IpAddr) -> Vec<Duration> {
+        let distance = self.distances.get(&(from, to)).copied().unwrap_or_default();
         let is_lost = self.happens(self.weather.lost_per_mille);
         let copies = if is_lost { 0 } else { 1 + usize::from(self.happens(self.weather.repeated_per_mille)) };
-        (0..copies).map(|_| self.delay()).collect()
+        (0..copies).map(|_| distance + self.delay()).collect()
     }
 
     fn delay(&mut self) -> Duration {

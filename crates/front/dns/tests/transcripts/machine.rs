@@ -10,12 +10,14 @@
 //!                                what a recursor says about a name; NXDOMAIN instead of a type if it does not exist
 //!     ask NAME TYPE [tcp] [edns=SIZE] [subnet=HEX] [version=N] [class=N] [norec]
 //!     send HEX [tcp]             a raw message
+//!     remote LABEL NAME DC [MISSING]  that label leads to the node or service NAME, as if it were in DC
 //!     forget                     from now on this is a client agent, which learns from servers what it needs
 
 use std::net::IpAddr;
 
 use quorate_dns::{
-    Executed, Foreign, Outcome, RecursorStrategy, Responder, Settings, Shuffle, Source, Transport, WithQueries, Zone,
+    Executed, Fetched, Foreign, Outcome, RecursorStrategy, RemoteName, RemoteSubject, Responder, Settings, Shuffle,
+    Source, Transport, WithQueries, Zone,
 };
 use quorate_node::{Subject, Templates};
 use quorate_protocol::Execute;
@@ -33,6 +35,8 @@ pub(crate) struct Machine {
     log_index: u64,
     settings: Settings,
     foreign: Foreign,
+    /// What other datacenters say.
+    remote: Vec<(RemoteName, Fetched)>,
     /// What a client agent knows.
     known: Option<Vec<Subject>>,
 }
@@ -77,6 +81,7 @@ impl Machine {
             }
             "ask" => return Some(self.send(&query(&words), &words)),
             "send" => return Some(self.send(&hex(words[0]), &words)),
+            "remote" => self.remote(&words),
             "forget" => self.known = Some(Vec::new()),
             other => panic!("no command: {other}"),
         }
@@ -160,6 +165,23 @@ impl Machine {
         self.carry_out(Operation::QueryCreate(query.into()));
     }
 
+    fn remote(&mut self, words: &[&str]) {
+        let (name, mut query) = (words[1], PreparedQuery::default());
+        query.selector.service = name.into();
+        let mut found = Execute::default().run(&query, &self.state, 7, |_| true).expect("a small answer");
+        found.datacenter = Some(words[2].into());
+        let nothing = Fetched { missing: words[3..].iter().map(|name| (*name).into()).collect(), ..Fetched::default() };
+        let instances = Fetched { found: vec![found], ..nothing.clone() };
+        let known = [
+            (RemoteSubject::Datacenter, Fetched { exists: true, ..Fetched::default() }),
+            (RemoteSubject::Node(name.into()), Fetched { node: self.state.node(name).cloned(), ..nothing }),
+            (RemoteSubject::Service(name.into(), None), instances.clone()),
+            (RemoteSubject::Query(name.into()), instances),
+        ];
+        self.remote
+            .extend(known.map(|(subject, fetched)| (RemoteName { datacenter: words[0].into(), subject }, fetched)));
+    }
+
     fn execute(&self, execute: Execute) -> Executed {
         let query = Templates::default().resolve(&self.state, &execute.name).expect("a valid query");
         let found = query.map(|query| execute.run(&query, &self.state, 7, |_| true).expect("a small answer").into());
@@ -186,7 +208,7 @@ impl Machine {
         let outcome = loop {
             let parts = self.known.as_ref().map(|known| Parts(&self.state, known));
             let source: &dyn Source = parts.as_ref().map_or(&self.state, |parts| parts);
-            let source = WithQueries(source, &executed);
+            let source = WithQueries(source, &executed, &self.remote);
             match (responder.respond(&source, packet, transport, &self.foreign, &mut out), &mut self.known) {
                 (Outcome::Learn(subjects), Some(known)) => {
                     learnt += &format!("learns {subjects:?}\n");
@@ -200,6 +222,7 @@ impl Machine {
             + &match outcome {
                 Outcome::Learn(subjects) => panic!("a whole state lacks {subjects:?}"),
                 Outcome::Execute(execute) => panic!("{execute:?} did not run"),
+                Outcome::Fetch(name) => panic!("{name:?} is neither known nor unknown"),
                 Outcome::Answered(_) => print::answer(&out),
                 Outcome::Ignored => "no answer\n".to_owned(),
                 Outcome::Forward => "to a recursor\n".to_owned(),

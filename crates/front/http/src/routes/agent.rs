@@ -26,7 +26,7 @@ async fn agent_self(call: Call) -> Result<Outcome, Refused> {
     let answer = api::AgentSelf {
         config: api::AgentConfig {
             datacenter: datacenter.into(),
-            primary_datacenter: datacenter.into(),
+            primary_datacenter: call.server.node.primary_datacenter().into(),
             node_name: (&*settings.node_name).into(),
             node_id: (&*settings.node_id).into(),
             revision: (&*settings.revision).into(),
@@ -71,7 +71,7 @@ fn debug_config(
         ("MaxQueryTime", json!(go_text(terms.wait_max))),
         ("NodeID", json!(settings.node_id)),
         ("NodeName", json!(settings.node_name)),
-        ("PrimaryDatacenter", json!(datacenter)),
+        ("PrimaryDatacenter", json!(call.server.node.primary_datacenter())),
         ("Revision", json!(settings.revision)),
         ("SerfAdvertiseAddrLAN", json!(member.map(|member| format!("tcp://{}", member.address)).unwrap_or_default())),
         ("SerfPortLAN", json!(settings.gossip_port)),

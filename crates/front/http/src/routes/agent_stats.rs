@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
-use quorate_protocol::{PoolMember, PoolStatistics, Role, Status};
+use quorate_protocol::{PoolMember, PoolReply, PoolRequest, PoolStatistics, Role, Status};
 
+use super::pool::ask_wan;
 use super::status::own_status;
 use crate::call::Call;
 use crate::reply::Refused;
@@ -38,7 +39,10 @@ pub(super) async fn stats(
         true => {
             let status = own_status(call).await?;
             let is_first = member.is_some_and(|member| member.tags.contains_key("bootstrap"));
-            parts.push(("consul", server(call, &status, is_first)));
+            parts.push(("consul", server(call, &status, is_first, call.datacenters().await?.len())));
+            if let Some(PoolReply::Statistics(wan)) = ask_wan(call, PoolRequest::Statistics).await? {
+                parts.push(("serf_wan", serf(&wan)));
+            }
             parts.push(("raft", raft(&status, call.server.node.last_contact())));
         }
         false => parts.push(("consul", client(call, pool))),
@@ -96,11 +100,11 @@ fn acl(call: &Call) -> String {
     if call.server.node.acl().is_some() { "enabled" } else { "disabled" }.to_owned()
 }
 
-fn server(call: &Call, status: &Status, is_first: bool) -> Texts {
+fn server(call: &Call, status: &Status, is_first: bool, datacenters: usize) -> Texts {
     part([
         ("acl", acl(call)),
         ("bootstrap", is_first.to_string()),
-        ("known_datacenters", "1".into()),
+        ("known_datacenters", datacenters.to_string()),
         ("leader", status.leads().to_string()),
         ("leader_addr", status.leader().map(|leader| leader.address.clone()).unwrap_or_default()),
         ("server", "true".into()),

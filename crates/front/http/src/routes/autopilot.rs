@@ -76,7 +76,14 @@ async fn servers(call: &Call) -> Result<(ClusterHealth, Vec<Known>), Refused> {
     };
     let (together, mut known) = (ClusterHealth::of(&servers), Vec::new());
     for server in servers {
-        let member = member_named(call, &server.name).await?;
+        let member = match call.remote_datacenter() {
+            None => member_named(call, &server.name).await?,
+            // This agent's pool doesn't have it. Every release reports the same version of the API.
+            Some(_) => member_named(call, call.server.node.name()).await?.map(|own| PoolMember {
+                presence: if server.alive { Presence::Alive } else { Presence::Failed },
+                ..own
+            }),
+        };
         known.push((server, member));
     }
     Ok((together, known))
@@ -181,7 +188,11 @@ fn view(
 async fn metadata(call: &Call, node: &str) -> Result<BTreeMap<String, String>, Refused> {
     let query = Query::NodeEntries(node.into());
     let ask = quorate_protocol::Ask { query, consistency: Consistency::STALE, wait: None, near: None };
-    match call.ask_itself(Body::Ask(ask)).await? {
+    let reply = match call.remote_datacenter() {
+        Some(_) => call.serve_now(Body::Ask(ask)).await?,
+        None => call.ask_itself(Body::Ask(ask)).await?,
+    };
+    match reply {
         Reply::Answered(answered) => match &answered.answer.answer {
             Answer::NodeEntries(entries) => Ok(entries.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default()),
             _ => Ok(BTreeMap::new()),

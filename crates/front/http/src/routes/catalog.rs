@@ -2,12 +2,12 @@
 
 use hyper::header::{AGE, HeaderValue};
 use quorate_api as api;
-use quorate_protocol::{Body, Proposal, Query, Reply};
+use quorate_protocol::{Body, Proposal, Query};
 use quorate_state::Operation;
 
 use super::narrowing::{self, Instances};
 use super::{Action, HandlerFuture, registration};
-use crate::ask::{self, Ask};
+use crate::ask::Ask;
 use crate::call::Call;
 use crate::catalog_log::Line;
 use crate::measure::{Timer, Timers};
@@ -112,11 +112,7 @@ async fn propose(
 
 async fn datacenters(call: Call) -> Result<Outcome, Refused> {
     let options = Options::of_freshness(&call.parameters, &call.head.headers)?;
-    let names = match call.serve_in("", Body::Datacenters).await.reply().await? {
-        Reply::Datacenters(names) => names,
-        other => return Err(ask::unexpected(&other)),
-    };
-    let mut reply = call.json(&names);
+    let mut reply = call.json(&call.datacenters().await?);
     if options.cached {
         reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static("HIT"));
         reply.headers_mut().insert(AGE, HeaderValue::from_static("0"));

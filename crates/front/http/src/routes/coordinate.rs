@@ -2,7 +2,9 @@
 
 use hyper::StatusCode;
 use quorate_api as api;
-use quorate_protocol::{Answer, Body, Consistency, Proposal, Query, Reply};
+use quorate_protocol::{
+    Answer, Body, Consistency, FederationReply, FederationRequest, Proposal, Query, Refusal, Reply,
+};
 use quorate_state::{NodeCoordinate, Operation};
 
 use super::status::servers_status;
@@ -11,6 +13,7 @@ use crate::ask::{self, Ask};
 use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
+use crate::views;
 
 pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as HandlerFuture);
 pub(super) const NODES: Action = Action::Ask(ask_nodes);
@@ -38,8 +41,22 @@ fn segment(call: &Call) -> Option<Box<str>> {
     call.parameters.has("segment").then(|| call.parameters.first("segment").into())
 }
 
-/// There is only this datacenter. Its servers have no other coordinates than those among all of its nodes.
 async fn datacenters(call: Call) -> Result<Outcome, Refused> {
+    let all = match call.ask_federation("", FederationRequest::Coordinates).await {
+        Err(Refusal::NoPath) => return own_servers(call).await,
+        reply => reply?,
+    };
+    let Some(FederationReply::Coordinates(all)) = all else { return Err(Refusal::wrong_reply().into()) };
+    let shown = all.iter().map(|(name, servers)| api::DatacenterCoordinates {
+        datacenter: name.into(),
+        area_id: WIDE_AREA.into(),
+        coordinates: servers.iter().map(views::coordinate).collect(),
+    });
+    Ok(Outcome::Ready(call.json(&shown.collect::<Vec<_>>())))
+}
+
+/// Without a WAN pool, the servers have no other coordinates than those among all nodes of this datacenter.
+async fn own_servers(call: Call) -> Result<Outcome, Refused> {
     let mut servers = servers_status(&call).await?.servers;
     servers.sort_by(|one, other| one.name.cmp(&other.name));
     let mut coordinates = Vec::new();

@@ -3,8 +3,9 @@
 //! A change reaches all members or names those that it did not reach. Errors have the form of Consul's, which scripts
 //! search for members.
 
+use futures_util::future::join_all;
 use quorate_api as api;
-use quorate_protocol::{KeyReport, KeyRequest, PoolReply, PoolRequest};
+use quorate_protocol::{FederationReply, FederationRequest, KeyReport, KeyRequest, PoolReply, PoolRequest, Refusal};
 
 use super::agent_services::done;
 use super::pool::{ask_pool, unexpected};
@@ -24,28 +25,27 @@ const RELAY_FACTOR_MAX: i64 = 5;
 
 async fn list(call: Call) -> Result<Outcome, Refused> {
     let relay_factor = relay_factor(&call)?;
-    check_local_only(&call, true)?;
-    let report = ask(&call, KeyRequest::List, relay_factor).await?;
+    let reports = ask(&call, KeyRequest::List, relay_factor, is_local_only(&call, true)?).await?;
     let counts = |(key, members): (String, usize)| (key.into(), members);
-    let keyring = api::Keyring {
-        wan: false,
-        datacenter: call.server.node.datacenter().into(),
+    let keyring = |(pool, report): (Pool, KeyReport)| api::Keyring {
+        wan: pool.is_wan,
+        datacenter: String::from(pool.datacenter).into(),
         segment: "".into(),
         messages: report.remarks.into_iter().map(|(name, text)| (name.to_string().into(), text.into())).collect(),
         keys: report.keys.into_iter().map(counts).collect(),
         primary_keys: report.primary_keys.into_iter().map(counts).collect(),
         num_nodes: report.members,
     };
-    Ok(Outcome::Ready(call.json(&[keyring])))
+    Ok(Outcome::Ready(call.json(&reports.into_iter().map(keyring).collect::<Vec<_>>())))
 }
 
 async fn change(mut call: Call, request: fn(String) -> KeyRequest) -> Result<Outcome, Refused> {
     let api::KeyringRequest { key } = call.take_decoded(DECODE_FAILED).await?;
     let relay_factor = relay_factor(&call)?;
-    check_local_only(&call, false)?;
+    let is_local_only = is_local_only(&call, false)?;
     let method = &call.head.method;
     tracing::info!(%method, client = %ClientAddress(call.peer), "change of the gossip keys requested over HTTP");
-    ask(&call, request(key), relay_factor).await?;
+    ask(&call, request(key), relay_factor, is_local_only).await?;
     Ok(done())
 }
 
@@ -62,8 +62,7 @@ fn relay_factor(call: &Call) -> Result<u8, Refused> {
     })
 }
 
-/// Checks an option that makes no difference here, because there are no pools of other datacenters.
-fn check_local_only(call: &Call, is_list: bool) -> Result<(), Refused> {
+fn is_local_only(call: &Call, is_list: bool) -> Result<bool, Refused> {
     let text = call.parameters.first("local-only");
     let is_wanted = text.is_empty().then_some(false).or_else(|| go::parse_bool(&text));
     match is_wanted {
@@ -74,26 +73,74 @@ fn check_local_only(call: &Call, is_list: bool) -> Result<(), Refused> {
         Some(true) if !is_list => {
             Err(Refused::bad_request("Invalid use of local-only: local-only can only be set for list requests"))
         }
-        Some(_) => Ok(()),
+        Some(is_wanted) => Ok(is_wanted),
     }
 }
 
-/// Asks all members. Any failure is an error.
-async fn ask(call: &Call, request: KeyRequest, relay_factor: u8) -> Result<KeyReport, Refused> {
-    let datacenter = call.server.node.datacenter();
-    let report = match ask_pool(call, PoolRequest::Keys { request, relay_factor }).await {
-        Ok(PoolReply::Keys(report)) => report,
+/// A gossip pool, and the datacenter whose servers are asked about it.
+struct Pool {
+    datacenter: Box<str>,
+    is_wan: bool,
+}
+
+/// Asks the members of all pools: the WAN pool, then each datacenter's. Any failure is an error.
+async fn ask(
+    call: &Call,
+    request: KeyRequest,
+    relay_factor: u8,
+    is_local_only: bool,
+) -> Result<Vec<(Pool, KeyReport)>, Refused> {
+    let own = |is_wan| Pool { datacenter: call.server.node.datacenter().into(), is_wan };
+    let local = match ask_pool(call, PoolRequest::Keys { request: request.clone(), relay_factor }).await {
+        Ok(PoolReply::Keys(report)) => Ok(report),
         Ok(other) => return Err(unexpected(&other)),
         Err(refused) if refused.status == hyper::StatusCode::FORBIDDEN => return Err(refused),
-        Err(refused) => return Err(errors(&[format!("{datacenter} (LAN) error: {}", refused.text)])),
+        Err(refused) => Err(refused.text.into_owned()),
     };
-    if report.failures.is_empty() {
-        return Ok(report);
+    let mut outcomes = vec![(own(false), local)];
+    if !is_local_only {
+        let others = call.datacenters().await?.into_iter().skip(1).map(|datacenter| Pool { datacenter, is_wan: false });
+        let asked: Vec<_> = others
+            .chain([own(true)])
+            .map(|pool| ask_through_server(call, pool, request.clone(), relay_factor))
+            .collect();
+        outcomes.extend(join_all(asked).await.into_iter().flatten());
+        outcomes.sort_by_key(|(pool, _)| !pool.is_wan);
     }
-    let summary =
-        format!("{datacenter} (LAN) error: {}/{} nodes reported failure", report.failures.len(), report.members);
-    let failures = report.failures.iter().map(|(member, text)| format!("{member}: {text}"));
-    Err(errors(&[summary].into_iter().chain(failures).collect::<Vec<_>>()))
+    let failures: Vec<String> = outcomes.iter().flat_map(|(pool, outcome)| failures(pool, outcome)).collect();
+    if !failures.is_empty() {
+        return Err(errors(&failures));
+    }
+    Ok(outcomes.into_iter().filter_map(|(pool, outcome)| Some((pool, outcome.ok()?))).collect())
+}
+
+/// `None` if there is no such pool.
+async fn ask_through_server(
+    call: &Call,
+    pool: Pool,
+    request: KeyRequest,
+    relay_factor: u8,
+) -> Option<(Pool, Result<KeyReport, String>)> {
+    match call
+        .ask_federation(&pool.datacenter, FederationRequest::Keys { is_wan: pool.is_wan, request, relay_factor })
+        .await
+    {
+        Ok(Some(FederationReply::Keys(report))) => Some((pool, Ok(report))),
+        Err(Refusal::NoPath) if pool.is_wan => None,
+        other => Some((pool, Err(other.err().unwrap_or_else(Refusal::wrong_reply).to_string()))),
+    }
+}
+
+fn failures(pool: &Pool, outcome: &Result<KeyReport, String>) -> Vec<String> {
+    let name = if pool.is_wan { "WAN".to_owned() } else { format!("{} (LAN)", pool.datacenter) };
+    match outcome {
+        Err(error) => vec![format!("{name} error: {error}")],
+        Ok(report) if report.failures.is_empty() => Vec::new(),
+        Ok(KeyReport { failures, members, .. }) => {
+            let summary = format!("{name} error: {}/{members} nodes reported failure", failures.len());
+            std::iter::once(summary).chain(failures.iter().map(|(member, text)| format!("{member}: {text}"))).collect()
+        }
+    }
 }
 
 /// Several errors, in the form of the Go library that Consul uses.

@@ -124,7 +124,7 @@ async fn apply(call: &Call, operation: KeyOperation) -> Result<bool, Refused> {
 /// Consul's text, without its `raft apply failed: ` where clients look at how the rest begins.
 fn refuse(refusal: &Refusal) -> Refused {
     Refused::internal(match refusal {
-        Refusal::InvalidSession(_) => refusal.to_string(),
+        Refusal::NotPrimary | Refusal::InvalidSession(_) => refusal.to_string(),
         Refusal::Invalid(reason) => format!("raft apply failed: {reason}"),
     })
 }

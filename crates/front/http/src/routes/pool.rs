@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_filter::AGENT_MEMBERS;
-use quorate_protocol::{Body, PoolMember, PoolReply, PoolRequest, PoolStatistics, Presence, Reply};
+use quorate_protocol::{Body, PoolMember, PoolReply, PoolRequest, PoolStatistics, Presence, Refusal, Reply};
 
 use super::agent_services::done;
 use super::filtering::{Filtering, own_answer};
@@ -27,6 +27,16 @@ pub(super) async fn ask_pool(call: &Call, request: PoolRequest) -> Result<PoolRe
     match call.serve_in("", Body::Pool(request)).await.reply().await? {
         Reply::Pool(reply) => Ok(reply),
         other => Err(ask::unexpected(&other)),
+    }
+}
+
+/// Asks this server's WAN pool; `None` if there is none.
+pub(super) async fn ask_wan(call: &Call, request: PoolRequest) -> Result<Option<PoolReply>, Refused> {
+    match call.serve_in("", Body::Pool(PoolRequest::Wan(request.into()))).await.reply().await {
+        Ok(Reply::Pool(reply)) => Ok(Some(reply)),
+        Ok(other) => Err(ask::unexpected(&other)),
+        Err(Refusal::NoPath) => Ok(None),
+        Err(refusal) => Err(refusal.into()),
     }
 }
 
@@ -85,12 +95,9 @@ async fn members(call: Call) -> Result<Outcome, Refused> {
     call.refuse_partition()?;
     let segment = call.parameters.first("segment");
     let is_one_segment = !segment.is_empty() && segment != "_all";
-    if !call.parameters.first("wan").is_empty() {
-        if is_one_segment {
-            return Err(Refused::bad_request("Cannot provide a segment with wan=true"));
-        }
-        // There is no WAN pool. This is Consul's answer where that is switched off.
-        return Ok(Outcome::Ready(call.json(&())));
+    let is_wan = !call.parameters.first("wan").is_empty();
+    if is_wan && is_one_segment {
+        return Err(Refused::bad_request("Cannot provide a segment with wan=true"));
     }
     // There is only one segment. Servers and client agents say so in different words.
     if is_one_segment {
@@ -100,7 +107,12 @@ async fn members(call: Call) -> Result<Outcome, Refused> {
         }));
     }
     let mut filtering = Filtering::of(&call, &AGENT_MEMBERS, Refused::from).await?;
-    let (members, is_filtered) = members_in(Reply::Pool(ask_pool(&call, PoolRequest::Members).await?))?;
+    let reply = match is_wan {
+        true => ask_wan(&call, PoolRequest::Members).await?,
+        false => Some(ask_pool(&call, PoolRequest::Members).await?),
+    };
+    let Some(reply) = reply else { return Ok(Outcome::Ready(call.json(&()))) };
+    let (members, is_filtered) = members_in(Reply::Pool(reply))?;
     own_answer(&call, members.len() > MANY, is_filtered, move |_, pretty| {
         let mut passing = Vec::new();
         for member in members.iter().map(view) {
@@ -113,21 +125,25 @@ async fn members(call: Call) -> Result<Outcome, Refused> {
     .await
 }
 
-/// Refuses what concerns the servers of other datacenters.
-fn refuse_wan(call: &Call, is_wanted: bool) -> Result<(), Refused> {
-    match (is_wanted, call.server.node.is_server()) {
-        (false, _) => Ok(()),
-        (true, true) => Err(Refused::internal("WAN Federation is disabled: datacenters can't be connected yet")),
-        (true, false) => Err(Refused::internal("Must be a server to join WAN cluster")),
+/// Changes the LAN pool or the WAN pool. The errors begin like Consul's.
+async fn change(call: &Call, is_wan: bool, request: PoolRequest) -> Result<PoolReply, Refused> {
+    if !is_wan {
+        return ask_pool(call, request).await;
     }
+    let without = match request {
+        _ if call.server.node.is_server() => "WAN Federation is disabled: give this server a free ports.serf_wan",
+        PoolRequest::Join(_) => "Must be a server to join WAN cluster",
+        _ => "Must be a server to force-leave a node from the WAN cluster",
+    };
+    ask_wan(call, request).await?.ok_or_else(|| Refused::internal(without))
 }
 
 async fn join(call: Call) -> Result<Outcome, Refused> {
     call.refuse_partition()?;
-    refuse_wan(&call, !call.parameters.first("wan").is_empty())?;
+
     let address = call.rest_text().into_owned();
     tracing::info!(address, client = %ClientAddress(call.peer), "join requested over HTTP");
-    match ask_pool(&call, PoolRequest::Join(vec![address])).await? {
+    match change(&call, !call.parameters.first("wan").is_empty(), PoolRequest::Join(vec![address])).await? {
         PoolReply::Joined(_) => Ok(done()),
         other => Err(unexpected(&other)),
     }
@@ -135,10 +151,10 @@ async fn join(call: Call) -> Result<Outcome, Refused> {
 
 async fn force_leave(call: Call) -> Result<Outcome, Refused> {
     call.refuse_partition()?;
-    refuse_wan(&call, call.parameters.has("wan"))?;
+
     let (node, prune) = (call.rest_text().into_owned(), call.parameters.has("prune"));
     tracing::info!(node, prune, client = %ClientAddress(call.peer), "force-leave requested over HTTP");
-    match ask_pool(&call, PoolRequest::ForceLeave { node, prune }).await? {
+    match change(&call, call.parameters.has("wan"), PoolRequest::ForceLeave { node, prune }).await? {
         PoolReply::Done => Ok(done()),
         other => Err(unexpected(&other)),
     }

@@ -1,7 +1,7 @@
 //! The servers of the cluster, for operators: `/v1/operator/raft/`.
 
 use quorate_api as api;
-use quorate_protocol::{Body, Consistency, Govern, Server};
+use quorate_protocol::{Access, Body, Consistency, Govern, Resource, Server};
 
 use super::agent_services::done;
 use super::status::cluster_status;
@@ -20,7 +20,10 @@ const PROTOCOL_VERSION: &str = "3";
 
 async fn configuration(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
-    call.server.node.require_operator_read(&call.caller(), options.consistency).await?;
+    match call.remote_permissions().await? {
+        Some(permissions) => permissions.require(Resource::Operator, Access::Read, "")?,
+        None => call.server.node.require_operator_read(&call.caller(), options.consistency).await?,
+    }
     let status = cluster_status(&call, options.consistency).await?;
     let servers = status.servers.iter().map(|server| api::RaftServer {
         id: server.id.to_string().into(),

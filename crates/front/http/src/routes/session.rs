@@ -56,6 +56,10 @@ async fn create(mut call: Call) -> Result<Outcome, Refused> {
     if call.has_sized_body() {
         wanted = call.take_decoded(DECODE_FAILED).await?;
     }
+    // By default a session is on this agent's node, which a different datacenter doesn't have.
+    if wanted.node.is_none() && call.remote_datacenter().is_some() && !call.server.node.is_server() {
+        return Err(Refused::internal("cross datacenter lock must be created at server agent"));
+    }
     let id = loop {
         if let Some(id) = SessionId::new(call.server.node.host().random.uuid()) {
             break id;

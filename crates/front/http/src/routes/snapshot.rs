@@ -34,7 +34,7 @@ async fn save(call: Call) -> Result<Outcome, Refused> {
     });
     let mut reply = hyper::Response::new(reply::Body::Pieces(pieces));
     reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/x-gzip"));
-    ask::show_freshness(&mut reply, archive.index, archive.freshness);
+    reply::show_freshness(&mut reply, archive.index, archive.freshness);
     Ok(Outcome::Ready(reply))
 }
 

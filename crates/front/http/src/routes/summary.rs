@@ -30,7 +30,6 @@ pub(super) const FEDERATION_STATES: Action =
 pub(super) const FEDERATION_STATE: Action = Action::Ask(ask_federation_state);
 pub(super) const MESH_GATEWAYS: Action =
     Action::Ask(|call| Ok(ask_for_nothing(call.options()?, SummaryForm::EmptyMap)));
-/// `global` asks for all datacenters, and this is the only one.
 pub(super) const USAGE: Action = Action::Ask(ask_usage);
 
 fn ask(query: SummaryQuery, options: Options, form: SummaryForm) -> Ask {
@@ -96,7 +95,9 @@ fn ask_exported_services(call: &Call) -> Result<Ask, Refused> {
 }
 
 fn ask_federation_state(call: &Call) -> Result<Ask, Refused> {
-    let is_own = call.named("Missing datacenter name")?.eq_ignore_ascii_case(call.server.node.datacenter());
+    let is_own = call
+        .named("Missing datacenter name")?
+        .eq_ignore_ascii_case(call.remote_datacenter().as_deref().unwrap_or(call.server.node.datacenter()));
     let form = if is_own { SummaryForm::FederationState } else { SummaryForm::NotFound };
     Ok(ask(SummaryQuery::Federation, call.options()?, form))
 }

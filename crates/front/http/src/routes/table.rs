@@ -10,6 +10,7 @@ use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_MESH, NO_PEERING};
 use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
+    datacenters,
 };
 use super::{
     autopilot, ca, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status,
@@ -77,6 +78,16 @@ const SERVED: &[Entry] = &[
     // Our own.
     ("/v1/operator/ca/roots", &[get(Nothing, ca::ROOTS)]),
     ("/v1/operator/ca/rotate", &[post(To(Operator, Write), ca::ROTATE)]),
+    ("/v1/operator/datacenters", &[get(To(Operator, Read), datacenters::LIST)]),
+    ("/v1/operator/datacenters/accept", &[put(To(Operator, Write), datacenters::ACCEPT)]),
+    ("/v1/operator/datacenters/merge/", &[put(To(Operator, Write), datacenters::MERGE)]),
+    ("/v1/operator/datacenters/promote/", &[put(To(Operator, Write), datacenters::PROMOTE)]),
+    ("/v1/operator/datacenters/readmit/", &[put(To(Operator, Write), datacenters::READMIT)]),
+    ("/v1/operator/datacenters/remove/", &[put(To(Operator, Write), datacenters::REMOVE)]),
+    (
+        "/v1/operator/datacenters/replicate/",
+        &[put(To(Operator, Write), datacenters::REPLICATE), delete(To(Operator, Write), datacenters::STOP_REPLICATING)],
+    ),
     (
         "/v1/operator/keyring",
         &[

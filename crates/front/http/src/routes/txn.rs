@@ -65,9 +65,10 @@ async fn send(call: &mut Call, answer: TxnAnswer, reads_only: bool) -> Result<Ou
         let bytes = answer.bytes() / 3 * 4;
         if reads_only { call.held.add(bytes)? } else { wait_for_room(call, bytes).await? }
     }
-    let (server, pretty) = (call.server.clone(), call.pretty());
+    let (server, remote, pretty) = (call.server.clone(), call.remote_datacenter(), call.pretty());
     let encode = move || {
-        let mut reply = encode_answer(&answer, server.node.datacenter(), pretty, reads_only);
+        let mut reply =
+            encode_answer(&answer, remote.as_deref().unwrap_or(server.node.datacenter()), pretty, reads_only);
         if let reply::Body::Whole(body) = reply.body_mut() {
             *body = server.large.count_written(std::mem::take(body));
         }

@@ -98,6 +98,7 @@ pub(crate) async fn start_bounded(settings: Settings, terms: Terms, account_byte
 /// A cluster of which it is the only server.
 fn cluster_of_one(host: &Host) -> ClusterConfig {
     ClusterConfig {
+        wan: None,
         bind: "127.0.0.1:8300".parse().unwrap(),
         expected: 1,
         cluster: None,

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::Node;
-use quorate_api::client::Query;
+use quorate_api::client::{Client, Query};
+use quorate_api::{Node, NodeServices};
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::connect::{client, get, query};
+use super::connect::{client, query};
 use super::output::{Failure, columns, no_arguments, note, print, print_block};
 use crate::flags::{BareFlags, CatalogNodesFlags, CatalogServicesFlags};
 
@@ -20,6 +21,13 @@ pub(super) async fn datacenters(flags: BareFlags) -> Result<(), Failure> {
     names.map_err(Failure::of("Error listing datacenters"))?.iter().try_for_each(print)
 }
 
+/// Reads a route. With `-datacenter=*`, this warns of those that are missing from the answer.
+async fn read<T: DeserializeOwned>(client: &Client, path: &str, query: &Query, failed: &str) -> Result<T, Failure> {
+    let (answer, missing) = client.raw_get_with_missing(path, query).await.map_err(Failure::of(failed))?;
+    missing.iter().for_each(|name| note(format!("Warning: datacenter {name:?} did not answer")));
+    serde_json::from_slice(&answer.success().map_err(Failure::of(failed))?).map_err(Failure::of(failed))
+}
+
 /// Prints the nodes as a table.
 pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
@@ -28,10 +36,10 @@ pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     let query = Query { filter, node_meta, near, ..query(&flags.http) };
     let failed = "Error listing nodes";
     let nodes: Vec<Node<'static>> = if flags.service.is_empty() {
-        get(&client, "/v1/catalog/nodes", &[], &query, failed).await?
+        read(&client, "/v1/catalog/nodes", &query, failed).await?
     } else {
         let path = format!("/v1/catalog/service/{}", flags.service);
-        instances_nodes(get(&client, &path, &[], &query, failed).await?).map_err(Failure::of(failed))?
+        instances_nodes(read(&client, &path, &query, failed).await?).map_err(Failure::of(failed))?
     };
     if nodes.is_empty() {
         note("No nodes match the given query - try expanding your search.");
@@ -81,9 +89,10 @@ pub(super) async fn services(flags: CatalogServicesFlags) -> Result<(), Failure>
     let query = Query { node_meta: flags.node_meta.clone(), ..query(&flags.http) };
     let failed = "Error listing services";
     let services: BTreeMap<String, Vec<String>> = if flags.node.is_empty() {
-        client.catalog_services(&query).await.map_err(Failure::of(failed))?.value
+        read(&client, "/v1/catalog/services", &query, failed).await?
     } else {
-        let node = client.catalog_node(&flags.node, &query).await.map_err(Failure::of(failed))?.value;
+        let node: Option<NodeServices<'static>> =
+            read(&client, &format!("/v1/catalog/node/{}", flags.node), &query, failed).await?;
         let mut services: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for service in node.into_iter().flat_map(|node| node.services.into_values()) {
             let tags = services.entry(service.service.to_string()).or_default();

@@ -13,7 +13,7 @@ use quorate_api::{Bytes64, SessionCreate, UserEvent};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::results::{News, Results};
-use super::connect::client;
+use super::connect::{client, get};
 use super::event::check_filters;
 use super::output::{Failure, data, print, print_block, text};
 use super::session::{renew, ttl, while_it_lives};
@@ -30,14 +30,18 @@ pub(super) async fn exec(flags: ExecFlags) -> Result<(), Failure> {
     let job = job(&flags)?;
     check_filters(&flags.node, &flags.service, &flags.tag)?;
     let client = client(&flags.http, None).await?;
-    client.agent_self().await.map_err(Failure::of("Error querying Consul agent"))?;
+    let agent = client.agent_self().await.map_err(Failure::of("Error querying Consul agent"))?.config;
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
-    let wanted = SessionCreate {
+    let mut wanted = SessionCreate {
         name: "Remote Exec".to_owned(),
         behavior: Some("delete".to_owned()),
         ttl: ttl(),
         ..SessionCreate::default()
     };
+    if flags.http.datacenter.as_ref().is_some_and(|name| !name.trim().is_empty() && name.trim() != agent.datacenter) {
+        wanted.name = format!("Remote Exec via {}@{}", agent.node_name, agent.datacenter);
+        wanted.node = Some(healthy_server(&client).await?);
+    }
     let session = client.session_create(&wanted).await.map_err(Failure::of("Failed to create session"))?;
     let order = Order::new(&flags.prefix, &session);
     let exec = Exec { flags, client, order, started: Instant::now() };
@@ -52,6 +56,14 @@ pub(super) async fn exec(flags: ExecFlags) -> Result<(), Failure> {
     let _ = while_it_lives(exec.client.session_destroy(&session)).await;
     let _ = while_it_lives(exec.client.kv_delete(&exec.order.key(""), Delete::Recurse)).await;
     outcome
+}
+
+/// A node for the session in a different datacenter, where this agent's is unknown.
+async fn healthy_server(client: &Client) -> Result<String, Failure> {
+    const FAILED: &str = "Failed to create session: Failed to find Consul server in remote datacenter";
+    let servers: serde_json::Value =
+        get(client, "/v1/health/service/consul", &[("passing", "1")], &Query::default(), FAILED).await?;
+    servers[0]["Node"]["Node"].as_str().map(str::to_owned).ok_or_else(|| Failure::new(FAILED))
 }
 
 /// What the arguments say to run.

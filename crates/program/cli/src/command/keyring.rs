@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use quorate_api::Keyring;
-use quorate_api::client::{Client, KeyChange};
+use quorate_api::client::{Client, KeyChange, Query};
 
-use super::connect::client;
+use super::connect::{client, get};
 use super::output::{Failure, print};
 use crate::flags::KeyringFlags;
 
@@ -33,11 +33,11 @@ pub(super) async fn keyring(flags: KeyringFlags) -> Result<(), Failure> {
     match action {
         Action::List => {
             print("==> Gathering installed encryption keys...")?;
-            list(&client, relay_factor, |keyring| &keyring.keys).await
+            list(&client, &flags, |keyring| &keyring.keys).await
         }
         Action::ListPrimary => {
             print("==> Gathering installed primary encryption keys...")?;
-            list(&client, relay_factor, |keyring| &keyring.primary_keys).await
+            list(&client, &flags, |keyring| &keyring.primary_keys).await
         }
         Action::Change(change, key) => {
             print(match change {
@@ -69,10 +69,14 @@ fn action(flags: &KeyringFlags) -> Result<Action, Failure> {
 
 async fn list(
     client: &Client,
-    relay_factor: u8,
+    flags: &KeyringFlags,
     keys: for<'a> fn(&'a Keyring<'static>) -> &'a BTreeMap<Cow<'static, str>, usize>,
 ) -> Result<(), Failure> {
-    for keyring in client.keyring(relay_factor).await.map_err(Failure::of("error"))? {
+    let (relay_factor, is_local) = (flags.relay_factor.to_string(), flags.local_only.unwrap_or(false).to_string());
+    let parameters = [("relay-factor", &*relay_factor), ("local-only", &is_local)];
+    let keyrings: Vec<Keyring<'static>> =
+        get(client, "/v1/operator/keyring", &parameters, &Query::default(), "error").await?;
+    for keyring in keyrings {
         described(&keyring, keys(&keyring)).iter().try_for_each(print)?;
     }
     Ok(())

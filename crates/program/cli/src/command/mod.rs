@@ -6,6 +6,7 @@ mod autopilot;
 mod catalog;
 mod completion;
 mod connect;
+mod datacenters;
 mod debug;
 mod event;
 mod exec;
@@ -54,6 +55,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Snapshot(SnapshotCommand::Inspect(flags)) => snapshot_inspect::inspect(&flags),
         Command::Operator(OperatorCommand::Raft(RaftCommand::ListPeers(flags))) => operator::list_peers(&flags).await,
         Command::Operator(OperatorCommand::Autopilot(command)) => autopilot::run(command).await,
+        Command::Operator(OperatorCommand::Datacenters(command)) => datacenters::run(command).await,
         Command::Operator(OperatorCommand::Raft(RaftCommand::Recover(flags))) => operator::recover(&flags, agent),
         Command::Operator(OperatorCommand::Raft(RaftCommand::RemovePeer(flags))) => operator::remove_peer(flags).await,
         Command::Operator(OperatorCommand::Raft(RaftCommand::TransferLeader(flags))) => {

@@ -50,8 +50,8 @@ async fn between_nodes(client: &Client, one: &str, other: &str) -> Result<Pair, 
 
 /// The same for names that end with the datacenter. Both must be known in the same area.
 async fn between_servers(client: &Client, one: &str, other: &str) -> Result<Pair, Failure> {
-    let parts = |name: &str| match name.split('.').collect::<Vec<_>>()[..] {
-        [node, datacenter] => Ok((node.to_owned(), datacenter.to_owned())),
+    let parts = |name: &str| match name.rsplit_once('.') {
+        Some((node, datacenter)) => Ok((node.to_owned(), datacenter.to_owned())),
         _ => Err(Failure::new("Node names must be specified as <node name>.<datacenter> with -wan")),
     };
     let (one, other) = (parts(one)?, parts(other)?);

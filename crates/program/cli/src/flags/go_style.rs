@@ -53,6 +53,9 @@ pub(super) fn rewrite(
     let mut rewriter = Rewriter::new(root);
     let mut arguments = arguments.into_iter();
     while let Some(argument) = arguments.next() {
+        if argument.as_bytes().starts_with(b"-") {
+            rewriter.default_subcommand()?;
+        }
         if rewriter.command.has_subcommands() {
             rewriter.subcommand(&argument)?;
             continue;
@@ -75,6 +78,7 @@ pub(super) fn rewrite(
             }
         }
     }
+    rewriter.default_subcommand()?;
     if rewriter.command.has_subcommands() { Err(rewriter.no_command()) } else { Ok(rewriter.rewritten) }
 }
 
@@ -149,6 +153,11 @@ impl<'a> Rewriter<'a> {
         self.words.push(word.into_owned());
         self.rewritten.push(argument.to_owned());
         Ok(())
+    }
+
+    /// One command also works without a further word.
+    fn default_subcommand(&mut self) -> Result<(), Misuse> {
+        if self.words == ["operator", "datacenters"] { self.subcommand(OsStr::new("list")) } else { Ok(()) }
     }
 
     fn no_command(&self) -> Misuse {

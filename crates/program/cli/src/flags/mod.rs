@@ -7,6 +7,7 @@
 mod acl;
 mod agent;
 mod commands;
+mod datacenters;
 mod debug;
 mod failover;
 mod go_style;
@@ -24,6 +25,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 pub(crate) use self::acl::*;
 use self::agent::StartFlags;
 pub(crate) use self::commands::*;
+pub(crate) use self::datacenters::*;
 pub(crate) use self::debug::DebugFlags;
 pub(crate) use self::failover::*;
 pub(crate) use self::go_style::{Misuse, names};

@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use quorate_base::duration::GoDuration;
 
+use super::datacenters::DatacentersCommand;
 use super::{HttpFlags, go_bool, go_duration, go_uint};
 
 /// What `raft recover` is for.
@@ -16,6 +17,9 @@ pub(crate) enum OperatorCommand {
     /// Shows and changes how autopilot looks after the servers.
     #[command(subcommand, after_help = "Example: quorate operator autopilot get-config")]
     Autopilot(AutopilotCommand),
+    /// Shows and changes the federation of datacenters. Without a command, it lists them.
+    #[command(subcommand, after_help = "Example: quorate operator datacenters")]
+    Datacenters(DatacentersCommand),
     /// Shows the Raft cluster.
     #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
     Raft(RaftCommand),

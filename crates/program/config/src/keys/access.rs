@@ -2,14 +2,14 @@
 
 use super::Kind::{Any, Blocks, Bool, Duration, Text};
 use super::Treatment::{MootIf, Renamed, Served, WarnedThat};
-use super::{ENTERPRISE, Key, WAN, blocks, key};
+use super::{ENTERPRISE, Key, blocks, key};
 
 pub(super) static KEYS: &[Key] = &[
     key("acl.default_policy", Text, Served),
     key("acl.down_policy", Text, Served),
     key("acl.enable_key_list_policy", Bool, Served),
     key("acl.enable_token_persistence", Bool, Served),
-    key("acl.enable_token_replication", Bool, MootIf("false", WAN)),
+    key("acl.enable_token_replication", Bool, Served),
     key("acl.enabled", Bool, Served),
     key("acl.msp_disable_bootstrap", Bool, MootIf("false", ENTERPRISE)),
     key("acl.policy_ttl", Duration, Served),
@@ -22,7 +22,7 @@ pub(super) static KEYS: &[Key] = &[
     key("acl.tokens.initial_management", Text, Served),
     key("acl.tokens.managed_service_provider", Blocks(&blocks::MANAGED_SERVICE_PROVIDER), WarnedThat(ENTERPRISE)),
     key("acl.tokens.master", Text, Renamed("acl.tokens.initial_management")),
-    key("acl.tokens.replication", Text, WarnedThat(WAN)),
+    key("acl.tokens.replication", Text, Served),
     key("acl_agent_master_token", Text, Renamed("acl.tokens.agent_recovery")),
     key("acl_agent_token", Text, Renamed("acl.tokens.agent")),
     key("acl_datacenter", Text, Served),

@@ -2,7 +2,7 @@
 
 use super::Kind::{Bool, Duration, Float, Int, List, Text};
 use super::Treatment::{MootIf, Served, WarnedThat};
-use super::{ENTERPRISE, Key, WAN, key};
+use super::{ENTERPRISE, Key, key};
 
 const LOG_SIZE: &str = "the size of the log decides when snapshots are taken";
 const RAFT_TIMEOUTS: &str = "performance.raft_multiplier sets the timeouts of Raft";
@@ -39,12 +39,12 @@ pub(super) static KEYS: &[Key] = &[
     key("gossip_lan.probe_timeout", Duration, Served),
     key("gossip_lan.retransmit_mult", Int, Served),
     key("gossip_lan.suspicion_mult", Int, Served),
-    key("gossip_wan.gossip_interval", Duration, WarnedThat(WAN)),
-    key("gossip_wan.gossip_nodes", Int, WarnedThat(WAN)),
-    key("gossip_wan.probe_interval", Duration, WarnedThat(WAN)),
-    key("gossip_wan.probe_timeout", Duration, WarnedThat(WAN)),
-    key("gossip_wan.retransmit_mult", Int, WarnedThat(WAN)),
-    key("gossip_wan.suspicion_mult", Int, WarnedThat(WAN)),
+    key("gossip_wan.gossip_interval", Duration, Served),
+    key("gossip_wan.gossip_nodes", Int, Served),
+    key("gossip_wan.probe_interval", Duration, Served),
+    key("gossip_wan.probe_timeout", Duration, Served),
+    key("gossip_wan.retransmit_mult", Int, Served),
+    key("gossip_wan.suspicion_mult", Int, Served),
     key("limits.rpc_client_timeout", Duration, Served),
     key("limits.rpc_handshake_timeout", Duration, Served),
     key("limits.rpc_max_burst", Int, Served),
@@ -53,7 +53,7 @@ pub(super) static KEYS: &[Key] = &[
     key("performance.raft_multiplier", Int, Served),
     key("performance.rpc_hold_timeout", Duration, Served),
     key("ports.serf_lan", Int, Served),
-    key("ports.serf_wan", Int, MootIf("-1", WAN)),
+    key("ports.serf_wan", Int, Served),
     key("ports.server", Int, Served),
     key("protocol", Int, MootIf("2", REPORTED)),
     key("raft_boltdb.NoFreelistSync", Bool, WarnedThat("the log is not kept in BoltDB")),
@@ -62,21 +62,21 @@ pub(super) static KEYS: &[Key] = &[
     key("raft_snapshot_threshold", Int, WarnedThat(LOG_SIZE)),
     key("raft_trailing_logs", Int, WarnedThat(LOG_SIZE)),
     key("reconnect_timeout", Duration, Served),
-    key("reconnect_timeout_wan", Duration, WarnedThat(WAN)),
+    key("reconnect_timeout_wan", Duration, Served),
     key("rejoin_after_leave", Bool, Served),
     key("retry_interval", Duration, Served),
-    key("retry_interval_wan", Duration, WarnedThat(WAN)),
+    key("retry_interval_wan", Duration, Served),
     key("retry_join", List, Served),
-    key("retry_join_wan", List, WarnedThat(WAN)),
+    key("retry_join_wan", List, Served),
     key("retry_max", Int, Served),
-    key("retry_max_wan", Int, WarnedThat(WAN)),
+    key("retry_max_wan", Int, Served),
     key("serf_lan", Text, Served),
     key("serf_lan_allowed_cidrs", List, Served),
-    key("serf_wan", Text, WarnedThat(WAN)),
-    key("serf_wan_allowed_cidrs", List, WarnedThat(WAN)),
+    key("serf_wan", Text, Served),
+    key("serf_wan_allowed_cidrs", List, Served),
     key("server", Bool, Served),
     key("start_join", List, Served),
-    key("start_join_wan", List, WarnedThat(WAN)),
+    key("start_join_wan", List, Served),
     key("sync_coordinate_interval_min", Duration, Served),
     key("sync_coordinate_rate_target", Float, Served),
 ];

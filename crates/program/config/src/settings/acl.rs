@@ -21,7 +21,7 @@ pub struct AclSettings {
 }
 
 impl Resolver<'_> {
-    pub(super) fn acl(&self, datacenter: &str) -> AclSettings {
+    pub(super) fn acl(&self) -> AclSettings {
         let config = AclConfig {
             default_policy: self.default_policy(),
             down_policy: self.down_policy(),
@@ -33,31 +33,29 @@ impl Resolver<'_> {
                 .min()
                 .unwrap_or(AclConfig::default().ttl),
             has_key_list_policy: self.flag("acl.enable_key_list_policy").unwrap_or(false),
+            // As in Consul, the token's old name implies it.
+            replicates_tokens: self.flag("acl.enable_token_replication").unwrap_or_else(|| {
+                self.entry("acl.tokens.replication").is_some_and(|entry| entry.old_name().is_some())
+            }),
             initial_management: self.text("acl.tokens.initial_management").unwrap_or_default().into(),
             bootstrap_reset_file: None,
         };
         let token = |purpose: AgentToken| Some((purpose, self.text(&format!("acl.tokens.{}", purpose.word()))?.into()));
         AclSettings {
-            enforced: self.are_acls_enabled(datacenter, &config).then_some(config),
+            enforced: self.are_acls_enabled(&config).then_some(config),
             tokens: AgentToken::ALL.into_iter().filter_map(token).collect(),
             keeps_tokens: self.flag("acl.enable_token_persistence").unwrap_or(false),
         }
     }
 
-    fn are_acls_enabled(&self, datacenter: &str, config: &AclConfig) -> bool {
-        let named = |path| self.text(path).filter(|name| !name.is_empty()).map(|name| (path, name));
+    fn are_acls_enabled(&self, config: &AclConfig) -> bool {
         // Before Consul 1.4, naming the datacenter was how ACLs were switched on.
-        let is_enabled = self.flag("acl.enabled").unwrap_or(named("acl_datacenter").is_some());
-        match named("primary_datacenter").or(named("acl_datacenter")) {
-            // This cluster would have tokens of its own, and anybody could bootstrap them.
-            Some((path, primary)) if is_enabled && !primary.eq_ignore_ascii_case(datacenter) => {
-                self.report(path, format_args!("ACLs can't be replicated from {primary:?} yet; use {datacenter:?}"));
-            }
-            _ if !is_enabled && config.default_policy == DefaultPolicy::Deny => {
-                self.warn("acl.default_policy", "it has no effect without acl.enabled; everybody may do everything");
-            }
-            _ => {}
+        let is_enabled =
+            self.flag("acl.enabled").unwrap_or(self.text("acl_datacenter").is_some_and(|name| !name.is_empty()));
+        if !is_enabled && config.default_policy == DefaultPolicy::Deny {
+            self.warn("acl.default_policy", "it has no effect without acl.enabled; everybody may do everything");
         }
+
         is_enabled
     }
 

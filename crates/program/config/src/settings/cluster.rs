@@ -71,20 +71,27 @@ impl Resolver<'_> {
         if self.is_dev && self.flag("server") == Some(false) {
             self.warn("server", "it has no effect: with -dev, the agent is a server");
         }
-        let retry_interval = self.given_duration("retry_interval").unwrap_or(seconds(30));
         ClusterSettings {
             is_server: self.is_server(),
             servers_expected: self.servers_expected(),
             ports: self.ports_needed(),
             start_join: self.members_to_join("start_join"),
             retry_join: self.members_to_join("retry_join"),
-            retry_interval: self.nearest("retry_interval", retry_interval, RETRY_INTERVAL_MIN..=DAY).to_std(),
-            // As in Consul, it never gives up without a positive number.
-            retries_max: self.number("retry_max", 0, i64::MIN..=i64::from(u32::MAX)).max(0) as u32,
+            retry_interval: self.retry_interval("retry_interval"),
+            retries_max: self.retries_max("retry_max"),
             rejoin_after_leave: self.flag("rejoin_after_leave").unwrap_or(false),
             allows_remote_exec: !self.flag("disable_remote_exec").unwrap_or(true),
             autopilot: self.autopilot(),
         }
+    }
+
+    pub(super) fn retry_interval(&self, path: &str) -> Duration {
+        self.nearest(path, self.given_duration(path).unwrap_or(seconds(30)), RETRY_INTERVAL_MIN..=DAY).to_std()
+    }
+
+    /// As in Consul, it never gives up without a positive number.
+    pub(super) fn retries_max(&self, path: &str) -> u32 {
+        self.number(path, 0, i64::MIN..=i64::from(u32::MAX)).max(0) as u32
     }
 
     pub(super) fn ports_needed(&self) -> PortsNeeded {
@@ -109,7 +116,16 @@ impl Resolver<'_> {
             self.warn(path, "it has no effect: without ports for other nodes, the server is alone");
             return Vec::new();
         }
-        members.into_iter().filter(|text| self.is_member(path, text)).map(|text| text.trim().to_owned()).collect()
+        self.members(path)
+    }
+
+    /// The same, whether or not this agent can have company in its own datacenter.
+    pub(super) fn members(&self, path: &str) -> Vec<String> {
+        self.texts(path)
+            .into_iter()
+            .filter(|text| !text.trim().is_empty() && self.is_member(path, text))
+            .map(|text| text.trim().to_owned())
+            .collect()
     }
 
     /// Whether a text names a member. If not, that is an error for an agent that needs others.
@@ -124,7 +140,7 @@ impl Resolver<'_> {
         } else {
             return true;
         };
-        if self.may_be_alone() {
+        if self.may_be_alone() || self.tolerates(path) {
             self.warn(path, format_args!("an entry is skipped: {problem}"));
         } else {
             self.report_in(path, text, problem);

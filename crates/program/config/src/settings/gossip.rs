@@ -61,8 +61,8 @@ impl Resolver<'_> {
                 ..options
             },
             member_networks: self.networks("serf_lan_allowed_cidrs"),
-            watching: self.watching(),
-            reconnect_timeout: self.reconnect_timeout(),
+            watching: self.watching("gossip_lan", swim::Config::default()),
+            reconnect_timeout: self.reconnect_timeout("reconnect_timeout"),
             own_reconnect_timeout: self.own_reconnect_timeout(),
         }
     }
@@ -73,35 +73,37 @@ impl Resolver<'_> {
         Key::from_base64(text).map_err(wrong).ok()
     }
 
-    fn watching(&self) -> swim::Config {
-        let defaults = swim::Config::default();
-        let duration = |path, default: Duration, bounds| {
+    pub(super) fn watching(&self, block: &str, defaults: swim::Config) -> swim::Config {
+        let duration = |key, default: Duration, bounds| {
+            let path = &format!("{block}.{key}");
             self.given_duration(path).map_or(default, |given| self.nearest(path, given, bounds).to_std())
         };
-        let number = |path, default: u32, bounds| {
+        let number = |key, default: u32, bounds| {
+            let path = &format!("{block}.{key}");
             let given = self.entry(path).and_then(|entry| entry.value.as_i64());
             given.map_or(default, |given| self.nearest(path, given, bounds) as u32)
         };
-        let probe_interval = duration("gossip_lan.probe_interval", defaults.probe_interval, PROBE_INTERVALS);
+        let probe_interval = duration("probe_interval", defaults.probe_interval, PROBE_INTERVALS);
         // There must be time left for asking through others.
         let probe_timeout_max = GoDuration::from_ms(probe_interval.as_millis() as u64 - 1);
-        let probe_timeout = defaults.probe_timeout.min(probe_interval / 2);
+        let probe_timeout =
+            if probe_interval < defaults.probe_interval { probe_interval / 2 } else { defaults.probe_timeout };
         let probe_timeouts = PROBE_TIMEOUT_MIN..=probe_timeout_max;
         swim::Config {
-            gossip_interval: duration("gossip_lan.gossip_interval", defaults.gossip_interval, GOSSIP_INTERVALS),
-            gossip_nodes: number("gossip_lan.gossip_nodes", defaults.gossip_nodes, GOSSIP_NODES),
+            gossip_interval: duration("gossip_interval", defaults.gossip_interval, GOSSIP_INTERVALS),
+            gossip_nodes: number("gossip_nodes", defaults.gossip_nodes, GOSSIP_NODES),
             probe_interval,
-            probe_timeout: duration("gossip_lan.probe_timeout", probe_timeout, probe_timeouts),
-            suspicion_mult: number("gossip_lan.suspicion_mult", defaults.suspicion_mult, SUSPICION_MULTIPLIERS),
-            retransmit_mult: number("gossip_lan.retransmit_mult", defaults.retransmit_mult, RETRANSMIT_MULTIPLIERS),
+            probe_timeout: duration("probe_timeout", probe_timeout, probe_timeouts),
+            suspicion_mult: number("suspicion_mult", defaults.suspicion_mult, SUSPICION_MULTIPLIERS),
+            retransmit_mult: number("retransmit_mult", defaults.retransmit_mult, RETRANSMIT_MULTIPLIERS),
             ..defaults
         }
     }
 
     /// As in Consul, 0 stands for the default.
-    fn reconnect_timeout(&self) -> Duration {
-        let given = self.given_duration("reconnect_timeout").filter(|given| *given != GoDuration(0));
-        self.nearest("reconnect_timeout", given.unwrap_or(hours(72)), RECONNECT_TIMEOUTS).to_std()
+    pub(super) fn reconnect_timeout(&self, path: &str) -> Duration {
+        let given = self.given_duration(path).filter(|given| *given != GoDuration(0));
+        self.nearest(path, given.unwrap_or(hours(72)), RECONNECT_TIMEOUTS).to_std()
     }
 
     fn own_reconnect_timeout(&self) -> Option<Duration> {

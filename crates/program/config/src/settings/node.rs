@@ -2,20 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use quorate_protocol::tags::is_datacenter_name;
+
 use super::{NodeSettings, Resolver};
 use crate::network::Machine;
 
 impl Resolver<'_> {
     pub(super) fn datacenter(&self) -> String {
         let datacenter = self.text("datacenter").unwrap_or("dc1").to_ascii_lowercase();
-        let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
-        if datacenter.is_empty() || !datacenter.chars().all(fits) {
+        if !is_datacenter_name(&datacenter) {
             self.report("datacenter", "it takes letters, digits, - and _");
-        }
-        let primary = self.text("primary_datacenter").filter(|primary| !primary.is_empty());
-        if primary.is_some_and(|primary| !primary.eq_ignore_ascii_case(&datacenter)) {
-            let problem = format_args!("it has no effect: {datacenter:?} is the only datacenter so far");
-            self.warn("primary_datacenter", problem);
         }
         datacenter
     }

@@ -18,6 +18,9 @@ impl Resolver<'_> {
         let has_acls = self.is_on("acl.enabled") || self.text("acl_datacenter").is_some_and(|name| !name.is_empty());
         let is_unused =
             OF_CLUSTERS.iter().any(|start| path.starts_with(start)) || (OF_ACLS.contains(&path) && !has_acls);
-        is_unused && self.may_be_alone()
+        // The second release accepted any value in these, on every agent.
+        let is_of_federation =
+            path.contains("_wan") && path != "serf_wan_allowed_cidrs" || path.ends_with("_datacenter") && !has_acls;
+        is_of_federation || is_unused && self.may_be_alone()
     }
 }

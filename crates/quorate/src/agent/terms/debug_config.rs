@@ -19,7 +19,7 @@ type Entries = Vec<(&'static str, Value)>;
 
 /// What the HTTP server doesn't know itself.
 pub(super) fn of_agent(settings: &Settings) -> BTreeMap<&'static str, Value> {
-    [listeners(settings), dns(settings), cluster(settings), process(settings), unserved()]
+    [listeners(settings), dns(settings), cluster(settings), federation(settings), process(settings), unserved()]
         .into_iter()
         .flatten()
         .collect()
@@ -34,7 +34,7 @@ fn listeners(Settings { addresses, http, dns, .. }: &Settings) -> Entries {
         }
     }
     vec![
-        ("AdvertiseAddrWAN", json!(addresses.advertise)),
+        ("AdvertiseAddrWAN", json!(addresses.advertise_wan)),
         ("BindAddr", json!(addresses.nodes.ip())),
         ("ClientAddrs", json!(client_ips)),
         ("DNSAddrs", urls("tcp", &dns.addresses).chain(urls("udp", &dns.addresses)).collect()),
@@ -98,6 +98,28 @@ fn cluster(settings: &Settings) -> Entries {
     entries
 }
 
+fn federation(Settings { federation, addresses, acl, .. }: &Settings) -> Entries {
+    let mut entries = vec![
+        ("ACLTokenReplication", json!(acl.enforced.as_ref().is_some_and(|acl| acl.replicates_tokens))),
+        ("SerfPortWAN", port(federation.pool.as_ref().map(|pool| pool.bind).as_slice())),
+        ("TranslateWANAddrs", json!(federation.translates_addresses)),
+    ];
+    if let Some(pool) = &federation.pool {
+        entries.extend([
+            ("RetryJoinIntervalWAN", duration(pool.retry_interval)),
+            ("RetryJoinMaxAttemptsWAN", json!(pool.retries_max)),
+            ("RetryJoinWAN", json!(pool.retry_join)),
+            (
+                "SerfAdvertiseAddrWAN",
+                json!(format!("tcp://{}", SocketAddr::new(addresses.advertise_wan, pool.bind.port()))),
+            ),
+            ("SerfBindAddrWAN", json!(format!("tcp://{}", pool.bind))),
+            ("StartJoinAddrsWAN", json!(pool.start_join)),
+        ]);
+    }
+    entries
+}
+
 fn process(Settings { checks, process, log, limits, .. }: &Settings) -> Entries {
     vec![
         ("CheckOutputMaxSize", json!(checks.output_bytes_max)),
@@ -119,7 +141,6 @@ fn unserved() -> Entries {
         ("GRPCPort", json!(NO_PORT)),
         ("PeeringEnabled", json!(false)),
         ("SegmentName", json!("")),
-        ("SerfPortWAN", json!(NO_PORT)),
     ]
 }
 

@@ -7,7 +7,8 @@
 use std::sync::Arc;
 
 use quorate_protocol::{
-    AclRequest, Body, CaRequest, Caller, Consistency, Permissions, PoolRequest, ProposeError, ReadError, Refusal,
+    AclRequest, Body, CaRequest, Caller, Consistency, FederationRequest, Permissions, PoolRequest, ProposeError,
+    ReadError, Refusal,
 };
 use quorate_state::{Changes, Command, Operation, Response, State};
 
@@ -44,6 +45,7 @@ fn checked_by(body: &Body) -> CheckedBy {
             | Operation::Reap(_)
             | Operation::ActivateFormat(_)
             | Operation::Documents(_)
+            | Operation::Federation(_)
             | Operation::SetCa(_) => CheckedBy::OnlyServers,
             Operation::Key(_)
             | Operation::SessionCreate(_)
@@ -68,6 +70,23 @@ fn checked_by(body: &Body) -> CheckedBy {
         Body::Pool(PoolRequest::ForceLeave { .. }) => CheckedBy::AgentOrServer,
         Body::Pool(PoolRequest::Members | PoolRequest::Member(_) | PoolRequest::Statistics | PoolRequest::Join(_))
         | Body::Events(_) => CheckedBy::Agent,
+        Body::Pool(PoolRequest::Wan(_)) => CheckedBy::Agent,
+        Body::Federation(request) => match **request {
+            // As in Consul, coordinates and the state of replication are public. What names entries is left out.
+            FederationRequest::Heartbeat(_)
+            | FederationRequest::Coordinates
+            | FederationRequest::Replication
+            | FederationRequest::Resolve(_)
+            | FederationRequest::LastDeletion => CheckedBy::Nobody,
+            FederationRequest::Overview | FederationRequest::Keys { .. } => CheckedBy::Server(Consistency::STALE),
+            FederationRequest::Execute(_, _, consistency) => CheckedBy::Server(consistency),
+            FederationRequest::Pull(_) => CheckedBy::Server(Consistency::Default),
+            FederationRequest::Revoke(_)
+            | FederationRequest::Amend(_)
+            | FederationRequest::Promote
+            | FederationRequest::ForcePromote
+            | FederationRequest::Accept(_) => CheckedBy::Leader,
+        },
         Body::Ask(ask) => CheckedBy::Server(ask.consistency),
         Body::Txn(txn) if !txn.writes => CheckedBy::Server(txn.consistency),
         Body::Save(consistency) | Body::Explain(_, consistency) => CheckedBy::Server(*consistency),

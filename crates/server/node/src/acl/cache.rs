@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_acl::{Authorizer, DefaultPolicy};
 use quorate_protocol::{Bearer, Held, Holder, Refusal};
-use quorate_state::{Index, SecretDigest, Token};
+use quorate_state::{Index, Revocation, SecretDigest, Token};
 use ring::digest::{Context, SHA256};
 use tokio::time::Instant;
 
@@ -32,6 +32,17 @@ pub(crate) enum Source {
     State { token: Arc<Token>, rules_changed: Index },
     /// A server that was asked at this time.
     Server(Instant),
+    /// The primary datacenter.
+    Primary(Arc<Resolved>),
+}
+
+/// What the primary datacenter said about a token.
+pub(crate) struct Resolved {
+    pub(crate) holder: Holder,
+    pub(crate) revocation: Revocation,
+    pub(crate) asked: Instant,
+    /// The index of this server's state at that time.
+    pub(crate) index: Index,
 }
 
 impl Default for Cache {
@@ -55,6 +66,19 @@ impl Cache {
     /// What is known about a secret, if `holds` accepts its source.
     pub(crate) fn get(&self, secret: &SecretDigest, holds: impl FnOnce(&Source) -> bool) -> Option<Arc<Held>> {
         lock(&self.known).get(secret).filter(|(_, source)| holds(source)).map(|(held, _)| held.clone())
+    }
+
+    /// What the primary datacenter said about a secret, however long ago.
+    pub(crate) fn resolved(&self, secret: &SecretDigest) -> Option<(Arc<Held>, Arc<Resolved>)> {
+        match lock(&self.known).get(secret)? {
+            (held, Source::Primary(resolved)) => Some((held.clone(), resolved.clone())),
+            _ => None,
+        }
+    }
+
+    /// Forgets all secrets.
+    pub(crate) fn forget_all(&self) {
+        *lock(&self.known) = Generations::new(TABLE_BYTES_MAX);
     }
 
     /// Forgets a secret.

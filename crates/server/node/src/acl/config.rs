@@ -18,6 +18,8 @@ pub struct AclConfig {
     pub ttl: Duration,
     /// Whether listing the keys under a prefix needs the `list` level.
     pub has_key_list_policy: bool,
+    /// Whether a secondary datacenter copies tokens too. Otherwise it asks the primary about each secret.
+    pub replicates_tokens: bool,
     /// The secret of a management token that each new leader creates if it is missing; empty for none.
     pub initial_management: Secret,
     /// The file in which an operator who lost all management tokens writes the reset index.
@@ -31,6 +33,7 @@ impl Default for AclConfig {
             down_policy: DownPolicy::ExtendCache,
             ttl: Duration::from_secs(30),
             has_key_list_policy: false,
+            replicates_tokens: false,
             initial_management: Secret::default(),
             bootstrap_reset_file: None,
         }

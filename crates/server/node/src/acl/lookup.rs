@@ -60,7 +60,7 @@ impl Acl {
             lookup => lookup,
         };
         match (self.ask_for_permissions(caller).await, self.config()) {
-            (Err(Refusal::NotRead(error)), Some(config)) => {
+            (Err(error @ (Refusal::NotRead(_) | Refusal::Remote(_))), Some(config)) => {
                 tracing::debug!(%error, down_policy = config.down_policy.word(), "no server confirms a token");
                 self.unless_expired(caller, self.while_down(caller, config))
             }
@@ -116,6 +116,15 @@ impl Acl {
     /// applies.
     pub(super) async fn permissions_by_servers(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
         let holder = if self.is_cluster_closed() { self.ask_for_holder(caller).await? } else { None };
+        self.permissions_of(caller, holder).await
+    }
+
+    /// The permissions that follow from what a server has said. `None` means that it has ACLs switched off.
+    pub(crate) async fn permissions_of(
+        self: &Arc<Self>,
+        caller: &Caller,
+        holder: Option<Holder>,
+    ) -> Result<Permissions, Refusal> {
         let Some(holder) = holder else { return Ok(Permissions::all(caller.clone())) };
         let default = if holder.allows_by_default { DefaultPolicy::Allow } else { DefaultPolicy::Deny };
         let (there, is_long) = (self.clone(), holder.bytes() > SHORT_RULES_BYTES_MAX);

@@ -1,4 +1,5 @@
-//! Access control: finds the [`Permissions`](quorate_protocol::Permissions) of a caller (`resolve`, `lookup`), decides
+//! Access control: finds the [`Permissions`](quorate_protocol::Permissions) of a caller (`resolve`, `lookup`,
+//! `secondary`), decides
 //! whether they cover a request (`admission`, `needs`), and carries out changes to tokens, policies and roles (`write`)
 //! and logins (`login`) at the leader.
 //!
@@ -16,6 +17,7 @@ mod login;
 mod lookup;
 mod needs;
 mod resolve;
+mod secondary;
 mod tokens;
 mod validate;
 mod write;
@@ -31,6 +33,8 @@ pub use self::needs::proxy_destination;
 pub use self::tokens::{AgentToken, AgentTokens};
 pub use self::validate::template as checked_template;
 pub(crate) use self::write::commit;
+use crate::Wan;
+use crate::client::Lookups;
 use crate::local::Local;
 use crate::role::Role;
 use crate::route::LeaderWait;
@@ -44,24 +48,37 @@ pub(crate) struct Acl {
     workers: Arc<Workers>,
     role: Role,
     gossip: Option<Gossip>,
+    wan: Option<Arc<Wan>>,
     /// `None` if this node enforces no ACLs.
     config: Option<AclConfig>,
     /// The agent's own tokens.
     pub(crate) tokens: Arc<AgentTokens>,
     cache: Cache,
+    /// The tokens that the primary datacenter is being asked about.
+    lookups: Lookups,
 }
 
 impl Acl {
     pub(crate) fn new(
-        local: Arc<Local>,
-        store: Arc<Store>,
-        workers: Arc<Workers>,
+        (local, store, workers): (Arc<Local>, Arc<Store>, Arc<Workers>),
         role: Role,
         gossip: Option<Gossip>,
+        wan: Option<Arc<Wan>>,
         config: Option<AclConfig>,
         tokens: Arc<AgentTokens>,
     ) -> Self {
-        Self { local, store, workers, role, gossip, config, tokens, cache: Cache::default() }
+        Self {
+            local,
+            store,
+            workers,
+            role,
+            gossip,
+            wan,
+            config,
+            tokens,
+            cache: Cache::default(),
+            lookups: Lookups::default(),
+        }
     }
 
     /// How ACLs are enforced; `None` if they are off.

@@ -10,11 +10,12 @@
 
 use quorate_protocol::Access::{List, Read, Write};
 use quorate_protocol::{
-    AclQuery, Body, CaRequest, KeyRequest, Permissions, PoolRequest, Query, Refusal, Resource, SummaryQuery,
+    AclQuery, Amendment, Body, CaRequest, FederationRequest, KeyRequest, Permissions, PoolRequest, Pull, Query,
+    Refusal, Resource, SummaryQuery,
 };
 use quorate_state::{
-    CatalogVerb, Check, Deregistration, KeyOperation, KeyVerb, Node, Operation, PreparedQuery, Registration,
-    SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+    CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, Node, Operation, OwnedPrefix, PreparedQuery,
+    Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -37,6 +38,7 @@ impl Acl {
             Body::Govern(_) | Body::Ca(CaRequest::Rotate) => permissions.require(Resource::Operator, Write, ""),
             Body::Servers => permissions.require(Resource::Operator, Read, ""),
             Body::ReportCoordinate(report) => check.node(&report.node),
+            Body::Federation(request) => check_federation(permissions, request),
             Body::Pool(request) => check_pool(permissions, request, self.local.name()),
             // It would reach the log without any write permission.
             Body::Txn(txn) if txn.writes && txn.is_understood() && !txn.operations.iter().any(writes) => {
@@ -142,6 +144,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::SetAutopilot(..)
         | Operation::SetCa(_)
         | Operation::Acl(_)
+        | Operation::Federation(_)
         | Operation::Documents(_) => false,
     }
 }
@@ -154,21 +157,7 @@ fn keeps_node(Registration { node, skip_node_update, .. }: &Registration, state:
 /// Whether a step of a transaction can change anything.
 fn writes(step: &TxnOperation) -> bool {
     match step {
-        TxnOperation::Key(KeyOperation { verb, .. }) => match verb {
-            KeyVerb::Set(_)
-            | KeyVerb::Cas(..)
-            | KeyVerb::Lock(..)
-            | KeyVerb::Unlock(..)
-            | KeyVerb::Delete
-            | KeyVerb::DeleteCas(_)
-            | KeyVerb::DeleteTree => true,
-            KeyVerb::Get
-            | KeyVerb::GetOrEmpty
-            | KeyVerb::GetTree
-            | KeyVerb::CheckIndex(_)
-            | KeyVerb::CheckSession(_)
-            | KeyVerb::CheckNotExists => false,
-        },
+        TxnOperation::Key(KeyOperation { verb, .. }) => verb.writes(),
         TxnOperation::Node(verb, _) | TxnOperation::Service(verb, _) | TxnOperation::Check(verb, _) => {
             *verb != CatalogVerb::Get
         }
@@ -178,11 +167,46 @@ fn writes(step: &TxnOperation) -> bool {
 fn check_pool(permissions: &Permissions, request: &PoolRequest, agent: &str) -> Decision {
     match request {
         PoolRequest::Members | PoolRequest::Member(_) => Ok(()),
+        PoolRequest::Wan(request) => check_pool(permissions, request, agent),
         PoolRequest::Statistics => permissions.require(Resource::Agent, Read, agent),
         PoolRequest::Join(_) => permissions.require(Resource::Agent, Write, agent),
         PoolRequest::ForceLeave { .. } => permissions.require(Resource::Operator, Write, ""),
         PoolRequest::Keys { request: KeyRequest::List, .. } => permissions.require(Resource::Keyring, Read, ""),
         PoolRequest::Keys { .. } => permissions.require(Resource::Keyring, Write, ""),
+    }
+}
+
+fn check_federation(permissions: &Permissions, request: &FederationRequest) -> Decision {
+    let under = |access, prefix: &Key| match permissions.allows_all_under(Resource::Key, access, prefix.as_bytes()) {
+        true => Ok(()),
+        false => Err(permissions.lacks(Resource::Key, access, prefix.as_bytes())),
+    };
+    let operator = || permissions.require(Resource::Operator, Write, "");
+    let acl = |access| permissions.require(Resource::Acl, access, "");
+    match request {
+        FederationRequest::Heartbeat(_)
+        | FederationRequest::Coordinates
+        | FederationRequest::Replication
+        | FederationRequest::Resolve(_)
+        | FederationRequest::LastDeletion
+        | FederationRequest::Execute(..) => Ok(()),
+        FederationRequest::Overview => permissions.require(Resource::Operator, Read, ""),
+        FederationRequest::Keys { request, .. } => {
+            permissions.require(Resource::Keyring, if *request == KeyRequest::List { Read } else { Write }, "")
+        }
+        // A copy is never filtered: what is left out would be deleted. With `acl:write`, one could take a snapshot anyway.
+        FederationRequest::Pull(Pull { feed: Feed::Keys(prefix), .. }) => acl(Write).or_else(|_| under(Read, prefix)),
+        FederationRequest::Pull(pull) => acl(if pull.wants_tokens { Write } else { Read }),
+        FederationRequest::Revoke(_) => acl(Write),
+        FederationRequest::Amend(Amendment::Remove(_) | Amendment::Readmit(_)) => operator(),
+        FederationRequest::Amend(
+            Amendment::Replicate(OwnedPrefix { prefix, .. }) | Amendment::StopReplicating(prefix),
+        )
+        | FederationRequest::Accept(Feed::Keys(prefix)) => operator().and_then(|()| under(Write, prefix)),
+        FederationRequest::Amend(Amendment::HandOver(_) | Amendment::Merge(_))
+        | FederationRequest::Promote
+        | FederationRequest::ForcePromote
+        | FederationRequest::Accept(Feed::Acls) => operator().and_then(|()| acl(Write)),
     }
 }
 
@@ -221,6 +245,7 @@ impl Needs<'_> {
             | Operation::Acl(_)
             | Operation::Reap(_)
             | Operation::ActivateFormat(_)
+            | Operation::Federation(_)
             | Operation::Documents(_)
             | Operation::SetCa(_) => Err(Refusal::denied_without_reason()),
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_protocol::{
     Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, ReadError, Refusal, Resource,
 };
-use quorate_state::{ANONYMOUS_TOKEN, State, Token, Topic};
+use quorate_state::{ANONYMOUS_TOKEN, FORMAT_OF_FEDERATION, State, Token, Topic};
 use tokio::time::{Instant, sleep};
 
 use super::cache::Source;
@@ -78,6 +78,9 @@ impl Acl {
             if let Some(permissions) = self.permissions_now(caller) {
                 return permissions;
             }
+            if let Some(config) = self.config().filter(|_| self.needs_primary(caller)) {
+                return self.unless_expired(caller, self.held_by_primary(caller, config).await);
+            }
             let (there, caller) = (self.clone(), caller.clone());
             self.workers
                 .run(move || {
@@ -147,7 +150,9 @@ impl Acl {
     }
 
     fn are_acls_set_up(&self) -> bool {
-        self.store.published().token(ANONYMOUS_TOKEN).is_some()
+        let state = self.store.published();
+        // A secondary has nothing to set up.
+        state.token(ANONYMOUS_TOKEN).is_some() || self.is_secondary() && state.format() >= FORMAT_OF_FEDERATION
     }
 
     /// Gives the first leader of a cluster a moment to create the built-in entries and the initial management token.
@@ -161,7 +166,7 @@ impl Acl {
     }
 
     /// What a server says about a token, for a node that asks.
-    pub(crate) async fn holder(&self, caller: &Caller, wait: LeaderWait) -> Result<Holder, Refusal> {
+    pub(crate) async fn holder(self: &Arc<Self>, caller: &Caller, wait: LeaderWait) -> Result<Holder, Refusal> {
         // Without a leader, this server's state is the best there is, unless tokens must not outlive an outage.
         let may_be_stale = self.config().is_some_and(|config| config.down_policy != DownPolicy::Deny)
             && self
@@ -172,7 +177,11 @@ impl Acl {
         if !may_be_stale {
             self.role.ready(Consistency::Default, wait).await?;
         }
-        self.config().ok_or(Refusal::AclsDisabled)?;
+        let config = self.config().ok_or(Refusal::AclsDisabled)?;
+        if self.needs_primary(caller) {
+            let (held, resolved) = Box::pin(self.resolve_in_primary(caller, config)).await?;
+            return self.unless_expired(caller, Ok(held)).map(|_| resolved.holder.clone());
+        }
         if caller.token().is_some() {
             self.acls_set_up().await;
         }
@@ -193,10 +202,13 @@ impl Acl {
         self.holder_of(&Token { accessor: ANONYMOUS_TOKEN, ..Token::default() }, &self.store.published())
     }
 
-    /// `None` if the rules are too long to be compiled here.
+    /// `None` if the rules are too long to be compiled here, or the primary datacenter has to be asked.
     fn held_in_state(&self, caller: &Caller, config: &AclConfig) -> Option<Result<Arc<Held>, Refusal>> {
         let (state, secret) = (self.store.published(), caller.digest());
         let Some(token) = state.token_by_secret(&secret) else {
+            if self.is_secondary() {
+                return self.resolved_now(caller, config).map(|(held, _)| Ok(held));
+            }
             return Some(match caller.token() {
                 Some(_) => Err(Refusal::unknown_token()),
                 None => self.cache.compile(Bearer::Token(ANONYMOUS_TOKEN), &[], config.default_policy).map(Arc::new),
@@ -205,7 +217,7 @@ impl Acl {
         let changed = state.last_change(&Topic::Rules);
         let is_current = |source: &Source| match source {
             Source::State { token: old, rules_changed } => Arc::ptr_eq(old, token) && *rules_changed == changed,
-            Source::Server(_) => false,
+            Source::Server(_) | Source::Primary(_) => false,
         };
         if let Some(held) = self.cache.get(&secret, is_current) {
             self.store.metrics.tokens_hit.increment();
@@ -225,7 +237,7 @@ impl Acl {
         self.cache.compile(Bearer::Unknown, &[], policy).map(Arc::new)
     }
 
-    fn is_recovery_token(&self, caller: &Caller) -> bool {
+    pub(super) fn is_recovery_token(&self, caller: &Caller) -> bool {
         caller.token().is_some() && self.tokens.get(AgentToken::Recovery) == *caller
     }
 

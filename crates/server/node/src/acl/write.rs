@@ -20,6 +20,7 @@ pub(crate) async fn commit(leader: Leading<'_>, operation: AclOperation) -> Writ
     match leader.commit(&Operation::Acl(operation)).await? {
         Response::Acl(entry) => Ok(Some(entry)),
         Response::Done => Ok(None),
+        Response::Refused(quorate_state::Refusal::NotPrimary) => Err(Refusal::NotPrimary),
         Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
         other => Err(unexpected(&other)),
     }

@@ -28,7 +28,7 @@ impl Client {
     ) -> Result<Arc<Part>, Refusal> {
         let answers = view_key.subject.queries().into_iter().map(async |query| {
             let ask = Ask { query, consistency, wait: None, near: None };
-            self.current(view_key.permissions.caller().clone(), ask).await.map(|answered| answered.answer)
+            self.queries.current(view_key.permissions.caller().clone(), ask).await.map(|answered| answered.answer)
         });
         let part = self.build(view_key, futures_util::future::try_join_all(answers).await?).await?;
         if view_key.subject.is_followed()
@@ -68,9 +68,15 @@ impl Client {
         loop {
             // After an outage the cluster may be a rebuilt one, with smaller indices.
             let answered = if was_lost {
-                self.current(view_key.permissions.caller().clone(), ask.clone()).await
+                self.queries.current(view_key.permissions.caller().clone(), ask.clone()).await
             } else {
-                self.wait(view_key.permissions.caller().clone(), ask.clone(), Wait { seen: part.index, at_most: WAIT })
+                self.queries
+                    .wait(
+                        "".into(),
+                        view_key.permissions.caller().clone(),
+                        ask.clone(),
+                        Wait { seen: part.index, at_most: WAIT },
+                    )
                     .await
             };
             was_lost = answered.is_err();

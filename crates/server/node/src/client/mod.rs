@@ -1,7 +1,7 @@
 //! A client agent: a node without a state, which asks servers.
 //!
 //! Most requests are simply forwarded (`route`). Two kinds of queries are not:
-//! - blocking queries. Identical ones share a single request to a server (`sharing`, `waits`);
+//! - blocking queries. Identical ones share a single request to a server ([`SharedQueries`]);
 //! - those about services and nodes that may be answered from an older state. The agent keeps a copy of what it was
 //!   asked for (`views`) and has servers report changes (`follow`). DNS is answered from there, too.
 //!
@@ -12,9 +12,7 @@ mod follow;
 mod lookups;
 mod rate;
 mod route;
-mod sharing;
 mod views;
-mod waits;
 
 use std::sync::Arc;
 
@@ -25,7 +23,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use self::contact::Contact;
-use self::lookups::Lookups;
+pub(crate) use self::lookups::Lookups;
 pub use self::rate::RequestRate;
 use self::route::ToServers;
 pub use self::views::Subject;
@@ -33,9 +31,8 @@ pub use self::views::Subject;
 pub(crate) use self::views::VIEWS_MAX;
 use self::views::Views;
 pub(crate) use self::views::{Known, Part, ViewKey};
-use self::waits::Waits;
 use crate::local::Local;
-use crate::route::{LeaderWait, Links, Marks, Route as _, Router, next_try};
+use crate::route::{LeaderWait, Links, Marks, Route as _, Router, SharedQueries, next_try};
 use crate::store::Store;
 use crate::workers::Workers;
 
@@ -45,7 +42,7 @@ pub(crate) struct Client {
     workers: Arc<Workers>,
     route: Arc<ToServers>,
     pub(crate) router: Arc<Router>,
-    pub(crate) waits: Waits,
+    pub(crate) queries: SharedQueries,
     pub(crate) views: Views,
     pub(crate) lookups: Lookups,
     /// Spawns tasks on the node's runtime regardless of the calling thread, because the DNS runtime may stop first.
@@ -73,8 +70,10 @@ impl Client {
         let (route, outages) = ToServers::new(links.peers.clone(), local.format_newest, rate, registry);
         let router = Arc::new(Router::new(local.clone(), route.clone(), links));
         local.host.spawn(route::reconnect(Arc::downgrade(&route), Arc::downgrade(&router), outages));
-        let (waits, views, lookups) = Default::default();
-        Arc::new(Self { store, workers, route, router, waits, views, lookups, tasks })
+        let sender = router.clone();
+        let queries = SharedQueries::new(move |request| sender.ask(request));
+        let (views, lookups) = Default::default();
+        Arc::new(Self { store, workers, route, router, queries, views, lookups, tasks })
     }
 
     pub(crate) fn contact(&self) -> &Contact {

@@ -11,9 +11,10 @@ use tokio::time::Instant;
 use tracing::{error, info, warn};
 use uuid::Uuid;
 
-use super::connections::{BOOTSTRAP, Connections};
+use super::connections::Connections;
 use super::formation::{Agreement, InitialServers, Prospect, has_bootstrapped, prospect, salted};
 use super::identity::ClusterId;
+use crate::calls::BOOTSTRAP;
 use crate::config::Config;
 use crate::members::{self, Server};
 use crate::server::Server as LocalServer;

@@ -5,34 +5,22 @@
 
 use std::time::Duration;
 
-use bytes::{Buf as _, Bytes, BytesMut};
+use bytes::Bytes;
 use quorate_base::Host;
 use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError, wire};
-use quorate_peer::{Call, CallError, CallStream, Endpoint, Outcome, Target};
+use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
 use quorate_state::{FORMAT_FIRST, Format};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::addresses::Addresses;
 use super::choice::Choice;
+use crate::calls::{CONSENSUS, REQUEST, fetch_archive};
 use crate::members::{Presence, Servers, distinct};
 use crate::route::{Fault, Peers};
 
-/// A consensus message.
-pub(super) const CONSENSUS: u8 = 1;
-/// A client's request, forwarded.
-pub(super) const REQUEST: u8 = 2;
-/// A request whose answer is an archive, as a stream.
-pub(super) const ARCHIVE: u8 = 3;
-/// New servers agree to form a cluster.
-pub(super) const BOOTSTRAP: u8 = 4;
-
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
 const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
-/// How long an archive may take to arrive. A slow reader may need hours.
-const ARCHIVE_TIMEOUT: Duration = Duration::from_hours(24);
-/// How many pieces of an archive are buffered for a slow reader.
-const PIECES_WAITING: usize = 4;
 /// Messages up to this size take priority. Heartbeats, votes and small batches of entries must not wait for a snapshot.
 const URGENT_BYTES_MAX: usize = 64 << 10;
 
@@ -123,23 +111,9 @@ impl Peers for Connections {
     ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>> {
         let (host, endpoint) = (self.host.clone(), self.endpoint.clone());
         let target = self.target(to, &member.address);
-        let call = Call { kind: ARCHIVE, is_urgent: false, deadline: Instant::now() + ARCHIVE_TIMEOUT, request };
-        Box::pin(async move {
-            let mut stream = endpoint.stream(&target, call).await.map_err(|error| failure(&error))?;
-            let (head, first) = read_head(&mut stream).await.map_err(|error| failure(&error))?;
-            let (sender, receiver) = mpsc::channel(PIECES_WAITING);
-            host.spawn(async move {
-                let mut piece = Some(first);
-                // The archive has checksums, so its reader notices if it ends early.
-                while let Some(bytes) = piece {
-                    if sender.send(bytes).await.is_err() {
-                        return;
-                    }
-                    piece = stream.next().await.ok().flatten();
-                }
-            });
-            Ok((head, receiver))
-        })
+        Box::pin(
+            async move { fetch_archive(&host, &endpoint, &target, request).await.map_err(|error| failure(&error)) },
+        )
     }
 
     fn server(&self) -> Option<(NodeId, Member)> {
@@ -164,36 +138,5 @@ impl Peers for Connections {
 
     fn doubt(&self, server: NodeId, member: &Member) -> Option<Box<dyn Send>> {
         Some(Box::new(self.endpoint.monitor(&self.target(server, &member.address), SILENCE_IN_DOUBT)))
-    }
-}
-
-/// The longest encoded reply before an archive.
-const HEAD_BYTES_MAX: usize = 64 << 10;
-
-/// What precedes the pieces of an archive: the length of the encoded reply, then the reply.
-pub(super) fn with_length(head: &Bytes) -> Bytes {
-    [&(head.len() as u32).to_le_bytes()[..], head].concat().into()
-}
-
-/// Reads the encoded reply. Also returns any archive bytes that arrived with it.
-async fn read_head(stream: &mut CallStream) -> Result<(Bytes, Bytes), CallError> {
-    let broken = |reason: &str| CallError::Lost { reason: reason.to_owned(), outcome: Outcome::Unknown };
-    let mut read = BytesMut::new();
-    loop {
-        if let Some((length, rest)) = read[..].split_first_chunk::<4>() {
-            let length = u32::from_le_bytes(*length) as usize;
-            if length > HEAD_BYTES_MAX {
-                return Err(broken("the reply before an archive is too long"));
-            }
-            if rest.len() >= length {
-                read.advance(4);
-                let head = read.split_to(length);
-                return Ok((head.freeze(), read.freeze()));
-            }
-        }
-        match stream.next().await? {
-            Some(piece) => read.extend_from_slice(&piece),
-            None => return Err(broken("the reply before an archive ended early")),
-        }
     }
 }

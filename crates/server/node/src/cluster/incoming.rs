@@ -10,9 +10,9 @@ use quorate_peer::{CallStream, Handler, Peer, Refusal, Registrar, Request, Role}
 use uuid::Uuid;
 
 use super::bootstrap::Bootstrap;
-use super::connections::{ARCHIVE, BOOTSTRAP, CONSENSUS, REQUEST, with_length};
 use super::identity::ClusterId;
 use super::registrar::Issuer;
+use crate::calls::{ARCHIVE, BOOTSTRAP, CONSENSUS, REQUEST, with_length};
 use crate::node::{Asker, Node, serve_archive, serve_bytes};
 use crate::server::Server;
 
@@ -31,7 +31,7 @@ impl Handler for Incoming {
         async move {
             match request.kind {
                 CONSENSUS => this.take_part(&request).await,
-                REQUEST => Ok(serve_bytes(&this.node, &request.body, asker(&request.from)).await),
+                REQUEST => Ok(serve_bytes(&this.node, &request.body, this.asker(&request.from)).await),
                 BOOTSTRAP => this.agree(&request),
                 kind => Err(Refusal::Refused(format!(
                     "calls of kind {kind} are unknown here; run one release on all nodes"
@@ -42,7 +42,7 @@ impl Handler for Incoming {
     }
 
     fn stream(&self, request: Request, mut stream: CallStream) -> BoxFuture<'static, Result<(), Refusal>> {
-        let node = self.node.clone();
+        let (node, asker) = (self.node.clone(), self.asker(&request.from));
         async move {
             if request.kind != ARCHIVE {
                 let kind = request.kind;
@@ -50,7 +50,7 @@ impl Handler for Incoming {
                     "streams of kind {kind} are unknown here; run one release on all nodes"
                 )));
             }
-            let (head, archive) = serve_archive(&node, &request.body, asker(&request.from)).await;
+            let (head, archive) = serve_archive(&node, &request.body, asker).await;
             let gone = |_| Refusal::Unanswered("the node that asked is gone".to_owned());
             stream.send(with_length(&head)).await.map_err(gone)?;
             let Some(mut archive) = archive else { return Ok(()) };
@@ -60,6 +60,10 @@ impl Handler for Incoming {
             Ok(())
         }
         .boxed()
+    }
+
+    fn serves_other_datacenters(&self) -> bool {
+        self.node.datacenters.wan().is_ok()
     }
 
     fn registrar(&self) -> Option<Arc<dyn Registrar>> {
@@ -72,7 +76,7 @@ impl Incoming {
     /// Answers a consensus message. A new server first joins the sender's cluster, permanently.
     async fn take_part(&self, request: &Request) -> Result<Bytes, Refusal> {
         let from = &request.from.identity;
-        check_server(&request.from)?;
+        self.check_server(&request.from)?;
         let Some(cluster) = from.cluster else {
             return Err(Refusal::Refused("a server without a cluster can't take part in consensus".to_owned()));
         };
@@ -83,7 +87,7 @@ impl Incoming {
 
     /// Answers a new server that proposes initial servers: one byte, 1 for yes.
     fn agree(&self, request: &Request) -> Result<Bytes, Refusal> {
-        check_server(&request.from)?;
+        self.check_server(&request.from)?;
         let (ids, rest) = request.body.as_chunks::<16>();
         if !rest.is_empty() {
             return Err(Refusal::Refused("a list of initial servers that can't be read".to_owned()));
@@ -91,18 +95,23 @@ impl Incoming {
         let initial: Vec<Uuid> = ids.iter().map(|id| Uuid::from_bytes(*id)).collect();
         Ok(vec![self.bootstrap.agree(&self.server, &initial).into()].into())
     }
-}
 
-fn check_server(peer: &Peer) -> Result<(), Refusal> {
-    match peer.identity.role {
-        Role::Server => Ok(()),
-        Role::Client => Err(Refusal::Refused("only servers may ask this".to_owned())),
+    fn check_server(&self, peer: &Peer) -> Result<(), Refusal> {
+        if self.asker(peer) == Asker::Server {
+            Ok(())
+        } else {
+            Err(Refusal::Refused("only servers of this datacenter may ask this".to_owned()))
+        }
     }
-}
 
-fn asker(peer: &Peer) -> Asker {
-    match peer.identity.role {
-        Role::Server => Asker::Server,
-        Role::Client => Asker::Client(peer.address.ip()),
+    fn asker(&self, Peer { identity, address }: &Peer) -> Asker {
+        match identity.role {
+            Role::Client => Asker::Client(address.ip()),
+            Role::Server if identity.datacenter == self.node.local.datacenter => Asker::Server,
+            Role::Server => match self.node.store.published().federation() {
+                Some(federation) if federation.has_removed(&identity.datacenter) => Asker::Removed,
+                _ => Asker::Remote(address.ip()),
+            },
+        }
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! - `connections`: calls to servers; `choice`: which one a client agent asks; `incoming`: calls from other nodes;
 //! - `addresses`: where the servers are; `moves`: follows those that move;
+//! - `wan`: the pool of the servers of all datacenters;
 //! - `registrar`: callers that have no certificate yet;
 //! - `elections`: keeps the servers connected, and notices that the leader is gone;
 //! - `identity`: the cluster that a server belongs to; `formation` and `bootstrap`: how new servers form one.
@@ -19,6 +20,8 @@ mod incoming;
 mod moves;
 mod registrar;
 mod start;
+mod wan;
 
 pub use identity::KeepCluster;
 pub use start::{Cluster, ClusterConfig, ClusterError, start};
+pub use wan::WanConfig;

@@ -7,19 +7,23 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use quorate_base::Host;
 use quorate_consensus::{BoxFuture, NodeId, StartError};
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::{Gossip, Owner};
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
+use quorate_protocol::tags::WAN_PORT;
 use quorate_protocol::{Body, Caller, Govern, Refusal, Request};
 use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::bootstrap::Bootstrap;
 use super::connections::Connections;
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
+use super::wan::{WanConfig, WanMember};
 use super::{coordinates, elections, moves};
 use crate::config::Config;
 use crate::handle::Handle;
@@ -27,6 +31,7 @@ use crate::leader::Duty;
 use crate::members::{Own, OwnServer, Presence, Tags, claims, follow_servers, servers};
 use crate::pool::{CoordinateConfig, Joining, NotJoined, join, join_once};
 use crate::server::Server;
+use crate::wan::{Context, Wan};
 
 /// How long a new server looks for an existing cluster before it helps to form one.
 const FIRST_LOOK: Duration = Duration::from_secs(2);
@@ -43,6 +48,8 @@ pub struct ClusterConfig {
     pub keep_cluster: Arc<KeepCluster>,
     /// How gossip works. This module sets its tags.
     pub gossip: quorate_gossip::Settings,
+    /// How a server finds other datacenters; `None` for no WAN pool.
+    pub wan: Option<WanConfig>,
     /// How TLS is used between nodes.
     pub tls: Arc<Tls>,
     /// Limits on the resources that other nodes may use on this server.
@@ -88,6 +95,7 @@ pub enum ClusterError {
 /// A node's connections to the others, to be closed when it stops.
 pub struct Cluster {
     gossip: Gossip,
+    wan: Option<Arc<Wan>>,
     listener: Option<quorate_peer::Server>,
     /// Why nobody could be reached, once the attempts are over.
     not_joined: mpsc::Receiver<NotJoined>,
@@ -113,7 +121,7 @@ async fn start_member(
 ) -> Result<(Handle, Cluster), ClusterError> {
     let is_server = config.consensus.is_some();
     let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
-    let own = own(&config, &cluster);
+    let mut own = own(&config, &cluster);
     let gossip = quorate_gossip::Settings { tags: own.tags(), ..cluster.gossip };
     let gossip = Gossip::start(
         host,
@@ -132,9 +140,13 @@ async fn start_member(
     };
     let endpoint = Endpoint::new(host.clone(), identity, cluster.tls.clone(), &config.metrics);
     let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
-    let connections = Arc::new(Connections::new(host.clone(), endpoint.clone(), known, config.id, rpc_timeout));
+    let connections = Arc::new(Connections::new(host.clone(), endpoint.clone(), known.clone(), config.id, rpc_timeout));
     config.peers = Some(connections.clone());
     config.gossip = Some(gossip.clone());
+    let wan_member =
+        cluster.wan.filter(|_| is_server).and_then(|wan| open_wan(wan, &config, host, &endpoint, &mut own, &gossip));
+    let wan = wan_member.as_ref().map(|member| member.wan.clone());
+    config.wan.clone_from(&wan);
     let bootstrap = Arc::new(Bootstrap::new(&config, id.clone()));
     let node = Handle::start(config, duties, host.clone(), connections.clone()).await?;
 
@@ -150,6 +162,9 @@ async fn start_member(
         };
         let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
         listener = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
+        if let Some(member) = wan_member {
+            host.spawn(member.run(server.clone(), node.0.store.clone(), id.clone(), gossip.clone(), known));
+        }
         host.spawn(announce(own, id, gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
         host.spawn(found(bootstrap, server.clone(), connections.clone(), gossip.clone(), addresses));
@@ -161,7 +176,35 @@ async fn start_member(
         host.spawn(coordinates::report(Arc::downgrade(&node.0), cluster.coordinates));
     }
     let not_joined = look_for_others(host, &gossip, node.id(), cluster.join, cluster.retry_join).await?;
-    Ok((node, Cluster { gossip, listener, not_joined }))
+    Ok((node, Cluster { gossip, wan, listener, not_joined }))
+}
+
+/// Opens the port of the WAN pool, and announces it in the LAN pool.
+fn open_wan(
+    wan: WanConfig,
+    config: &Config,
+    host: &Host,
+    endpoint: &Endpoint,
+    own: &mut Own,
+    lan: &Gossip,
+) -> Option<WanMember> {
+    let context = Context {
+        host: host.clone(),
+        datacenter: config.datacenter.clone(),
+        format_newest: config.format_newest,
+        timeouts: config.links().timeouts,
+        endpoint: endpoint.clone(),
+        metrics: config.metrics.clone(),
+        forwarded: config.metrics.counter("consul.rpc.cross-dc"),
+        news: watch::Sender::new(()),
+        started: Instant::now(),
+    };
+    let member = WanMember::start(wan, own, lan, context)?;
+    own.others.insert(WAN_PORT.to_owned(), member.wan.gossip.address().port().to_string());
+    if let Err(error) = lan.set_tags(own.tags()) {
+        tracing::error!(%error, "announcing this server's WAN port failed");
+    }
+    Some(member)
 }
 
 /// Takes part in forming a cluster, after first contacting nodes that may already belong to one.
@@ -296,7 +339,8 @@ impl Cluster {
             }
             Err(_) => tracing::warn!("timed out leaving the Raft configuration; remove it with quorate operator raft"),
         }
-        if let Err(error) = self.gossip.leave(limit).await {
+        let wan = OptionFuture::from(self.wan.as_ref().map(|wan| wan.leave(limit)));
+        if let (Err(error), _) = futures_util::future::join(self.gossip.leave(limit), wan).await {
             tracing::warn!(%error, "some members will list this node as failed instead of left");
         }
     }
@@ -304,6 +348,9 @@ impl Cluster {
     /// Closes all connections. In-flight requests from other nodes get `grace` to finish.
     pub async fn stop(&mut self, grace: Duration) {
         self.gossip.stop().await;
+        if let Some(wan) = &self.wan {
+            wan.stop().await;
+        }
         if let Some(listener) = self.listener.take() {
             listener.stop(grace).await;
         }

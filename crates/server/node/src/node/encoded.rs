@@ -3,17 +3,21 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_protocol::{Caller, Refusal, Reply, Request, message};
+use quorate_protocol::{Body, Caller, FederationReply, FederationRequest, Refusal, Reply, Request, message};
 
 use super::Node;
 
 /// Who sent an encoded request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asker {
-    /// A server.
+    /// A server of this datacenter.
     Server,
     /// A client agent, at this address.
     Client(std::net::IpAddr),
+    /// A server of a different datacenter, at this address. It may do no more than a client agent.
+    Remote(std::net::IpAddr),
+    /// A server of a datacenter that was removed. It may only learn of that.
+    Removed,
 }
 
 /// Handles an encoded request from another node. A server's request is never forwarded again: retrying elsewhere is
@@ -27,10 +31,12 @@ pub(crate) async fn serve_bytes(node: &Arc<Node>, request: &[u8], from: Asker) -
     let reply = match from {
         Asker::Server => node.serve_here(&request, wait).await.reply().await,
         Asker::Client(_) => node.serve(request, wait).await.reply().await,
+        Asker::Remote(_) | Asker::Removed => node.serve_for_remote(request, wait).await.reply().await,
     };
     let is_long = match &reply {
         Ok(Reply::Answered(answered)) => answered.answer.answer.is_long(),
         Ok(Reply::Txn(answer)) => answer.is_long(),
+        Ok(Reply::Federation(reply)) => matches!(&**reply, FederationReply::Pull(delta) if delta.changes.len() > 1),
         _ => false,
     };
     let encode = move || message::encode_reply(&reply, format);
@@ -48,7 +54,12 @@ pub(crate) async fn serve_archive(
         Ok(read) => read,
         Err(refusal) => return (message::encode_reply(&Err(refusal), quorate_state::FORMAT_FIRST), None),
     };
-    match node.serve(request, node.leader_wait().for_others()).await.reply().await {
+    let wait = node.leader_wait().for_others();
+    let served = match from {
+        Asker::Server | Asker::Client(_) => node.serve(request, wait),
+        Asker::Remote(_) | Asker::Removed => node.serve_for_remote(request, wait),
+    };
+    match served.await.reply().await {
         Ok(Reply::Archive(archive)) => {
             let (head, pieces) = archive.split();
             (message::encode_reply(&Ok(Reply::Archive(head)), format), Some(pieces))
@@ -61,12 +72,18 @@ pub(crate) fn read_request(bytes: &[u8], from: Asker) -> Result<(Request, quorat
     let read = message::decode_request(bytes);
     let (mut request, format) =
         read.map_err(|error| Refusal::Other(format!("a node sent a request that can't be read: {error}")))?;
-    if let Asker::Client(address) = from {
+    let is_heartbeat = matches!(&request.body, Body::Federation(it) if matches!(**it, FederationRequest::Heartbeat(_)));
+    request.client = match from {
+        Asker::Server => return Ok((request, format)),
+        Asker::Client(_) if is_heartbeat => return Err(Refusal::denied("only servers may ask this")),
         // Requests that originate on the agent's own host are charged to that host.
-        request.client = request.client.filter(|client| !client.is_loopback()).or(Some(address));
-        if request.caller.is_itself() {
-            request.caller = Caller::anonymous();
-        }
+        Asker::Client(address) => request.client.filter(|client| !client.is_loopback()).or(Some(address)),
+        Asker::Remote(address) => Some(address),
+        Asker::Removed if is_heartbeat => None,
+        Asker::Removed => return Err(Refusal::NoPath),
+    };
+    if request.caller.is_itself() {
+        request.caller = Caller::anonymous();
     }
     Ok((request, format))
 }

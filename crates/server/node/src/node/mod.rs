@@ -8,17 +8,19 @@ use quorate_consensus::BoxFuture;
 use quorate_protocol::{
     Archive, Ask, Body, Caller, Consistency, ReadError, Refusal, Reply, Request, Served, Status, StatusFreshness,
 };
+use tokio::time::Instant;
 
 pub use self::encoded::Asker;
 pub(crate) use self::encoded::{read_request, serve_archive, serve_bytes};
 use crate::acl::{Acl, AclWriter};
 use crate::ca::Ca;
+use crate::datacenters::{Datacenters, is_about_acls};
 use crate::leader::LeaderState;
 use crate::local::Local;
 use crate::pool::Pool;
 use crate::reads::{Parked, Reads};
 use crate::role::Role;
-use crate::route::LeaderWait;
+use crate::route::{LeaderWait, next_try};
 use crate::store::Store;
 use crate::workers::Workers;
 use crate::writes::Writes;
@@ -37,6 +39,7 @@ pub(crate) struct Node {
     pub(crate) ca: Ca,
     pub(crate) leader: Arc<LeaderState>,
     pub(crate) pool: Arc<Pool>,
+    pub(crate) datacenters: Arc<Datacenters>,
     /// See [`Config::restore_step_bytes`](crate::Config::restore_step_bytes).
     pub(crate) restore_step_bytes: usize,
 }
@@ -45,6 +48,50 @@ impl Node {
     /// Answers a request, here or by forwarding it.
     #[inline(never)]
     pub(crate) fn serve<'a>(self: &'a Arc<Self>, request: Request, wait: LeaderWait) -> BoxFuture<'a, Served> {
+        if self.local.is_remote(&request.datacenter) {
+            Box::pin(self.datacenters.forward(request))
+        } else if self.role.is_server() && is_about_acls(&request.body) {
+            Box::pin(self.serve_acl(request, wait))
+        } else {
+            self.serve_locally(request, wait)
+        }
+    }
+
+    /// Answers a remote server. Its request names this datacenter, or none if it is meant for the primary.
+    /// Only the first kind may go on to the primary, so no request goes in circles.
+    pub(crate) fn serve_for_remote<'a>(
+        self: &'a Arc<Self>,
+        request: Request,
+        wait: LeaderWait,
+    ) -> BoxFuture<'a, Served> {
+        if *request.datacenter == *self.local.datacenter {
+            self.serve(request, wait)
+        } else if self.acl.is_secondary() {
+            Box::pin(async { Served::Now(Err(Refusal::NotPrimary)) })
+        } else {
+            self.serve_locally(request, wait)
+        }
+    }
+
+    /// Answers a request about ACLs here or in the primary datacenter, and follows a primary that is moving.
+    async fn serve_acl(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
+        let deadline = Instant::now() + self.leader_wait().0;
+        loop {
+            let served = match self.datacenters.primary_for(&request, wait).await {
+                Ok(Some(primary)) => self.datacenters.forward_to_primary(&primary, request.clone()).await,
+                Ok(None) => self.serve_locally(request.clone(), wait).await,
+                Err(refusal) => Served::Now(Err(refusal)),
+            };
+            if !matches!(served, Served::Now(Err(Refusal::NotPrimary))) || Instant::now() >= deadline {
+                return served;
+            }
+            next_try(deadline).await;
+        }
+    }
+
+    /// Answers a request in this datacenter.
+    #[inline(never)]
+    fn serve_locally<'a>(self: &'a Arc<Self>, request: Request, wait: LeaderWait) -> BoxFuture<'a, Served> {
         Box::pin(self.serve_or_forward(request, wait))
     }
 
@@ -63,8 +110,8 @@ impl Node {
 
     /// Answers a request here, or refuses and names the node to ask.
     pub(crate) async fn serve_here(&self, request: &Request, wait: LeaderWait) -> Served {
-        if let Err(refusal) = self.role.router().check_datacenter(&request.datacenter) {
-            return Served::Now(Err(refusal));
+        if self.local.is_remote(&request.datacenter) {
+            return Served::Now(Err(Refusal::NoPath));
         }
         match &request.body {
             Body::Ask(ask) => self.reads.ask(request, ask, wait).await,
@@ -109,7 +156,8 @@ impl Node {
                 self.role.ready(Consistency::STALE, wait).await?;
                 Reply::Counts(self.reads.counts().await?)
             }
-            Body::Datacenters => Reply::Datacenters(vec![self.local.datacenter().into()]),
+            Body::Datacenters => Reply::Datacenters(Box::pin(self.datacenters.names()).await),
+            Body::Federation(request) => self.datacenters.serve(&permissions, request, wait).await?,
             Body::ReadIndex(consistency) => {
                 Reply::ReadIndex(self.role.server().ok_or(ReadError::NoLeader)?.own_read_index(*consistency).await?)
             }
@@ -121,7 +169,9 @@ impl Node {
                 Reply::Done
             }
             Body::Explain(name, consistency) => self.reads.explain(&permissions, name, *consistency, wait).await?,
-            Body::Execute(execute, consistency) => self.reads.execute(caller, execute, *consistency, wait).await?,
+            Body::Execute(execute, consistency) => {
+                Box::pin(self.datacenters.execute(caller, execute, *consistency, wait)).await?
+            }
             Body::Pool(request) => Reply::Pool(self.pool.ask(&permissions, request).await?),
             Body::Ca(request) => Box::pin(self.ca.ask(request, wait)).await?,
             Body::Acl(request) => Reply::Acl(self.acl_writer.change(&permissions, request.clone(), wait).await?),

@@ -16,6 +16,7 @@ use self::events::Events;
 pub use self::events::{EventReceiver, OwnService};
 pub use self::joining::{Joining, NotJoined};
 pub(crate) use self::joining::{join, join_once};
+use crate::Wan;
 use crate::acl::Acl;
 use crate::local::Local;
 use crate::reads::Parked;
@@ -31,6 +32,8 @@ pub(crate) struct Pool {
     parked: Arc<Parked>,
     /// `None` for a node that talks to no other.
     pub(crate) gossip: Option<Gossip>,
+    /// `None` on a client agent, and on a server without a WAN pool.
+    pub(crate) wan: Option<Arc<Wan>>,
     events: Events,
     /// The network coordinates that nodes have reported to this server.
     pub(crate) reports: Reports,
@@ -38,14 +41,13 @@ pub(crate) struct Pool {
 
 impl Pool {
     pub(crate) fn new(
-        local: Arc<Local>,
-        store: Arc<Store>,
-        workers: Arc<Workers>,
+        (local, store, workers): (Arc<Local>, Arc<Store>, Arc<Workers>),
         acl: Arc<Acl>,
         parked: Arc<Parked>,
         gossip: Option<Gossip>,
+        wan: Option<Arc<Wan>>,
     ) -> Self {
         let events = Events::new(gossip.as_ref().map(Gossip::events));
-        Self { local, store, workers, acl, parked, gossip, events, reports: Reports::default() }
+        Self { local, store, workers, acl, parked, gossip, wan, events, reports: Reports::default() }
     }
 }

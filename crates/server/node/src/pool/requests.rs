@@ -20,8 +20,48 @@ impl Pool {
     }
 
     pub(crate) async fn ask(&self, permissions: &Permissions, request: &PoolRequest) -> Result<PoolReply, Refusal> {
-        let gossip = self.gossip.as_ref().ok_or_else(Refusal::no_pool)?;
+        if let PoolRequest::Wan(request) = request {
+            return self.ask_wan(permissions, request).await;
+        }
+        let reply = self.ask_in(self.gossip.as_ref().ok_or_else(Refusal::no_pool)?, permissions, request).await;
+        // As in Consul, this also removes a server from the WAN pool, by either of its names.
+        if let (PoolRequest::ForceLeave { node, prune }, Some(wan)) = (request, &self.wan)
+            && [&format!("{node}.{}", self.local.datacenter), node]
+                .iter()
+                .any(|name| wan.gossip.force_leave(name, *prune).is_ok())
+        {
+            wan.refresh().await;
+            return Ok(PoolReply::Done);
+        }
+        reply
+    }
+
+    async fn ask_wan(&self, permissions: &Permissions, request: &PoolRequest) -> Result<PoolReply, Refusal> {
+        let wan = self.wan.as_ref().ok_or(Refusal::NoPath)?;
+        let reply = match request {
+PoolRequest::Members => return Ok(acl_filtered(permissions, wan.members())),
+PoolRequest::Keys { .. } if wan.is_removed() => return Err(Refusal::NoPath),
+PoolRequest::Join(_) => self.ask_in(&wan.gossip, permissions, request).await.map_err(|refusal| match wan.is_removed() {
+true => Refusal::Other(format!("this datacenter was removed; run quorate operator datacenters readmit in the federation ({refusal})")),
+false => refusal,
+}),
+PoolRequest::ForceLeave { node, .. } if wan.forget(|member| member.name == *node) => Ok(PoolReply::Done),
+PoolRequest::ForceLeave { .. } => self.ask_in(&wan.gossip, permissions, request).await,
+_ => return self.ask_in(&wan.gossip, permissions, request).await,
+};
+        // The caller's next request must find the links as they are now.
+        wan.refresh().await;
+        reply
+    }
+
+    async fn ask_in(
+        &self,
+        gossip: &Gossip,
+        permissions: &Permissions,
+        request: &PoolRequest,
+    ) -> Result<PoolReply, Refusal> {
         match request {
+            PoolRequest::Wan(_) => Err(Refusal::no_pool()),
             PoolRequest::Members => {
                 let members = gossip.members();
                 let is_long = members.len() > MEMBERS_AT_ONCE;

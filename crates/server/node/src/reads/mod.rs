@@ -28,6 +28,7 @@ pub(crate) use self::blocking::{Parked, end_waits_when_lost};
 pub(crate) use self::cache::AnswerCache;
 use self::near::nearest_first;
 pub use self::prepared::Templates;
+pub(crate) use self::prepared::runner;
 pub use self::view::View;
 use crate::acl::Acl;
 use crate::local::Local;

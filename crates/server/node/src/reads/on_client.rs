@@ -20,7 +20,7 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
         let (caller, ask) = (request.caller.clone(), Ask { wait: None, ..ask.clone() });
         return Served::Later(Box::pin(async move {
             let _place = place;
-            let refusal = match client.wait(caller.clone(), ask.clone(), wait).await {
+            let refusal = match client.queries.wait("".into(), caller.clone(), ask.clone(), wait).await {
                 Ok(answered) => return Ok(Reply::Answered(answered)),
                 Err(refusal @ Refusal::Denied(_)) => return Err(refusal),
                 Err(refusal) => refusal,

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use quorate_base::Host;
 use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
     Archive, Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, Wait, Waiting,
@@ -64,7 +65,7 @@ impl Forwarded {
     async fn reply(&mut self) -> Result<Option<Reply>, Refusal> {
         let route = self.router.route.clone();
         route.prepare(&mut self.request.body)?;
-        let (Some(marks), Body::Ask(ask)) = (route.marks(), &self.request.body) else {
+        let (Some(marks), Body::Ask(ask)) = (route.marks().filter(|_| !self.is_remote()), &self.request.body) else {
             return self.first_reply().await;
         };
         let mark = marks.of(&ask.query);
@@ -92,7 +93,8 @@ impl Forwarded {
             }
             // While no server responds, a read should not wait for a connection. A write should: it may have just gone
             // through.
-            let is_lost = self.router.route.lost_since().is_some() && !is_write(&self.request.body);
+            let is_lost =
+                self.router.route.lost_since().is_some() && !is_write(&self.request.body) && !self.is_remote();
             let give_up = (is_lost && until.is_none()).then(|| match Effect::of(&self.request.body) {
                 Effect::Query if was_lost => {
                     self.router.deadline(started, self.leader_wait).min(started + self.router.timeouts.read_wait)
@@ -104,6 +106,7 @@ impl Forwarded {
                 None => self.send().await,
             };
             let Failure { refusal, fault } = match sent {
+                Ok(reply) if self.is_remote() => return Ok(Some(reply)),
                 Ok(reply) => {
                     self.router.route.answered(&reply);
                     return Ok(Some(reply));
@@ -158,6 +161,7 @@ impl Forwarded {
         };
         let fault = match &sent {
             Err(failure) if Retry::after(&failure.refusal) != Retry::Never => Some(failure.fault),
+            Ok(_) if self.is_remote() => None,
             // That server may be the one that is cut off.
             Ok(Reply::Status(status)) if status.leader().is_none() => Some(Fault::Refused),
             // Nothing changes on that server, so the next wait should go elsewhere.
@@ -206,6 +210,11 @@ impl Forwarded {
         answer.await
     }
 
+    /// Whether a different datacenter answers. Its reply says nothing about the servers here.
+    fn is_remote(&self) -> bool {
+        self.router.local.is_remote(&self.request.datacenter)
+    }
+
     /// The wait of a blocking query.
     fn wait(&mut self) -> Option<&mut Wait> {
         match &mut self.request.body {
@@ -248,10 +257,16 @@ fn unreachable(is_write: bool) -> Failure {
     Failure { refusal, fault: Fault::Unreachable }
 }
 
-/// Decodes a reply.
-fn read(answer: &[u8]) -> Result<Reply, Failure> {
-    let reply = message::decode_reply(answer).unwrap_or_else(|error| Err(Refusal::Other(error.to_string())));
-    reply.map_err(Failure::answered)
+/// Decodes a reply, a long one on another thread.
+pub(crate) async fn decode(host: &Host, answer: Bytes) -> Result<Reply, Refusal> {
+    let is_long = answer.len() > LONG_BYTES;
+    let read = move || message::decode_reply(&answer).unwrap_or_else(|error| Err(Refusal::Other(error.to_string())));
+    if !is_long {
+        return read();
+    }
+    // The request was carried out, so this must not be a refusal that is retried.
+    let stopped = || Err(Refusal::Other("this agent stopped before it could read the server's answer".to_owned()));
+    host.offload(read).await.unwrap_or_else(stopped)
 }
 
 impl Router {
@@ -268,12 +283,7 @@ impl Router {
         Box::pin(async move {
             let started = Instant::now();
             let answer = sent?.await.map_err(|error| Failure::of(&error, is_write, started))?;
-            if answer.len() <= LONG_BYTES {
-                return read(&answer);
-            }
-            // The request was carried out, so this must not be a refusal that is retried.
-            let stopped = || Refusal::Other("this agent stopped before it could read the server's answer".to_owned());
-            host.offload(move || read(&answer)).await.unwrap_or_else(|| Err(Failure::answered(stopped())))
+            decode(&host, answer).await.map_err(Failure::answered)
         })
     }
 
@@ -283,7 +293,7 @@ impl Router {
         let (peers, bytes) = self.encode(request)?;
         let fetched = peers.fetch(from.0, &from.1, bytes).await;
         let (head, pieces) = fetched.map_err(|error| Failure::of(&error, false, started))?;
-        match read(&head)? {
+        match decode(&self.local.host, head).await.map_err(Failure::answered)? {
             Reply::Archive(archive) => Ok(Reply::Archive(Archive { pieces, ..archive })),
             other => Err(Failure::answered(unexpected_reply(&other))),
         }

@@ -2,11 +2,13 @@
 //!
 //! Every request is first tried here. A part that may not answer it refuses, and names the node that may. The
 //! [`Router`] then forwards it, and asks its [`Route`] whenever it must choose again. A server's route leads to the
-//! leader, and a client agent's to any server. A different datacenter would be one more route.
+//! leader, and a client agent's to any server. From a server, `wan` leads on to other datacenters.
 
 mod forward;
 mod marks;
 mod peers;
+mod sharing;
+mod waits;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +18,10 @@ use quorate_protocol::{Body, Freshness, ReadError, Refusal, Reply, Request, Retr
 use quorate_state::Format;
 use tokio::time::Instant;
 
-pub(crate) use self::forward::{Forwarded, demand_newest};
+pub(crate) use self::forward::{Forwarded, decode, demand_newest};
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
+pub(crate) use self::sharing::SharedQueries;
 use crate::local::Local;
 
 /// After this much silence, a leader counts as lost. An election takes less, though a follower's state may
@@ -115,11 +118,6 @@ impl Router {
 
     pub(crate) fn timeouts(&self) -> Timeouts {
         self.timeouts
-    }
-
-    /// The one place where a datacenter is chosen; an empty name stands for this one.
-    pub(crate) fn check_datacenter(&self, name: &str) -> Result<(), Refusal> {
-        if name.is_empty() || name == self.local.datacenter { Ok(()) } else { Err(Refusal::NoPath) }
     }
 
     /// The server to ask instead, if this node refused only because it is the wrong one, and can reach others.

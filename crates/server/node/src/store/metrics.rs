@@ -128,7 +128,11 @@ impl Metrics {
             Operation::QueryUpdate(_) => &kinds.query_update,
             Operation::QueryDelete(_) => &kinds.query_delete,
             Operation::Acl(_) => &kinds.acl,
-            Operation::Restore(_) | Operation::ActivateFormat(_) | Operation::SetCa(_) | Operation::Documents(_) => {
+            Operation::Restore(_)
+            | Operation::ActivateFormat(_)
+            | Operation::SetCa(_)
+            | Operation::Federation(_)
+            | Operation::Documents(_) => {
                 return None;
             }
         })

@@ -3,6 +3,7 @@
 mod acl;
 mod certificates;
 mod controller;
+mod datacenters;
 mod forming;
 mod members;
 mod prepared;

@@ -121,12 +121,19 @@ impl World {
         struct Anyone;
         impl quorate_gossip::Owner for Anyone {}
         let number = 100 + server;
-        let network = self.network.switch_on(ip(number), Arc::new(AtomicBool::new(true)));
-        let host = Host { network, ..Host::seeded(number.into()) };
+        let host = self.bare_host(number);
         let gossip = Gossip::start(&host, cluster(&host, number).gossip, Arc::new(Anyone)).expect("it starts");
         gossip.join((ip(server), 8301).into()).await.expect("it joins");
         gossip.set_tags(gossip.member(&format!("n{server}")).expect("it knows the pool").tags()).expect("they fit");
         gossip
+    }
+
+    /// A machine without a node.
+    pub(crate) fn bare_host(&self, number: u8) -> Host {
+        Host {
+            network: self.network.switch_on(ip(number), Arc::new(AtomicBool::new(true))),
+            ..Host::seeded(number.into())
+        }
     }
 
     /// Fills up a machine's disk.
@@ -305,6 +312,7 @@ pub(crate) fn cluster(host: &Host, number: u8) -> ClusterConfig {
         bind: (ip(number), 8300).into(),
         expected: SERVERS.len(),
         cluster: None,
+        wan: None,
         keep_cluster: Arc::new(|_| Ok(())),
         gossip: quorate_gossip::Settings::new(format!("n{number}"), (ip(number), 8301).into()),
         tls: Arc::new(Tls::new(host, TlsSettings::default()).expect("nothing to check")),

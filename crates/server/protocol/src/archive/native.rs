@@ -146,7 +146,8 @@ fn kind_of(record: &Record) -> Kind {
         | Record::Mark(..)
         | Record::Staging(..)
         | Record::Staged(_)
-        | Record::Ca(_) => Kind::INDEX,
+        | Record::Ca(_)
+        | Record::Federation(_) => Kind::INDEX,
     }
 }
 

@@ -26,6 +26,7 @@ wire_enum!(Operation {
     14 = QueryDelete(id) since 4,
     15 = Acl(operation) since 5,
     16 = Documents(change) since 6,
+    17 = Federation(operation) since 7,
     40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
@@ -188,6 +189,8 @@ wire_enum!(Topic {
     20 = Token(accessor) since 5,
     21 = Rules since 5,
     22 = Logins since 5,
+    23 = Federation since 7,
+    24 = Replicas since 7,
 });
 wire_struct!(Header { index, offset, floor, restored, clock_ms, format since 2 else FORMAT_FIRST });
 
@@ -263,6 +266,10 @@ impl Wire for Record {
                 tagged(17, key, out);
                 content.put(out);
             }
+            Self::Federation(record) => {
+                out.need(7);
+                tagged(19, record, out);
+            }
             Self::DocumentsChanged(index) => {
                 out.need(6);
                 tagged(18, index, out);
@@ -292,6 +299,7 @@ impl Wire for Record {
             16 if from.knows(5) => Self::AclBootstrap(Wire::take(from)?),
             17 if from.knows(6) => Self::Document(Wire::take(from)?, Wire::take(from)?),
             18 if from.knows(6) => Self::DocumentsChanged(Wire::take(from)?),
+            19 if from.knows(7) => Self::Federation(Wire::take(from)?),
             40 if from.knows(5) => Self::Ca(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })

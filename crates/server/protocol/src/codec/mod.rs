@@ -12,6 +12,7 @@
 //! The bytes come from a disk or a network. Decoding never panics, allocates no more than the input justifies, and
 //! never nests more than one level deep.
 
+mod federation;
 mod layout;
 pub(crate) mod wire;
 

@@ -4,6 +4,8 @@
 //! has the format of its request. An error in a reply keeps everything that the caller acts on: whether a write may
 //! have been carried out, who leads, whether to try again.
 
+mod federation;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -29,8 +31,8 @@ use crate::freshness::{Consistency, Freshness};
 use crate::permissions::Holder;
 use crate::pool::PoolRequest;
 use crate::query::{
-    AclQuery, Answer, Execution, FilterText, HealthQuery, Indexed, Instance, NodeEntries, NodeMeta, NodeServices,
-    Overview, Query, ServiceSummary, Summary, SummaryQuery, Tags, Tally, TokenFilter, Usage, Wanted,
+    AclQuery, Answer, FilterText, HealthQuery, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Overview, Query,
+    ServiceSummary, Summary, SummaryQuery, Tags, Tally, TokenFilter, Usage, Wanted,
 };
 use crate::request::{
     AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
@@ -146,6 +148,7 @@ wire_enum!(Body {
     18 = Acl(request) since 5,
     19 = Resolve since 5,
     20 = Control(message) since 6,
+    21 = Federation(request) since 7,
     30 = Login(login) since 5,
     31 = Logout since 5,
     40 = Ca(request) since 5,
@@ -244,7 +247,6 @@ wire_enum!(Answer {
     17 = Acl(entries) since 5,
     50 = Summary(summary) since 5,
 });
-wire_struct!(Execution { service, peer, dns_ttl, instances });
 wire_struct!(NodeServices { node, has_services, services });
 wire_struct!(Instance { node, service, checks });
 wire_struct!(NodeEntries { node, services, checks });
@@ -284,6 +286,9 @@ wire_enum!(Refusal {
     8 = Busy(error),
     9 = Denied(text) since 5,
     10 = AclsDisabled since 5,
+    11 = Remote(text) since 7,
+    12 = NotPrimary since 7,
+    13 = LinkBusy(text) since 7,
 });
 wire_enum!(NoRoom { 1 = InTotal { bytes, limit }, 2 = InShare { bytes, limit } });
 wire_enum!(ReadError { 1 = NoLeader, 2 = NotLeader { leader }, 3 = TooManyWatches(error), 4 = Stopped(reason) });
@@ -379,6 +384,10 @@ impl Wire for quorate_state::Refusal {
                 out.push(1);
                 session.put(out);
             }
+            Self::NotPrimary => {
+                out.need(7);
+                out.push(3);
+            }
             Self::Invalid(reason) => {
                 out.push(2);
                 reason.put(out);
@@ -390,6 +399,7 @@ impl Wire for quorate_state::Refusal {
         Ok(match from.byte()? {
             1 => Self::InvalidSession(Wire::take(from)?),
             2 => Self::Invalid(Wire::take(from)?),
+            3 if from.knows(7) => Self::NotPrimary,
             tag => return Err(Malformed::Tag(tag)),
         })
     }
@@ -473,6 +483,7 @@ impl Wire for Reply {
             Self::Acl(entry) => tagged_since(5, 13, entry, out),
             Self::Holder(holder) => tagged_since(5, 14, holder, out),
             Self::Control(answer) => tagged_since(6, 15, answer, out),
+            Self::Federation(reply) => tagged_since(7, 16, reply, out),
             Self::AuthUrl(url) => tagged_since(5, 30, url, out),
             Self::Roots(roots) => tagged_since(5, 40, roots, out),
             Self::Grant(grant) => tagged_since(5, 41, grant, out),
@@ -503,6 +514,7 @@ impl Wire for Reply {
             13 if from.knows(5) => Self::Acl(Wire::take(from)?),
             14 if from.knows(5) => Self::Holder(Wire::take(from)?),
             15 if from.knows(6) => Self::Control(Wire::take(from)?),
+            16 if from.knows(7) => Self::Federation(Wire::take(from)?),
             30 if from.knows(5) => Self::AuthUrl(Wire::take(from)?),
             40 if from.knows(5) => Self::Roots(Wire::take(from)?),
             41 if from.knows(5) => Self::Grant(Wire::take(from)?),

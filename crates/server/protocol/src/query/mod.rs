@@ -214,7 +214,7 @@ pub enum Answer {
 }
 
 /// What a prepared query found.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Execution {
     /// The service that it looked for.
     pub service: String,
@@ -224,6 +224,10 @@ pub struct Execution {
     pub dns_ttl: String,
     /// The instances, in the order in which they should be tried.
     pub instances: Vec<Instance>,
+    /// The datacenter that answered last, if the query failed over.
+    pub datacenter: Option<String>,
+    /// How many other datacenters it tried.
+    pub failovers: usize,
 }
 
 /// A node with services.

@@ -13,11 +13,14 @@ use crate::effects::Effects;
 use crate::quote::quote;
 use crate::{
     ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, Grants, Index, Link,
-    MANAGEMENT_POLICY, Policy, Refusal, Response, SecretDigest, Stamp, State, Token, Topic, parse_id,
+    MANAGEMENT_POLICY, Policy, Refusal, Response, Revocation, SecretDigest, Stamp, State, Token, Topic, parse_id,
 };
 
 impl State {
     pub(super) fn apply_acl(&mut self, operation: AclOperation, effects: &mut Effects) -> Response {
+        if let Err(refusal) = self.check_acls_writable(&operation) {
+            return Response::Refused(refusal);
+        }
         let written = match operation {
             AclOperation::Create(entry) => self.create_acl(entry, effects).map(Some),
             AclOperation::Update(entry) => self.update_acl(entry, effects).map(Some),
@@ -50,7 +53,14 @@ impl State {
         Ok(token)
     }
 
-    fn create_acl(&mut self, entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
+    fn create_acl(&mut self, mut entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
+        // An accessor that is used again must not look like the token that was revoked.
+        while let AclEntry::Token(token) = &mut entry
+            && let Some(later_ns) =
+                self.federated.covering(&Revocation::of(token)).and_then(|it| it.created_ns.checked_add(1))
+        {
+            Arc::make_mut(token).created_ns = later_ns;
+        }
         match &entry {
             AclEntry::Token(token) => self.check_new_token(token)?,
             _ if self.acl.get(&entry.id()).is_some() => return Err("it was created just now; try again".to_owned()),
@@ -133,15 +143,34 @@ impl State {
             AclId::Policy(MANAGEMENT_POLICY) => {
                 Err("Delete operation not permitted on the builtin global-management policy".to_owned())
             }
-            _ if self.acl.get(id).is_none() => Ok(()),
-            _ => {
-                let acl = Arc::make_mut(&mut self.acl);
-                acl.remove(id);
-                touch(id, effects);
-                // Whoever shows links already watches policies and roles, so losing a link touches nothing more.
-                let released = acl.release(id);
-                released.iter().filter(|_| matches!(id, AclId::AuthMethod(_))).for_each(|id| touch(id, effects));
+            AclId::Token(accessor) if self.token(*accessor).is_none() => {
+                self.revoke_unknown(*accessor, effects);
                 Ok(())
+            }
+            _ => {
+                self.remove_acl(id, effects);
+                Ok(())
+            }
+        }
+    }
+
+    fn remove_acl(&mut self, id: &AclId, effects: &mut Effects) {
+        let global_tokens = match self.acl.get(id) {
+            None => return,
+            Some(AclEntry::Token(token)) if !token.is_local => vec![token],
+            Some(_) => self.acl.global_tokens_of(id),
+        };
+        let acl = Arc::make_mut(&mut self.acl);
+        acl.remove(id);
+        touch(id, effects);
+        // Whoever shows links already watches policies and roles, so losing a link touches nothing more.
+        let released = acl.release(id);
+        released.iter().filter(|_| matches!(id, AclId::AuthMethod(_))).for_each(|id| touch(id, effects));
+        for token in global_tokens {
+            match self.has_read_only_acls() {
+                // It is from the primary's auth method of the same name.
+                true => Arc::make_mut(&mut self.acl).put(AclEntry::Token(token)),
+                false => self.revoke(Revocation::of(&token), effects),
             }
         }
     }
@@ -156,7 +185,7 @@ impl State {
     }
 }
 
-fn touch(id: &AclId, effects: &mut Effects) {
+pub(super) fn touch(id: &AclId, effects: &mut Effects) {
     match id {
         AclId::Token(accessor) => {
             effects.touch(Topic::Token(*accessor));

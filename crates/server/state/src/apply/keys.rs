@@ -18,6 +18,9 @@ pub(crate) enum Written {
 impl State {
     /// Applies a single verb, outside a transaction.
     pub(super) fn apply_key(&mut self, operation: KeyOperation, effects: &mut Effects) -> Response {
+        if let Err(reason) = self.check_writable(&operation) {
+            return refused(&reason);
+        }
         let KeyOperation { key, verb } = operation;
         if key.as_bytes().is_empty() && verb != KeyVerb::DeleteTree {
             return refused(MISSING_KEY);
@@ -158,7 +161,7 @@ impl State {
     }
 
     /// Replaces `old` with a new entry, unless the two are the same.
-    fn write(
+    pub(super) fn write(
         &mut self,
         key: Key,
         value: KeyValue,

@@ -5,7 +5,9 @@ mod autopilot;
 mod ca;
 mod checks;
 mod coordinates;
+mod copies;
 mod documents;
+mod federation;
 mod format;
 mod keys;
 mod nodes;
@@ -51,7 +53,9 @@ impl State {
     fn carry_out(&mut self, operation: Operation, effects: &mut Effects) -> Response {
         match operation {
             Operation::Key(operation) => self.apply_key(operation, effects),
-            Operation::Txn(operations) => Response::Txn(self.apply_txn(operations, effects)),
+            Operation::Txn(steps) => {
+                Response::Txn(self.check_steps_writable(&steps).and_then(|()| self.apply_txn(steps, effects)))
+            }
             Operation::SessionCreate(session) => self.create_session(session, effects),
             Operation::SessionDestroy(id) => {
                 self.end_session(id, effects);
@@ -73,6 +77,7 @@ impl State {
             Operation::SetCa(ca) => self.set_ca(*ca),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
             Operation::Documents(change) => self.change_documents(*change, effects),
+            Operation::Federation(operation) => Response::Flag(self.apply_federation(*operation, effects)),
         }
     }
 
@@ -111,7 +116,9 @@ impl State {
             | Topic::Queries
             | Topic::Tokens
             | Topic::Rules
-            | Topic::Logins => true,
+            | Topic::Logins
+            | Topic::Federation
+            | Topic::Replicas => true,
         }
     }
 }

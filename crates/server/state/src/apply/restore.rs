@@ -78,7 +78,9 @@ impl State {
         if staging.steps != steps {
             return Err(format!("restore {id} ends after {steps} steps, but {} arrived", staging.steps));
         }
-        let mut restored = StateBuilder::continuing(staging.state.clone()).finish();
+        // The federation belongs to the cluster, not to the archive.
+        let staged = Self { federated: self.federated.clone(), ..staging.state.clone() };
+        let mut restored = StateBuilder::continuing(staged).finish();
         let saved = restored.header;
         if saved.index >= INDEX_MAX {
             return Err(format!("restore {id} has index {}, and the limit is {INDEX_MAX}", saved.index));
@@ -105,6 +107,7 @@ impl State {
         }
         // The CA belongs to the cluster too: the certificates of running agents must stay valid.
         restored.ca = self.ca.take();
+        restored.federate_restored();
         *self = restored;
         effects.everything();
         Ok(())

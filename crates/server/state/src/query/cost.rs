@@ -2,8 +2,8 @@
 
 use crate::tables::fold;
 use crate::{
-    AclOperation, Deregistration, EXPIRED_TOKENS_MAX, Key, KeyOperation, KeyVerb, Operation, RestoreStep, SessionId,
-    State, TxnOperation,
+    AclOperation, Change, Deregistration, EXPIRED_TOKENS_MAX, FederationOperation, Key, KeyOperation, KeyVerb,
+    Operation, RestoreStep, SessionId, State, TxnOperation,
 };
 
 /// How many entries the commands of a batch may change in total before it counts as long. Each takes 2 µs to 5 µs, so a
@@ -33,6 +33,14 @@ impl State {
             Operation::Documents(change) => {
                 takes(change.documents.len(), left) || self.steps_exceed(&change.steps, left)
             }
+            Operation::Federation(operation) => match &**operation {
+                FederationOperation::Copy { step: 1.., end, .. } => end.is_some(),
+                FederationOperation::Copy { changes, .. } => {
+                    changes.iter().any(|change| matches!(change, Change::AclGone(_)) || takes(CATALOG_ENTRIES, left))
+                }
+                FederationOperation::Revoke(tokens) => takes(CATALOG_ENTRIES * tokens.len(), left),
+                FederationOperation::Adopt { .. } | FederationOperation::OwnAcls => takes(1, left),
+            },
             Operation::SessionCreate(session) => takes(SESSION_ENTRIES + session.all_checks().count(), left),
             Operation::SessionDestroy(id) => self.session_exceeds(*id, left),
             Operation::Register(registration) => {

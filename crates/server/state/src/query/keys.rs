@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use memchr::memmem;
 
-use crate::{Key, KeyEntry, State};
+use crate::{Index, Key, KeyEntry, State};
 
 impl State {
     /// The entry of a key.
@@ -57,6 +57,11 @@ impl State {
             }
         }
         names
+    }
+
+    /// The keys that were deleted after an index; `None` if some of them were forgotten.
+    pub fn keys_deleted_after(&self, index: Index) -> Option<impl Iterator<Item = &Key> + use<'_>> {
+        (index >= self.header.floor).then(|| self.keys.tombstones_from(index.saturating_add(1)))
     }
 
     /// How many keys there are.

@@ -4,6 +4,7 @@ mod acl;
 mod catalog;
 mod cluster;
 mod cost;
+mod federation;
 mod keys;
 mod prepared;
 mod sessions;

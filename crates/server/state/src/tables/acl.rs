@@ -68,6 +68,18 @@ impl Acl {
         self.dependents.get(&folded(id)).into_iter().flat_map(Set::keys)
     }
 
+    /// The global tokens that an auth method has issued; none for any other entry.
+    pub(crate) fn global_tokens_of(&self, id: &AclId) -> Vec<Arc<Token>> {
+        if !matches!(id, AclId::AuthMethod(_)) {
+            return Vec::new();
+        }
+        let tokens = self.dependents_of(id).filter_map(|id| match id {
+            AclId::Token(accessor) => self.tokens.get(accessor),
+            _ => None,
+        });
+        tokens.filter(|token| !token.is_local).cloned().collect()
+    }
+
     /// What entries refer to, although it doesn't exist. Only records from outside can leave such references.
     pub(crate) fn missing(&self) -> Vec<AclId> {
         self.dependents.keys().filter(|id| self.get(id).is_none()).cloned().collect()

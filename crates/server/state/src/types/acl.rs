@@ -213,6 +213,22 @@ impl AclEntry {
         }
     }
 
+    /// Whether it is written in the primary datacenter and holds in all of them.
+    pub fn is_global(&self) -> bool {
+        match self {
+            Self::Token(token) => !token.is_local,
+            Self::Policy(_) | Self::Role(_) => true,
+            Self::AuthMethod(_) | Self::BindingRule(_) => false,
+        }
+    }
+
+    /// Whether two entries differ in their stamps at most.
+    pub fn is_same_as(&self, other: &Self) -> bool {
+        let mut own = self.clone();
+        *own.stamp_mut() = other.stamp();
+        own == *other
+    }
+
     /// What it grants, if it is a token or a role.
     pub fn grants(&self) -> Option<&Grants> {
         match self {

@@ -92,6 +92,19 @@ pub struct Failover {
     pub targets: Option<Vec<FailoverTarget>>,
 }
 
+impl Failover {
+    /// The datacenters that it names, in order.
+    pub fn named(&self) -> impl Iterator<Item = &str> {
+        let targets = self.targets.iter().flatten().map(|target| &target.datacenter);
+        self.datacenters.iter().flatten().chain(targets).map(String::as_str)
+    }
+
+    /// Whether it leads anywhere.
+    pub fn is_set(&self) -> bool {
+        self.nearest > 0 || self.named().next().is_some()
+    }
+}
+
 /// A place to fail over to. What is not given is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FailoverTarget {

@@ -30,6 +30,8 @@ pub(crate) fn all() -> Vec<Topic> {
 /// The whole answer, as text.
 pub(crate) fn answer(state: &State, topic: &Topic) -> String {
     match topic {
+        Topic::Federation => format!("{:?}", state.federation()),
+        Topic::Replicas => format!("{:?}", state.replica(&quorate_state::Feed::Acls)),
         Topic::Key(key) => text([state.key(key.as_bytes())]),
         Topic::KeysUnder(prefix) => text(state.keys_under(prefix.as_bytes())),
         Topic::Nodes => text(state.nodes()),

@@ -121,6 +121,7 @@ fn stamp(stamp: &Stamp) -> String {
 
 pub(crate) fn record(record: &Record) -> String {
     match record {
+        Record::Federation(record) => format!("{record:?}"),
         Record::Header(Header { index, offset, floor, restored, clock_ms, format: _ }) => {
             format!("header index {index} offset {offset} floor {floor} restored {restored} clock {clock_ms}\n")
         }
@@ -147,6 +148,8 @@ pub(crate) fn record(record: &Record) -> String {
 
 pub(crate) fn topic(topic: &Topic) -> String {
     match topic {
+        Topic::Federation => "federation".into(),
+        Topic::Replicas => "replicas".into(),
         Topic::Key(key) => format!("key:{}", show(key.as_bytes())),
         Topic::KeysUnder(prefix) => format!("under:{}", show(prefix.as_bytes())),
         Topic::Nodes => "nodes".to_owned(),

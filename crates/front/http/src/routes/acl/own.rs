@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use hyper::StatusCode;
 use quorate_acl::Template;
 use quorate_api::acl as api;
+use quorate_api::acl::Time;
 use quorate_node::{AgentToken, checked_template};
-use quorate_protocol::{Access, Consistency, Permissions, Resource};
-use quorate_state::Policy;
+use quorate_protocol::{Access, FederationReply, FederationRequest, Permissions, Refusal, Resource};
+use quorate_state::{Feed, Policy};
 
 use crate::acl;
 use crate::call::{Call, DECODE_FAILED};
 use crate::go;
 use crate::reply::{self, Outcome, Refused};
-use crate::routes::status::cluster_status;
 use crate::routes::{Action, HandlerFuture};
 use crate::stream::ClientAddress;
 
@@ -44,8 +44,10 @@ async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
     }
     let mut answers = Vec::new();
     if !requests.is_empty() {
-        call.server.node.check_datacenter(&call.parameters.first("dc"))?;
-        let permissions = call.permissions().await?;
+        let permissions = match call.remote_permissions().await? {
+            Some(permissions) => permissions,
+            None => call.permissions().await?,
+        };
         for request in requests {
             answers.push(api::Authorization {
                 allow: allows(&permissions, &request).map_err(Refused::bad_request)?,
@@ -69,11 +71,32 @@ fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Res
     }
 }
 
-/// Only a secondary datacenter replicates, and this is the only one.
 async fn replication(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
-    cluster_status(&call, Consistency::Default).await?;
-    Ok(Outcome::Ready(call.json(&api::ReplicationStatus::default())))
+    let copies = match call.ask_federation(&call.parameters.first("dc"), FederationRequest::Replication).await {
+        Ok(Some(FederationReply::Replication(copies))) => copies,
+        Ok(_) => return Err(Refusal::wrong_reply().into()),
+        Err(Refusal::NoPath) if call.remote_datacenter().is_none() => Vec::new(),
+        Err(refusal) => return Err(refusal.into()),
+    };
+    // Without a fraction, as in Consul.
+    let time = |ms: Option<u64>| ms.map(|ms| Time::from_ms(ms / 1_000 * 1_000)).unwrap_or_default();
+    let status = copies.into_iter().find(|copy| copy.feed == Feed::Acls).map(|copy| {
+        let (failed_ms, error) = copy.last_error.unzip();
+        api::ReplicationStatus {
+            enabled: true,
+            running: true,
+            source_datacenter: copy.source,
+            replication_type: if copy.has_tokens { "tokens" } else { "policies" }.to_owned(),
+            replicated_index: copy.index,
+            replicated_role_index: copy.index,
+            replicated_token_index: if copy.has_tokens { copy.index } else { 0 },
+            last_success: time(copy.last_success_ms),
+            last_error: time(failed_ms),
+            last_error_message: error.unwrap_or_default(),
+        }
+    });
+    Ok(Outcome::Ready(call.json(&status.unwrap_or_default())))
 }
 
 fn shown(template: Template) -> api::Template {

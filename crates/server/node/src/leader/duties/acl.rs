@@ -36,7 +36,8 @@ impl Duty for KeepAcls {
             loop {
                 let mut tokens = leader.store.watch(&[Topic::Tokens]).ok();
                 let restored = Some(leader.store.published().restored());
-                if set_up_for != restored && set_up(&leader, config).await {
+                // A secondary gets the built-in entries from the primary.
+                if set_up_for != restored && (leader.acl.is_secondary() || set_up(&leader, config).await) {
                     set_up_for = restored;
                 }
                 let pause = if set_up_for == restored { expire(&leader).await } else { RETRY_DELAY };

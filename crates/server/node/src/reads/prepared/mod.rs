@@ -2,7 +2,7 @@
 //!
 //! Unlike a `Query`, these requests never wait for a change, and each gets an order of its own. A client agent
 //! forwards them. A name is first resolved to a query ([`Templates::resolve`]), which then selects and orders the
-//! instances of a service ([`Execute::run`]). There are no other datacenters yet, so nothing fails over.
+//! instances of a service ([`Execute::run`]). Failing over is up to `datacenters`.
 
 mod interpolate;
 mod templates;
@@ -40,27 +40,26 @@ impl Reads {
         Ok(self.unshared(Indexed::new(INDEX, Answer::Queries(queries)), freshness))
     }
 
-    pub(crate) async fn execute(
+    /// Runs a query on this datacenter's state, which must be fresh enough. Also says whether instances were left out.
+    pub(crate) async fn run_query(
         self: &Arc<Self>,
-        caller: &Caller,
+        query: Arc<PreparedQuery>,
         execute: &Execute,
-        consistency: Consistency,
-        wait: LeaderWait,
-    ) -> Result<Reply, Refusal> {
-        let freshness = self.role.ready(consistency, wait).await?;
-        let Some(query) = self.resolve_query(&execute.name).await? else {
-            return Ok(self.unshared(Indexed::new(INDEX, Answer::Execution(None)), freshness));
-        };
-        let permissions = self.acl.permissions_in_state(&runner(&query, caller)).await?;
+        permissions: Permissions,
+    ) -> Result<(Arc<Execution>, bool), Refusal> {
         let is_long = is_health_long(&self.store.published(), &query.selector.service);
         let (there, execute, seed) = (self.clone(), execute.clone(), self.local.host.random.number());
         let run = move || run(&execute, &query, &there.store.snapshot(), seed, &permissions);
-        let (found, is_filtered) = self.workers.run_if_long(is_long, run).await??;
-        Ok(self.unshared(Indexed::new(INDEX, Answer::Execution(Some(found))).filtered(is_filtered), freshness))
+        self.workers.run_if_long(is_long, run).await?
+    }
+
+    /// The reply with what a query has found; `None` if there is no such query.
+    pub(crate) fn executed(&self, found: Option<Arc<Execution>>, is_filtered: bool, freshness: Freshness) -> Reply {
+        self.unshared(Indexed::new(INDEX, Answer::Execution(found)).filtered(is_filtered), freshness)
     }
 
     /// Runs a prepared query on a view, and returns the content of its [`Answer::Execution`]. `None` if that takes a
-    /// request: on a client agent, if it would take long, or if it fails.
+    /// request: on a client agent, if it would take long, or if it fails or fails over.
     pub(crate) fn execute_now(&self, view: &View, execute: &Execute) -> Option<Option<Arc<Execution>>> {
         if !self.role.is_server() || self.templates.is_long(view, &execute.name) {
             return None;
@@ -69,13 +68,14 @@ impl Reads {
             Some(query) if is_health_long(view, &query.selector.service) => None,
             Some(query) => {
                 let permissions = self.acl.permissions_now(&runner(&query, view.caller()))?.ok()?;
-                Some(Some(run(execute, &query, view, self.local.host.random.number(), &permissions).ok()?.0))
+                let (found, _) = run(execute, &query, view, self.local.host.random.number(), &permissions).ok()?;
+                (!found.instances.is_empty() || !query.selector.failover.is_set()).then_some(Some(found))
             }
             None => Some(None),
         }
     }
 
-    async fn resolve_query(self: &Arc<Self>, name: &str) -> Result<Option<Arc<PreparedQuery>>, Refusal> {
+    pub(crate) async fn resolve_query(self: &Arc<Self>, name: &str) -> Result<Option<Arc<PreparedQuery>>, Refusal> {
         let is_long = self.templates.is_long(&self.store.published(), name);
         let (there, name) = (self.clone(), name.to_owned());
         let resolve = move || there.templates.resolve(&there.store.snapshot(), &name);
@@ -88,7 +88,7 @@ impl Reads {
 }
 
 /// Whose permissions a query runs with: those of its own token, if it has one.
-fn runner(query: &PreparedQuery, caller: &Caller) -> Caller {
+pub(crate) fn runner(query: &PreparedQuery, caller: &Caller) -> Caller {
     Caller::with_token(&query.token.exposed).or_else(|| caller.clone())
 }
 

@@ -1,6 +1,7 @@
 //! What the codec promises: every value is read back, damage is refused, and format 1 never changes.
 
 pub(crate) mod added;
+pub(crate) mod federation;
 mod formats;
 mod frozen;
 pub(crate) mod values;

@@ -17,6 +17,7 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
         3 => bodies_of_format_3(),
         4 => bodies_of_format_4(),
         5 => [bodies_of_format_5(), summary_queries()].concat(),
+        7 => crate::codec::tests::federation::requests(),
         _ => vec![("control".to_owned(), Body::Control(b"\x00\xff asked"[..].into()))],
     };
     let propose = |operation| Body::Propose(Proposal { operation, term: None });
@@ -182,7 +183,7 @@ fn summaries() -> [(&'static str, Summary); 5] {
 
 fn execution() -> Execution {
     let instances = vec![Instance { node: Arc::default(), service: Arc::default(), checks: vec![Arc::default()] }];
-    Execution { service: "db".into(), peer: "west".into(), dns_ttl: "10s".into(), instances }
+    Execution { service: "db".into(), peer: "west".into(), dns_ttl: "10s".into(), instances, ..Execution::default() }
 }
 
 /// The replies introduced in this format, by name.
@@ -196,6 +197,9 @@ pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
             has_new_permissions: false,
         })
     };
+    if since == 7 {
+        return crate::codec::tests::federation::replies();
+    }
     if since == 6 {
         return vec![("control", Reply::Control(b"\x00\xff answered"[..].into()))];
     }

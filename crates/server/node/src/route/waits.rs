@@ -13,8 +13,8 @@ use futures_util::future::{BoxFuture, Shared, WeakShared};
 use quorate_protocol::{Answered, Ask, Caller, Refusal};
 use tokio::sync::watch;
 
-/// The caller and its query. Waits are equal if they wait for the same change.
-pub(crate) type Key = (Caller, Ask);
+/// The datacenter, the caller and its query. Waits are equal if they wait for the same change.
+pub(crate) type Key = (Box<str>, Caller, Ask);
 
 /// The answer to a query, shared by all its waiters.
 pub(crate) type Answer = Shared<BoxFuture<'static, Result<Answered, Refusal>>>;

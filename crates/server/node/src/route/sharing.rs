@@ -1,23 +1,39 @@
-//! Identical queries share a single request to a server: see [`Waits`](super::waits::Waits).
+//! Identical queries share a single request to a server: see [`Waits`].
 
 use std::time::Duration;
 
-use quorate_protocol::{Answered, Ask, Body, Caller, Consistency, Refusal, Reply, Request, Wait, unexpected_reply};
+use quorate_protocol::{
+    Answered, Ask, Body, Caller, Consistency, Refusal, Reply, Request, Wait, Waiting, unexpected_reply,
+};
 use tokio::time::{Instant, sleep_until};
 
-use super::Client;
-use super::waits::{Answer, Key};
+use super::waits::{Answer, Key, Waits};
 
 /// How long a query waits at a server before it is asked again. Matches the longest wait allowed to clients.
 const WAIT_THERE: Duration = Duration::from_mins(10);
 
-impl Client {
+/// Sends queries, and each only once at a time.
+pub(crate) struct SharedQueries {
+    waits: Waits,
+    send: Box<dyn Fn(Request) -> Waiting + Send + Sync>,
+}
+
+impl SharedQueries {
+    pub(crate) fn new(send: impl Fn(Request) -> Waiting + Send + Sync + 'static) -> Self {
+        Self { waits: Waits::default(), send: Box::new(send) }
+    }
+
+    /// Ends all waits. Each is answered with the current state.
+    pub(crate) fn end_waits(&self) {
+        self.waits.end();
+    }
+
     fn join(&self, key: &Key) -> (u64, Answer) {
         self.waits.join(key, || {
-            let (router, (caller, ask)) = (self.router.clone(), key.clone());
+            let (datacenter, caller, ask) = key.clone();
+            let reply = (self.send)(Request { datacenter, ..Request::by(caller, Body::Ask(ask)) });
             Box::pin(async move {
-                let request = Request::by(caller, Body::Ask(ask));
-                match router.ask(request).await? {
+                match reply.await? {
                     Reply::Answered(answered) => Ok(answered),
                     other => Err(unexpected_reply(&other)),
                 }
@@ -27,10 +43,16 @@ impl Client {
 
     /// Waits for an answer that is newer than the one that the caller has seen, or until the wait times out. `ask` has
     /// no wait.
-    pub(crate) async fn wait(&self, caller: Caller, ask: Ask, wait: Wait) -> Result<Answered, Refusal> {
+    pub(crate) async fn wait(
+        &self,
+        datacenter: Box<str>,
+        caller: Caller,
+        ask: Ask,
+        wait: Wait,
+    ) -> Result<Answered, Refusal> {
         let (came, deadline) = (self.waits.next(), Instant::now() + wait.at_most);
         let mut ends = self.waits.ends();
-        let key = (caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
+        let key = (datacenter, caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
         let mut has_new_permissions = false;
         let news = loop {
             let (sent, answer) = self.join(&key);
@@ -45,8 +67,8 @@ impl Client {
                 break Some(answered).filter(|_| counts(&key, sent, came));
             }
         };
-        let (caller, ask) = key;
-        let mut now = (caller, Ask { wait: None, ..ask });
+        let (datacenter, caller, ask) = key;
+        let mut now = (datacenter, caller, Ask { wait: None, ..ask });
         let answered = match news {
             Some(news) => news,
             None => self.latest(now.clone(), came).await?,
@@ -55,13 +77,13 @@ impl Client {
             return Ok(Answered { has_new_permissions, ..answered });
         }
         // That server lags behind the previous one, or the cluster is new. Only the leader can say which.
-        now.1.consistency = Consistency::Default;
+        now.2.consistency = Consistency::Default;
         self.latest(now, came).await
     }
 
-    /// The answer as it is now, for a query without a wait.
+    /// This datacenter's answer as it is now, for a query without a wait.
     pub(crate) async fn current(&self, caller: Caller, ask: Ask) -> Result<Answered, Refusal> {
-        self.latest((caller, ask), self.waits.next()).await
+        self.latest(("".into(), caller, ask), self.waits.next()).await
     }
 
     /// An answer that is valid for a caller that arrived at sequence number `came`.
@@ -77,6 +99,6 @@ impl Client {
 }
 
 /// Whether the answer to a query sent at `sent` is valid for a caller that arrived at `came`.
-fn counts((_, ask): &Key, sent: u64, came: u64) -> bool {
+fn counts((_, _, ask): &Key, sent: u64, came: u64) -> bool {
     sent > came || matches!(ask.consistency, Consistency::Stale(_))
 }

@@ -1,0 +1,149 @@
+//! The federation, for operators: `/v1/operator/datacenters`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use hyper::StatusCode;
+use quorate_api::federation as api;
+use quorate_protocol::{
+    Amendment, FederationReply, FederationRequest, LinkState, LinkStatus, Refusal, ReplicationStatus,
+};
+use quorate_state::{Feed, Key, OwnedPrefix, parse_id};
+
+use super::{Action, HandlerFuture};
+use crate::call::Call;
+use crate::reply::{Outcome, Refused};
+use crate::stream::ClientAddress;
+use crate::{encode, go, reply};
+
+pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
+pub(super) const PROMOTE: Action = Action::Do(|call| Box::pin(promote(call)) as HandlerFuture);
+pub(super) const ACCEPT: Action = Action::Do(|call| Box::pin(accept(call)) as HandlerFuture);
+pub(super) const REMOVE: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Remove)));
+pub(super) const READMIT: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Readmit)));
+pub(super) const MERGE: Action = Action::Do(|call| amend(call, merge));
+pub(super) const REPLICATE: Action = Action::Do(|call| amend(call, replicate));
+pub(super) const STOP_REPLICATING: Action =
+    Action::Do(|call| amend(call, |call| prefix(call).map(Amendment::StopReplicating)));
+
+/// How long each leader may take to report its copies. The list must work during an outage.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+async fn list(call: Call) -> Result<Outcome, Refused> {
+    let reply = call.serve_now(FederationRequest::Overview.into()).await?.into_federation();
+    let Some(FederationReply::Overview(federation, links)) = reply else { return Err(Refusal::wrong_reply().into()) };
+    let datacenters = join_all(links.into_iter().map(|link| datacenter(&call, link))).await;
+    let id = federation.as_ref().map(|it| it.id.to_string()).unwrap_or_default();
+    let federation = Arc::unwrap_or_clone(federation.unwrap_or_default());
+    let prefixes = federation.prefixes.into_iter().map(|it| api::Prefix { prefix: text(&it.prefix), owner: it.owner });
+    Ok(Outcome::Ready(call.json(&api::Federation {
+        id,
+        epoch: federation.epoch,
+        primary: federation.primary,
+        successor: federation.successor.unwrap_or_default(),
+        removed: federation.removed,
+        prefixes: prefixes.collect(),
+        datacenters,
+    })))
+}
+
+async fn datacenter(
+    call: &Call,
+    LinkStatus { datacenter: name, state, servers, round_trip }: LinkStatus,
+) -> api::Datacenter {
+    let replication =
+        match tokio::time::timeout(REPORT_TIMEOUT, call.ask_federation(&name, FederationRequest::Replication)).await {
+            Ok(Ok(Some(FederationReply::Replication(copies)))) => Some(copies.into_iter().map(copy).collect()),
+            _ => None,
+        };
+    let (link, error) = match state {
+        LinkState::Local => ("local", None),
+        LinkState::Up => ("up", None),
+        LinkState::Connecting => ("connecting", None),
+        LinkState::NoLeader => ("no leader", None),
+        LinkState::Down(reason) => ("down", Some(reason)),
+    };
+    let round_trip_ms = round_trip.unwrap_or_default().as_micros() as f64 / 1e3;
+    api::Datacenter {
+        name,
+        link: link.to_owned(),
+        error: error.unwrap_or_default(),
+        servers,
+        round_trip_ms,
+        replication,
+    }
+}
+
+fn copy(status: ReplicationStatus) -> api::Replication {
+    let (kind, prefix) = match &status.feed {
+        Feed::Acls => ("acls", String::new()),
+        Feed::Keys(prefix) => ("keys", text(prefix)),
+    };
+    api::Replication {
+        kind: kind.to_owned(),
+        prefix,
+        source: status.source,
+        index: status.index,
+        lag_seconds: status.lag.as_millis() as f64 / 1e3,
+        error: status.last_error.filter(|_| status.is_failing).map(|(_, error)| error).unwrap_or_default(),
+        conflicts: status.conflicts,
+    }
+}
+
+fn text(prefix: &Key) -> String {
+    encode::text_of(prefix.as_bytes()).into_owned()
+}
+
+async fn promote(call: Call) -> Result<Outcome, Refused> {
+    let request = if switch(&call, "force")? { FederationRequest::ForcePromote } else { FederationRequest::Promote };
+    change(&call, &name(&call)?, request).await
+}
+
+async fn accept(call: Call) -> Result<Outcome, Refused> {
+    let feed = match (switch(&call, "acls")?, call.parameters.first_bytes("prefix")) {
+        (true, []) => Feed::Acls,
+        (false, prefix @ [_, ..]) => Feed::Keys(prefix.into()),
+        _ => return Err(Refused::bad_request("Must specify either ?acls or ?prefix")),
+    };
+    change(&call, &call.parameters.first("dc"), FederationRequest::Accept(feed)).await
+}
+
+fn amend(call: Call, parse: fn(&Call) -> Result<Amendment, Refused>) -> HandlerFuture {
+    Box::pin(async move { change(&call, &call.parameters.first("dc"), FederationRequest::Amend(parse(&call)?)).await })
+}
+
+async fn change(call: &Call, datacenter: &str, request: FederationRequest) -> Result<Outcome, Refused> {
+    call.serve_in(datacenter, request.into()).await.reply().await?;
+    tracing::info!(method = %call.head.method, path = call.head.uri.path(), client = %ClientAddress(call.peer), "federation changed over HTTP");
+    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+}
+
+fn merge(call: &Call) -> Result<Amendment, Refused> {
+    parse_id(&call.rest_text())
+        .map(Amendment::Merge)
+        .ok_or_else(|| Refused::bad_request("The federation ID must be a UUID"))
+}
+
+fn replicate(call: &Call) -> Result<Amendment, Refused> {
+    match call.parameters.first("owner") {
+        owner if owner.is_empty() => Err(Refused::bad_request("Missing ?owner")),
+        owner => Ok(Amendment::Replicate(OwnedPrefix { prefix: prefix(call)?, owner: owner.into_owned() })),
+    }
+}
+
+fn name(call: &Call) -> Result<String, Refused> {
+    call.named("Missing datacenter name")
+}
+
+fn prefix(call: &Call) -> Result<Key, Refused> {
+    call.named("Missing prefix").map(|_| Key::from(&*call.rest()))
+}
+
+/// `?force=false` must not force anything.
+fn switch(call: &Call, name: &str) -> Result<bool, Refused> {
+    match &*call.parameters.first(name) {
+        "" => Ok(call.parameters.has(name)),
+        word => go::parse_bool(word).ok_or_else(|| Refused::bad_request(format!("Invalid value for ?{name}"))),
+    }
+}

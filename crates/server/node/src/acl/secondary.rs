@@ -1,0 +1,189 @@
+//! How a server of a secondary datacenter finds the permissions of a token that its state lacks: in its cache, by
+//! asking the primary, or by its `down_policy`.
+//!
+//! Replication reports changed and deleted tokens even if it doesn't copy them, so the TTL matters only while that fails.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_protocol::{
+    Caller, Consistency, DefaultPolicy, FederationReply, FederationRequest, Held, Holder, Refusal, Request,
+};
+use quorate_state::{Feed, Revocation, Topic};
+use tokio::time::{Instant, timeout};
+
+use super::Acl;
+use super::cache::{Resolved, Source};
+use super::config::{AclConfig, DownPolicy};
+use super::resolve::SHORT_RULES_BYTES_MAX;
+use crate::route::LeaderWait;
+
+/// How long a local client waits for the primary at most.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+type Known = (Arc<Held>, Arc<Resolved>);
+
+impl Acl {
+    /// Whether the ACLs of a different datacenter hold here.
+    pub(crate) fn is_secondary(&self) -> bool {
+        self.local.remote_primary(&self.store.published()).is_some()
+    }
+
+    /// Whether this datacenter copies tokens while it is a secondary. The original primary always does.
+    pub(crate) fn replicates_tokens(&self) -> bool {
+        self.config().is_some_and(|config| config.replicates_tokens) || !self.local.is_configured_as_secondary()
+    }
+
+    /// Whether only the primary can know a caller's token.
+    pub(crate) fn needs_primary(&self, caller: &Caller) -> bool {
+        self.is_secondary() && self.store.published().token_by_secret(&caller.digest()).is_none()
+    }
+
+    /// The caller as other datacenters may see it. A secret that means nothing there never leaves this one.
+    pub(crate) fn for_remote(&self, caller: Caller) -> Caller {
+        let is_local = self.store.published().token_by_secret(&caller.digest()).is_some_and(|token| token.is_local);
+        if is_local || self.is_recovery_token(&caller) { Caller::anonymous() } else { caller }
+    }
+
+    /// Forgets all that the primary has said.
+    pub(crate) fn forget_all(&self) {
+        self.cache.forget_all();
+    }
+
+    /// What the primary said last, unless the token was deleted since.
+    fn last_resolved(&self, caller: &Caller) -> Option<Known> {
+        self.cache.resolved(&caller.digest()).filter(|(_, it)| !self.store.published().is_revoked(&it.revocation))
+    }
+
+    /// The same, if it still holds.
+    pub(super) fn resolved_now(&self, caller: &Caller, config: &AclConfig) -> Option<Known> {
+        self.last_resolved(caller).filter(|(_, it)| it.asked.elapsed() < config.ttl && self.is_unchanged(it))
+    }
+
+    fn is_unchanged(&self, resolved: &Resolved) -> bool {
+        let state = self.store.published();
+        [Topic::Rules, Topic::Token(resolved.holder.accessor)].iter().all(|it| state.last_change(it) <= resolved.index)
+    }
+
+    /// The rules of such a token.
+    pub(super) async fn held_by_primary(
+        self: &Arc<Self>,
+        caller: &Caller,
+        config: &AclConfig,
+    ) -> Result<Arc<Held>, Refusal> {
+        match self.resolve_in_primary(caller, config).await {
+            Err(Refusal::Remote(_)) => self.without_rules(match config.down_policy {
+                DownPolicy::Allow => DefaultPolicy::Allow,
+                DownPolicy::Deny => DefaultPolicy::Deny,
+                DownPolicy::ExtendCache | DownPolicy::AsyncCache => config.default_policy,
+            }),
+            known => known.map(|(held, _)| held),
+        }
+    }
+
+    /// What is known about such a token. [`Refusal::Remote`] means that nobody can say.
+    pub(super) async fn resolve_in_primary(
+        self: &Arc<Self>,
+        caller: &Caller,
+        config: &AclConfig,
+    ) -> Result<Known, Refusal> {
+        if let Some(known) = self.resolved_now(caller, config) {
+            return Ok(known);
+        }
+        let unchanged = self.last_resolved(caller).filter(|(_, it)| self.is_unchanged(it));
+        if let Some(known) = unchanged.clone().filter(|_| config.down_policy == DownPolicy::AsyncCache) {
+            if let Ok(lookup) = self.lookups.begin(caller) {
+                let (acl, caller) = (self.clone(), caller.clone());
+                self.local.host.spawn(async move { drop((acl.ask_primary(&caller).await, lookup)) });
+            }
+            return Ok(known);
+        }
+        let reason = match timeout(LOOKUP_TIMEOUT, self.ask_primary_once(caller, config)).await {
+            Ok(
+                answer @ (Ok(_)
+                | Err(Refusal::Denied(_) | Refusal::LinkBusy(_) | Refusal::Busy(_) | Refusal::NoRoom(_))),
+            ) => return answer,
+            Ok(Err(refusal)) => refusal.to_string(),
+            Err(_) => "no answer in time".to_owned(),
+        };
+        let extends = matches!(config.down_policy, DownPolicy::ExtendCache | DownPolicy::AsyncCache);
+        let state = self.store.published();
+        // With a copy of all tokens, an outage gives an unknown one nothing. Nor does it help one that is known to be deleted.
+        if state.cursor(&Feed::Acls).map_or(state.has_read_only_acls(), |cursor| cursor.has_tokens)
+            || self.cache.resolved(&caller.digest()).is_some_and(|(_, it)| state.is_revoked(&it.revocation))
+        {
+            return unchanged
+                .filter(|(_, it)| extends && !state.is_revoked(&it.revocation))
+                .ok_or_else(Refusal::unknown_token);
+        }
+        self.last_resolved(caller)
+            .filter(|_| extends)
+            .ok_or_else(|| Refusal::Remote(format!("the primary datacenter can't confirm the token: {reason}")))
+    }
+
+    /// Asks, unless a lookup that is under way has the answer.
+    async fn ask_primary_once(self: &Arc<Self>, caller: &Caller, config: &AclConfig) -> Result<Known, Refusal> {
+        let _lookup = match self.lookups.begin(caller) {
+            Ok(lookup) => Some(lookup),
+            Err(under_way) => {
+                under_way.ended().await;
+                None
+            }
+        };
+        match self.resolved_now(caller, config) {
+            Some(known) => Ok(known),
+            None => self.ask_primary(caller).await,
+        }
+    }
+
+    async fn ask_primary(self: &Arc<Self>, caller: &Caller) -> Result<Known, Refusal> {
+        self.store.metrics.tokens_missed.increment();
+        let (link, index) = {
+            let state = self.store.published();
+            let primary = self.local.remote_primary(&state).ok_or_else(Refusal::unknown_token)?;
+            (self.wan.as_ref().ok_or(Refusal::NoPath)?.link(primary)?, state.index().max(1))
+        };
+        let (asked, secret) = (Instant::now(), caller.digest());
+        let request = Request::by(caller.clone(), FederationRequest::Resolve(self.local.datacenter.clone()).into());
+        // A primary that has just handed over still has the tokens, so this names it.
+        let reply = link.ask(request.to(&link.datacenter)).await.inspect_err(|refusal| {
+            if matches!(refusal, Refusal::Denied(_)) && self.last_resolved(caller).is_some() {
+                self.cache.forget(&secret);
+            }
+        });
+        let Some(FederationReply::Resolve(holder, revocation)) = reply?.into_federation() else {
+            return Err(Refusal::wrong_reply());
+        };
+        if self.store.published().is_revoked(&revocation) {
+            return Err(Refusal::unknown_token());
+        }
+        let (acl, default, is_long) = (self.clone(), self.default_policy(), holder.bytes() > SHORT_RULES_BYTES_MAX);
+        let holder = Holder { allows_by_default: default == DefaultPolicy::Allow, ..holder };
+        let resolved = Arc::new(Resolved { holder, revocation, asked, index });
+        let learn = move || {
+            Ok((acl.cache.learn(secret, &resolved.holder, Source::Primary(resolved.clone()), default)?, resolved))
+        };
+        self.workers.run_if_long(is_long, learn).await?
+    }
+
+    /// The primary's side of that.
+    pub(crate) async fn resolve_for(
+        &self,
+        datacenter: &str,
+        caller: &Caller,
+        wait: LeaderWait,
+    ) -> Result<FederationReply, Refusal> {
+        self.config().ok_or(Refusal::AclsDisabled)?;
+        self.role.ready(Consistency::Default, wait).await?;
+        self.acls_set_up().await;
+        let state = self.store.published();
+        let token = state
+            .token_by_secret(&caller.digest())
+            .filter(|token| !token.is_local && !token.has_expired(self.now_ms()));
+        let token = token.ok_or_else(Refusal::unknown_token)?;
+        Ok(FederationReply::Resolve(
+            Holder::of(token, &state, datacenter, self.default_policy()),
+            Revocation::of(token),
+        ))
+    }
+}

@@ -1,0 +1,236 @@
+//! A server's place in the WAN pool: how it joins, and what it announces.
+//!
+//! Nothing here can keep a server from starting or make it stop: local service never depends on the WAN.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::Host;
+use quorate_gossip::Gossip;
+use quorate_protocol::tags::WAN_PORT;
+use quorate_state::{Federation, Topic};
+use tokio::time::{Instant, sleep, timeout};
+use uuid::Uuid;
+
+use super::identity::ClusterId;
+use crate::members::{Member, Own, OwnServer, Presence, Servers};
+use crate::pool::{Joining, join, join_once};
+use crate::server::Server;
+use crate::store::Store;
+use crate::wan::{Context, Rules, Saved, Wan};
+
+/// How often local servers that are missing from the pool are tried again; as in Consul.
+const FLOOD_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How long a removed datacenter takes at most to say that it leaves.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How a server finds those of other datacenters.
+pub struct WanConfig {
+    /// How gossip works. Its name, tags and first key follow from the LAN pool.
+    pub gossip: quorate_gossip::Settings,
+    /// Whether members may be at this address.
+    pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
+    /// The addresses that are tried until one answers.
+    pub join: Joining,
+}
+
+/// A server that has opened its port in the WAN pool.
+pub(super) struct WanMember {
+    pub(super) wan: Arc<Wan>,
+    host: Host,
+    own: Own,
+    rules: Arc<Rules>,
+    directory: Option<PathBuf>,
+    joining: Joining,
+    /// What it knew before the restart, and for how long it looks for those servers.
+    saved: Saved,
+    reconnect_timeout: Duration,
+}
+
+impl WanMember {
+    /// Opens the port. If that fails, the server runs without other datacenters.
+    pub(super) fn start(config: WanConfig, own: &Own, lan: &Gossip, context: Context) -> Option<Self> {
+        let (host, directory) = (context.host.clone(), config.gossip.directory.clone());
+        let saved = directory.as_ref().map(|it| Saved::load(&*host.disk, it)).unwrap_or_default();
+        let reconnect_timeout = config.gossip.config.reconnect_timeout;
+        let rules = Arc::new(Rules::new(config.is_allowed, saved.federation));
+        let name = format!("{}.{}", lan.name(), own.datacenter);
+        let settings = quorate_gossip::Settings {
+            name,
+            tags: own.wan_tags(saved.federation),
+            key: lan.primary_key(),
+            ..config.gossip
+        };
+        let gossip = Gossip::start(&host, settings, rules.clone()).inspect_err(|error| {
+            tracing::warn!(%error, "this server runs without other datacenters; give it a free ports.serf_wan, or -1");
+        });
+        let wan = Wan::start(gossip.ok()?, saved.members.clone(), context);
+        Some(Self { wan, host, own: own.clone(), rules, directory, joining: config.join, saved, reconnect_timeout })
+    }
+
+    /// Takes part in the pool until the server stops or its datacenter is removed.
+    pub(super) async fn run(
+        self,
+        server: Arc<Server>,
+        store: Arc<Store>,
+        cluster: Arc<ClusterId>,
+        lan: Gossip,
+        servers: Servers,
+    ) {
+        tokio::select! {
+            biased;
+            () = self.wan.stopped() => return,
+            () = self.announce(&store, &cluster) => {}
+            _ = futures_util::future::join3(self.flood(&lan, servers), self.reconnect(&store), self.join(&server)) => return,
+        }
+        tracing::warn!("this datacenter was removed from the federation; leaving the WAN pool");
+        self.wan.leave(LEAVE_TIMEOUT).await;
+        self.wan.stop().await;
+    }
+
+    /// Keeps the tags and the rules up to date. Returns when the others confirm that this datacenter was removed.
+    async fn announce(&self, store: &Store, cluster: &ClusterId) {
+        let mut changes = store.watch(&[Topic::Federation]).ok();
+        let (mut clusters, mut news) = (cluster.watch(), self.wan.news());
+        let (mut known, mut id, mut announced) =
+            (None, self.saved.federation, self.own.wan_tags(self.saved.federation));
+        let mut saved = self.saved.clone();
+        loop {
+            let current = store.published().federation().cloned();
+            if let Some(federation) = current.filter(|current| known.as_ref() != Some(current)) {
+                id = Some(self.adopt(&federation).await);
+                known = Some(federation);
+            }
+            let server = self.own.server.map(|server| OwnServer { cluster: cluster.get(), ..server });
+            let tags = Own { server, ..self.own.clone() }.wan_tags(id);
+            if tags != announced
+                && let Err(error) = self.wan.gossip.set_tags(tags.clone())
+            {
+                tracing::error!(%error, "announcing this server in the WAN pool failed");
+            }
+            announced = tags;
+            self.save(id, &mut saved).await;
+            if known.as_ref().is_some_and(|own| self.is_removal_confirmed(own)) {
+                return;
+            }
+            tokio::select! {
+                biased;
+                Some(_) = async { Some(changes.as_mut()?.changed().await) } => {}
+                Ok(()) = clusters.changed() => {}
+                _ = news.changed() => {}
+            }
+        }
+    }
+
+    fn is_removal_confirmed(&self, own: &Federation) -> bool {
+        let heard = self.wan.federations();
+        own.has_removed(&self.own.datacenter)
+            && heard.iter().any(|it| **it == *own)
+            && !heard.iter().any(|it| it.supersedes(own))
+    }
+
+    /// Acts on a new federation in the state. Returns the id to announce.
+    async fn adopt(&self, federation: &Arc<Federation>) -> Uuid {
+        tracing::info!(id = %federation.id, epoch = federation.epoch, primary = federation.primary, "federation updated");
+        let id = federation.merges_into.unwrap_or(federation.id);
+        let removed: Vec<_> = federation.removed.iter().filter(|it| **it != self.own.datacenter).cloned().collect();
+        self.rules.set(vec![federation.id, id], removed.clone());
+        self.wan.set_federation(federation.clone()).await;
+        for member in self.wan.gossip.members().iter().map(Member::from) {
+            if removed.iter().any(|name| name == member.datacenter()) {
+                self.wan.gossip.expel(&member.name);
+            }
+        }
+        id
+    }
+
+    async fn save(&self, federation: Option<Uuid>, saved: &mut Saved) {
+        let Some(directory) = self.directory.clone() else { return };
+        // A server that leaves doesn't come back by itself.
+        let stays = self
+            .wan
+            .gossip
+            .member(self.wan.gossip.name())
+            .is_some_and(|own| Presence::from(own.status) == Presence::Alive);
+        let others = self
+            .wan
+            .members()
+            .filter(|it| stays && it.datacenter() != self.own.datacenter && it.presence != Presence::Left);
+        let (now, disk) = (Saved::new(federation, others), self.host.disk.clone());
+        if std::mem::replace(saved, now.clone()) != now {
+            self.host.offload(move || now.save(&*disk, &directory)).await;
+        }
+    }
+
+    /// Exchanges members with the servers that gossip has lost: those from before the restart, and during a merge those
+    /// whose new tags came before this server knew of it.
+    async fn reconnect(&self, store: &Store) {
+        const PAUSE_MIN: Duration = Duration::from_millis(250);
+        let (started, mut news, mut pause) = (Instant::now(), self.wan.news(), PAUSE_MIN);
+        loop {
+            if self.wan.forget(|_| started.elapsed() > self.reconnect_timeout) {
+                self.wan.refresh().await;
+            }
+            let merges_into = store.published().federation().and_then(|it| it.merges_into);
+            let lost = self
+                .wan
+                .remembered()
+                .into_iter()
+                .chain(merges_into.into_iter().flat_map(|id| self.wan.not_announcing(id)));
+            let addresses: Vec<String> = lost.map(|member| member.address.to_string()).collect();
+            join_once(&self.host, &self.wan.gossip, &addresses).await;
+            sleep(PAUSE_MIN).await;
+            pause =
+                if timeout(pause, news.changed()).await.is_ok() { PAUSE_MIN } else { FLOOD_INTERVAL.min(pause * 2) };
+        }
+    }
+
+    /// Brings the other servers of this datacenter into the pool, so that one join is enough for all of them.
+    async fn flood(&self, lan: &Gossip, mut servers: Servers) {
+        loop {
+            let alive = servers.borrow_and_update().clone();
+            let missing = alive.iter().filter(|server| server.presence == Presence::Alive).filter_map(|server| {
+                let port = lan.member(&server.name)?.tags().get(WAN_PORT)?.parse().ok()?;
+                let member = self.wan.gossip.member(&format!("{}.{}", server.name, self.own.datacenter));
+                member.is_none_or(|it| it.is_gone()).then(|| SocketAddr::new(server.address.ip(), port).to_string())
+            });
+            let missing: Vec<String> = missing.collect();
+            for (address, problem) in
+                join_once(&self.host, &self.wan.gossip, &missing).await.answered().err().unwrap_or_default()
+            {
+                tracing::warn!(address, problem, "a server of this datacenter can't be joined in the WAN pool");
+            }
+            if let Ok(Err(_)) = timeout(FLOOD_INTERVAL, servers.changed()).await {
+                return;
+            }
+        }
+    }
+
+    /// Tries the configured addresses until they lead to a different datacenter, and again whenever none is left.
+    async fn join(&self, server: &Server) {
+        const LOOK: Duration = Duration::from_millis(50);
+        if self.joining.addresses.is_empty() {
+            return;
+        }
+        // A new server must first learn which federation its cluster belongs to.
+        while self.saved.federation.is_none() && !server.shown.has_caught_up() {
+            sleep(LOOK).await;
+        }
+        let has_others =
+            || self.wan.members().any(|it| it.datacenter() != self.own.datacenter && it.presence == Presence::Alive);
+        let mut pause = LOOK;
+        loop {
+            sleep(pause).await;
+            if let Err(error) = join(&self.host, &self.wan.gossip, &self.joining).await {
+                return tracing::error!(%error, "gave up on joining the WAN pool (retry_max_wan); use quorate join -wan");
+            }
+            while has_others() {
+                sleep(self.joining.interval).await;
+            }
+            pause = self.joining.interval.min(pause * 2);
+        }
+    }
+}

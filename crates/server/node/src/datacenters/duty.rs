@@ -1,0 +1,153 @@
+//! The leader's duty towards other datacenters: it founds or adopts the federation, and keeps the copies that this asks for.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_consensus::BoxFuture;
+use quorate_protocol::LinkState;
+use quorate_protocol::tags::FEDERATION;
+use quorate_state::{Federation, FederationOperation, Feed, Operation, Response, Topic};
+use tokio::time::sleep;
+
+use super::Datacenters;
+use crate::leader::{Duty, Leader};
+use crate::wan::LINKS_MAX;
+
+/// The pause after a proposal has failed.
+const RETRY: Duration = Duration::from_millis(250);
+
+impl Duty for Datacenters {
+    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            futures_util::future::join(self.keep_federation(&leader), self.keep_copies(&leader)).await;
+        })
+    }
+}
+
+impl Datacenters {
+    async fn keep_federation(&self, leader: &Leader) {
+        let Ok(mut news) = self.wan().map(|wan| wan.news()) else { return };
+        loop {
+            news.mark_unchanged();
+            match self
+                .newer_federation()
+                .or_else(|| self.founded().or_else(|| self.extended()).or_else(|| self.reconfigured()).map(Arc::new))
+            {
+                Some(federation) => self.adopt(leader, federation).await,
+                None if news.changed().await.is_err() => return,
+                None => {}
+            }
+        }
+    }
+
+    async fn adopt(&self, leader: &Leader, federation: Arc<Federation>) {
+        // While some servers are of an older release, this is refused before it reaches the log.
+        if leader.propose(&self.adoption(federation)).await != Ok(Response::Flag(true)) {
+            sleep(RETRY).await;
+        }
+    }
+
+    /// The newest federation that another datacenter has reported, if it supersedes the known one.
+    pub(super) fn newer_federation(&self) -> Option<Arc<Federation>> {
+        let own = self.store.published().federation().cloned();
+        let newer =
+            self.wan().ok()?.federations().into_iter().filter(|it| own.as_ref().is_none_or(|own| it.supersedes(own)));
+        newer.reduce(|best, other| if other.supersedes(&best) { other } else { best })
+    }
+
+    /// A new federation, if there is none and this datacenter has the best claim: it is named as the primary, or is the first by name.
+    fn founded(&self) -> Option<Federation> {
+        let wan = self.wan().ok()?;
+        if self.store.published().federation().is_some()
+            || wan.members().any(|it| it.tags.contains_key(FEDERATION) && it.datacenter() != self.local.datacenter)
+        {
+            return None;
+        }
+        let mut all = vec![(self.local.datacenter.clone(), self.local.configured_primary.clone())];
+        for link in wan.links() {
+            match link.state() {
+                LinkState::Up => all.push((link.datacenter.clone(), link.heartbeat()?.configured_primary)),
+                LinkState::Connecting => return None,
+                LinkState::Local | LinkState::NoLeader | LinkState::Down(_) => {}
+            }
+        }
+        let votes = |name: &String| all.iter().filter(|(_, primary)| primary.as_ref() == Some(name)).count();
+        let candidates = all.iter().filter(|(name, primary)| primary.as_ref().is_none_or(|primary| primary == name));
+        let (best, _) = candidates.min_by_key(|(name, _)| (Reverse(votes(name)), name))?;
+        let host = &self.local.host;
+        (all.len() > 1 && *best == self.local.datacenter)
+            .then(|| Federation::found(host.random.uuid(), host.wall.now_ms(), best))
+    }
+
+    /// If this is the primary, the federation with the datacenters that are new.
+    fn extended(&self) -> Option<Federation> {
+        let old = self.store.published().federation().filter(|it| it.is_led_by(&self.local.datacenter))?.clone();
+        let heard =
+            self.links().into_iter().filter(|link| link.heartbeat().is_some()).map(|link| link.datacenter.clone());
+        let new =
+            heard.chain([old.primary.clone()]).filter(|name| !old.datacenters.contains(name) && !old.has_removed(name));
+        let datacenters: Vec<String> = old.datacenters.iter().cloned().chain(new).take(LINKS_MAX).collect();
+        let revision = old.revision.checked_add(1).filter(|_| datacenters != old.datacenters)?;
+        Some(Federation { revision, datacenters, ..Arc::unwrap_or_clone(old) })
+    }
+
+    /// If this is the primary, but both it and another datacenter are now configured with that one, the federation follows.
+    fn reconfigured(&self) -> Option<Federation> {
+        let state = self.store.published();
+        let federation = state.federation().filter(|it| it.is_led_by(&self.local.datacenter))?;
+        let named = self.local.remote_primary(&state)?;
+        let there = self.wan().ok()?.link(named).ok()?.heartbeat()?.configured_primary;
+        there.is_none_or(|there| there == named).then(|| federation.moved_to(named))
+    }
+
+    /// Starts over whenever the federation changes, or a snapshot is restored.
+    async fn keep_copies(&self, leader: &Leader) {
+        loop {
+            let Ok(mut watch) = self.store.watch(&[Topic::Federation]) else {
+                sleep(RETRY).await;
+                continue;
+            };
+            let work = async {
+                self.copy_all(leader).await;
+                std::future::pending().await
+            };
+            tokio::select! {
+                biased;
+                _ = watch.changed() => {}
+                () = work => {}
+            }
+        }
+    }
+
+    async fn copy_all(&self, leader: &Leader) {
+        let (own, state) = (self.local.datacenter(), self.store.snapshot());
+        let primary = self.local.remote_primary(&state).map(str::to_owned);
+        let federation = state.federation().filter(|it| !it.has_removed(own)).cloned();
+        drop(state);
+        while primary.is_none() && self.store.published().cursor(&Feed::Acls).is_some() {
+            if leader.propose(&Operation::Federation(FederationOperation::OwnAcls.into())).await.is_err() {
+                sleep(RETRY).await;
+            }
+        }
+        let acls = async {
+            let handover = federation.as_ref().filter(|it| it.successor.as_deref() == Some(own));
+            if let Some(primary) = primary.filter(|_| self.acl.config().is_some()) {
+                let mut copy = self.replicator(leader, Feed::Acls, &primary);
+                // The primary had stopped writing before this heard of the handover, so one round gets everything.
+                if handover.is_some() { copy.catch_up().await } else { copy.run().await }
+            }
+            // The new federation ends this.
+            if let Some(old) = handover {
+                loop {
+                    self.adopt(leader, old.moved_to(own).into()).await;
+                }
+            }
+        };
+        let prefixes = federation.iter().flat_map(|it| &it.prefixes).filter(|it| it.owner != own);
+        let keys: Vec<_> =
+            prefixes.map(|it| self.replicator(leader, Feed::Keys(it.prefix.clone()), &it.owner).run()).collect();
+        futures_util::future::join(acls, join_all(keys)).await;
+    }
+}

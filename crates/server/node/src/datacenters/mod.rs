@@ -1,0 +1,183 @@
+//! Everything that involves other datacenters.
+//!
+//! - Clients' requests: to one datacenter (here), to the `primary`, or `everywhere`; prepared queries that `fail_over`.
+//! - What remote servers and operators ask about the federation: `requests`, and the changes in `govern`.
+//! - The leader's `duty`: it adopts the federation and runs `replication`, whose `progress` operators see.
+//!
+//! docs/internals/federation.md has the protocol.
+
+mod duty;
+mod everywhere;
+mod fail_over;
+mod govern;
+mod primary;
+mod progress;
+mod replication;
+mod requests;
+
+pub use self::everywhere::Gathered;
+pub(crate) use self::primary::is_about_acls;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
+use quorate_base::metrics::Registry;
+use quorate_protocol::{
+    Answered, Ask, Body, Caller, Permissions, Refusal, Reply, Request, Served, Waiting, unexpected_reply,
+};
+use quorate_state::{Federation, FederationOperation, Operation, State, Topic};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use self::progress::Copies;
+use crate::acl::Acl;
+use crate::local::Local;
+use crate::pool::Pool;
+use crate::reads::{Parked, Reads};
+use crate::role::Role;
+use crate::route::{SharedQueries, next_try};
+use crate::store::Store;
+use crate::wan::{Link, Wan};
+use crate::workers::Workers;
+
+/// How long a client agent trusts that a name was not in the servers' list. Made-up DNS names then cost them little.
+const NAMES_TTL: Duration = Duration::from_secs(1);
+
+/// See the module's description.
+pub(crate) struct Datacenters {
+    local: Arc<Local>,
+    store: Arc<Store>,
+    workers: Arc<Workers>,
+    role: Role,
+    acl: Arc<Acl>,
+    reads: Arc<Reads>,
+    parked: Arc<Parked>,
+    pool: Arc<Pool>,
+    /// The blocking queries to other datacenters.
+    pub(crate) queries: SharedQueries,
+    /// On a client agent: the datacenters that the servers listed last, and when.
+    names: ArcSwapOption<(Vec<Box<str>>, Instant)>,
+    copies: Copies,
+}
+
+impl Datacenters {
+    pub(crate) fn new(
+        (local, store, workers): (Arc<Local>, Arc<Store>, Arc<Workers>),
+        role: Role,
+        acl: Arc<Acl>,
+        reads: Arc<Reads>,
+        parked: Arc<Parked>,
+        pool: Arc<Pool>,
+        metrics: Registry,
+    ) -> Self {
+        let (sender, wan) = (role.clone(), pool.wan.clone());
+        let queries = SharedQueries::new(move |request| send(&sender, wan.as_deref(), request));
+        Self {
+            local,
+            store,
+            workers,
+            role,
+            acl,
+            reads,
+            parked,
+            pool,
+            queries,
+            names: ArcSwapOption::empty(),
+            copies: Copies::new(metrics),
+        }
+    }
+
+    pub(crate) fn wan(&self) -> Result<&Wan, Refusal> {
+        self.pool.wan.as_deref().ok_or(Refusal::NoPath)
+    }
+
+    /// This server's links, nearest first.
+    fn links(&self) -> Vec<Arc<Link>> {
+        self.wan().map(Wan::links).unwrap_or_default()
+    }
+
+    /// Has a different datacenter answer a request.
+    pub(crate) async fn forward(self: &Arc<Self>, mut request: Request) -> Served {
+        request.caller = self.acl.for_remote(request.caller);
+        let Body::Ask(ask @ Ask { wait: Some(wait), .. }) = request.body else {
+            return Served::Now(send(&self.role, self.pool.wan.as_deref(), request).await);
+        };
+        let this = self.clone();
+        Served::Later(Box::pin(async move {
+            let _permit = this.parked.take_place(request.client)?;
+            let answered =
+                this.queries.wait(request.datacenter, request.caller, Ask { wait: None, ..ask }, wait).await?;
+            Ok(Reply::Answered(Answered { is_shared: true, ..answered }))
+        }))
+    }
+
+    /// This datacenter, then the others by distance. Without servers, a client agent goes by what it heard last.
+    pub(crate) async fn names(&self) -> Vec<Box<str>> {
+        if let Some(client) = self.role.client().filter(|client| client.router.route().target().is_some())
+            && let Ok(Ok(Reply::Datacenters(names))) =
+                timeout(client.router.timeouts().read_wait, client.router.ask(Request::local(Body::Datacenters))).await
+        {
+            self.names.store(Some(Arc::new((names, Instant::now()))));
+        }
+        if let Some(known) = &*self.names.load() {
+            return known.0.clone();
+        }
+        let others = self.links().into_iter().map(|link| (&*link.datacenter).into());
+        std::iter::once(self.local.datacenter().into()).chain(others).collect()
+    }
+
+    /// Whether it is known without asking that there is no other datacenter of this name.
+    pub(crate) fn lacks(&self, name: &str) -> bool {
+        match (self.role.is_server(), self.names.load().as_deref()) {
+            (true, _) => self.wan().and_then(|wan| wan.link(name)).is_err(),
+            (false, Some((names, asked))) => asked.elapsed() < NAMES_TTL && !names.iter().any(|it| **it == *name),
+            (false, None) => false,
+        }
+    }
+
+    /// The permissions of a caller in a different datacenter.
+    pub(crate) async fn permissions_in(
+        self: &Arc<Self>,
+        datacenter: &str,
+        caller: &Caller,
+    ) -> Result<Permissions, Refusal> {
+        let holder = match self.forward(Request::by(caller.clone(), Body::Resolve).to(datacenter)).await.reply().await {
+            Ok(Reply::Holder(holder)) => Some(holder),
+            Ok(other) => return Err(unexpected_reply(&other)),
+            Err(Refusal::AclsDisabled) => None,
+            Err(refusal) => return Err(refusal),
+        };
+        self.acl.permissions_of(caller, holder).await
+    }
+
+    /// Waits until the state fulfils a condition that only these topics affect. Returns whether it did in time.
+    async fn until(&self, topics: &[Topic], limit: Duration, holds: impl Fn(&State) -> bool) -> bool {
+        let (mut watch, deadline) = (self.store.watch(topics).ok(), Instant::now() + limit);
+        while !holds(&self.store.published()) {
+            match &mut watch {
+                _ if Instant::now() >= deadline => return false,
+                Some(watch) => drop(timeout_at(deadline, watch.changed()).await),
+                None => next_try(deadline).await,
+            }
+        }
+        true
+    }
+
+    /// The operation that makes a federation this datacenter's.
+    fn adoption(&self, federation: impl Into<Arc<Federation>>) -> Operation {
+        let (datacenter, incarnation) = (self.local.datacenter.clone(), self.local.host.random.uuid());
+        Operation::Federation(Box::new(FederationOperation::Adopt {
+            datacenter,
+            incarnation,
+            federation: federation.into(),
+        }))
+    }
+}
+
+/// Sends a request towards its datacenter: over the link, or from a client agent to a server.
+fn send(role: &Role, wan: Option<&Wan>, request: Request) -> Waiting {
+    if let Role::Client(client) = role {
+        return client.router.ask(request);
+    }
+    let link = wan.ok_or(Refusal::NoPath).and_then(|wan| wan.link(&request.datacenter));
+    Box::pin(async move { link?.ask(request).await })
+}

@@ -1,0 +1,243 @@
+//! Keeps one copy up to date: pulls changes from its source, and commits them here.
+
+use std::time::Duration;
+
+use quorate_protocol::{
+    Caller, FederationReply, FederationRequest, Pull, Refusal, ReplicationStatus, Request, Update, bytes_of,
+};
+use quorate_state::{Change, Cursor, FederationOperation, Feed, Index, Operation, Response, Revocation, Topic};
+use tokio::time::{Instant, sleep};
+
+use super::Datacenters;
+use super::progress::Listed;
+use crate::AgentToken;
+use crate::leader::Leader;
+use crate::wan::Link;
+
+/// How long a pull waits for a change. After a failure, the lag is too high by this much at most.
+const PULL_WAIT: Duration = Duration::from_secs(5);
+
+/// Failed rounds back off from the first to the second. News from a link, a new token or consent end a pause.
+const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(10)];
+
+/// Roughly how many bytes go into one log entry: few enough to let other writes through in between.
+const STEP_BYTES: usize = 256 << 10;
+
+/// How often the log repeats that replication fails.
+const REMINDER: Duration = Duration::from_secs(60);
+
+/// How many conflicts are named. The others are only counted.
+const NAMED_MAX: usize = 20;
+
+/// See the module's description.
+pub(super) struct Replicator<'a> {
+    node: &'a Datacenters,
+    leader: &'a Leader,
+    source: String,
+    /// The index of the federation that names this source.
+    federation_changed: Index,
+    /// The next pull. Its cursor runs ahead of the stored one while nothing changes.
+    pull: Pull,
+    progress: Listed<'a>,
+}
+
+impl Datacenters {
+    pub(super) fn replicator<'a>(&'a self, leader: &'a Leader, feed: Feed, source: &str) -> Replicator<'a> {
+        let state = self.store.published();
+        let cursor = state.cursor(&feed).cloned();
+        let wants_tokens = feed == Feed::Acls && self.acl.replicates_tokens();
+        let copied_ms = state.replica(&feed).filter(|_| cursor.is_some()).map(|replica| replica.copied_ms);
+        let progress = self.copies.list(ReplicationStatus {
+            feed: feed.clone(),
+            source: source.to_owned(),
+            has_tokens: wants_tokens,
+            index: cursor.as_ref().map_or(0, |cursor| cursor.index),
+            lag: Duration::ZERO,
+            last_success_ms: copied_ms,
+            last_error: None,
+            is_failing: false,
+            conflicts: Vec::new(),
+        });
+        let pull = Pull { feed, cursor, wants_tokens, wait: Duration::ZERO };
+        Replicator {
+            node: self,
+            leader,
+            source: source.to_owned(),
+            federation_changed: state.last_change(&Topic::Federation),
+            pull,
+            progress,
+        }
+    }
+}
+
+impl Replicator<'_> {
+    pub(super) async fn run(mut self) {
+        loop {
+            self.catch_up().await;
+            self.pull.wait = PULL_WAIT;
+        }
+    }
+
+    /// Tries until a round succeeds.
+    pub(super) async fn catch_up(&mut self) {
+        let mut pause = PAUSES[0];
+        loop {
+            let (mut tokens, mut news) = (self.node.acl.tokens.changes(), self.node.wan().ok().map(|wan| wan.news()));
+            match self.round().await {
+                Ok(cursor) => return self.succeeded(cursor),
+                // The source hears of a change of the federation within a heartbeat or two.
+                Err(Refusal::NotPrimary | Refusal::NoPath) if pause < Duration::from_secs(1) => {
+                    self.progress.update(|it| it.is_behind = true)
+                }
+                Err(refusal) => self.failed(refusal.to_string()),
+            }
+            self.pull.wait = Duration::ZERO;
+            tokio::select! {
+                biased;
+                () = self.progress.accepted() => {}
+                Ok(()) = tokens.changed() => {}
+                Some(()) = async { news.as_mut()?.changed().await.ok() } => sleep(PAUSES[0]).await,
+                () = sleep(pause) => {}
+            }
+            pause = PAUSES[1].min(pause * 2);
+        }
+    }
+
+    async fn round(&self) -> Result<Cursor, Refusal> {
+        let caller = self.node.acl.for_remote(self.node.acl.tokens.get(AgentToken::Replication));
+        if self.pull.feed == Feed::Acls && caller.token().is_none() {
+            return Err(Refusal::Other("the leader has no global token in acl.tokens.replication".to_owned()));
+        }
+        let link = self.node.wan()?.link(&self.source)?;
+        self.node.store.published().federation().ok_or(Refusal::NotPrimary)?;
+        let request = Request::by(caller.clone(), FederationRequest::Pull(self.pull.clone()).into()).to(&self.source);
+        let Some(FederationReply::Pull(delta)) = link.send(request).await?.into_federation() else {
+            return Err(Refusal::wrong_reply());
+        };
+        let cursor = delta.cursor.clone();
+        if delta.is_empty() {
+            return Ok(cursor);
+        }
+        self.progress.update(|progress| {
+            if !std::mem::replace(&mut progress.is_behind, true) {
+                progress.confirmed = Instant::now();
+            }
+        });
+        let (feed, state) = (self.pull.feed.clone(), self.node.store.snapshot());
+        if state.last_change(&Topic::Federation) != self.federation_changed {
+            return Err(Refusal::NotPrimary);
+        }
+        let update = self
+            .node
+            .workers
+            .run_always(move || Update::plan(&feed, delta, &state))
+            .await
+            .ok_or_else(Refusal::stopping)?;
+        #[cfg(feature = "sabotage")]
+        let update = crate::sabotage::spoil_update(update);
+        self.check_consent(&update)?;
+        self.report_revocations(&link, caller, &update.to_revoke).await?;
+        self.commit(update).await.map(|()| cursor)
+    }
+
+    fn check_consent(&self, Update { conflicts, end, .. }: &Update) -> Result<(), Refusal> {
+        let may_go_on = conflicts.is_empty()
+            || self.progress.update(|progress| {
+                progress.held = Some(end.lineage);
+                progress.status.conflicts = conflicts.iter().take(NAMED_MAX).cloned().collect();
+                progress.accepted == progress.held
+            });
+        if may_go_on {
+            return Ok(());
+        }
+        Err(Refusal::Other(format!(
+            "waiting for consent: replication would delete or overwrite {} of this datacenter's entries; see quorate operator datacenters accept",
+            conflicts.len()
+        )))
+    }
+
+    async fn report_revocations(&self, link: &Link, caller: Caller, tokens: &[Revocation]) -> Result<(), Refusal> {
+        for tokens in tokens.chunks(STEP_BYTES / size_of::<Revocation>()) {
+            match link
+                .send(Request::by(caller.clone(), FederationRequest::Revoke(tokens.to_vec()).into()).to(&self.source))
+                .await
+            {
+                // A token that only copies policies may not write.
+                Err(refusal @ Refusal::Denied(_)) if !self.pull.wants_tokens => {
+                    tracing::warn!(%refusal, count = tokens.len(), "the primary still has deleted tokens, and can't be told so");
+                }
+                reply => drop(reply?),
+            }
+        }
+        Ok(())
+    }
+
+    async fn commit(&self, Update { changes, end, .. }: Update) -> Result<(), Refusal> {
+        let mut rest = &changes[..];
+        for step in 0.. {
+            let mut bytes = 0;
+            let count = rest
+                .iter()
+                .take_while(|change| {
+                    let fits = bytes < STEP_BYTES;
+                    bytes += size(change);
+                    fits
+                })
+                .count();
+            let changes = rest[..count].into();
+            rest = &rest[count..];
+            let copy = FederationOperation::Copy {
+                feed: self.pull.feed.clone(),
+                step,
+                changes,
+                end: rest.is_empty().then(|| end.clone()),
+            };
+            match self.leader.propose(&Operation::Federation(copy.into())).await? {
+                Response::Flag(true) if rest.is_empty() => break,
+                Response::Flag(true) => {}
+                _ => return Err(Refusal::Other("the data here changed while it was being copied".to_owned())),
+            }
+        }
+        Ok(())
+    }
+
+    fn succeeded(&mut self, cursor: Cursor) {
+        self.progress.update(|progress| {
+            (progress.confirmed, progress.is_behind, progress.held, progress.accepted) =
+                (Instant::now(), false, None, None);
+            let status = &mut progress.status;
+            (status.index, status.lag, status.conflicts) = (cursor.index, Duration::ZERO, Vec::new());
+            status.last_success_ms = Some(self.node.acl.now_ms());
+            if std::mem::take(&mut status.is_failing) {
+                tracing::info!(what = %status.feed, source = self.source, "replication has caught up");
+            }
+        });
+        self.pull.cursor = Some(cursor);
+    }
+
+    fn failed(&self, error: String) {
+        let now_ms = self.node.acl.now_ms();
+        self.progress.update(|progress| {
+            let status = &mut progress.status;
+            if !status.is_failing || progress.confirmed.elapsed() > REMINDER {
+                tracing::warn!(what = %status.feed, source = self.source, error, "replication failed and will be retried");
+                // A new leader knows only when the copy last changed.
+                let since_success = status.last_success_ms.map(|then_ms| Duration::from_millis(now_ms.saturating_sub(then_ms)));
+                status.lag = since_success.unwrap_or_default().max(status.lag + progress.confirmed.elapsed());
+                progress.confirmed = Instant::now();
+            }
+            (status.last_error, status.is_failing, progress.is_behind) = (Some((now_ms, error)), true, true);
+        });
+    }
+}
+
+/// Roughly how many bytes a change takes in the log.
+fn size(change: &Change) -> usize {
+    const FIXED: usize = 64;
+    FIXED
+        + match change {
+            Change::Key(key, entry) => key.as_bytes().len() + entry.as_ref().map_or(0, |entry| entry.value.len()),
+            Change::Acl(entry) => bytes_of(entry),
+            Change::AclGone(_) | Change::Revoked(_) | Change::TokenChanged(_) => 0,
+        }
+}

@@ -1,0 +1,181 @@
+//! Requests about several datacenters, and their replies. Only servers answer them.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_gossip::KeyReport;
+use quorate_state::{Federation, Feed, Index, Key, NodeCoordinate, OwnedPrefix, PreparedQuery, Revocation};
+use uuid::Uuid;
+
+use crate::execute::Execute;
+use crate::replication::{Delta, Pull};
+use crate::{Consistency, Holder, KeyRequest};
+
+/// A request about several datacenters. Each is answered by the [`FederationReply`] of the same name, or else by `Done`.
+#[derive(Clone, Debug, PartialEq)]
+pub enum FederationRequest {
+    /// From a remote server, with the fingerprint of the last reply. Answered by `Done` if that still holds.
+    Heartbeat(u64),
+    /// The federation, and the links of the server that answers.
+    Overview,
+    /// The state of this datacenter's copies, from its leader.
+    Replication,
+    /// The WAN coordinates of all servers.
+    Coordinates,
+    /// Lists or changes the gossip keys of a server's LAN pool, or of the WAN pool.
+    Keys {
+        /// Whether it is about the WAN pool.
+        is_wan: bool,
+        /// What to do.
+        request: KeyRequest,
+        /// How many other members relay each response.
+        relay_factor: u8,
+    },
+    /// Runs a prepared query of a different datacenter, without failing over. Answered like [`Body::Execute`](crate::Body::Execute).
+    Execute(Box<PreparedQuery>, Box<Execute>, Consistency),
+    /// From a secondary: the rules that the caller's global token has in this datacenter.
+    Resolve(String),
+    /// From a secondary: what has changed in a feed.
+    Pull(Pull),
+    /// From a secondary: [`State::last_acl_deletion`](quorate_state::State::last_acl_deletion).
+    LastDeletion,
+    /// From a secondary: tokens that an earlier primary has deleted.
+    Revoke(Vec<Revocation>),
+    /// Changes the federation, in the primary.
+    Amend(Amendment),
+    /// Makes this datacenter the primary, with the help of the current one.
+    Promote,
+    /// Makes it the primary without asking.
+    ForcePromote,
+    /// Lets replication overwrite what this datacenter has.
+    Accept(Feed),
+}
+
+/// A change to the federation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Amendment {
+    /// Stop writing, so that this datacenter can take over.
+    HandOver(String),
+    /// Remove a datacenter for good.
+    Remove(String),
+    /// Allow its name again.
+    Readmit(String),
+    /// Replicate a prefix.
+    Replicate(OwnedPrefix),
+    /// Stop replicating it.
+    StopReplicating(Key),
+    /// Become part of the federation with this id.
+    Merge(Uuid),
+}
+
+/// The reply to a [`FederationRequest`].
+#[derive(Clone, Debug, PartialEq)]
+pub enum FederationReply {
+    /// What a server says about its datacenter.
+    Heartbeat(Heartbeat),
+    /// The federation, if there is one, and the datacenters by distance.
+    Overview(Option<Arc<Federation>>, Vec<LinkStatus>),
+    /// The copies.
+    Replication(Vec<ReplicationStatus>),
+    /// The coordinates, by datacenter.
+    Coordinates(BTreeMap<String, Vec<NodeCoordinate>>),
+    /// What the members said about their keys.
+    Keys(KeyReport),
+    /// The token's rules, and the revocation that would end it.
+    Resolve(Holder, Revocation),
+    /// The changes.
+    Pull(Delta),
+    /// The index.
+    LastDeletion(Index),
+}
+
+/// What a server tells remote servers about its datacenter.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Heartbeat {
+    /// Whether it is in touch with a leader.
+    pub has_leader: bool,
+    /// Its `primary_datacenter`, if that is set.
+    pub configured_primary: Option<String>,
+    /// Its federation.
+    pub federation: Option<Arc<Federation>>,
+}
+
+impl Heartbeat {
+    /// Differs between different heartbeats. Releases may compute it differently, which only costs bytes.
+    pub fn fingerprint(&self) -> u64 {
+        let version = self.federation.as_ref().map(|it| (it.id, it.epoch, &it.primary, it.revision));
+        BuildHasherDefault::<DefaultHasher>::new().hash_one((self.has_leader, &self.configured_primary, version))
+    }
+}
+
+/// How a server reaches a datacenter.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkStatus {
+    /// The datacenter.
+    pub datacenter: String,
+    /// Whether it answers.
+    pub state: LinkState,
+    /// How many servers it has.
+    pub servers: usize,
+    /// The shortest recent round trip; `None` if it has never answered.
+    pub round_trip: Option<Duration>,
+}
+
+/// Whether a datacenter answers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkState {
+    /// It is the server's own.
+    Local,
+    /// It answers.
+    Up,
+    /// Its servers are being tried.
+    Connecting,
+    /// It answers, but has no leader.
+    NoLeader,
+    /// None of its servers answers, for this reason.
+    Down(String),
+}
+
+/// The state of a copy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicationStatus {
+    /// What is copied.
+    pub feed: Feed,
+    /// From which datacenter.
+    pub source: String,
+    /// Whether a copy of the ACLs includes tokens.
+    pub has_tokens: bool,
+    /// The source's index that the copy has reached.
+    pub index: Index,
+    /// For how long, at most, it has been behind. Zero while it waits for the next change.
+    pub lag: Duration,
+    /// When it was last confirmed, in milliseconds since the Unix epoch.
+    pub last_success_ms: Option<u64>,
+    /// When it last failed, and why.
+    pub last_error: Option<(u64, String)>,
+    /// Whether it has not succeeded since.
+    pub is_failing: bool,
+    /// Some of what it would delete or overwrite, if it is waiting for consent.
+    pub conflicts: Vec<String>,
+}
+
+impl FederationRequest {
+    /// Whether it does no harm to carry it out twice.
+    pub(crate) fn repeats_safely(&self) -> bool {
+        match self {
+            Self::Heartbeat(_)
+            | Self::Overview
+            | Self::Replication
+            | Self::Coordinates
+            | Self::Keys { .. }
+            | Self::Execute(..)
+            | Self::Resolve(_)
+            | Self::Pull(_)
+            | Self::LastDeletion
+            | Self::Revoke(_) => true,
+            Self::Amend(_) | Self::Promote | Self::ForcePromote | Self::Accept(_) => false,
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! The layout of requests and replies about several datacenters. They exist since format 7.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_gossip::KeyReport;
+
+use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
+use crate::federation::{
+    Amendment, FederationReply, FederationRequest, Heartbeat, LinkState, LinkStatus, ReplicationStatus,
+};
+use crate::pool::KeyRequest;
+use crate::query::Execution;
+use crate::replication::{Delta, Pull};
+
+wire_enum!(FederationRequest {
+    1 = Heartbeat(fingerprint),
+    2 = Overview,
+    3 = Replication,
+    4 = Coordinates,
+    5 = Keys { is_wan, request, relay_factor },
+    6 = Execute(query, execute, consistency),
+    7 = Resolve(datacenter),
+    8 = Pull(pull),
+    9 = LastDeletion,
+    10 = Revoke(revocations),
+    11 = Amend(amendment),
+    12 = Promote,
+    13 = ForcePromote,
+    14 = Accept(feed),
+});
+wire_enum!(Amendment {
+    1 = HandOver(datacenter),
+    2 = Remove(datacenter),
+    3 = Readmit(datacenter),
+    4 = Replicate(owned),
+    5 = StopReplicating(prefix),
+    6 = Merge(id),
+});
+wire_enum!(FederationReply {
+    1 = Heartbeat(heartbeat),
+    2 = Overview(federation, links),
+    3 = Replication(copies),
+    4 = Coordinates(coordinates),
+    5 = Keys(report),
+    7 = Resolve(holder, revocation),
+    8 = Pull(delta),
+    9 = LastDeletion(index),
+});
+wire_struct!(Heartbeat { has_leader, configured_primary, federation });
+wire_struct!(LinkStatus { datacenter, state, servers, round_trip });
+wire_enum!(LinkState { 1 = Local, 2 = Up, 3 = Connecting, 4 = NoLeader, 5 = Down(reason) });
+wire_struct!(ReplicationStatus {
+    feed,
+    source,
+    has_tokens,
+    index,
+    lag,
+    last_success_ms,
+    last_error,
+    is_failing,
+    conflicts
+});
+wire_struct!(Pull { feed, cursor, wants_tokens, wait });
+wire_struct!(Delta { cursor, lineage, restores, is_full, rules, changes });
+wire_enum!(KeyRequest { 1 = List, 2 = Install(key), 3 = Use(key), 4 = Remove(key) });
+wire_struct!(KeyReport { members, answers, failures, remarks, keys, primary_keys });
+
+impl Wire for BTreeMap<Arc<str>, String> {
+    fn put(&self, out: &mut Writer<'_>) {
+        Vec::from_iter(self.clone()).put(out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Vec::take(from).map(Self::from_iter)
+    }
+}
+
+impl Wire for Execution {
+    fn put(&self, out: &mut Writer<'_>) {
+        let Self { service, peer, dns_ttl, instances, datacenter, failovers } = self;
+        [service, peer, dns_ttl].into_iter().for_each(|text| text.put(out));
+        instances.put(out);
+        // An older client agent gets the instances without learning where they are, which is better than none.
+        if out.knows(7) {
+            datacenter.put(out);
+            failovers.put(out);
+        }
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (service, peer, dns_ttl) = (Wire::take(from)?, Wire::take(from)?, Wire::take(from)?);
+        let instances = Wire::take(from)?;
+        let (datacenter, failovers) = if from.knows(7) { Wire::take(from)? } else { (None, 0) };
+        Ok(Self { service, peer, dns_ttl, instances, datacenter, failovers })
+    }
+}

@@ -1,0 +1,291 @@
+//! Two states, one copying from the other.
+
+use quorate_state::{
+    AclOperation, AuthMethod, Changes, Command, Federation, FederationOperation, KeyOperation, KeyValue, KeyVerb, Link,
+    Operation, OwnedPrefix, Policy, Refusal, Response, RestoreStep, Token, TxnOperation,
+};
+
+use super::*;
+
+struct Datacenter {
+    name: &'static str,
+    state: State,
+    log_index: u64,
+}
+
+fn keys() -> Feed {
+    Feed::Keys("config/".into())
+}
+
+fn federation() -> Federation {
+    let prefixes = vec![OwnedPrefix { prefix: "config/".into(), owner: "east".into() }];
+    Federation {
+        prefixes,
+        datacenters: vec!["east".into(), "west".into(), "north".into()],
+        ..Federation::found(Uuid::nil(), 0, "east")
+    }
+}
+
+fn token(number: u128) -> Token {
+    Token { accessor: Uuid::from_u128(number), secret: format!("secret-{number}").as_str().into(), ..Token::default() }
+}
+
+fn policy(number: u128, name: &str) -> AclEntry {
+    AclEntry::Policy(Policy { id: Uuid::from_u128(number), name: name.into(), ..Policy::default() }.into())
+}
+
+fn set(value: &str) -> KeyVerb {
+    KeyVerb::Set(KeyValue { value: value.as_bytes().into(), flags: 0 })
+}
+
+fn pair() -> (Datacenter, Datacenter) {
+    (Datacenter::new("east", 1), Datacenter::new("west", 2))
+}
+
+impl Datacenter {
+    fn new(name: &'static str, incarnation: u128) -> Self {
+        let mut own = Self { name, state: State::new(), log_index: 1 };
+        own.adopt(federation(), incarnation);
+        own
+    }
+
+    /// Also checks that a snapshot would bring back the same state.
+    fn apply(&mut self, operation: Operation) -> Response {
+        self.log_index += 1;
+        let response = self.state.apply(self.log_index, Command { now_ms: 1, operation }, &mut Changes::default());
+        let mut again = State::from_records();
+        self.state.records().for_each(|record| again.push(record));
+        assert_eq!(again.finish(), self.state);
+        response
+    }
+
+    fn federate(&mut self, operation: FederationOperation) -> bool {
+        self.apply(Operation::Federation(operation.into())) == Response::Flag(true)
+    }
+
+    fn adopt(&mut self, federation: Federation, incarnation: u128) {
+        let (datacenter, incarnation) = (self.name.into(), Uuid::from_u128(incarnation));
+        assert!(self.federate(FederationOperation::Adopt { datacenter, incarnation, federation: federation.into() }));
+    }
+
+    fn acl(&mut self, operation: AclOperation) {
+        let response = self.apply(Operation::Acl(operation));
+        assert!(!matches!(response, Response::Refused(_)), "{response:?}");
+    }
+
+    fn create(&mut self, token: Token) {
+        self.acl(AclOperation::Create(AclEntry::Token(token.into())));
+    }
+
+    fn delete(&mut self, number: u128) {
+        self.acl(AclOperation::Delete(AclId::Token(Uuid::from_u128(number))));
+    }
+
+    fn key(&mut self, key: &str, verb: KeyVerb) -> Response {
+        self.apply(Operation::Key(KeyOperation { key: key.into(), verb }))
+    }
+
+    fn restore(&mut self, saved: &State) {
+        let (id, records) = (Uuid::nil(), saved.records().collect());
+        for step in
+            [RestoreStep::Begin(id), RestoreStep::Add { id, number: 0, records }, RestoreStep::Commit { id, steps: 1 }]
+        {
+            assert_eq!(self.apply(Operation::Restore(step)), Response::Done);
+        }
+    }
+
+    fn plan(&self, feed: &Feed, source: &Self) -> Update {
+        let pull = Pull {
+            feed: feed.clone(),
+            cursor: self.state.cursor(feed).cloned(),
+            wants_tokens: true,
+            wait: Duration::ZERO,
+        };
+        Update::plan(feed, pull.answer(&source.state).expect("it is federated"), &self.state)
+    }
+
+    /// Commits an update in two steps, of which the first must not show.
+    fn commit(&mut self, feed: &Feed, update: Update) -> bool {
+        let before = (self.keys(), self.tokens());
+        assert!(self.federate(FederationOperation::Copy {
+            feed: feed.clone(),
+            step: 0,
+            changes: update.changes.into(),
+            end: None
+        }));
+        assert_eq!((self.keys(), self.tokens()), before);
+        self.federate(FederationOperation::Copy {
+            feed: feed.clone(),
+            step: 1,
+            changes: [].into(),
+            end: Some(update.end),
+        })
+    }
+
+    fn copy(&mut self, feed: &Feed, source: &mut Self) {
+        let update = self.plan(feed, source);
+        assert_eq!(update.conflicts, [""; 0]);
+        assert!(source.federate(FederationOperation::Revoke(update.to_revoke.clone())));
+        assert!(self.commit(feed, update));
+    }
+
+    fn tokens(&self) -> Vec<u128> {
+        self.state.tokens().map(|token| token.accessor.as_u128()).collect()
+    }
+
+    fn keys(&self) -> Vec<String> {
+        self.state
+            .keys_under(b"")
+            .map(|(key, entry)| format!("{}={}", key.as_bytes().escape_ascii(), entry.value.escape_ascii()))
+            .collect()
+    }
+}
+
+#[test]
+fn a_copy_loses_deleted_keys_even_after_their_tombstones_are_gone() {
+    let (mut east, mut west) = pair();
+    for key in ["config/a", "config/b", "config/c", "other"] {
+        east.key(key, set("1"));
+    }
+    west.copy(&keys(), &mut east);
+    east.key("config/a", KeyVerb::Delete);
+    west.copy(&keys(), &mut east);
+    assert_eq!(west.keys(), ["config/b=1", "config/c=1"]);
+    east.key("config/b", KeyVerb::Delete);
+    east.apply(Operation::Reap(Index::MAX));
+    west.copy(&keys(), &mut east);
+    assert_eq!(west.keys(), ["config/c=1"]);
+}
+
+#[test]
+fn a_copy_is_read_only_until_replication_stops() {
+    let (mut east, mut west) = pair();
+    west.copy(&keys(), &mut east);
+    for (key, verb) in
+        [("config/a", set("1")), ("config/a", KeyVerb::Delete), ("con", KeyVerb::DeleteTree), ("", KeyVerb::DeleteTree)]
+    {
+        assert!(matches!(west.key(key, verb.clone()), Response::Refused(_)), "{key}");
+        let step = TxnOperation::Key(KeyOperation { key: key.into(), verb });
+        assert!(matches!(west.apply(Operation::Txn(vec![step])), Response::Txn(Err(_))), "{key}");
+    }
+    assert_eq!(west.key("config", set("1")), Response::Flag(true));
+    west.adopt(Federation { revision: 1, prefixes: Vec::new(), ..federation() }, 3);
+    assert_eq!(west.key("config/a", set("1")), Response::Flag(true));
+}
+
+#[test]
+fn a_key_written_during_the_first_copy_is_not_overwritten() {
+    let (mut east, mut west) = pair();
+    east.key("config/a", set("east"));
+    let update = west.plan(&keys(), &east);
+    west.key("config/a", set("west"));
+    assert!(!west.commit(&keys(), update));
+    assert_eq!(west.plan(&keys(), &east).conflicts, [r#"key "config/a""#]);
+}
+
+#[test]
+fn a_source_that_has_lost_its_data_needs_consent() {
+    let (mut east, mut west) = pair();
+    east.key("config/a", set("1"));
+    east.acl(AclOperation::Create(policy(10, "web")));
+    west.copy(&keys(), &mut east);
+    west.copy(&Feed::Acls, &mut east);
+    let empty = Datacenter::new("east", 3);
+    assert_eq!(west.plan(&keys(), &empty).conflicts, [r#"key "config/a""#]);
+    assert_eq!(west.plan(&Feed::Acls, &empty).conflicts, [r#"policy "web""#]);
+}
+
+#[test]
+fn policies_may_swap_names_and_local_tokens_keep_their_links() {
+    let (mut east, mut west) = pair();
+    for (number, name) in [(10, "a"), (11, "b"), (12, "c")] {
+        east.acl(AclOperation::Create(policy(number, name)));
+    }
+    east.create(Token { is_local: true, ..token(21) });
+    west.copy(&Feed::Acls, &mut east);
+    let [kept, gone] = [10, 12].map(|number| Link::to(Uuid::from_u128(number)));
+    west.create(Token {
+        is_local: true,
+        grants: Grants { policies: vec![kept.clone(), gone.clone()], ..Grants::default() },
+        ..token(20)
+    });
+    east.acl(AclOperation::Delete(AclId::Policy(gone.id)));
+    for (number, name) in [(10, "c"), (11, "a"), (10, "b")] {
+        east.acl(AclOperation::Update(policy(number, name)));
+    }
+    west.copy(&Feed::Acls, &mut east);
+    assert!(west.state.policies().map(|it| &*it.name).eq(["b", "a"]));
+    assert!(west.state.tokens().map(|it| &it.grants.policies).eq([&vec![kept]]));
+}
+
+#[test]
+fn a_token_from_a_login_survives_without_its_auth_method() {
+    let (mut east, mut west) = pair();
+    let method = || {
+        AclOperation::Create(AclEntry::AuthMethod(AuthMethod { name: "jwt".into(), ..AuthMethod::default() }.into()))
+    };
+    east.acl(method());
+    east.create(Token { auth_method: "jwt".into(), ..token(20) });
+    west.copy(&Feed::Acls, &mut east);
+    west.acl(method());
+    west.acl(AclOperation::Delete(AclId::AuthMethod("jwt".into())));
+    assert_eq!(west.tokens(), [20]);
+    east.acl(AclOperation::Delete(AclId::AuthMethod("jwt".into())));
+    west.copy(&Feed::Acls, &mut east);
+    assert!(west.tokens().is_empty());
+}
+
+#[test]
+fn deletions_survive_a_forced_move_and_the_old_primary_stops_writing() {
+    let (mut east, mut west) = pair();
+    east.create(token(20));
+    west.copy(&Feed::Acls, &mut east);
+    west.adopt(federation().moved_to("west"), 3);
+    assert!(west.state.check_bootstrap(None).is_err());
+    west.create(token(21));
+    west.create(token(22));
+    east.delete(20);
+    east.delete(21);
+    east.adopt(federation().moved_to("west"), 4);
+    assert_eq!(
+        east.apply(Operation::Acl(AclOperation::Create(policy(10, "late")))),
+        Response::Refused(Refusal::NotPrimary)
+    );
+    east.copy(&Feed::Acls, &mut west);
+    assert_eq!([east.tokens(), west.tokens()], [[22], [22]]);
+}
+
+#[test]
+fn an_accessor_can_be_used_again() {
+    let (mut east, mut west) = pair();
+    for _ in 0..3 {
+        east.delete(20);
+        east.create(token(20));
+        west.copy(&Feed::Acls, &mut east);
+        assert_eq!(west.tokens(), [20]);
+    }
+}
+
+#[test]
+fn only_a_restore_in_the_primary_brings_a_deleted_token_back() {
+    let (mut east, mut west) = pair();
+    east.create(token(20));
+    let saved = east.state.clone();
+    east.delete(20);
+    east.create(token(21));
+    west.copy(&Feed::Acls, &mut east);
+    west.restore(&saved);
+    assert!(west.tokens().is_empty());
+    west.copy(&Feed::Acls, &mut east);
+    assert_eq!(west.tokens(), [21]);
+    east.restore(&saved);
+    west.copy(&Feed::Acls, &mut east);
+    assert_eq!([east.tokens(), west.tokens()], [[20], [20]]);
+}
+
+#[test]
+fn no_two_datacenters_choose_the_same_epoch() {
+    let epochs =
+        |name| (1..7).map(|epoch| Federation { epoch, ..federation() }.moved_to(name).epoch).collect::<Vec<_>>();
+    assert_eq!(["east", "west", "north"].map(epochs), [[4, 4, 4, 7, 7, 7], [2, 5, 5, 5, 8, 8], [3, 3, 6, 6, 6, 9]]);
+}
