@@ -2,9 +2,11 @@
 
 An entry names where (`case`, `request`, `place`) and what (`reference`, `subject`), each a pattern in which `*`
 stands for any text, and why (`reason`). Fields left out match anything. An entry that matches nothing in a full run
-is an error: it is no longer true. Entries with `in_a_cluster` matter only there.
+is an error: it is no longer true. Entries with `in_a_cluster` matter only there, and those with `long` only
+with LONG=1.
 """
 
+import os
 import re
 import tomllib
 from dataclasses import dataclass
@@ -39,7 +41,7 @@ class OnPurpose:
     def __init__(self, path: str):
         with open(path, "rb") as file:
             entries = tomllib.load(file).get("difference", [])
-        self.entries = [read_entry(entry) for entry in entries]
+        self.entries = [read_entry(entry) for entry in entries if os.environ.get("LONG") or not entry.get("long")]
 
     def covers(self, case: str, request: str, found: Disagreement) -> bool:
         """Whether a disagreement is on the list; every matching entry counts as used."""
@@ -54,7 +56,7 @@ class OnPurpose:
 
 
 def read_entry(entry: dict) -> Difference:
-    unknown = set(entry) - {*FIELDS, "reason", "in_a_cluster"}
+    unknown = set(entry) - {*FIELDS, "reason", "in_a_cluster", "long"}
     if unknown or not entry.get("reason") or not {"case", "place"} & set(entry):
         raise BadList(f"an entry needs a reason, and a case or a place; unknown fields: {sorted(unknown)}; entry: {entry}")
     patterns = {name: pattern(entry[name]) for name in FIELDS if name in entry}
