@@ -3,6 +3,7 @@
 // Each story is a function that makes its own names, so stories don't interfere. A story fails by t.fail or one of the
 // checks built on it, or by not ending within storyTimeMax. The server is found by CONSUL_HTTP_ADDR.
 // CLOSED=1 says that its ACLs deny by default; then the stories about them run instead of the others.
+// FEDERATED=1 does the same for the datacenters that federated.py starts.
 package main
 
 import (
@@ -45,6 +46,10 @@ func main() {
 	if os.Getenv("CLOSED") != "" {
 		bootstrap()
 		stories = slices.Concat(aclStories, loginStories)
+	}
+	if os.Getenv("FEDERATED") != "" {
+		federate()
+		stories = wanStories
 	}
 	for _, story := range stories {
 		if len(os.Args) > 1 && !slices.Contains(os.Args[1:], story.name) {

@@ -177,3 +177,17 @@ func TestTwoAtOnce(t *testing.T) {
 		expect(t, two.GetKVString(t, "who"), "two")
 	})
 }
+
+// TestJoinWAN federates two servers, each of which is its own primary.
+func TestJoinWAN(t *testing.T) {
+	one := started(t, nil)
+	two := started(t, func(config *testutil.TestServerConfig) { config.Datacenter = "dc2" })
+	t.Run("one reads the keys of the other", func(t *testing.T) {
+		two.SetKVString(t, "who", "two")
+		one.JoinWAN(t, two.WANAddr)
+		var names []string
+		get(t, one, "/v1/catalog/datacenters", &names)
+		expect(t, names, []string{"dc1", "dc2"})
+		expect(t, one.GetKVString(t, "who?dc=dc2"), "two")
+	})
+}
