@@ -34,7 +34,8 @@ struct Arguments {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "intact")]
     #[arg(conflicts_with_all = ["sabotage", "only"])]
     failover: Option<failover::Variant>,
-    /// Simulates three datacenters instead, intact or broken in this way. One has that many servers, the others one each.
+    /// Simulates three datacenters instead, intact or broken in this way. One has that many servers, the others one
+    /// each.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "intact")]
     #[arg(conflicts_with_all = ["sabotage", "only", "failover"])]
     datacenters: Option<federation::Variant>,

@@ -280,6 +280,11 @@ impl Gossip {
         self.shared.keys.current().primary().cloned()
     }
 
+    /// All keys of this member.
+    pub fn keys(&self) -> Vec<Key> {
+        self.shared.keys.current().keys().to_vec()
+    }
+
     /// Whether gossip is encrypted.
     pub fn is_encrypted(&self) -> bool {
         !self.shared.keys.current().is_empty()

@@ -25,7 +25,8 @@ pub trait Source {
     fn query(&self, _name: &str) -> Option<&Executed> {
         None
     }
-    /// What other datacenters have said about a name. `None` if they were not asked yet. By default there are no others.
+    /// What other datacenters have said about a name. `None` if they were not asked yet. By default there are no
+    /// others.
     fn remote(&self, _name: &RemoteName) -> Option<&Fetched> {
         static NOTHING: Fetched = Fetched { exists: false, node: None, found: Vec::new(), missing: Vec::new() };
         Some(&NOTHING)

@@ -19,7 +19,8 @@ const ZONE_MAX: usize = 512;
 /// The same per client.
 const ZONE_PER_CLIENT_MAX: usize = ZONE_MAX / 4 * 3;
 
-/// How many questions may wait for other datacenters. That is several times a link's budget, so one slow datacenter leaves room.
+/// How many questions may wait for other datacenters. That is several times a link's budget, so one slow datacenter
+/// leaves room.
 const REMOTE_MAX: usize = 4_096;
 
 /// The places of all questions.

@@ -13,7 +13,7 @@ use crate::answers::Rendered;
 use crate::call::Call;
 use crate::everywhere;
 use crate::options::Options;
-use crate::render::Form;
+use crate::render::{Form, SummaryForm};
 use crate::reply::{self, Outcome, Refused, Reply, show_freshness};
 use crate::shared::Shared;
 
@@ -46,7 +46,10 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
         consistency => consistency,
     };
     let ask = protocol::Ask { query, consistency, wait, near: near(&call) };
-    let remote = call.remote_datacenter();
+    let remote = match form {
+        Form::Summary(SummaryForm::FederationState) => Some(call.rest_text().to_lowercase().into()),
+        _ => call.remote_datacenter(),
+    };
     if everywhere::is_asked(&call, remote.as_deref(), form) {
         return Box::pin(everywhere::answer(call, ask, form)).await;
     }
@@ -128,6 +131,9 @@ impl Asker {
         let answered = match reply {
             Ok(NodeReply::Answered(answered)) => answered,
             Ok(other) => return self.refusal(unexpected(&other)),
+            Err(protocol::Refusal::NoPath) if self.form == Form::Summary(SummaryForm::FederationState) => {
+                return reply::empty(hyper::StatusCode::NOT_FOUND);
+            }
             Err(refusal) => return self.refusal(refusal.into()),
         };
         if self.form.lacks_query(&answered.answer.answer) {

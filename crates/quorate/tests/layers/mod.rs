@@ -120,13 +120,15 @@ const CRATES: &[(&str, &[&str])] = &[
 
 /// The modules of `node` from the bottom up, as in ARCHITECTURE.md. Those in one row don't import each other.
 const NODE_PARTS: &[&[&str]] = &[
-    &["generations", "local", "members", "sabotage", "store", "workers"],
+    &["calls", "generations", "local", "members", "sabotage", "store", "workers"],
     &["route"],
+    &["wan"],
     &["client", "server"],
     &["role"],
     &["acl"],
     &["ca", "reads", "writes"],
     &["leader", "pool"],
+    &["datacenters"],
     &["config", "node"],
     &["handle"],
     &["enrolment", "restore", "start"],

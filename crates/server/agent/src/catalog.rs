@@ -63,6 +63,7 @@ impl NodeCatalog {
         match self.0.serve(Request::by(caller, body)).await.reply().await {
             Ok(Reply::Written(Response::Refused(refusal))) => Outcome::Refused(refusal.to_string()),
             Ok(_) => Outcome::Applied,
+            Err(refusal) if refusal.is_unconfirmed_token() => Outcome::Failed(refusal.to_string()),
             Err(Refusal::Denied(reason)) => Outcome::Denied(reason),
             // Without the right to the node, removing a missing entry is an error. Either way, it is gone.
             Err(refusal) if refusal.is_nothing_to_remove() => Outcome::Applied,

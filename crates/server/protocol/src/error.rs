@@ -43,7 +43,8 @@ pub enum Refusal {
     LinkBusy(String),
     /// Only the primary datacenter may do this. Nothing was changed.
     #[error(
-        "the primary datacenter is moving, or the datacenters disagree on primary_datacenter; see quorate operator datacenters"
+        "the primary datacenter is moving, or the datacenters disagree on primary_datacenter; see quorate operator \
+         datacenters"
     )]
     NotPrimary,
     /// The state did not answer the operation. The error says whether it may still have been carried out.
@@ -77,6 +78,9 @@ pub enum Refusal {
 
 const UNKNOWN: &str = "Unknown ";
 
+/// Consul's accessor for a token that nobody could confirm.
+pub(crate) const UNCONFIRMED: &str = "primary-dc-down";
+
 impl Refusal {
     /// The error for a caller that lacks a permission. Clients look for its beginning, which is Consul's.
     pub fn denied(reason: impl std::fmt::Display) -> Self {
@@ -91,6 +95,11 @@ impl Refusal {
     /// The error for a token that doesn't exist or has expired, in Consul's words.
     pub fn unknown_token() -> Self {
         Self::Denied("ACL not found".to_owned())
+    }
+
+    /// Whether a permission is lacking only because nobody could confirm the token. That may pass at any moment.
+    pub fn is_unconfirmed_token(&self) -> bool {
+        matches!(self, Self::Denied(reason) if reason.contains(&format!("AccessorID '{UNCONFIRMED}'")))
     }
 
     /// The error for removing a service or a check that doesn't exist, by a caller that may not write its node.

@@ -6,14 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_gossip::KeyReport;
-use quorate_state::{Federation, Feed, Index, Key, NodeCoordinate, OwnedPrefix, PreparedQuery, Revocation};
+use quorate_state::{Federation, Feed, Grants, Index, Key, NodeCoordinate, OwnedPrefix, PreparedQuery, Revocation};
 use uuid::Uuid;
 
 use crate::execute::Execute;
 use crate::replication::{Delta, Pull};
 use crate::{Consistency, Holder, KeyRequest};
 
-/// A request about several datacenters. Each is answered by the [`FederationReply`] of the same name, or else by `Done`.
+/// A request about several datacenters. Each is answered by the [`FederationReply`] of the same name, or else by
+/// `Done`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FederationRequest {
     /// From a remote server, with the fingerprint of the last reply. Answered by `Done` if that still holds.
@@ -33,7 +34,8 @@ pub enum FederationRequest {
         /// How many other members relay each response.
         relay_factor: u8,
     },
-    /// Runs a prepared query of a different datacenter, without failing over. Answered like [`Body::Execute`](crate::Body::Execute).
+    /// Runs a prepared query of a different datacenter, without failing over. Answered like
+    /// [`Body::Execute`](crate::Body::Execute).
     Execute(Box<PreparedQuery>, Box<Execute>, Consistency),
     /// From a secondary: the rules that the caller's global token has in this datacenter.
     Resolve(String),
@@ -43,6 +45,8 @@ pub enum FederationRequest {
     LastDeletion,
     /// From a secondary: tokens that an earlier primary has deleted.
     Revoke(Vec<Revocation>),
+    /// From a secondary whose replication token is refused: whether that was deleted.
+    IsRevoked(Revocation),
     /// Changes the federation, in the primary.
     Amend(Amendment),
     /// Makes this datacenter the primary, with the help of the current one.
@@ -83,8 +87,10 @@ pub enum FederationReply {
     Coordinates(BTreeMap<String, Vec<NodeCoordinate>>),
     /// What the members said about their keys.
     Keys(KeyReport),
-    /// The token's rules, and the revocation that would end it.
-    Resolve(Holder, Revocation),
+    /// The token's rules and grants, the revocation that would end it, and the lineage of the primary's ACLs.
+    Resolve(Holder, Box<Grants>, Revocation, Option<Uuid>),
+    /// Whether it is.
+    IsRevoked(bool),
     /// The changes.
     Pull(Delta),
     /// The index.
@@ -174,6 +180,7 @@ impl FederationRequest {
             | Self::Resolve(_)
             | Self::Pull(_)
             | Self::LastDeletion
+            | Self::IsRevoked(_)
             | Self::Revoke(_) => true,
             Self::Amend(_) | Self::Promote | Self::ForcePromote | Self::Accept(_) => false,
         }

@@ -16,7 +16,8 @@ pub enum PoolRequest {
     Statistics,
     /// Joins the pool that these addresses belong to, each `host` or `host:port`.
     Join(Vec<String>),
-    /// The same request to a server's WAN pool. Without one it is refused with [`Refusal::NoPath`](crate::Refusal::NoPath).
+    /// The same request to a server's WAN pool. Without one it is refused with
+    /// [`Refusal::NoPath`](crate::Refusal::NoPath).
     Wan(Box<Self>),
     /// Marks a failed member as having left.
     ForceLeave {

@@ -42,7 +42,8 @@ pub struct Delta {
 }
 
 impl Pull {
-    /// The delta on the source's state; `None` if that is in no federation. This looks at the whole feed if any of it has changed.
+    /// The delta on the source's state; `None` if that is in no federation. This looks at the whole feed if any of it
+    /// has changed.
     pub fn answer(&self, state: &State) -> Option<Delta> {
         let member = state.federation_member()?;
         let cursor = Cursor {
@@ -160,8 +161,8 @@ pub struct Update {
 impl Update {
     /// Compares a delta with the replica's state. Changes outside the feed are dropped: a source has no say there.
     pub fn plan(feed: &Feed, delta: Delta, state: &State) -> Self {
-        let is_restored = state.federation_member().is_some_and(|member| member.restores < delta.restores);
-        let to_revoke = if *feed == Feed::Acls && !is_restored { delta.unknown_revocations(state) } else { Vec::new() };
+        let are_void = state.voids_revocations(delta.lineage, delta.restores);
+        let to_revoke = if *feed == Feed::Acls && !are_void { delta.unknown_revocations(state) } else { Vec::new() };
         let mut changes = delta.surplus(feed, state);
         let Delta { cursor, lineage, restores, .. } = delta;
         changes.extend(delta.changes.into_iter().filter(|change| match (feed, change) {
@@ -170,7 +171,7 @@ impl Update {
             }
             (Feed::Keys(_), _) | (Feed::Acls, Change::Key(..)) => false,
             (Feed::Acls, Change::Acl(new)) => !state.acl_entry(&new.id()).is_some_and(|old| old.is_same_as(new)),
-            (Feed::Acls, Change::Revoked(revocation)) => is_restored || !state.is_revoked(revocation),
+            (Feed::Acls, Change::Revoked(revocation)) => are_void || !state.is_revoked(revocation),
             (Feed::Acls, Change::AclGone(_) | Change::TokenChanged(_)) => true,
         }));
         let conflicts = match state.lineage(feed) == Some(lineage) {
@@ -193,6 +194,9 @@ fn lost_by(change: &Change, state: &State) -> Option<String> {
     let id = match change {
         Change::Key(key, _) => {
             return state.key(key.as_bytes()).map(|_| format!("key {:?}", String::from_utf8_lossy(key.as_bytes())));
+        }
+        Change::Acl(AclEntry::Token(token)) if state.is_revoked(&Revocation::of(token)) => {
+            return Some(format!("the deletion of token {} {:?}", token.accessor, token.description));
         }
         Change::Acl(entry) => entry.id(),
         Change::AclGone(id) => id.clone(),

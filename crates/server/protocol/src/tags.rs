@@ -28,7 +28,8 @@ pub const ROLE: &str = "role";
 /// keeps us out of its pools and tells its operator why. Nobody else gets to see it.
 const NOT_CONSUL: &str = " (of Quorate, not Consul)";
 
-/// Follows the role on the wire of the WAN pool. That keeps the two kinds of pool apart, and us out of Consul's WAN pool.
+/// Follows the role on the wire of the WAN pool. That keeps the two kinds of pool apart, and us out of Consul's WAN
+/// pool.
 const IN_WAN: &str = " (WAN, of Quorate)";
 
 /// The tag in the LAN pool with a server's port in the WAN pool.

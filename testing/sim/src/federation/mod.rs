@@ -63,6 +63,8 @@ pub async fn run(plan: &Plan, variant: Variant) -> Result<String, Violation> {
     let node = world.node_in(0, &mut random).expect("nothing has crashed yet").0;
     let replicate = clients::serve(&node, FederationRequest::Amend(Amendment::Replicate(owned)).into()).await;
     replicate.map_err(|refusal| violation("start", refusal))?;
+    // A forced move may lose an amendment that has not spread yet.
+    settle(&world, &mut observer, &clients).await?;
     clients.warm_up(&world).await?;
 
     let end = Instant::now() + Duration::from_secs(2 * plan.seconds);

@@ -26,12 +26,12 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    /// Loads the keys of `directory`. If there are none, `first` becomes the only one.
-    pub(super) fn load(host: &Host, directory: Option<PathBuf>, first: Option<Key>) -> Result<Self, StartError> {
+    /// Loads the keys of `directory`. If there are none, it starts with `first`.
+    pub(super) fn load(host: &Host, directory: Option<PathBuf>, first: Option<Keyring>) -> Result<Self, StartError> {
         let keyring = match &directory {
             Some(directory) => load_or_create(host, directory, first)
                 .map_err(|error| StartError::Keys { file: directory.join(FILE), error })?,
-            None => first.map(Keyring::new).unwrap_or_default(),
+            None => first.unwrap_or_default(),
         };
         Ok(Self { current: Mutex::new(Arc::new(keyring)), directory, turn: Turn::default() })
     }
@@ -77,17 +77,16 @@ impl Keys {
     }
 }
 
-fn load_or_create(host: &Host, directory: &Path, first: Option<Key>) -> io::Result<Keyring> {
+fn load_or_create(host: &Host, directory: &Path, first: Option<Keyring>) -> io::Result<Keyring> {
     match (Keyring::load(&*host.disk, directory)?, first) {
         (Some(keyring), first) => {
-            if first.is_some_and(|first| !keyring.keys().contains(&first)) {
+            if first.as_ref().and_then(Keyring::primary).is_some_and(|first| !keyring.keys().contains(first)) {
                 let file = directory.join(FILE);
                 tracing::warn!("the configured gossip key is ignored, because {} has different ones", file.display());
             }
             Ok(keyring)
         }
-        (None, Some(first)) => {
-            let keyring = Keyring::new(first);
+        (None, Some(keyring)) => {
             keyring.save(&*host.disk, directory)?;
             Ok(keyring)
         }

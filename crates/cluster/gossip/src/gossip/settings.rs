@@ -26,6 +26,8 @@ pub struct Settings {
     pub tags: Tags,
     /// The key that encrypts gossip; `None` for no encryption. If a keyring file exists, its keys take precedence.
     pub key: Option<Key>,
+    /// Keys that are installed beside it, for a member that starts during a rotation.
+    pub other_keys: Vec<Key>,
     /// Where the keys and the addresses of other members are kept; `None` to keep nothing.
     pub directory: Option<PathBuf>,
     /// Whether the keys are kept there, too. If not, `key` is used at each start.
@@ -49,6 +51,7 @@ impl Settings {
             advertise: None,
             tags: Tags::new(),
             key: None,
+            other_keys: Vec::new(),
             directory: None,
             keeps_keys: true,
             options: Options::default(),

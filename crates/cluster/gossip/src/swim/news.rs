@@ -303,7 +303,7 @@ impl Swim {
     }
 
     /// Asks the owner whether to admit a node, and checks the versions of the protocols.
-    pub(super) fn admit(&self, alive: &Alive) -> Result<(), String> {
+    pub(crate) fn admit(&self, alive: &Alive) -> Result<(), String> {
         if !understand_each_other(&self.me.versions, &alive.versions) {
             let (theirs, ours) = (alive.versions, self.me.versions);
             return Err(format!("its protocol versions are {theirs:?}, which do not fit {ours:?}"));

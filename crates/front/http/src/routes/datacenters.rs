@@ -115,7 +115,8 @@ fn amend(call: Call, parse: fn(&Call) -> Result<Amendment, Refused>) -> HandlerF
 
 async fn change(call: &Call, datacenter: &str, request: FederationRequest) -> Result<Outcome, Refused> {
     call.serve_in(datacenter, request.into()).await.reply().await?;
-    tracing::info!(method = %call.head.method, path = call.head.uri.path(), client = %ClientAddress(call.peer), "federation changed over HTTP");
+    let (method, path, client) = (&call.head.method, call.head.uri.path(), ClientAddress(call.peer));
+    tracing::info!(%method, path, %client, "federation changed over HTTP");
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }
 

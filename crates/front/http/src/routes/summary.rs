@@ -95,10 +95,12 @@ fn ask_exported_services(call: &Call) -> Result<Ask, Refused> {
 }
 
 fn ask_federation_state(call: &Call) -> Result<Ask, Refused> {
-    let is_own = call
-        .named("Missing datacenter name")?
-        .eq_ignore_ascii_case(call.remote_datacenter().as_deref().unwrap_or(call.server.node.datacenter()));
-    let form = if is_own { SummaryForm::FederationState } else { SummaryForm::NotFound };
+    let (node, name) = (&call.server.node, call.named("Missing datacenter name")?.to_lowercase());
+    let form = if node.is_remote(&name) && node.lacks_datacenter(&name) {
+        SummaryForm::NotFound
+    } else {
+        SummaryForm::FederationState
+    };
     Ok(ask(SummaryQuery::Federation, call.options()?, form))
 }
 

@@ -154,7 +154,7 @@ fn help_is_asked_for_anywhere_before_two_dashes() {
     assert_eq!(help("kv nope -h"), help("kv -h"));
     assert_eq!(error("-h peering"), "\"quorate peering\" is not available yet");
     assert_eq!(put("k -- -h").arguments.len(), 3);
-    assert!(help("agent -h").contains(" -retry-join-wan "), "{}", help("agent -h"));
+    assert!(help("agent -h").contains(" -primary-gateway "), "{}", help("agent -h"));
 }
 
 #[test]

@@ -75,8 +75,11 @@ impl Resolver<'_> {
         }
         let bind =
             SocketAddr::new(self.ip("serf_wan").unwrap_or(addresses.nodes.ip()), self.port("ports.serf_wan", 8302)?);
-        if bind.port() == addresses.nodes.port() {
-            self.warn("ports.server", "ports.serf_wan is the same, so this server runs without other datacenters");
+        if bind.port() == addresses.nodes.port() || bind == addresses.gossip {
+            self.warn(
+                "ports.serf_wan",
+                "ports.server or ports.serf_lan is the same, so this server runs without other datacenters",
+            );
             return None;
         }
         let member_networks = self.networks("serf_wan_allowed_cidrs");

@@ -77,7 +77,8 @@ fn checked_by(body: &Body) -> CheckedBy {
             | FederationRequest::Coordinates
             | FederationRequest::Replication
             | FederationRequest::Resolve(_)
-            | FederationRequest::LastDeletion => CheckedBy::Nobody,
+            | FederationRequest::LastDeletion
+            | FederationRequest::IsRevoked(_) => CheckedBy::Nobody,
             FederationRequest::Overview | FederationRequest::Keys { .. } => CheckedBy::Server(Consistency::STALE),
             FederationRequest::Execute(_, _, consistency) => CheckedBy::Server(consistency),
             FederationRequest::Pull(_) => CheckedBy::Server(Consistency::Default),

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_acl::{Authorizer, DefaultPolicy};
 use quorate_protocol::{Bearer, Held, Holder, Refusal};
-use quorate_state::{Index, Revocation, SecretDigest, Token};
+use quorate_state::{Grants, Index, Revocation, SecretDigest, Token};
 use ring::digest::{Context, SHA256};
 use tokio::time::Instant;
 
@@ -39,9 +39,12 @@ pub(crate) enum Source {
 /// What the primary datacenter said about a token.
 pub(crate) struct Resolved {
     pub(crate) holder: Holder,
+    pub(crate) grants: Grants,
+    /// Whether this server has had copies of all policies and roles in `grants`. If so, a missing one was deleted.
+    pub(crate) had_copies: bool,
     pub(crate) revocation: Revocation,
     pub(crate) asked: Instant,
-    /// The index of this server's state at that time.
+    /// The index of this server's state that `holder` is up to date with.
     pub(crate) index: Index,
 }
 

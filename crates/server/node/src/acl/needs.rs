@@ -189,12 +189,14 @@ fn check_federation(permissions: &Permissions, request: &FederationRequest) -> D
         | FederationRequest::Replication
         | FederationRequest::Resolve(_)
         | FederationRequest::LastDeletion
+        | FederationRequest::IsRevoked(_)
         | FederationRequest::Execute(..) => Ok(()),
         FederationRequest::Overview => permissions.require(Resource::Operator, Read, ""),
         FederationRequest::Keys { request, .. } => {
             permissions.require(Resource::Keyring, if *request == KeyRequest::List { Read } else { Write }, "")
         }
-        // A copy is never filtered: what is left out would be deleted. With `acl:write`, one could take a snapshot anyway.
+        // A copy is never filtered: what is left out would be deleted. With `acl:write`, one could take a snapshot
+        // anyway.
         FederationRequest::Pull(Pull { feed: Feed::Keys(prefix), .. }) => acl(Write).or_else(|_| under(Read, prefix)),
         FederationRequest::Pull(pull) => acl(if pull.wants_tokens { Write } else { Read }),
         FederationRequest::Revoke(_) => acl(Write),

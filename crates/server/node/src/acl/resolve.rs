@@ -205,7 +205,7 @@ impl Acl {
     /// `None` if the rules are too long to be compiled here, or the primary datacenter has to be asked.
     fn held_in_state(&self, caller: &Caller, config: &AclConfig) -> Option<Result<Arc<Held>, Refusal>> {
         let (state, secret) = (self.store.published(), caller.digest());
-        let Some(token) = state.token_by_secret(&secret) else {
+        let Some(token) = state.token_by_secret(&secret).filter(|token| !self.ignores_copy(token)) else {
             if self.is_secondary() {
                 return self.resolved_now(caller, config).map(|(held, _)| Ok(held));
             }

@@ -1,7 +1,8 @@
 //! How a server of a secondary datacenter finds the permissions of a token that its state lacks: in its cache, by
 //! asking the primary, or by its `down_policy`.
 //!
-//! Replication reports changed and deleted tokens even if it doesn't copy them, so the TTL matters only while that fails.
+//! Replication reports changed and deleted tokens even if it doesn't copy them, so the TTL matters only while that
+//! fails.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,14 +10,17 @@ use std::time::Duration;
 use quorate_protocol::{
     Caller, Consistency, DefaultPolicy, FederationReply, FederationRequest, Held, Holder, Refusal, Request,
 };
-use quorate_state::{Feed, Revocation, Topic};
+use quorate_state::{ANONYMOUS_TOKEN, Feed, Grants, Revocation, State, Token, Topic};
 use tokio::time::{Instant, timeout};
+use uuid::Uuid;
 
 use super::Acl;
 use super::cache::{Resolved, Source};
 use super::config::{AclConfig, DownPolicy};
 use super::resolve::SHORT_RULES_BYTES_MAX;
+use super::tokens::AgentToken;
 use crate::route::LeaderWait;
+use crate::wan::Link;
 
 /// How long a local client waits for the primary at most.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,7 +40,15 @@ impl Acl {
 
     /// Whether only the primary can know a caller's token.
     pub(crate) fn needs_primary(&self, caller: &Caller) -> bool {
-        self.is_secondary() && self.store.published().token_by_secret(&caller.digest()).is_none()
+        self.is_secondary()
+            && self.store.published().token_by_secret(&caller.digest()).is_none_or(|it| self.ignores_copy(it))
+    }
+
+    /// Without token replication only the anonymous token is copied. `allow` and `deny` apply to it as to any other.
+    pub(super) fn ignores_copy(&self, token: &Token) -> bool {
+        token.accessor == ANONYMOUS_TOKEN
+            && self.config().is_some_and(|config| matches!(config.down_policy, DownPolicy::Allow | DownPolicy::Deny))
+            && self.store.published().cursor(&Feed::Acls).is_some_and(|cursor| !cursor.has_tokens)
     }
 
     /// The caller as other datacenters may see it. A secret that means nothing there never leaves this one.
@@ -65,6 +77,20 @@ impl Acl {
         [Topic::Rules, Topic::Token(resolved.holder.accessor)].iter().all(|it| state.last_change(it) <= resolved.index)
     }
 
+    /// Applies changes to policies and roles from their copies, so that they take effect without the primary.
+    fn with_copied_rules(&self, old: &Resolved) -> Option<Resolved> {
+        let state = self.store.published();
+        let has_changed = |topic| state.last_change(&topic) > old.index;
+        let is_due = has_changed(Topic::Rules) && !has_changed(Topic::Token(old.holder.accessor));
+        (is_due && (old.had_copies || has_copies(&state, &old.grants))).then(|| Resolved {
+            holder: Holder { rules: Holder::rules_of(&old.grants, &state, &self.local.datacenter), ..old.holder },
+            grants: old.grants.clone(),
+            had_copies: true,
+            index: state.index(),
+            ..*old
+        })
+    }
+
     /// The rules of such a token.
     pub(super) async fn held_by_primary(
         self: &Arc<Self>,
@@ -87,6 +113,9 @@ impl Acl {
         caller: &Caller,
         config: &AclConfig,
     ) -> Result<Known, Refusal> {
+        if let Some(updated) = self.last_resolved(caller).and_then(|(_, it)| self.with_copied_rules(&it)) {
+            self.learn_resolved(caller, updated).await?;
+        }
         if let Some(known) = self.resolved_now(caller, config) {
             return Ok(known);
         }
@@ -98,7 +127,9 @@ impl Acl {
             }
             return Ok(known);
         }
+        let extends = matches!(config.down_policy, DownPolicy::ExtendCache | DownPolicy::AsyncCache);
         let reason = match timeout(LOOKUP_TIMEOUT, self.ask_primary_once(caller, config)).await {
+            Ok(Err(Refusal::LinkBusy(reason))) if extends && unchanged.is_some() => reason,
             Ok(
                 answer @ (Ok(_)
                 | Err(Refusal::Denied(_) | Refusal::LinkBusy(_) | Refusal::Busy(_) | Refusal::NoRoom(_))),
@@ -106,9 +137,9 @@ impl Acl {
             Ok(Err(refusal)) => refusal.to_string(),
             Err(_) => "no answer in time".to_owned(),
         };
-        let extends = matches!(config.down_policy, DownPolicy::ExtendCache | DownPolicy::AsyncCache);
         let state = self.store.published();
-        // With a copy of all tokens, an outage gives an unknown one nothing. Nor does it help one that is known to be deleted.
+        // With a copy of all tokens, an outage gives an unknown one nothing. Nor does it help one that is known to be
+        // deleted.
         if state.cursor(&Feed::Acls).map_or(state.has_read_only_acls(), |cursor| cursor.has_tokens)
             || self.cache.resolved(&caller.digest()).is_some_and(|(_, it)| state.is_revoked(&it.revocation))
         {
@@ -151,19 +182,41 @@ impl Acl {
                 self.cache.forget(&secret);
             }
         });
-        let Some(FederationReply::Resolve(holder, revocation)) = reply?.into_federation() else {
+        let Some(FederationReply::Resolve(holder, grants, revocation, lineage)) = reply?.into_federation() else {
             return Err(Refusal::wrong_reply());
         };
         if self.store.published().is_revoked(&revocation) {
             return Err(Refusal::unknown_token());
         }
-        let (acl, default, is_long) = (self.clone(), self.default_policy(), holder.bytes() > SHORT_RULES_BYTES_MAX);
-        let holder = Holder { allows_by_default: default == DefaultPolicy::Allow, ..holder };
-        let resolved = Arc::new(Resolved { holder, revocation, asked, index });
+        self.check_lineage(&link, lineage).await?;
+        let holder = Holder { allows_by_default: self.default_policy() == DefaultPolicy::Allow, ..holder };
+        let had_copies = has_copies(&self.store.published(), &grants);
+        self.learn_resolved(caller, Resolved { holder, grants: *grants, had_copies, revocation, asked, index }).await
+    }
+
+    async fn learn_resolved(self: &Arc<Self>, caller: &Caller, resolved: Resolved) -> Result<Known, Refusal> {
+        let (acl, default, secret) = (self.clone(), self.default_policy(), caller.digest());
+        let (is_long, resolved) = (resolved.holder.bytes() > SHORT_RULES_BYTES_MAX, Arc::new(resolved));
         let learn = move || {
             Ok((acl.cache.learn(secret, &resolved.holder, Source::Primary(resolved.clone()), default)?, resolved))
         };
         self.workers.run_if_long(is_long, learn).await?
+    }
+
+    /// A primary that has lost its data can be bootstrapped by anybody. So one with different ACLs than were copied
+    /// here is believed only if it knows the replication token, as it does after a restore.
+    async fn check_lineage(&self, link: &Link, lineage: Option<Uuid>) -> Result<(), Refusal> {
+        if !self.store.published().has_read_only_acls() || self.store.published().lineage(&Feed::Acls) == lineage {
+            return Ok(());
+        }
+        let proof = self.for_remote(self.tokens.get(AgentToken::Replication));
+        let request =
+            Request::by(proof, FederationRequest::Resolve(self.local.datacenter.clone()).into()).to(&link.datacenter);
+        if request.caller.token().is_some() && link.ask(request).await.is_ok() {
+            Ok(())
+        } else {
+            Err(Refusal::unknown_token())
+        }
     }
 
     /// The primary's side of that.
@@ -181,9 +234,20 @@ impl Acl {
             .token_by_secret(&caller.digest())
             .filter(|token| !token.is_local && !token.has_expired(self.now_ms()));
         let token = token.ok_or_else(Refusal::unknown_token)?;
+        let mut grants = Box::new(token.grants.clone());
+        grants.policies.retain(|link| state.policy(link.id).is_some());
+        grants.roles.retain(|link| state.role(link.id).is_some());
         Ok(FederationReply::Resolve(
             Holder::of(token, &state, datacenter, self.default_policy()),
+            grants,
             Revocation::of(token),
+            state.lineage(&Feed::Acls),
         ))
     }
+}
+
+fn has_copies(state: &State, grants: &Grants) -> bool {
+    state.cursor(&Feed::Acls).is_some()
+        && grants.policies.iter().all(|link| state.policy(link.id).is_some())
+        && grants.roles.iter().all(|link| state.role(link.id).is_some())
 }

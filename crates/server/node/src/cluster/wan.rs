@@ -29,7 +29,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How a server finds those of other datacenters.
 pub struct WanConfig {
-    /// How gossip works. Its name, tags and first key follow from the LAN pool.
+    /// How gossip works. Its name, tags and first keys follow from the LAN pool.
     pub gossip: quorate_gossip::Settings,
     /// Whether members may be at this address.
     pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
@@ -62,6 +62,7 @@ impl WanMember {
             name,
             tags: own.wan_tags(saved.federation),
             key: lan.primary_key(),
+            other_keys: lan.keys(),
             ..config.gossip
         };
         let gossip = Gossip::start(&host, settings, rules.clone()).inspect_err(|error| {

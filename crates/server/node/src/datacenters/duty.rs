@@ -1,4 +1,5 @@
-//! The leader's duty towards other datacenters: it founds or adopts the federation, and keeps the copies that this asks for.
+//! The leader's duty towards other datacenters: it founds or adopts the federation, and keeps the copies that this asks
+//! for.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -57,7 +58,8 @@ impl Datacenters {
         newer.reduce(|best, other| if other.supersedes(&best) { other } else { best })
     }
 
-    /// A new federation, if there is none and this datacenter has the best claim: it is named as the primary, or is the first by name.
+    /// A new federation, if there is none and this datacenter has the best claim: it is named as the primary, or is the
+    /// first by name.
     fn founded(&self) -> Option<Federation> {
         let wan = self.wan().ok()?;
         if self.store.published().federation().is_some()
@@ -93,7 +95,8 @@ impl Datacenters {
         Some(Federation { revision, datacenters, ..Arc::unwrap_or_clone(old) })
     }
 
-    /// If this is the primary, but both it and another datacenter are now configured with that one, the federation follows.
+    /// If this is the primary, but both it and another datacenter are now configured with that one, the federation
+    /// follows.
     fn reconfigured(&self) -> Option<Federation> {
         let state = self.store.published();
         let federation = state.federation().filter(|it| it.is_led_by(&self.local.datacenter))?;
@@ -127,7 +130,11 @@ impl Datacenters {
         let federation = state.federation().filter(|it| !it.has_removed(own)).cloned();
         drop(state);
         while primary.is_none() && self.store.published().cursor(&Feed::Acls).is_some() {
-            if leader.propose(&Operation::Federation(FederationOperation::OwnAcls.into())).await.is_err() {
+            if leader
+                .propose(&Operation::Federation(FederationOperation::OwnAcls(self.local.host.random.uuid()).into()))
+                .await
+                .is_err()
+            {
                 sleep(RETRY).await;
             }
         }

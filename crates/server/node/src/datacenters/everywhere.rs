@@ -35,7 +35,8 @@ impl Gathered {
 type AskIn<'a> = &'a (dyn Fn(&str, Option<Wait>) -> Waiting + Sync);
 
 impl Datacenters {
-    /// The answers of all datacenters, once their index differs from the one that was seen. An error if none has answered.
+    /// The answers of all datacenters, once their index differs from the one that was seen. An error if none has
+    /// answered.
     pub(crate) async fn gather(&self, wait: Option<Wait>, ask: AskIn<'_>) -> Result<Gathered, Refusal> {
         let deadline = Instant::now() + wait.map_or(Duration::ZERO, |wait| wait.at_most);
         let mut gathered = gather_from(self.names().await, ask).await;

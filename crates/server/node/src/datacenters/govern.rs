@@ -39,7 +39,12 @@ impl Datacenters {
             leader.commit(&self.adoption(newer)).await?;
         }
         let own = self.store.published().federation().filter(|it| !it.has_removed(&self.local.datacenter)).cloned();
-        own.ok_or_else(|| Refusal::Other("this datacenter is not in a federation; see quorate join -wan".to_owned()))
+        own.ok_or_else(|| {
+            Refusal::Other(
+                "this datacenter is not in a federation: it has not joined one, was removed, or has older servers"
+                    .to_owned(),
+            )
+        })
     }
 
     /// Commits an amendment, or has the primary do so.
@@ -81,7 +86,12 @@ impl Datacenters {
         }
         let request =
             Request::by(self.acl.for_remote(caller.clone()), FederationRequest::Amend(amendment.clone()).into());
-        link.ask(request.to(&old.primary)).await?;
+        link.ask(request.to(&old.primary)).await.map_err(|refusal| match refusal {
+            Refusal::Remote(reason) => {
+                Refusal::Remote(format!("{reason}; if the primary is lost for good, use promote -force"))
+            }
+            other => other,
+        })?;
         // It is done in any case. This only lets the operator's next command see it.
         self.until(&[Topic::Federation], SPREADING, |state| state.federation().is_some_and(|new| **new != *old)).await;
         Ok(())
@@ -143,7 +153,9 @@ impl Datacenters {
         if old.successor.as_deref() != Some(own) {
             self.check_can_be_primary(&old)?;
             if let Some(error) = self.copies.lasting_error(&Feed::Acls, SPREADING).await {
-                return Err(Refusal::Other(format!("{own:?} can't take over while its replication fails: {error}")));
+                return Err(Refusal::Other(format!(
+                    "{own:?} can't take over without -force while its replication fails: {error}"
+                )));
             }
             self.amend(caller, &Amendment::HandOver(own.to_owned()), wait).await?;
         }
@@ -162,10 +174,16 @@ impl Datacenters {
         if old.is_led_by(own) {
             return Ok(());
         }
-        self.check_can_be_primary(&old)?;
+        let mut primaries = old.primaries.clone();
+        match self.check_can_be_primary(&old) {
+            // With ACLs of its own, it takes over the federation only. Everybody's ACLs stay where their configuration
+            // says.
+            Err(_) if !self.acl.is_secondary() && primaries.len() == 1 => primaries.clear(),
+            checked => checked?,
+        }
         // A successor may be taking over right now, and this must win.
         let epoch = old.successor.as_ref().map_or(old.epoch, |successor| old.moved_to(successor).epoch);
-        if !self.commit(Federation { epoch, ..Federation::clone(&old) }.moved_to(own), wait).await? {
+        if !self.commit(Federation { epoch, primaries, ..Federation::clone(&old) }.moved_to(own), wait).await? {
             return Err(Refusal::NotPrimary);
         }
         tracing::warn!(old = old.primary, "this datacenter was made the primary by force");
@@ -173,7 +191,8 @@ impl Datacenters {
         Ok(())
     }
 
-    /// Gives the datacenters that are up a moment to learn of a move, so that the operator's next write finds the primary.
+    /// Gives the datacenters that are up a moment to learn of a move, so that the operator's next write finds the
+    /// primary.
     async fn spread(&self) {
         let deadline = Instant::now() + SPREADING;
         let knows = |link: &Arc<Link>| {
@@ -198,7 +217,8 @@ impl Datacenters {
             return Ok(());
         }
         Err(Refusal::Other(format!(
-            "{own:?} has no copy of the primary's tokens; it needs primary_datacenter, acl.enable_token_replication and a replication token"
+            "{own:?} has no copy of the primary's tokens; it needs primary_datacenter, acl.enable_token_replication \
+             and a replication token"
         )))
     }
 }

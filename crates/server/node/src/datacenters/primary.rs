@@ -72,6 +72,8 @@ impl Datacenters {
                 }
                 AclRequest::Write(AclEntry::AuthMethod(_) | AclEntry::BindingRule(_))
                 | AclRequest::Delete(AclId::AuthMethod(_) | AclId::BindingRule(_)) => logins(),
+                // Until the first copy, what is here is this datacenter's own.
+                AclRequest::Delete(id) if !state.has_read_only_acls() && state.acl_entry(id).is_some() => Ok(false),
                 AclRequest::CloneToken(accessor, _) | AclRequest::Delete(AclId::Token(accessor)) => {
                     Ok(is_global(state.token(*accessor)))
                 }
@@ -144,7 +146,8 @@ impl Datacenters {
             return Ok(reply);
         }
         Err(Refusal::Remote(format!(
-            "the change was made in the primary datacenter {:?}, but has not reached this one; see quorate operator datacenters",
+            "the change was made in the primary datacenter {:?}, but has not reached this one; see quorate operator \
+             datacenters",
             link.datacenter
         )))
     }
@@ -164,7 +167,8 @@ impl Datacenters {
                 state.cursor(&Feed::Acls).is_some_and(|it| it.source == link.datacenter && it.index >= index);
             // The primary may have moved since.
             has_reached
-                || matches!(written, Reply::Acl(Some(new)) if state.acl_entry(&new.id()).is_some_and(|it| state.acl_named(it).is_same_as(new)))
+                || matches!(written, Reply::Acl(Some(new))
+                    if state.acl_entry(&new.id()).is_some_and(|it| state.acl_named(it).is_same_as(new)))
         };
         self.until(&[Topic::Replicas], REPLICATION_WAIT, has_it).await
     }

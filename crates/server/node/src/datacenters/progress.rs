@@ -92,7 +92,9 @@ impl Copies {
             })
         });
         if !is_held {
-            return Err(Refusal::Other("that copy is not waiting for consent in this datacenter".to_owned()));
+            return Err(Refusal::Other(
+                "that copy is not waiting for consent in this datacenter; name its own with -datacenter".to_owned(),
+            ));
         }
         self.lasting_error(feed, ACCEPT_WAIT).await.map_or(Ok(()), |error| Err(Refusal::Other(error)))
     }

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use quorate_protocol::{
-    Caller, FederationReply, FederationRequest, Pull, Refusal, ReplicationStatus, Request, Update, bytes_of,
+    Caller, Delta, FederationReply, FederationRequest, Pull, Refusal, ReplicationStatus, Reply, Request, Update,
+    bytes_of,
 };
-use quorate_state::{Change, Cursor, FederationOperation, Feed, Index, Operation, Response, Revocation, Topic};
+use quorate_state::{Change, Cursor, FederationOperation, Feed, Index, Operation, Response, Revocation, State, Topic};
 use tokio::time::{Instant, sleep};
 
 use super::Datacenters;
@@ -38,6 +39,8 @@ pub(super) struct Replicator<'a> {
     federation_changed: Index,
     /// The next pull. Its cursor runs ahead of the stored one while nothing changes.
     pull: Pull,
+    /// The source's state, if the last round was held for consent.
+    held_at: Option<Cursor>,
     progress: Listed<'a>,
 }
 
@@ -65,6 +68,7 @@ impl Datacenters {
             source: source.to_owned(),
             federation_changed: state.last_change(&Topic::Federation),
             pull,
+            held_at: None,
             progress,
         }
     }
@@ -83,6 +87,7 @@ impl Replicator<'_> {
         let mut pause = PAUSES[0];
         loop {
             let (mut tokens, mut news) = (self.node.acl.tokens.changes(), self.node.wan().ok().map(|wan| wan.news()));
+            let tried_at = self.node.store.published().index().max(1);
             match self.round().await {
                 Ok(cursor) => return self.succeeded(cursor),
                 // The source hears of a change of the federation within a heartbeat or two.
@@ -100,20 +105,79 @@ impl Replicator<'_> {
                 () = sleep(pause) => {}
             }
             pause = PAUSES[1].min(pause * 2);
+            self.wait_if_held(tried_at).await;
         }
     }
 
-    async fn round(&self) -> Result<Cursor, Refusal> {
-        let caller = self.node.acl.for_remote(self.node.acl.tokens.get(AgentToken::Replication));
+    /// Each try downloads a full copy, so this waits for consent, or for a change on either side.
+    async fn wait_if_held(&mut self, tried_at: Index) {
+        if let Some(cursor) = self.held_at.take().filter(|_| self.progress.update(|it| it.held != it.accepted)) {
+            let topics = self.pull.feed.topics();
+            let has_changed = |state: &State| topics.iter().any(|topic| state.last_change(topic) > tried_at);
+            tokio::select! {
+                biased;
+                () = self.progress.accepted() => {}
+                _ = self.node.until(&topics, REMINDER, has_changed) => {}
+                _ = self.source_changed(cursor) => {}
+            }
+        }
+    }
+
+    async fn source_changed(&self, since: Cursor) -> Result<(), Refusal> {
+        let link = self.node.wan()?.link(&self.source)?;
+        while self
+            .fetch(&link, Pull { cursor: Some(since.clone()), wait: PULL_WAIT, ..self.pull.clone() })
+            .await?
+            .is_empty()
+        {}
+        Ok(())
+    }
+
+    fn caller(&self) -> Caller {
+        self.node.acl.for_remote(self.node.acl.tokens.get(AgentToken::Replication))
+    }
+
+    async fn fetch(&self, link: &Link, pull: Pull) -> Result<Delta, Refusal> {
+        let caller = self.caller();
+        match link
+            .send(Request::by(caller.clone(), FederationRequest::Pull(pull).into()).to(&self.source))
+            .await
+            .map(Reply::into_federation)
+        {
+            Ok(Some(FederationReply::Pull(delta))) => Ok(delta),
+            Ok(_) => Err(Refusal::wrong_reply()),
+            Err(Refusal::Denied(reason)) => {
+                if self.pull.feed == Feed::Acls {
+                    self.revoke_if_deleted(link, &caller).await?;
+                }
+                Err(Refusal::Denied(format!("{reason} (acl.tokens.replication, in {:?})", self.source)))
+            }
+            Err(refusal) => Err(refusal),
+        }
+    }
+
+    /// A token that somebody has deleted in the primary must not wait for consent.
+    async fn revoke_while_held(&self, update: &Update) -> Result<(), Refusal> {
+        let state = self.node.store.snapshot();
+        let tokens = update.changes.iter().filter_map(|change| match change {
+            Change::Revoked(token) if state.token(token.accessor).is_some() && !state.is_revoked(token) => Some(*token),
+            _ => None,
+        });
+        let tokens: Vec<_> = tokens.take(STEP_BYTES / size_of::<Revocation>()).collect();
+        if !tokens.is_empty() && state.has_read_only_acls() {
+            self.leader.propose(&Operation::Federation(FederationOperation::Revoke(tokens).into())).await?;
+        }
+        Ok(())
+    }
+
+    async fn round(&mut self) -> Result<Cursor, Refusal> {
+        let caller = self.caller();
         if self.pull.feed == Feed::Acls && caller.token().is_none() {
             return Err(Refusal::Other("the leader has no global token in acl.tokens.replication".to_owned()));
         }
         let link = self.node.wan()?.link(&self.source)?;
         self.node.store.published().federation().ok_or(Refusal::NotPrimary)?;
-        let request = Request::by(caller.clone(), FederationRequest::Pull(self.pull.clone()).into()).to(&self.source);
-        let Some(FederationReply::Pull(delta)) = link.send(request).await?.into_federation() else {
-            return Err(Refusal::wrong_reply());
-        };
+        let delta = self.fetch(&link, self.pull.clone()).await?;
         let cursor = delta.cursor.clone();
         if delta.is_empty() {
             return Ok(cursor);
@@ -135,9 +199,28 @@ impl Replicator<'_> {
             .ok_or_else(Refusal::stopping)?;
         #[cfg(feature = "sabotage")]
         let update = crate::sabotage::spoil_update(update);
-        self.check_consent(&update)?;
+        if let Err(refusal) = self.check_consent(&update) {
+            self.held_at = Some(cursor);
+            self.revoke_while_held(&update).await?;
+            return Err(refusal);
+        }
         self.report_revocations(&link, caller, &update.to_revoke).await?;
         self.commit(update).await.map(|()| cursor)
+    }
+
+    /// The deletion of the replication token itself can't be pulled any more.
+    async fn revoke_if_deleted(&self, link: &Link, caller: &Caller) -> Result<(), Refusal> {
+        let Some(token) = self.node.store.published().token_by_secret(&caller.digest()).map(|it| Revocation::of(it))
+        else {
+            return Ok(());
+        };
+        let reply = link.send(Request::local(FederationRequest::IsRevoked(token).into()).to(&self.source)).await?;
+        if reply.into_federation() == Some(FederationReply::IsRevoked(true))
+            && self.node.store.published().has_read_only_acls()
+        {
+            self.leader.propose(&Operation::Federation(FederationOperation::Revoke(vec![token]).into())).await?;
+        }
+        Ok(())
     }
 
     fn check_consent(&self, Update { conflicts, end, .. }: &Update) -> Result<(), Refusal> {
@@ -151,7 +234,8 @@ impl Replicator<'_> {
             return Ok(());
         }
         Err(Refusal::Other(format!(
-            "waiting for consent: replication would delete or overwrite {} of this datacenter's entries; see quorate operator datacenters accept",
+            "waiting for consent: replication would delete or overwrite {} of this datacenter's entries; see \
+             quorate operator datacenters accept",
             conflicts.len()
         )))
     }
@@ -219,10 +303,14 @@ impl Replicator<'_> {
         let now_ms = self.node.acl.now_ms();
         self.progress.update(|progress| {
             let status = &mut progress.status;
-            if !status.is_failing || progress.confirmed.elapsed() > REMINDER {
-                tracing::warn!(what = %status.feed, source = self.source, error, "replication failed and will be retried");
+            let is_new =
+                status.last_error.as_ref().is_none_or(|(_, last)| last.split(':').next() != error.split(':').next());
+            if is_new || !status.is_failing || progress.confirmed.elapsed() > REMINDER {
+                let what = &status.feed;
+                tracing::warn!(%what, source = self.source, error, "replication failed and will be retried");
                 // A new leader knows only when the copy last changed.
-                let since_success = status.last_success_ms.map(|then_ms| Duration::from_millis(now_ms.saturating_sub(then_ms)));
+                let since_success =
+                    status.last_success_ms.map(|then_ms| Duration::from_millis(now_ms.saturating_sub(then_ms)));
                 status.lag = since_success.unwrap_or_default().max(status.lag + progress.confirmed.elapsed());
                 progress.confirmed = Instant::now();
             }

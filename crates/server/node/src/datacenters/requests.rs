@@ -81,6 +81,9 @@ impl Datacenters {
                 server.ready(Consistency::Default, wait).await?;
                 FederationReply::LastDeletion(self.store.published().last_acl_deletion()).into()
             }
+            FederationRequest::IsRevoked(token) => {
+                FederationReply::IsRevoked(self.store.published().is_revoked(token)).into()
+            }
             FederationRequest::Revoke(tokens) => {
                 server
                     .commit(&Operation::Federation(FederationOperation::Revoke(tokens.clone()).into()), None, wait)
@@ -120,7 +123,8 @@ impl Datacenters {
         FederationReply::Overview(self.store.published().federation().cloned(), links)
     }
 
-    /// The state of the copies. Only operators learn of prefixes, and conflicts are named only to those who may read them.
+    /// The state of the copies. Only operators learn of prefixes, and conflicts are named only to those who may read
+    /// them.
     async fn replication_for(&self, caller: &Caller) -> Vec<ReplicationStatus> {
         let permissions = self.acl.permissions_in_state(caller).await;
         let allows = |resource| permissions.as_ref().is_ok_and(|it| it.allows(resource, Access::Read, ""));

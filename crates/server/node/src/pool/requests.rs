@@ -39,16 +39,21 @@ impl Pool {
     async fn ask_wan(&self, permissions: &Permissions, request: &PoolRequest) -> Result<PoolReply, Refusal> {
         let wan = self.wan.as_ref().ok_or(Refusal::NoPath)?;
         let reply = match request {
-PoolRequest::Members => return Ok(acl_filtered(permissions, wan.members())),
-PoolRequest::Keys { .. } if wan.is_removed() => return Err(Refusal::NoPath),
-PoolRequest::Join(_) => self.ask_in(&wan.gossip, permissions, request).await.map_err(|refusal| match wan.is_removed() {
-true => Refusal::Other(format!("this datacenter was removed; run quorate operator datacenters readmit in the federation ({refusal})")),
-false => refusal,
-}),
-PoolRequest::ForceLeave { node, .. } if wan.forget(|member| member.name == *node) => Ok(PoolReply::Done),
-PoolRequest::ForceLeave { .. } => self.ask_in(&wan.gossip, permissions, request).await,
-_ => return self.ask_in(&wan.gossip, permissions, request).await,
-};
+            PoolRequest::Members => return Ok(acl_filtered(permissions, wan.members())),
+            PoolRequest::Keys { .. } if wan.is_removed() => return Err(Refusal::NoPath),
+            PoolRequest::Join(_) => {
+                self.ask_in(&wan.gossip, permissions, request).await.map_err(|refusal| match wan.is_removed() {
+                    true => Refusal::Other(format!(
+                        "this datacenter was removed; run quorate operator datacenters readmit \
+                     in the federation ({refusal})"
+                    )),
+                    false => refusal,
+                })
+            }
+            PoolRequest::ForceLeave { node, .. } if wan.forget(|member| member.name == *node) => Ok(PoolReply::Done),
+            PoolRequest::ForceLeave { .. } => self.ask_in(&wan.gossip, permissions, request).await,
+            _ => return self.ask_in(&wan.gossip, permissions, request).await,
+        };
         // The caller's next request must find the links as they are now.
         wan.refresh().await;
         reply

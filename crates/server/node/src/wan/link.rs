@@ -59,7 +59,8 @@ pub(crate) struct Context {
     pub(crate) forwarded: Counter,
     /// Signals that a datacenter has come or gone, or has said something new.
     pub(crate) news: watch::Sender<()>,
-    /// All links send their heartbeats at the same moments, counted from here, so that an idle server wakes up less often.
+    /// All links send their heartbeats at the same moments, counted from here, so that an idle server wakes up less
+    /// often.
     pub(crate) started: Instant,
 }
 

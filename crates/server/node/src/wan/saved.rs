@@ -4,7 +4,8 @@
 //! {"version": 1, "federation": "UUID", "members": [["west-1.west", "10.1.0.1:8302", {TAGS}]]}
 //! ```
 //!
-//! The state may not know the federation before there is a leader. And gossip forgets failed members, so a datacenter that is down would seem not to exist.
+//! The state may not know the federation before there is a leader. And gossip forgets failed members, so a datacenter
+//! that is down would seem not to exist.
 
 use std::path::Path;
 

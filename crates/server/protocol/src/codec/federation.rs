@@ -11,7 +11,7 @@ wire_enum!(FederationOperation {
     1 = Adopt { datacenter, incarnation, federation },
     2 = Copy { feed, step, changes, end },
     3 = Revoke(revocations),
-    4 = OwnAcls,
+    4 = OwnAcls(lineage),
 });
 wire_enum!(FederationRecord {
     1 = Member(member),

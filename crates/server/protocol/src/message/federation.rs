@@ -28,6 +28,7 @@ wire_enum!(FederationRequest {
     12 = Promote,
     13 = ForcePromote,
     14 = Accept(feed),
+    15 = IsRevoked(revocation),
 });
 wire_enum!(Amendment {
     1 = HandOver(datacenter),
@@ -43,9 +44,10 @@ wire_enum!(FederationReply {
     3 = Replication(copies),
     4 = Coordinates(coordinates),
     5 = Keys(report),
-    7 = Resolve(holder, revocation),
+    7 = Resolve(holder, grants, revocation, lineage),
     8 = Pull(delta),
     9 = LastDeletion(index),
+    15 = IsRevoked(is_revoked),
 });
 wire_struct!(Heartbeat { has_leader, configured_primary, federation });
 wire_struct!(LinkStatus { datacenter, state, servers, round_trip });

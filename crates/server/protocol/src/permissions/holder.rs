@@ -23,8 +23,18 @@ pub struct Holder {
 impl Holder {
     /// The holder of a token in this datacenter.
     pub fn of(token: &Token, state: &State, datacenter: &str, default: DefaultPolicy) -> Self {
-        let roles = token.grants.roles.iter().filter_map(|link| state.role(link.id));
-        let grants: Vec<&Grants> = std::iter::once(&token.grants).chain(roles.map(|role| &role.grants)).collect();
+        Self {
+            accessor: token.accessor,
+            expires_ms: token.expires_ms(),
+            rules: Self::rules_of(&token.grants, state, datacenter),
+            allows_by_default: default == DefaultPolicy::Allow,
+        }
+    }
+
+    /// The rules that a token with these grants has in this datacenter.
+    pub fn rules_of(grants: &Grants, state: &State, datacenter: &str) -> Vec<Arc<str>> {
+        let roles = grants.roles.iter().filter_map(|link| state.role(link.id));
+        let grants: Vec<&Grants> = std::iter::once(grants).chain(roles.map(|role| &role.grants)).collect();
         // Ordered by id, so that tokens with the same policies share their compiled rules.
         let ids: BTreeSet<Uuid> = grants.iter().flat_map(|grants| &grants.policies).map(|link| link.id).collect();
         let policies = ids.into_iter().filter_map(|id| state.policy(id).cloned());
@@ -32,13 +42,7 @@ impl Holder {
         let holds_here = |policy: &Arc<Policy>| {
             policy.datacenters.is_empty() || policy.datacenters.iter().any(|it| it == datacenter)
         };
-        let rules = policies.chain(identities).filter(holds_here).map(|policy| policy.rules.clone()).collect();
-        Self {
-            accessor: token.accessor,
-            expires_ms: token.expires_ms(),
-            rules,
-            allows_by_default: default == DefaultPolicy::Allow,
-        }
+        policies.chain(identities).filter(holds_here).map(|policy| policy.rules.clone()).collect()
     }
 
     /// How many bytes of rules it has.

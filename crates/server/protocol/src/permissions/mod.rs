@@ -19,7 +19,7 @@ pub use filter::{AclFilter, HIDDEN};
 pub use holder::{Holder, rules_of_identities};
 
 use crate::caller::Caller;
-use crate::error::Refusal;
+use crate::error::{Refusal, UNCONFIRMED};
 
 /// The gossip tag of a server that says whether it enforces ACLs: `1` or `0`.
 pub const ACLS_TAG: &str = "acls";
@@ -138,7 +138,7 @@ impl Permissions {
         let accessor = match self.held.as_ref().map(|held| &held.bearer) {
             Some(Bearer::Token(accessor)) => accessor.to_string(),
             Some(Bearer::Recovery(node)) => format!("agent-recovery:{node}"),
-            Some(Bearer::Unknown) | None => "primary-dc-down".to_owned(),
+            Some(Bearer::Unknown) | None => UNCONFIRMED.to_owned(),
         };
         let on = match resource.has_names() && !name.is_empty() {
             true => format!(" on \"{}\"", String::from_utf8_lossy(name)),

@@ -289,3 +289,24 @@ fn no_two_datacenters_choose_the_same_epoch() {
         |name| (1..7).map(|epoch| Federation { epoch, ..federation() }.moved_to(name).epoch).collect::<Vec<_>>();
     assert_eq!(["east", "west", "north"].map(epochs), [[4, 4, 4, 7, 7, 7], [2, 5, 5, 5, 8, 8], [3, 3, 6, 6, 6, 9]]);
 }
+
+#[test]
+fn what_a_datacenter_did_on_its_own_needs_consent_and_never_reaches_the_primary() {
+    let removed = |west: &mut Datacenter| {
+        west.adopt(Federation { revision: 1, removed: vec!["west".into()], ..federation() }, 3);
+        west.adopt(Federation { revision: 2, ..federation() }, 4);
+    };
+    let reconfigured = |west: &mut Datacenter| assert!(west.federate(FederationOperation::OwnAcls(Uuid::from_u128(3))));
+    for go_alone in [removed, reconfigured] {
+        let (mut east, mut west) = pair();
+        east.create(token(20));
+        west.copy(&Feed::Acls, &mut east);
+        go_alone(&mut west);
+        west.delete(20);
+        west.create(token(21));
+        let update = west.plan(&Feed::Acls, &east);
+        assert_eq!((update.conflicts.len(), update.to_revoke.len()), (2, 0), "{update:?}");
+        assert!(west.commit(&Feed::Acls, update));
+        assert_eq!((west.tokens(), west.state.revoked_after(0).count()), (vec![20], 0));
+    }
+}

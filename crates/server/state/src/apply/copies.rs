@@ -25,6 +25,7 @@ impl State {
         if !is_due || end.as_ref().is_some_and(|end| self.has_outdated(&feed, end.planned_at)) {
             return false;
         }
+        let are_void = end.as_ref().is_some_and(|end| self.voids_revocations(end.lineage, end.restores));
         let federated = Arc::make_mut(&mut self.federated);
         if step == 0 {
             federated.staged.remove(&feed);
@@ -35,7 +36,7 @@ impl State {
         let steps = federated.staged.remove(&feed).unwrap_or_default();
         let changes = || steps.iter().flat_map(|step| step.iter());
         if feed == Feed::Acls {
-            federated.note_restores(restores, effects.index);
+            federated.note_restores(restores, are_void, effects.index);
             // If this datacenter becomes the primary, strangers must not be able to bootstrap it.
             Arc::make_mut(&mut self.acl).bootstrapped.get_or_insert(effects.index);
         }
@@ -142,7 +143,8 @@ impl State {
         if errors.is_empty() { Ok(()) } else { Err(errors) }
     }
 
-    /// Refuses a write that only the primary datacenter may make. The leader has checked that, but the primary may have moved since.
+    /// Refuses a write that only the primary datacenter may make. The leader has checked that, but the primary may have
+    /// moved since.
     pub(super) fn check_acls_writable(&self, operation: &AclOperation) -> Result<(), Refusal> {
         let is_global = match operation {
             _ if !self.has_read_only_acls() => false,
@@ -150,7 +152,8 @@ impl State {
             AclOperation::Delete(id @ AclId::AuthMethod(name)) => {
                 let issues_global = self.auth_method(name).is_some_and(|method| method.token_locality == "global");
                 if issues_global && !self.acl.global_tokens_of(id).is_empty() {
-                    const REASON: &str = "this auth method issued global tokens while this datacenter was the primary; delete them first";
+                    const REASON: &str = "this auth method issued global tokens while this datacenter was the \
+                                          primary; delete them first";
                     return Err(Refusal::Invalid(REASON.to_owned()));
                 }
                 false

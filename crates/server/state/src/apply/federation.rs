@@ -24,7 +24,7 @@ impl State {
                 revocations.into_iter().for_each(|revocation| self.revoke(revocation, effects));
                 true
             }
-            FederationOperation::OwnAcls => self.own_acls(effects),
+            FederationOperation::OwnAcls(lineage) => self.own_acls(Some(lineage), effects),
         }
     }
 
@@ -39,7 +39,7 @@ impl State {
             return false;
         }
         if federation.primary == datacenter && self.federation().is_some_and(|old| old.primary != datacenter) {
-            self.own_acls(effects);
+            self.own_acls(None, effects);
         }
         let is_removed = federation.has_removed(&datacenter);
         let has_ended = |feed: &&Feed| match feed {
@@ -64,16 +64,19 @@ impl State {
         true
     }
 
-    fn own_acls(&mut self, effects: &mut Effects) -> bool {
+    fn own_acls(&mut self, new_lineage: Option<Uuid>, effects: &mut Effects) -> bool {
         let Some(replica) = self.replica(&Feed::Acls).filter(|replica| replica.cursor.is_some()).cloned() else {
             return false;
         };
-        Arc::make_mut(&mut self.federated).replicas.insert(Feed::Acls, Replica { cursor: None, ..replica });
+        Arc::make_mut(&mut self.federated)
+            .replicas
+            .insert(Feed::Acls, Replica { cursor: None, lineage: new_lineage.unwrap_or(replica.lineage), ..replica });
         effects.touch(Topic::Replicas);
         true
     }
 
-    /// Deletes a global token if it is here, and keeps it from coming back. Outside a federation nothing could bring it back.
+    /// Deletes a global token if it is here, and keeps it from coming back. Outside a federation nothing could bring it
+    /// back.
     pub(super) fn revoke(&mut self, revocation: Revocation, effects: &mut Effects) {
         if self.federation().is_none() || self.is_revoked(&revocation) || revocation.accessor == ANONYMOUS_TOKEN {
             return;
@@ -108,7 +111,11 @@ impl State {
         if self.has_read_only_acls() {
             before.revoked_from(0).for_each(|(_, revocation)| self.remove_revoked(revocation));
         } else {
-            Arc::make_mut(&mut self.federated).note_restores(member.restores.saturating_add(1), self.header.index);
+            Arc::make_mut(&mut self.federated).note_restores(
+                member.restores.saturating_add(1),
+                true,
+                self.header.index,
+            );
         }
         let federated = Arc::make_mut(&mut self.federated);
         federated.staged = Default::default();

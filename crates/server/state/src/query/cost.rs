@@ -39,7 +39,7 @@ impl State {
                     changes.iter().any(|change| matches!(change, Change::AclGone(_)) || takes(CATALOG_ENTRIES, left))
                 }
                 FederationOperation::Revoke(tokens) => takes(CATALOG_ENTRIES * tokens.len(), left),
-                FederationOperation::Adopt { .. } | FederationOperation::OwnAcls => takes(1, left),
+                FederationOperation::Adopt { .. } | FederationOperation::OwnAcls(_) => takes(1, left),
             },
             Operation::SessionCreate(session) => takes(SESSION_ENTRIES + session.all_checks().count(), left),
             Operation::SessionDestroy(id) => self.session_exceeds(*id, left),

@@ -17,7 +17,8 @@ impl State {
         self.federation_member().map(|member| &member.federation)
     }
 
-    /// The primary of this datacenter's ACLs, if the configuration names this one. A former primary stands for the current one.
+    /// The primary of this datacenter's ACLs, if the configuration names this one. A former primary stands for the
+    /// current one.
     pub fn primary<'a>(&'a self, configured: &'a str) -> &'a str {
         let Some(FederationMember { datacenter, federation, .. }) = self.federation_member() else { return configured };
         match federation.has_removed(datacenter) {
@@ -53,6 +54,11 @@ impl State {
     /// Whether a global token is known to be deleted.
     pub fn is_revoked(&self, revocation: &Revocation) -> bool {
         self.federated.is_revoked(revocation)
+    }
+
+    /// Whether the revocations here mean nothing to a source: it has different ACLs, or has restored a snapshot since.
+    pub fn voids_revocations(&self, lineage: Uuid, restores: u64) -> bool {
+        self.lineage(&Feed::Acls) != Some(lineage) || self.federation_member().is_some_and(|it| it.restores < restores)
     }
 
     /// The revocations after an index, as far as they are remembered.

@@ -63,11 +63,11 @@ impl Federated {
         }
     }
 
-    /// Forgets all revocations if the primary has restored a snapshot since.
-    pub(crate) fn note_restores(&mut self, restores: u64, index: Index) {
-        if let Some(member) = &mut self.member
-            && std::mem::replace(&mut member.restores, restores) < restores
-        {
+    /// Notes how often the primary has restored a snapshot, and forgets all revocations if they are void.
+    pub(crate) fn note_restores(&mut self, restores: u64, are_void: bool, index: Index) {
+        let Some(member) = &mut self.member else { return };
+        member.restores = restores;
+        if are_void {
             member.revocations_floor = index;
             (self.revoked, self.revoked_by_index) = Default::default();
         }

@@ -16,7 +16,8 @@ pub const REVOCATIONS_MAX: usize = 65_536;
 /// Two federations that were founded within this time, by datacenters that reach each other, were meant to be one.
 const FOUNDING_RACE_MS: u64 = 60_000;
 
-/// What the datacenters of a federation agree on. The primary changes it; the others adopt the newest that they hear of.
+/// What the datacenters of a federation agree on. The primary changes it; the others adopt the newest that they hear
+/// of.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Federation {
     /// Keeps federations apart.
@@ -227,7 +228,8 @@ pub enum FederationOperation {
         /// The federation.
         federation: Arc<Federation>,
     },
-    /// Update a copy. An update may be larger than a log entry, so it arrives in steps. Nothing is visible before the last.
+    /// Update a copy. An update may be larger than a log entry, so it arrives in steps. Nothing is visible before the
+    /// last.
     Copy {
         /// Which copy.
         feed: Feed,
@@ -240,8 +242,8 @@ pub enum FederationOperation {
     },
     /// Delete tokens that a secondary knows to be revoked.
     Revoke(Vec<Revocation>),
-    /// Make the copy of the ACLs this datacenter's own, because its configuration says so.
-    OwnAcls,
+    /// Make the copy of the ACLs this datacenter's own, because its configuration says so. It gets this lineage.
+    OwnAcls(Uuid),
 }
 
 /// What completes the update of a copy.

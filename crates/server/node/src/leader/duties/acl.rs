@@ -31,16 +31,22 @@ impl Duty for KeepAcls {
             while leader.store.published().format() < FORMAT_OF_ACLS {
                 sleep(FORMAT_POLL).await;
             }
-            // Once in each term, and after each restore.
+            // Once in each term, after each restore, and when this datacenter is removed from its federation.
             let mut set_up_for = None;
             loop {
-                let mut tokens = leader.store.watch(&[Topic::Tokens]).ok();
-                let restored = Some(leader.store.published().restored());
-                // A secondary gets the built-in entries from the primary.
-                if set_up_for != restored && (leader.acl.is_secondary() || set_up(&leader, config).await) {
-                    set_up_for = restored;
+                let mut tokens = leader.store.watch(&[Topic::Tokens, Topic::Federation]).ok();
+                let is_removed =
+                    leader.store.published().federation().is_some_and(|it| it.has_removed(&leader.local.datacenter));
+                let now = Some((leader.store.published().restored(), is_removed));
+                // A primary that was rebuilt may have taken itself for a secondary at first.
+                if !leader.acl.is_secondary() && leader.store.published().policy(MANAGEMENT_POLICY).is_none() {
+                    set_up_for = None;
                 }
-                let pause = if set_up_for == restored { expire(&leader).await } else { RETRY_DELAY };
+                // A secondary gets the built-in entries from the primary.
+                if set_up_for != now && (leader.acl.is_secondary() || set_up(&leader, config).await) {
+                    set_up_for = now;
+                }
+                let pause = if set_up_for == now { expire(&leader).await } else { RETRY_DELAY };
                 tokio::select! {
                     () = touched(&mut tokens) => {}
                     () = sleep(pause) => {}

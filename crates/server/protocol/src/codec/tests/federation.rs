@@ -66,7 +66,7 @@ pub(crate) fn operations() -> Vec<(&'static str, Operation)> {
         ),
         ("copy", FederationOperation::Copy { feed: Feed::Acls, step: 1, changes: changes().into(), end }),
         ("revoke", FederationOperation::Revoke(vec![REVOKED])),
-        ("own-acls", FederationOperation::OwnAcls),
+        ("own-acls", FederationOperation::OwnAcls(LINEAGE)),
     ]
     .map(|(name, operation)| (name, Operation::Federation(operation.into())))
     .into()
@@ -121,6 +121,7 @@ pub(crate) fn requests() -> Vec<(String, Body)> {
         ("stop-replicating", FederationRequest::Amend(Amendment::StopReplicating("config/".into()))),
         ("merge", FederationRequest::Amend(Amendment::Merge(LINEAGE))),
         ("promote", FederationRequest::Promote),
+        ("is-revoked", FederationRequest::IsRevoked(REVOKED)),
         ("force-promote", FederationRequest::ForcePromote),
         ("accept", FederationRequest::Accept(Feed::Acls)),
     ]
@@ -175,7 +176,8 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
         ("replication", FederationReply::Replication(vec![status]).into()),
         ("coordinates", FederationReply::Coordinates([("west".into(), vec![NodeCoordinate::default()])].into()).into()),
         ("keys", FederationReply::Keys(report).into()),
-        ("resolve", FederationReply::Resolve(holder, REVOKED).into()),
+        ("resolve", FederationReply::Resolve(holder, Box::default(), REVOKED, Some(LINEAGE)).into()),
+        ("is-revoked", FederationReply::IsRevoked(true).into()),
         ("pull", FederationReply::Pull(delta).into()),
         ("last-deletion", FederationReply::LastDeletion(300).into()),
         ("failed-over", Reply::Answered(found)),
