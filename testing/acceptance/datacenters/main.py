@@ -18,7 +18,19 @@ from story import LONG_SCENARIOS, SCENARIOS
 from wan import Wan
 
 # They register their scenarios. The longest come first, so that none is left to run alone at the end.
-MODULES = ["sites", "lost_site", "outages", "acls", "membership", "certificates", "queries", "prefixes", "budgets", "guide"]
+MODULES = [
+    "sites",
+    "lost_site",
+    "outages",
+    "acls",
+    "revocations",
+    "membership",
+    "certificates",
+    "queries",
+    "prefixes",
+    "budgets",
+    "guide",
+]
 # Scenarios mostly wait.
 TOGETHER = 4
 LOG_LINES_SHOWN = 15
