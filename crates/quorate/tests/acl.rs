@@ -108,7 +108,7 @@ impl Filled {
             "/v1/health/state/" => "any",
             "/v1/operator/datacenters/accept" => "?acls",
             "/v1/operator/datacenters/merge/" => ID,
-            "/v1/operator/datacenters/promote/" => "dc1",
+            "/v1/operator/datacenters/promote/" | "/v1/internal/federation-state/" => "dc1",
             "/v1/operator/datacenters/replicate/" => "zebra/?owner=dc1",
             "/v1/internal/ui/service-topology/" => "zebra?kind=",
             "/v1/agent/maintenance" => "?enable=true",
