@@ -10,6 +10,7 @@ use super::output::{Failure, print};
 use crate::flags::RttFlags;
 
 const FAILED: &str = "Error getting coordinates";
+const NO_WAN_NAME: &str = "Node names must be specified as <node name>.<datacenter> with -wan";
 
 /// Prints the estimated round-trip time between two nodes.
 pub(super) async fn rtt(flags: RttFlags) -> Result<(), Failure> {
@@ -52,7 +53,7 @@ async fn between_nodes(client: &Client, one: &str, other: &str) -> Result<Pair, 
 async fn between_servers(client: &Client, one: &str, other: &str) -> Result<Pair, Failure> {
     let parts = |name: &str| match name.rsplit_once('.') {
         Some((node, datacenter)) => Ok((node.to_owned(), datacenter.to_owned())),
-        _ => Err(Failure::new("Node names must be specified as <node name>.<datacenter> with -wan")),
+        _ => Err(Failure::new(NO_WAN_NAME)),
     };
     let (one, other) = (parts(one)?, parts(other)?);
     let all = client.coordinate_datacenters().await.map_err(Failure::of(FAILED))?;
@@ -60,6 +61,13 @@ async fn between_servers(client: &Client, one: &str, other: &str) -> Result<Pair
         let is_it = |known: &&DatacenterCoordinates<'_>| known.area_id == area && known.datacenter == *datacenter;
         all.iter().filter(is_it).find_map(|known| named(&known.coordinates, node).next()?.coordinate.to_base())
     };
+    // A node's name may have dots too, but then a known datacenter must follow.
+    if [&one, &other]
+        .iter()
+        .any(|(node, datacenter)| node.contains('.') && all.iter().all(|it| it.datacenter != *datacenter))
+    {
+        return Err(Failure::new(NO_WAN_NAME));
+    }
     let pairs = all.iter().map(|known| (in_area(&known.area_id, &one), in_area(&known.area_id, &other)));
     Ok(pairs.into_iter().find(|pair| matches!(pair, (Some(_), Some(_)))).unwrap_or_default())
 }
