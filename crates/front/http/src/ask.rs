@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use hyper::header::{HeaderValue, RETRY_AFTER};
+use hyper::header::HeaderValue;
 use quorate_api::query::Meta;
 use quorate_base::duration::GoDuration;
 use quorate_protocol as protocol;
-use quorate_protocol::{Answer, Answered, Consistency, Freshness, Query, Reply as NodeReply, Served, Wait, Waiting};
+use quorate_protocol::{Answer, Answered, Consistency, Query, Reply as NodeReply, Served, Wait, Waiting};
 use quorate_state::Key;
 
 use crate::answers::Rendered;
@@ -231,11 +231,7 @@ impl Asker {
 
     /// The reply to a refused request. Some routes add the headers that Consul sends there before it knows anything.
     fn refusal(&self, refused: Refused) -> Reply {
-        let mut reply = refused.into_reply();
-        if self.form.extra_headers().shows_on_error && !reply.headers().contains_key(RETRY_AFTER) {
-            show_freshness(&mut reply, 1, Freshness::UNKNOWN);
-        }
-        reply
+        refused.into_query_reply(self.form.extra_headers().shows_on_error)
     }
 }
 

@@ -40,7 +40,8 @@ pub(crate) async fn answer(call: Call, ask: Ask, form: Form) -> Outcome {
         let (gathered, node) = (gathered.await?, server.node.clone());
         node.offload(move || reply(&server, &gathered, form, consistency, pretty)).await?
     };
-    let reply = Box::pin(async { reply.await.unwrap_or_else(Refused::into_reply) });
+    let refusal = move |refused: Refused| refused.into_query_reply(form.extra_headers().shows_on_error);
+    let reply = Box::pin(async move { reply.await.unwrap_or_else(refusal) });
     if waits { Outcome::Parked(reply) } else { Outcome::Ready(reply.await) }
 }
 

@@ -78,10 +78,11 @@ def an_address_that_names_a_different_datacenter(both: Both) -> None:
     with federated(both, OPEN) as at:
         register(at, "dc3")
         for datacenter in ("dc1", "dc2"):
-            register(at, datacenter, Address="far.node.dc3.consul")
+            # A new name: a client agent that already watches one may answer from before the write.
+            register(at, datacenter, Service="alias", Address="far.node.dc3.consul")
             for name in ("c1", "c2"):
                 for kind in ("A", "SRV"):
-                    at[name].dns(f"web.service.{datacenter}.consul", kind)
+                    at[name].dns(f"alias.service.{datacenter}.consul", kind)
 
 
 @case
