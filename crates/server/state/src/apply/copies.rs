@@ -54,6 +54,11 @@ impl State {
     fn has_outdated(&self, feed: &Feed, planned_at: Index) -> bool {
         let written = match feed {
             Feed::Keys(prefix) if self.cursor(feed).is_none() => self.last_change(&Topic::KeysUnder(prefix.clone())),
+            // Entries can be deleted here until the first copy. Only a new plan reports that to the source.
+            Feed::Acls if self.cursor(feed).is_none() => match self.revoked_after(planned_at).next() {
+                Some(_) => return true,
+                None => self.last_change(&Topic::Rules),
+            },
             Feed::Keys(_) | Feed::Acls => 0,
         };
         self.last_change(&Topic::Federation).max(written) > planned_at
