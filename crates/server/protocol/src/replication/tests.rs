@@ -184,6 +184,21 @@ fn a_key_written_during_the_first_copy_is_not_overwritten() {
 }
 
 #[test]
+fn a_token_deleted_during_a_former_primarys_first_copy_is_reported() {
+    let (mut east, mut west) = pair();
+    east.create(token(10));
+    west.copy(&Feed::Acls, &mut east);
+    west.adopt(federation().moved_to("west"), 2);
+    // East wins without ever hearing of that move.
+    west.adopt(Federation { epoch: 100, ..federation() }, 2);
+    let update = west.plan(&Feed::Acls, &east);
+    west.delete(10);
+    assert!(!west.commit(&Feed::Acls, update));
+    west.copy(&Feed::Acls, &mut east);
+    assert!(east.tokens().is_empty());
+}
+
+#[test]
 fn a_source_that_has_lost_its_data_needs_consent() {
     let (mut east, mut west) = pair();
     east.key("config/a", set("1"));
