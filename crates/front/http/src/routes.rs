@@ -22,6 +22,7 @@ mod catalog;
 mod coordinate;
 mod datacenters;
 mod event;
+mod failover;
 mod filtering;
 mod health;
 mod keyring;
@@ -117,7 +118,7 @@ impl Route {
 
 /// All routes, sorted by pattern.
 static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
-    let mut entries: Vec<_> = table::entries().collect();
+    let mut entries: Vec<_> = table::entries().chain(failover::ENTRIES.iter().copied()).collect();
     entries.sort_by_key(|(pattern, _)| *pattern);
     let numbered = entries.into_iter().enumerate();
     numbered

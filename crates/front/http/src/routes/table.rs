@@ -17,17 +17,17 @@ use super::{
     summary, txn,
 };
 
-type Entry = (&'static str, &'static [Verb]);
+pub(super) type Entry = (&'static str, &'static [Verb]);
 
-const fn get(needs: Needs, action: Action) -> Verb {
+pub(super) const fn get(needs: Needs, action: Action) -> Verb {
     Verb { method: Method::GET, needs, action }
 }
 
-const fn put(needs: Needs, action: Action) -> Verb {
+pub(super) const fn put(needs: Needs, action: Action) -> Verb {
     Verb { method: Method::PUT, needs, action }
 }
 
-const fn post(needs: Needs, action: Action) -> Verb {
+pub(super) const fn post(needs: Needs, action: Action) -> Verb {
     Verb { method: Method::POST, needs, action }
 }
 
@@ -35,7 +35,7 @@ const fn delete(needs: Needs, action: Action) -> Verb {
     Verb { method: Method::DELETE, needs, action }
 }
 
-/// All routes, in no order.
+/// The routes of this table, in no order.
 pub(super) fn entries() -> impl Iterator<Item = Entry> {
     [SERVED, ACL, AGENT, MESH, INTERNAL].into_iter().flatten().copied()
 }
