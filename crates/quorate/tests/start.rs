@@ -66,7 +66,7 @@ impl Drop for Watched {
 }
 
 /// A key that causes a warning, which is logged before anything is started.
-const WARNED: &str = "ui = true\n";
+const WARNED: &str = "auto_reload_config = true\n";
 
 /// Watches, which take some time to start.
 fn watches() -> String {
@@ -87,7 +87,7 @@ fn a_reload_right_after_the_start_happens() {
 #[test]
 fn a_reload_during_the_start_happens_after_it() {
     let (agent, mut log) = Watched::start("early", WARNED);
-    assert!(log.any(|line| line.contains("ui_config.enabled")));
+    assert!(log.any(|line| line.contains("auto_reload_config")));
     agent.send(Signal::SIGHUP);
     std::thread::spawn(move || log.count());
     agent.until("READY=1");
@@ -97,7 +97,7 @@ fn a_reload_during_the_start_happens_after_it() {
 #[test]
 fn a_signal_during_the_start_stops_it() {
     let (mut agent, mut log) = Watched::start("stop", WARNED);
-    assert!(log.any(|line| line.contains("ui_config.enabled")));
+    assert!(log.any(|line| line.contains("auto_reload_config")));
     agent.send(Signal::SIGTERM);
     std::thread::spawn(move || log.count());
     assert_eq!(agent.wait().code(), Some(0));

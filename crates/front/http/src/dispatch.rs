@@ -20,6 +20,7 @@ use crate::acl;
 use crate::ask;
 use crate::body::RequestBody;
 use crate::call::Call;
+use crate::encode;
 use crate::gzip;
 use crate::measure::RouteName;
 use crate::origins::Permission;
@@ -30,6 +31,7 @@ use crate::request_log::RequestLog;
 use crate::routes::{self, Action, Found, Needs, Route};
 use crate::shared::Shared;
 use crate::stream::Peer;
+use crate::ui;
 
 /// Answers a request, or parks it.
 pub(crate) async fn answer(server: Arc<Shared>, peer: Peer, request: Request<RequestBody>) -> Outcome {
@@ -73,6 +75,12 @@ impl LastStep {
 
 async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Request<RequestBody>) -> Outcome {
     let (head, body) = request.into_parts();
+    if let Some(ui) = ui::at(&server, head.uri.path()) {
+        return Outcome::Ready(match admit_to_ui(&server, &head) {
+            Ok(()) => Box::pin(ui::answer(&server, ui, peer, &head)).await,
+            Err(reply) => *reply,
+        });
+    }
     let Admitted { route, rest_at, place, action, parameters, common } = match admit(&server, peer, &head) {
         Ok(admitted) => admitted,
         Err(reply) => return Outcome::Ready(*reply),
@@ -133,11 +141,8 @@ struct Admitted {
 /// Checks a request, in Consul's order.
 fn admit(server: &Shared, peer: Peer, head: &Parts) -> Result<Admitted, Box<Reply>> {
     let in_force = server.in_force();
-    if head_bytes(head) > in_force.terms.head_bytes_max {
-        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
-        return Err(Box::new(last(status, "431 Request Header Fields Too Large")));
-    }
-    let (route, rest_at) = find_route(head)?;
+    check_size(head, in_force.terms.head_bytes_max)?;
+    let (route, rest_at) = find_route(server, head)?;
     let common = CommonHeaders {
         gzip: gzip::is_accepted(&head.headers),
         default_policy: acl::default_policy(&server.node),
@@ -155,6 +160,22 @@ fn admit(server: &Shared, peer: Peer, head: &Parts) -> Result<Admitted, Box<Repl
         Some(refusal) => Err(refused(refusal)),
         None => Ok(Admitted { route, rest_at, place, action, parameters, common }),
     }
+}
+
+/// Checks a request for the web UI. Its paths contain keys, so they needn't be clean or printable.
+fn admit_to_ui(server: &Shared, head: &Parts) -> Result<(), Box<Reply>> {
+    let in_force = server.in_force();
+    check_size(head, in_force.terms.head_bytes_max)?;
+    check_headers(head)?;
+    in_force.rules.blocked(head.uri.path()).map_or(Ok(()), |refusal| Err(Box::new(refusal)))
+}
+
+fn check_size(head: &Parts, bytes_max: usize) -> Result<(), Box<Reply>> {
+    if head_bytes(head) > bytes_max {
+        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+        return Err(Box::new(last(status, "431 Request Header Fields Too Large")));
+    }
+    Ok(())
 }
 
 /// A request that a route answers, and what happens to the answer on its way to the client.
@@ -212,7 +233,7 @@ fn head_bytes(head: &Parts) -> usize {
 }
 
 /// The route of a request, or the answer if there is none.
-fn find_route(head: &Parts) -> Result<(&'static Route, usize), Box<Reply>> {
+fn find_route(server: &Shared, head: &Parts) -> Result<(&'static Route, usize), Box<Reply>> {
     let raw = head.uri.path();
     let Ok(decoded) = path::decode(raw.as_bytes()) else {
         return Err(Box::new(last(StatusCode::BAD_REQUEST, "400 Bad Request")));
@@ -235,7 +256,7 @@ fn find_route(head: &Parts) -> Result<(&'static Route, usize), Box<Reply>> {
     match routes::find(raw) {
         Found::Route(route, rest_at) => Ok((route, rest_at)),
         Found::SlashMissing => Err(Box::new(redirect(head, &format!("{raw}/")))),
-        Found::Nothing => Err(Box::new(no_route(raw))),
+        Found::Nothing => Err(Box::new(no_route(server, raw))),
     }
 }
 
@@ -298,10 +319,11 @@ fn find_action(route: &'static Route, head: &Parts) -> Result<(usize, Action), B
     Err(Box::new(refusal))
 }
 
-fn no_route(path: &str) -> Reply {
-    // People look for Consul's web UI there.
-    if matches!(path, "/" | "/ui" | "/ui/") {
-        const INDEX: &str = "This is a Quorate agent. It has no web UI yet; its HTTP API is under /v1/.\n";
+fn no_route(server: &Shared, path: &str) -> Reply {
+    // People look for the web UI there.
+    if server.settings.ui.is_none() && matches!(path, "/" | "/ui" | "/ui/") {
+        const INDEX: &str = "This is a Quorate agent. Its HTTP API is under /v1/. To turn on the web UI, start it \
+                             with -ui or set ui_config.enabled = true.\n";
         return reply::text(StatusCode::OK, INDEX);
     }
     let text = match path.contains("/v1/") {
@@ -344,12 +366,7 @@ fn redirect(head: &Parts, path: &str) -> Reply {
     };
     let mut reply = reply::empty(StatusCode::TEMPORARY_REDIRECT);
     if head.method == Method::GET || head.method == Method::HEAD {
-        let escaped = target
-            .replace('&', "&amp;")
-            .replace('<', "&lt;")
-            .replace('>', "&gt;")
-            .replace('"', "&#34;")
-            .replace('\'', "&#39;");
+        let escaped = encode::html(&target);
         let body = format!("<a href=\"{escaped}\">Temporary Redirect</a>.\n\n");
         *reply.body_mut() = Body::Whole(Bytes::from(body));
         reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8"));

@@ -143,6 +143,11 @@ impl<F: Formatter> Formatter for GoFormatter<F> {
     }
 }
 
+/// Escapes text for HTML, including the value of an attribute.
+pub(crate) fn html(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&#34;").replace('\'', "&#39;")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -30,7 +30,16 @@ pub(crate) fn is_accepted(headers: &HeaderMap) -> bool {
 
 /// Compresses a body.
 pub(crate) fn compress(body: &[u8]) -> Bytes {
-    let mut encoder = GzEncoder::new(Vec::with_capacity(body.len() / 4), Compression::fast());
+    compress_at(body, Compression::fast())
+}
+
+/// Compresses a body that is sent many times.
+pub(crate) fn compress_well(body: &[u8]) -> Bytes {
+    compress_at(body, Compression::best())
+}
+
+fn compress_at(body: &[u8], level: Compression) -> Bytes {
+    let mut encoder = GzEncoder::new(Vec::with_capacity(body.len() / 4), level);
     match encoder.write_all(body).and_then(|()| encoder.finish()) {
         Ok(compressed) => compressed.into(),
         Err(error) => unreachable!("writing to memory does not fail: {error}"),

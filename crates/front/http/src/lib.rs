@@ -45,6 +45,8 @@ mod shared;
 mod stream;
 mod summaries;
 pub mod tls;
+mod ui;
+mod ui_files;
 mod views;
 
 pub use local::{Hooks, Leaving, Local, LogSource, Reloading, SettingToken};
@@ -53,8 +55,9 @@ pub use origins::{InvalidOrigin, Origin};
 pub use routes::{Needs, described as routes};
 pub use rules::is_header;
 pub use server::Server;
-pub use settings::{Settings, Terms};
+pub use settings::{Settings, Terms, Ui};
 pub use stream::Listener;
+pub use ui_files::UiFiles;
 
 /// The decoders of a request's target, for the fuzzer. None of them panics, whatever the input.
 pub mod target {

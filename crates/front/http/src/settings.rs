@@ -8,6 +8,7 @@ use quorate_base::duration::GoDuration;
 
 use crate::networks::Network;
 use crate::origins::Origin;
+use crate::ui_files::UiFiles;
 
 /// The terms for requests. They can be replaced while the server runs
 /// ([`Server::set_terms`](crate::Server::set_terms)).
@@ -47,6 +48,10 @@ pub struct Terms {
     pub allowed_origins: Vec<Origin>,
     /// How long requests in flight may take to finish when the server stops.
     pub drain_timeout: Duration,
+    /// The DNS domain, without a final dot. The web UI shows names in it.
+    pub domain: String,
+    /// The web UI's links to dashboards, by the kind of page.
+    pub dashboard_url_templates: BTreeMap<String, String>,
     /// The agent's other settings, as `DebugConfig` of `agent/self` shows them.
     pub debug_config: BTreeMap<&'static str, serde_json::Value>,
 }
@@ -70,6 +75,8 @@ impl Default for Terms {
             write_networks: Vec::new(),
             allowed_origins: Vec::new(),
             drain_timeout: Duration::from_secs(5),
+            domain: "consul".into(),
+            dashboard_url_templates: BTreeMap::new(),
             debug_config: BTreeMap::new(),
         }
     }
@@ -120,6 +127,17 @@ pub struct Settings {
     pub stall_timeout: Duration,
     /// How many bytes of encoded answers are kept for the next client; 0 for none.
     pub answer_cache_bytes_max: usize,
+    /// The web UI, if it is served.
+    pub ui: Option<Ui>,
+}
+
+/// A web UI, and where it is served.
+#[derive(Clone, Debug)]
+pub struct Ui {
+    /// Its path, which begins and ends with a slash.
+    pub root: String,
+    /// Its files.
+    pub files: UiFiles,
 }
 
 impl Default for Settings {
@@ -147,6 +165,7 @@ impl Default for Settings {
             idle_timeout: Duration::from_secs(600),
             stall_timeout: Duration::from_secs(60),
             answer_cache_bytes_max: 16 * 1024 * 1024,
+            ui: None,
         }
     }
 }

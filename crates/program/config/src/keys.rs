@@ -52,7 +52,6 @@ const ENTERPRISE: &str = "only Consul Enterprise has it";
 const GRPC: &str = "there is no gRPC interface yet";
 const MESH: &str = "the mesh and its certificate authority are not served yet";
 const CACHE_RATE: &str = "cached answers follow each change, without a rate limit";
-const NO_UI: &str = "there is no web interface yet";
 const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
 const PEERING: &str = "clusters are not peered yet";
 

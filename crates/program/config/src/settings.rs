@@ -33,6 +33,7 @@ mod resolver;
 mod role;
 mod tls;
 mod tolerated;
+mod ui;
 mod unserved;
 
 pub use self::acl::AclSettings;
@@ -50,6 +51,7 @@ pub use self::node_tls::NodeTls;
 pub use self::peers::PeerSettings;
 pub use self::process::{LogFileSettings, LogSettings, ProcessSettings, SyslogFacility, TelemetrySettings};
 use self::resolver::Resolver;
+pub use self::ui::UiSettings;
 
 /// What an agent goes by.
 #[derive(Clone, Debug)]
@@ -94,6 +96,8 @@ pub struct Settings {
     pub log: LogSettings,
     /// Where HTTP is served in addition to the addresses, and by which rules.
     pub http: HttpSettings,
+    /// The web UI.
+    pub ui: UiSettings,
     /// How the process behaves on its machine.
     pub process: ProcessSettings,
     /// The failover of database servers, if this server takes part in it.
@@ -201,6 +205,7 @@ pub(super) fn resolve(
     let node = resolver.node(machine);
     let (addresses, sockets) = resolver.addresses(machine);
     let http = resolver.http_settings(sockets);
+    let ui = resolver.ui();
     let limits = resolver.limits();
     resolver.warn_of_watches(&definitions, &limits);
     let default_multiplier = if is_dev { 1 } else { 5 };
@@ -245,6 +250,7 @@ pub(super) fn resolve(
         checks,
         log,
         http,
+        ui,
         process,
         failover,
         lease,

@@ -36,6 +36,7 @@ pub(super) fn of(settings: &Settings, id: NodeId, ports: &ClusterPorts) -> Strin
         ("Server", format!("{} (Bootstrap: {})", cluster.is_server, cluster.servers_expected == 1)),
         ("HTTP", list(http_addresses)),
         ("HTTPS", https),
+        ("Web UI", ui(settings)),
         ("DNS", list(&dns.addresses)),
         ("Cluster Addr", addresses.advertise.to_string()),
         ("Server Addr", list((is_open && cluster.is_server).then_some(addresses.nodes))),
@@ -50,6 +51,13 @@ pub(super) fn of(settings: &Settings, id: NodeId, ports: &ClusterPorts) -> Strin
         "==> Starting Quorate agent...\n{}\n==> Log data will now stream in as it occurs:\n\n",
         lines.collect::<String>()
     )
+}
+
+/// The address of the web UI on the first listener.
+fn ui(Settings { addresses, http, ui, .. }: &Settings) -> String {
+    let plain = addresses.http.first().map(|address| format!("http://{address}"));
+    let origin = plain.or_else(|| http.https.first().map(|address| format!("https://{address}")));
+    list(ui.is_enabled.then(|| origin.unwrap_or_default() + &ui.content_path))
 }
 
 /// Where the data is, in words.

@@ -61,6 +61,7 @@ impl Changeable {
         now.acl.tokens = fresh.acl.tokens;
         now.warnings = fresh.warnings;
         now.node.meta = fresh.node.meta;
+        now.ui.dashboard_url_templates = fresh.ui.dashboard_url_templates;
         now.drain = fresh.drain;
         now.log.level = fresh.log.level;
         now.dns.zone = fresh.dns.zone;

@@ -10,6 +10,7 @@ use quorate_auth::SystemWeb;
 use quorate_base::Account;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
+use quorate_http::{Ui, UiFiles};
 use quorate_node::{AclConfig, AgentTokens, Config, ConsensusConfig};
 use quorate_protocol::NodeId;
 use quorate_protocol::codec::FORMAT_NEWEST;
@@ -138,6 +139,14 @@ pub(super) fn http_settings(settings: &Settings, id: NodeId, file_limit: Option<
             file_limit,
             !settings.dns.addresses.is_empty(),
         ),
+        ui: settings.ui.is_enabled.then(|| Ui {
+            root: settings.ui.content_path.clone(),
+            files: settings
+                .ui
+                .directory
+                .clone()
+                .map_or_else(|| UiFiles::embedded(quorate_ui::FILES), UiFiles::directory),
+        }),
         ..defaults
     }
 }
@@ -161,6 +170,8 @@ pub(super) fn terms(settings: &Settings) -> quorate_http::Terms {
         write_networks: settings.http.write_networks.clone(),
         allowed_origins: settings.http.allowed_origins.clone(),
         drain_timeout: settings.drain,
+        domain: settings.dns.zone.domain.trim_end_matches('.').to_owned(),
+        dashboard_url_templates: settings.ui.dashboard_url_templates.clone(),
         debug_config: debug_config::of_agent(settings),
     }
 }

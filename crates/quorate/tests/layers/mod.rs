@@ -32,6 +32,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("linearizability", &[]),
     ("topology", &[]),
     ("tls", &[]),
+    ("ui", &[]),
     ("acl", &["hcl"]),
     ("api", &["base", "tls"]),
     ("actor-macros", &[]),
@@ -114,6 +115,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "protocol",
             "scripts",
             "state",
+            "ui",
         ],
     ),
     (

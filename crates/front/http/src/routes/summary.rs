@@ -22,9 +22,11 @@ pub(super) const OVERVIEW: Action =
 pub(super) const OF_GATEWAY: Action = Action::Ask(ask_of_gateway);
 pub(super) const TOPOLOGY: Action = Action::Ask(ask_topology);
 pub(super) const EXPORTED_SERVICES: Action = Action::Ask(ask_exported_services);
-/// Consul passes these requests on only if it serves the web UI itself.
-pub(super) const METRICS_PROXY: Action =
-    Action::Do(|_| Box::pin(async { Err(Refused::not_found("UI is not enabled")) }) as HandlerFuture);
+/// Only Consul's view of the mesh uses this proxy.
+pub(super) const METRICS_PROXY: Action = Action::Do(|call| {
+    let text = if call.server.settings.ui.is_some() { "Metrics proxy is not enabled" } else { "UI is not enabled" };
+    Box::pin(async move { Err(Refused::not_found(text)) }) as HandlerFuture
+});
 pub(super) const FEDERATION_STATES: Action =
     Action::Ask(|call| Ok(ask(SummaryQuery::Federation, call.options()?, SummaryForm::FederationStates)));
 pub(super) const FEDERATION_STATE: Action = Action::Ask(ask_federation_state);

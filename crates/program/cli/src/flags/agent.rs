@@ -81,9 +81,9 @@ const TABLE: &[Row] = &[
     ("server", "server", "Run as a server. Without it, the agent is a client, which needs servers to join"),
     ("server-port", "ports.server", "The port on which servers listen for other nodes; default 8300"),
     ("syslog", "enable_syslog", "Also log to syslog"),
-    ("ui", "ui_config.enabled", ""),
-    ("ui-content-path", "ui_config.content_path", ""),
-    ("ui-dir", "ui_config.dir", ""),
+    ("ui", "ui_config.enabled", "Serve the web UI; default off, with -dev on"),
+    ("ui-content-path", "ui_config.content_path", "The path of the web UI; default /ui/"),
+    ("ui-dir", "ui_config.dir", "Serve the web UI from the files in this directory"),
 ];
 
 /// The width of the help's lines.

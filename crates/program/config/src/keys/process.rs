@@ -1,8 +1,10 @@
 //! The process: its HTTP interface, its logs, its signals and its web pages.
 
 use super::Kind::{Blocks, Bool, Duration, Int, List, Text, TextMap};
-use super::Treatment::{Moot, MootIf, Renamed, Served, WarnedThat};
-use super::{Key, NO_UI, blocks, key};
+use super::Treatment::{Moot, Renamed, Served, WarnedThat};
+use super::{Key, blocks, key};
+
+const MESH_VIEW: &str = "these metrics are for a view of the mesh, which the web UI does not have";
 
 pub(super) static KEYS: &[Key] = &[
     key("addresses.http", Text, Served),
@@ -26,16 +28,16 @@ pub(super) static KEYS: &[Key] = &[
     key("skip_leave_on_interrupt", Bool, Served),
     key("syslog_facility", Text, Served),
     key("ui", Bool, Renamed("ui_config.enabled")),
-    key("ui_config.content_path", Text, WarnedThat(NO_UI)),
-    key("ui_config.dashboard_url_templates", TextMap, WarnedThat(NO_UI)),
-    key("ui_config.dir", Text, WarnedThat(NO_UI)),
-    key("ui_config.enabled", Bool, MootIf("false", NO_UI)),
-    key("ui_config.metrics_provider", Text, WarnedThat(NO_UI)),
-    key("ui_config.metrics_provider_files", List, WarnedThat(NO_UI)),
-    key("ui_config.metrics_provider_options_json", Text, WarnedThat(NO_UI)),
-    key("ui_config.metrics_proxy.add_headers", Blocks(&blocks::ADDED_HEADER), WarnedThat(NO_UI)),
-    key("ui_config.metrics_proxy.base_url", Text, WarnedThat(NO_UI)),
-    key("ui_config.metrics_proxy.path_allowlist", List, WarnedThat(NO_UI)),
+    key("ui_config.content_path", Text, Served),
+    key("ui_config.dashboard_url_templates", TextMap, Served),
+    key("ui_config.dir", Text, Served),
+    key("ui_config.enabled", Bool, Served),
+    key("ui_config.metrics_provider", Text, WarnedThat(MESH_VIEW)),
+    key("ui_config.metrics_provider_files", List, WarnedThat(MESH_VIEW)),
+    key("ui_config.metrics_provider_options_json", Text, WarnedThat(MESH_VIEW)),
+    key("ui_config.metrics_proxy.add_headers", Blocks(&blocks::ADDED_HEADER), WarnedThat(MESH_VIEW)),
+    key("ui_config.metrics_proxy.base_url", Text, WarnedThat(MESH_VIEW)),
+    key("ui_config.metrics_proxy.path_allowlist", List, WarnedThat(MESH_VIEW)),
     key("ui_content_path", Text, Renamed("ui_config.content_path")),
     key("ui_dir", Text, Renamed("ui_config.dir")),
     key("unix_sockets.group", Text, Served),

@@ -49,6 +49,7 @@ pub const RELOADED: &[&str] = &[
     "tls.defaults.",
     "tls.https.",
     "tls.internal_rpc.",
+    "ui_config.dashboard_url_templates",
     "watches",
 ];
 
