@@ -1,0 +1,119 @@
+// Keeps an answer of the API current while a component shows it and the tab is visible.
+//
+// Reads are stale reads, so they go on without a leader. After an error the last answer stays, with its time.
+
+import { ApiError, call, checked, messageOf, parseJson, send, token } from "./api.js";
+import { route } from "./router.js";
+import { useLayoutEffect, useState } from "./view.js";
+
+/** Browsers open six connections to a host for all tabs together. Queries beyond these poll instead. */
+const BLOCKING_QUERIES_MAX = 2;
+/** Below the 30 s after which many proxies give up. */
+const WAIT_SECONDS = 20;
+/** An agent waits 7 s for a leader, and its error says more than ours. */
+const TIMEOUT_SECONDS = 12;
+/** Leaves time for the request and a redraw within a second. */
+const POLL_MS = 750;
+/** The pause between blocking queries, so that a busy cluster doesn't freeze the page. */
+const PAUSE_MS = 250;
+/** Each refusal is a line in the agent's log. */
+const FORBIDDEN_RETRY_MS = 10_000;
+
+let blockingQueries = 0;
+
+/**
+ * @typedef {object} Options
+ * @property {boolean} [blocking] Wait for changes on the server. For the large answers of a page.
+ * @property {number} [everyMs] How often to poll otherwise.
+ * @property {unknown} [missing] The data to assume for a 404.
+ * @property {unknown} [dependsOn] Asks again at once when this changes.
+ * @property {unknown} [transaction] Reads by a transaction with these operations.
+ * @property {boolean} [reportsRepeats] Redraws even for the same answer, with its new time and headers.
+ */
+
+/** Reports each new answer or error until it is aborted.
+ * @param {string} path
+ * @param {Query} query
+ * @param {Options} options
+ * @param {AbortSignal} stop
+ * @param {(change: Live<any>) => void} report */
+async function follow(
+  path,
+  query,
+  { blocking, everyMs = POLL_MS, missing, transaction, reportsRepeats },
+  stop,
+  report,
+) {
+  const blocks = blocking && blockingQueries < BLOCKING_QUERIES_MAX;
+  if (blocks) {
+    blockingQueries += 1;
+    stop.addEventListener("abort", () => (blockingQueries -= 1));
+  }
+  let [index, last, answeredAt] = ["", "", 0];
+  while (!stop.aborted) {
+    let pauseMs = everyMs;
+    try {
+      const wait = index && `${WAIT_SECONDS}s`;
+      const request = call(transaction ? "PUT" : "GET", path, { stale: true, ...query, index, wait }, transaction);
+      const timeout = AbortSignal.timeout(1000 * (TIMEOUT_SECONDS + (index ? WAIT_SECONDS : 0)));
+      const response = await send(request, { signal: AbortSignal.any([stop, timeout]) });
+      const isMissing = response.status === (transaction ? 409 : 404) && missing !== undefined;
+      const text = await (isMissing ? response : await checked(response)).text();
+      const { headers } = response;
+      const answer = `${headers.get("X-Quorate-Missing-Datacenters")} ${text}`;
+      if (stop.aborted) return;
+      if (answer !== last || reportsRepeats)
+        report({ data: isMissing ? missing : parseJson(text), headers, error: undefined });
+      [index, last, answeredAt] = [(blocks && headers.get("X-Consul-Index")) || "", answer, Date.now()];
+      if (index) pauseMs = PAUSE_MS;
+    } catch (cause) {
+      if (stop.aborted) return;
+      const error = cause instanceof ApiError ? cause : new ApiError(0, messageOf(cause));
+      const isGone = [401, 403, 404].includes(error.status);
+      report(isGone ? { error, data: undefined } : { error, ...(answeredAt ? { answeredAt } : {}) });
+      [index, last, pauseMs] = ["", "", error.status === 403 ? FORBIDDEN_RETRY_MS : POLL_MS];
+    }
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+  }
+}
+
+/** A hook: the current answer of a route.
+ * @param {string} path Empty to ask nothing.
+ * @param {Query} query
+ * @param {Options} options
+ * @returns {Live<any>} */
+export function useLive(path, query = {}, options = {}) {
+  const id = JSON.stringify([path, query, options.transaction, route.value.datacenter, token.value]);
+  const [state, setState] = useState(/** @type {Live<any> & {id?: string}} */ ({}));
+  useLayoutEffect(() => {
+    let running = new AbortController();
+    const restart = () => {
+      running.abort();
+      running = new AbortController();
+      if (!path || document.hidden) return;
+      follow(path, query, options, running.signal, (change) => {
+        const time = change.error ? {} : { answeredAt: Date.now() };
+        setState((old) => ({ ...(old.id === id ? old : {}), ...change, ...time, id }));
+      });
+    };
+    restart();
+    document.addEventListener("visibilitychange", restart);
+    return () => {
+      running.abort();
+      document.removeEventListener("visibilitychange", restart);
+    };
+  }, [id, options.dependsOn]);
+  return state.id === id ? state : {};
+}
+
+/** A hook: the value, once it has stopped changing. For what is typed.
+ * @template T
+ * @param {T} value */
+export function useSettled(value) {
+  const [settled, settle] = useState(value);
+  useLayoutEffect(() => {
+    const timer = setTimeout(() => settle(value), 150);
+    return () => clearTimeout(timer);
+  }, [value]);
+  return settled;
+}

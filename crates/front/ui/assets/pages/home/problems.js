@@ -1,0 +1,99 @@
+// What counts as a problem in each part, in one line with a link.
+
+import { count } from "../../lib/format.js";
+import { levelOfCheck, levelOfChecks, worst } from "../../lib/health.js";
+import { link, linkTo } from "../../lib/router.js";
+import { levelOfLink, nameOfCopy } from "../datacenters.js";
+import { levelOfState } from "../grids.js";
+
+/** @typedef {{level: Level, name: string, detail: string, href: string}} Problem */
+
+/** @type {(level: Level, name: string, detail: string, href: string) => Problem} */
+const problem = (level, name, detail, href) => ({ level, name, detail, href });
+
+/** @param {Check[]} checks
+ * @param {Level} level */
+function reason(checks, level) {
+  const check = checks.find((it) => levelOfCheck(it) === level) ?? checks[0];
+  return check.Output || check.Notes || check.Name;
+}
+
+/** @param {Level} level */
+const phrase = (level) => (level === "maintenance" ? "in maintenance" : level === "warning" ? "degraded" : "failing");
+
+/** One line for each node and each service, however many checks fail.
+ * @param {Check[]} failing */
+export function ofChecks(failing) {
+  const services = Map.groupBy(failing, (check) => check.ServiceName);
+  const nodes = Map.groupBy(services.get("") ?? [], (check) => check.Node);
+  services.delete("");
+  const ofNodes = [...nodes].map(([name, checks]) => {
+    const level = levelOfChecks(checks);
+    return problem(level, `Node ${name} is ${phrase(level)}`, reason(checks, level), linkTo("nodes", name));
+  });
+  const ofServices = [...services].map(([name, checks]) => {
+    const instances = [...Map.groupBy(checks, (check) => `${check.Node}\n${check.ServiceID}`).values()];
+    const levels = instances.map((own) => levelOfChecks([...own, ...(nodes.get(own[0].Node) ?? [])]));
+    const level = worst(levels);
+    const affected = count(
+      levels.filter((it) => it === level).length,
+      `instance of ${name} is`,
+      `instances of ${name} are`,
+    );
+    return problem(level, `${affected} ${phrase(level)}`, reason(checks, level), linkTo("services", name));
+  });
+  return [...ofNodes, ...ofServices];
+}
+
+/** @param {RaftCluster} cluster */
+export function ofServers({ Servers, FailureTolerance }) {
+  const [level, href] = /** @type {const} */ ([FailureTolerance ? "warning" : "critical", link("servers")]);
+  const detail = FailureTolerance
+    ? `${count(FailureTolerance, "more server")} may fail.`
+    : "If one more fails, writes stop.";
+  return Object.values(Servers)
+    .filter((it) => !it.Healthy)
+    .map((it) => problem(level, `Server ${it.Name} is unhealthy`, detail, href));
+}
+
+/** @param {Federation} federation */
+export const ofDatacenters = ({ Datacenters }) =>
+  Datacenters.flatMap((it) => {
+    const href = link("datacenters");
+    if (levelOfLink(it) !== "passing")
+      return problem(levelOfLink(it), `Datacenter ${it.Name}: ${it.Link}`, it.Error, href);
+    const failing = (it.Replication ?? []).filter((copy) => copy.Error);
+    return failing.map((copy) =>
+      problem("critical", `Datacenter ${it.Name} can't copy ${nameOfCopy(copy)}`, copy.Error, href),
+    );
+  });
+
+/** @param {Failover} failover */
+export const ofDatabases = ({ Clusters, RecoveriesDisabled }) => [
+  ...(RecoveriesDisabled
+    ? [problem("warning", "Databases", "Automatic recoveries are disabled.", link("databases"))]
+    : []),
+  ...Clusters.flatMap(({ Alias, Findings }) =>
+    Findings.map(({ Severity, Text, Recovery }) =>
+      problem(Severity, `Database ${Alias}`, Text, linkTo("databases", Alias, { recovery: Recovery ?? "" })),
+    ),
+  ),
+];
+
+/** @param {GridSummary[]} grids */
+export const ofGrids = (grids) =>
+  grids
+    .filter((grid) => grid.Problem)
+    .map(({ Name, State, Problem }) =>
+      problem(worst(["warning", levelOfState(State)]), `Grid ${Name} is ${State}`, Problem, linkTo("grids", Name)),
+    );
+
+/** @param {import("../../lib/actors.js").ActorCluster[]} clusters */
+export const ofActors = (clusters) =>
+  clusters.flatMap(({ name, members }) =>
+    members
+      .filter((member) => member.level === "critical")
+      .map((member) =>
+        problem("critical", `Actor cluster ${name}`, `${member.name}: ${member.state}`, linkTo("actors", name)),
+      ),
+  );

@@ -1,0 +1,118 @@
+// The Raft cluster: who leads, how far the others lag, and how many may still fail.
+
+import { call, checked, send } from "../lib/api.js";
+import { download } from "../lib/bytes.js";
+import { command } from "../lib/commands.js";
+import { byName, count, number } from "../lib/format.js";
+import { useLive } from "../lib/live.js";
+import { linkTo, route } from "../lib/router.js";
+import { settings } from "../lib/settings.js";
+import { html } from "../lib/view.js";
+import { offer } from "../parts/action.js";
+import { Status } from "../parts/icon.js";
+import { Heading, Section, Tile, code } from "../parts/layout.js";
+import { loaded } from "../parts/states.js";
+import { table } from "../parts/table.js";
+
+/** Gossip's number for a member that is alive. */
+const ALIVE = 1;
+
+/** @param {RaftServer} server
+ * @returns {Action} */
+const transfer = ({ ID, Name }) => ({
+  title: `Make ${Name} the leader`,
+  text: "Writes pause for a moment while leadership changes hands.",
+  verb: "Transfer leadership",
+  success: "Leadership transferred",
+  plan: () => ({
+    calls: [call("POST", "operator/raft/transfer-leader", { id: ID })],
+    command: command("operator raft transfer-leader", [`-id=${ID}`]),
+  }),
+});
+
+/** @returns {Action} */
+function snapshot() {
+  const file = `${route.value.datacenter}-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}.snap`;
+  return {
+    title: "Download a snapshot",
+    text: "It contains all data, including the secrets of tokens. Keep it safe.",
+    verb: "Download",
+    success: "Snapshot downloaded",
+    fields: {
+      stale: {
+        label: "From",
+        type: "one",
+        options: [
+          ["", "The leader"],
+          ["true", "Any server (may be stale)"],
+        ],
+      },
+    },
+    plan: ({ stale }) => ({
+      calls: [call("GET", "snapshot", { stale })],
+      command: command("snapshot save", stale ? ["-stale"] : [], [file]),
+      run: async ([request]) => download(file, await (await checked(await send(request))).blob()),
+    }),
+  };
+}
+
+/** @param {{cluster: RaftCluster, href?: string}} props */
+export function Tolerance({ cluster: { FailureTolerance, Servers, Healthy }, href }) {
+  const servers = Object.values(Servers);
+  const healthy = `${servers.filter((server) => server.Healthy).length} of ${servers.length} healthy`;
+  const note = html`<${Status} level=${Healthy ? "passing" : "warning"}>${healthy}<//>`;
+  return html`<${Tile} label="Servers that may still fail" value=${FailureTolerance} note=${note} href=${href} />`;
+}
+
+/** @param {{cluster: RaftCluster, members: Member[]}} props */
+function Cluster({ cluster, members }) {
+  const leader = cluster.Servers[cluster.Leader];
+  const servers = Object.values(cluster.Servers).sort((a, b) => byName(a.Name, b.Name));
+  const lag = (/** @type {RaftServer} */ server) =>
+    count(Math.max(0, leader.LastIndex - server.LastIndex), "entry", "entries");
+  return html`
+    <div class="tiles">
+      <${Tile} label="Leader" value=${leader?.Name ?? "none"} note=${leader?.Address} />
+      ${leader && html`<${Tile} label="Term" value=${number(leader.LastTerm)} note="Log index ${number(leader.LastIndex)}" />`}
+      <${Tolerance} cluster=${cluster} />
+    </div>
+    ${table(servers, (server) => server.ID, {
+      Server: (server) => html`<a href=${linkTo("nodes", server.Name)}>${server.Name}</a>`,
+      Status: ({ Healthy }) =>
+        html`<${Status} level=${Healthy ? "passing" : "critical"}>${Healthy ? "healthy" : "unhealthy"}<//>`,
+      Role: (server) => (server === leader ? html`<span class="tag accent">leader</span>` : server.Status),
+      Address: (server) => code(server.Address),
+      Lag: (server) => leader && server !== leader && lag(server),
+      "Last contact": (server) => server !== leader && server.LastContact,
+      Version: (server) => members.find((it) => it.Tags.id === server.ID)?.Tags.quorate ?? `API ${server.Version}`,
+      Actions: (server) =>
+        server.Status === "voter" && server.Healthy && offer("Make leader", ["operator"], () => transfer(server)),
+    })}
+  `;
+}
+
+/** Only a leader knows the followers' progress. Gossip still knows who is alive.
+ * @param {Member[]} members */
+const byGossip = (members) => html`<${Section} title="As this agent sees them">
+  ${table(members, (member) => member.Name, {
+    Server: (member) => member.Name,
+    Gossip: (it) =>
+      html`<${Status} level=${it.Status === ALIVE ? "passing" : "critical"}>${it.Status === ALIVE ? "alive" : "gone"}<//>`,
+    Address: (member) => code(member.Addr),
+    Version: (member) => member.Tags.quorate,
+  })}
+<//>`;
+
+export function Servers() {
+  const { datacenter } = route.value;
+  /** @type {Live<RaftCluster>} */
+  const live = useLive("operator/autopilot/state");
+  /** @type {Live<Member[]>} */
+  const pool = useLive("agent/members", { wan: datacenter === settings.Datacenter ? "" : 1 }, { everyMs: 3000 });
+  const members = (pool.data ?? []).filter(({ Tags }) => Tags.role === "consul" && Tags.dc === datacenter);
+  return html`
+    <${Heading} title="Servers">${offer("Download snapshot", ["acl"], snapshot)}<//>
+    ${loaded(live, (cluster) => html`<${Cluster} cluster=${cluster} members=${members} />`)}
+    ${live.error && members.length > 0 && byGossip(members)}
+  `;
+}

@@ -1,0 +1,194 @@
+// The fields of the HTTP API that the UI reads.
+
+interface Check {
+  Node: string;
+  CheckID: string;
+  Name: string;
+  Status: string;
+  Notes: string;
+  Output: string;
+  ServiceID: string;
+  ServiceName: string;
+  Type: string;
+}
+
+interface Service {
+  ID: string;
+  Service: string;
+  Tags: string[] | null;
+  Address: string;
+  Port: number;
+  Meta: Record<string, string> | null;
+}
+
+interface ServiceSummary {
+  Name: string;
+  Tags: string[] | null;
+  Nodes: string[] | null;
+  InstanceCount: number;
+  ChecksPassing: number;
+  ChecksWarning: number;
+  ChecksCritical: number;
+}
+
+interface CatalogNode {
+  ID: string;
+  Node: string;
+  Address: string;
+  Datacenter: string;
+  Meta: Record<string, string> | null;
+}
+
+type NodeDetail = CatalogNode & { Services: Service[] | null; Checks: Check[] | null };
+type Instance = { Node: CatalogNode; Service: Service; Checks: Check[] };
+type Coordinate = { Vec: number[]; Height: number; Adjustment: number };
+type Member = { Name: string; Addr: string; Status: number; Tags: Record<string, string> };
+type Entry = { Key: string; Value: string | null; Flags: string; ModifyIndex: number; Session?: string };
+
+interface DnsExplanation {
+  Name: string;
+  Notes: string[];
+  Included: number;
+  Excluded: { Node: string; ServiceID: string; Reasons: string[] }[];
+}
+
+interface Session {
+  ID: string;
+  Name: string;
+  Node: string;
+  TTL: string;
+  Behavior: string;
+  LockDelay: number;
+  NodeChecks: string[] | null;
+  ServiceChecks: { ID: string }[] | null;
+}
+
+interface RaftServer {
+  ID: string;
+  Name: string;
+  Address: string;
+  Version: string;
+  Status: string;
+  Healthy: boolean;
+  LastContact: string;
+  LastTerm: number;
+  LastIndex: number;
+}
+
+type RaftCluster = { Healthy: boolean; FailureTolerance: number; Leader: string; Servers: Record<string, RaftServer> };
+type Replication = { Kind: string; Prefix: string; Source: string; LagSeconds: number; Error: string };
+type Federation = { Primary: string; Successor: string; Datacenters: Datacenter[] };
+
+interface Datacenter {
+  Name: string;
+  Link: string;
+  Error: string;
+  Servers: number;
+  RoundTripMs: number;
+  Replication: Replication[] | null;
+}
+
+/** A token, policy, role or auth method. */
+interface AclObject {
+  AccessorID?: string;
+  ID?: string;
+  Name?: string;
+  Description?: string;
+  Type?: string;
+  Rules?: string;
+  Config?: object;
+  Policies?: AclObject[];
+  Roles?: AclObject[];
+  ServiceIdentities?: { ServiceName: string }[];
+  NodeIdentities?: { NodeName: string }[];
+  TemplatedPolicies?: { TemplateName: string; TemplateVariables?: { Name: string } }[];
+  Datacenters?: string[];
+  Local?: boolean;
+  AuthMethod?: string;
+  CreateTime?: string;
+  ExpirationTime?: string;
+  ModifyIndex?: number;
+}
+
+interface AclExplanation {
+  Allowed: boolean;
+  Reason: string;
+  Rules: { Rule: string; Policy: string; PolicyID: string; Role: string; Decides: boolean }[];
+}
+
+type Failover = { Enabled: boolean; RecoveriesDisabled: boolean; Clusters: DatabaseSummary[] };
+
+interface DatabaseSummary {
+  Alias: string;
+  Primary: string;
+  ServerCount: number;
+  Status: Level;
+  Findings: { Severity: Level; Text: string; Recovery: number | null }[];
+  ActiveRecovery: number | null;
+}
+
+interface DatabaseCluster extends DatabaseSummary {
+  Successor: string | null;
+  NoSuccessorReason: string | null;
+  Servers: Database[];
+}
+
+interface Database {
+  Name: string;
+  Source: string | null;
+  Role: string;
+  Status: Level;
+  Reachability: string;
+  Error: string | null;
+  Version: string | null;
+  ReadOnly: boolean | null;
+  LagSeconds: number | null;
+  SemiSync: boolean | null;
+  Channels: { Receiver: string; Applier: string; ReceiverError: string | null; ApplierError: string | null }[];
+  ErrantGTIDs: string;
+  Datacenter: string;
+  Downtime: { Reason: string; Until: string } | null;
+  MoveTargets: string[] | null;
+}
+
+type Progress = { State: string; Steps: { Time: string; Text: string }[]; Error: string | null };
+
+interface Recovery extends Progress {
+  ID: number;
+  Kind: string;
+  Description: string;
+  Failed: string;
+  Successor: string | null;
+  RequestedBy: string | null;
+  Started: string;
+  Ended: string | null;
+  LostTransactions: number | null;
+  LostReplicas: string[];
+  Votes: { Observer: string; Vote: string; Text: string }[];
+  NeedsAcknowledgement: boolean;
+  Acknowledgement: { By: string; Comment: string } | null;
+}
+
+type GridSummary = { Name: string; Version: number | null; Hosts: number; State: string; Problem: string };
+
+interface Grid {
+  Name: string;
+  State: string;
+  Problems: string[];
+  Descriptor: string;
+  Index: number;
+  Hosts: { Name: string; Node: string; Build: string; Version: number | null; State: string }[];
+  Subsystems: Subsystem[];
+  Edges: { From: string; To: string }[];
+}
+
+interface Subsystem {
+  Name: string;
+  Host: string;
+  Place: string;
+  State: string;
+  Stall: string;
+  PerSecond: number | null;
+  Queue: number | null;
+  Errors: number | null;
+}
