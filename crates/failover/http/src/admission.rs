@@ -16,7 +16,7 @@ use crate::routes::{self, Handler};
 use crate::settings::{Access, Credential, Secret, Settings, TOKEN_HEADER, User};
 
 /// The name in the audit where there are no users.
-const ANONYMOUS: &str = "anonymous";
+pub(crate) const ANONYMOUS: &str = "anonymous";
 /// The longest name that a proxy may give. An e-mail address is shorter.
 const NAME_BYTES_MAX: usize = 256;
 

@@ -7,40 +7,31 @@ use futures_util::future::BoxFuture;
 use hyper::StatusCode;
 use quorate_failover::{Controller, Desk};
 use quorate_topology::{Picture, Policy, Refused, Registry};
-use tokio::sync::Semaphore;
 
 use crate::answer::{Answer, Outcome, refused};
 use crate::call::Call;
 use crate::changes::{self, Editing};
+use crate::places::Places;
 use crate::reads::Scene;
 use crate::routes::{self, Handler};
-
-/// How many reads are rendered at once. A list of a thousand servers takes some 3 MB, and must not delay a failover.
-const RENDERINGS_MAX: usize = 2;
-/// How many reads may wait or run. Together they leave half of the leader's places for calls to mutations.
-const READS_MAX: usize = 124;
-/// How many reads may ask a database server at once. Each has a connection of its own.
-const SEARCHES_MAX: usize = 4;
+use crate::v1;
 
 /// What answers the API's calls on the leader. Every server needs it, even one whose own port is off.
 pub fn desk() -> Arc<dyn Desk> {
-    let [renderings, reads, searches] = [RENDERINGS_MAX, READS_MAX, SEARCHES_MAX].map(Semaphore::new);
-    Arc::new(ApiDesk(Arc::new(Places { renderings, reads, searches })))
+    Arc::new(ApiDesk(Arc::new(Places::new())))
 }
 
 struct ApiDesk(Arc<Places>);
 
-/// What keeps readers, who may be anybody, from crowding out an operator.
-struct Places {
-    renderings: Semaphore,
-    reads: Semaphore,
-    searches: Semaphore,
-}
-
 impl Desk for ApiDesk {
     fn answer(&self, controller: Controller, call: Bytes) -> BoxFuture<'static, Bytes> {
         let places = self.0.clone();
-        Box::pin(async move { answer(controller, &call, &places).await.unwrap_or_else(Answer::error).encode() })
+        Box::pin(async move {
+            match call.strip_prefix(v1::MARK) {
+                Some(call) => v1::answer(&controller, call, &places).await.encode(),
+                None => answer(controller, &call, &places).await.unwrap_or_else(Answer::error).encode(),
+            }
+        })
     }
 }
 
@@ -55,8 +46,7 @@ async fn answer(controller: Controller, call: &[u8], places: &Places) -> Outcome
     match handler {
         Handler::LeaderCheck => Ok(Answer::bare("OK")),
         Handler::Read(read) => {
-            let _place = places.reads.try_acquire().map_err(|_| busy(READS_MAX))?;
-            let _turn = places.renderings.acquire().await;
+            let _place = places.for_read().await?;
             let (host, picture, changelog) =
                 (controller.node().host().clone(), controller.picture(), controller.changelog());
             let render = move || {
@@ -68,11 +58,11 @@ async fn answer(controller: Controller, call: &[u8], places: &Places) -> Outcome
             host.offload(render).await.unwrap_or_else(|| Err(refused("the leader is stopping")))
         }
         Handler::LocateErrant => {
-            let _place = places.searches.try_acquire().map_err(|_| busy(SEARCHES_MAX))?;
+            let _place = places.for_search()?;
             changes::locate_errant(&controller, &call.user, &arguments).await
         }
         Handler::Review => {
-            let _place = places.searches.try_acquire().map_err(|_| busy(SEARCHES_MAX))?;
+            let _place = places.for_search()?;
             crate::check::run(&controller, &arguments).await
         }
         Handler::Edit(edit) => changes::edit(&controller, &call.user, edit, &arguments).await,
@@ -81,10 +71,6 @@ async fn answer(controller: Controller, call: &[u8], places: &Places) -> Outcome
         Handler::Govern(_) => changes::note(&controller, &call, &arguments).await.map(|()| Answer::ok("Noted", ())),
         Handler::Check(_) | Handler::Local(_) | Handler::Absent(_) => Err(unknown_route()),
     }
-}
-
-fn busy(limit: usize) -> Refused {
-    Refused(format!("the leader is answering {limit} such requests, which is the limit; try again"))
 }
 
 fn unknown_route() -> Refused {

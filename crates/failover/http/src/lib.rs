@@ -1,4 +1,5 @@
-//! orchestrator's HTTP API, for Quorate's failover.
+//! orchestrator's HTTP API, for Quorate's failover. Quorate's own routes are in [`v1`]; the rest of this page is not
+//! about them.
 //!
 //! ```text
 //!             any server                 │              the leader
@@ -25,11 +26,13 @@ mod changes;
 mod check;
 mod desk;
 mod local;
+mod places;
 mod reads;
 mod routes;
 mod server;
 mod settings;
 mod tags;
+pub mod v1;
 mod wire;
 
 #[cfg(test)]

@@ -45,7 +45,7 @@ pub use gtid::{Gtids, InvalidGtid};
 pub use instance::*;
 pub use key::{DEFAULT_PORT, InstanceKey, InvalidKey};
 pub use machine::{Event, TaskResult, Work};
-pub use observations::{Observations, ObserverId, Probed, Sighting, Verdict};
+pub use observations::{Observations, ObserverId, Opinion, Probed, RecordedVote, Sighting, Verdict};
 pub use outage::outage;
 pub use picture::{Hearing, Picture};
 pub use policy::{ClusterFilter, Loss, Policy, Reach};

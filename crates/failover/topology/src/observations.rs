@@ -13,6 +13,8 @@ use crate::{Channel, Instance, InstanceKey, ProbeError, Symptom, Thread, Writes}
 
 /// An observer that has not reported for this long has no vote. They report ten times a second.
 const FRESH_MS: u64 = 2_000;
+/// The longest reason that is recorded with a vote.
+const REASON_BYTES_MAX: usize = 200;
 
 /// A server of Quorate, by its node id.
 pub type ObserverId = u128;
@@ -42,6 +44,30 @@ pub enum Verdict {
     Suspected(Symptom, u64),
     /// A majority has found it down since this time.
     Down(Symptom, u64),
+}
+
+/// One observer's vote, as a recovery keeps it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordedVote {
+    /// The observer's node name.
+    pub observer: String,
+    /// How it counted.
+    pub opinion: Opinion,
+    /// Why, for people.
+    pub reason: String,
+}
+
+/// What one observer says about a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Opinion {
+    /// It works.
+    Up,
+    /// It can't be reached, or commits nothing.
+    Down,
+    /// The probe has failed in a way that proves nothing.
+    Unsure,
+    /// The observer has no current probe of it.
+    Absent,
 }
 
 /// All that is known about a server.
@@ -157,6 +183,12 @@ struct Entry {
     regained_ms: u64,
 }
 
+impl Entry {
+    fn is_outdated(&self, vote: &Vote) -> bool {
+        vote.error.is_some() && vote.at_ms < self.regained_ms
+    }
+}
+
 /// The reports that a leader has received.
 #[derive(Debug, Default)]
 pub struct Observations {
@@ -212,6 +244,24 @@ impl Observations {
         });
     }
 
+    /// The vote of the observer with this id and name, as [`sightings`](Self::sightings) counts it.
+    pub fn vote(&self, key: &InstanceKey, observer: ObserverId, name: &str, now_ms: u64) -> RecordedVote {
+        let vote = self.entries.get(key).and_then(|entry| {
+            entry.votes.get(&observer).filter(|vote| vote.until_ms >= now_ms && !entry.is_outdated(vote))
+        });
+        let (opinion, reason) = match vote.map(|vote| (vote.trouble.map(|(symptom, _)| symptom), &vote.error)) {
+            _ if !self.fresh_observers(now_ms).contains(&observer) => (Opinion::Absent, "the observer does not report"),
+            None => (Opinion::Absent, "no recent probe"),
+            Some((None, _)) => (Opinion::Up, "its last probe was answered"),
+            Some((_, Some(error))) if kind(error.symptom) == Trouble::Harmless => (Opinion::Unsure, &*error.message),
+            Some((_, Some(error))) => (Opinion::Down, &*error.message),
+            Some((Some(Symptom::DiskFull), None)) => (Opinion::Down, "the disk is full"),
+            Some((Some(_), None)) => (Opinion::Down, "commits hang"),
+        };
+        let reason = reason[..reason.floor_char_boundary(REASON_BYTES_MAX)].to_owned();
+        RecordedVote { observer: name.to_owned(), opinion, reason }
+    }
+
     /// Counts the votes. `voters` is the number of voters in Quorate's cluster.
     pub fn sightings(&self, voters: usize, now_ms: u64) -> BTreeMap<InstanceKey, Sighting> {
         let fresh = self.fresh_observers(now_ms);
@@ -219,10 +269,7 @@ impl Observations {
         let sighting = |entry: &Entry| {
             let counts = |(observer, vote): &(&ObserverId, &Vote)| vote.until_ms >= now_ms && fresh.contains(observer);
             let votes = || entry.votes.iter().filter(counts).map(|(_, vote)| vote);
-            let troubles = votes()
-                .filter(|vote| vote.error.is_none() || vote.at_ms >= entry.regained_ms)
-                .filter_map(|vote| vote.trouble)
-                .collect();
+            let troubles = votes().filter(|vote| !entry.is_outdated(vote)).filter_map(|vote| vote.trouble).collect();
             Sighting {
                 is_up: votes().any(|vote| vote.error.is_none()),
                 verdict: if votes().next().is_some() { verdict(troubles, needed) } else { Verdict::Unknown },
@@ -277,6 +324,19 @@ fn verdict(mut troubles: Vec<(Symptom, u64)>, needed: usize) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_vote_is_recorded_as_it_counts() {
+        let (key, mut observations) = ("a".parse::<InstanceKey>().unwrap(), Observations::default());
+        for (observer, symptom) in [(1, None), (2, Some(Symptom::Gone)), (3, Some(Symptom::Refusing))] {
+            let result =
+                symptom.map_or(Ok(Arc::default()), |symptom| Err(ProbeError { symptom, message: "no".into() }));
+            observations.report(observer, vec![Probed { key: key.clone(), age_ms: 0, valid_ms: 5_000, result }], 0);
+        }
+        let opinions = |now_ms| [1, 2, 3, 4].map(|observer| observations.vote(&key, observer, "", now_ms).opinion);
+        assert_eq!(opinions(0), [Opinion::Up, Opinion::Down, Opinion::Unsure, Opinion::Absent]);
+        assert_eq!(opinions(FRESH_MS), [Opinion::Absent; 4]);
+    }
 
     #[test]
     fn a_server_that_answers_again_is_not_down_by_older_votes() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Events, Gtids, Instance, InstanceKey, Position, PromotionRule, Resume};
+use crate::{Events, Gtids, Instance, InstanceKey, Position, PromotionRule, RecordedVote, Resume};
 
 /// The most lines in the log of a recovery. Beyond that, those in the middle are dropped.
 const LOG_LINES_MAX: usize = 100;
@@ -79,6 +79,9 @@ pub struct Recovery {
     /// What has gone wrong after the promotion, when there was no way back.
     #[serde(default)]
     pub faults: Vec<String>,
+    /// What each observer said about the failed server when it began.
+    #[serde(default)]
+    pub votes: Vec<RecordedVote>,
     /// What has happened, and when.
     pub log: Vec<(u64, String)>,
     /// When it began.

@@ -10,6 +10,8 @@ use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_failover::Failover;
+use quorate_failover_http::v1::Gateway;
+use quorate_http::Server;
 use quorate_http::tls::Tls;
 use quorate_mysql::Mysql;
 use quorate_node::Handle;
@@ -77,8 +79,8 @@ impl<'a> Prepared<'a> {
         Ok(Self { settings, thread, host, databases, consul, listeners, tls })
     }
 
-    /// Starts watching database servers, and serves the API.
-    pub(super) fn start(self, node: &Handle, metrics: &Registry) -> (Running, Api) {
+    /// Starts watching database servers, serves orchestrator's API, and turns on the routes of `http`.
+    pub(super) fn start(self, node: &Handle, http: &Server, metrics: &Registry) -> (Running, Api) {
         let Self { settings, thread, host, databases, consul, listeners, tls } = self;
         let (control, desk) = (settings.control.clone(), quorate_failover_http::desk());
         let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), desk, metrics);
@@ -86,6 +88,7 @@ impl<'a> Prepared<'a> {
             host.spawn(failover.clone().mirror(consul));
         }
         let rules = watch::Sender::new(settings.api.rules.clone());
+        http.set_failover(Gateway::new(failover.clone(), rules.subscribe()));
         for (listener, address) in listeners.into_iter().zip(&settings.api.addresses) {
             info!(%address, "serving the failover API");
             let (tls, rules) = (tls.as_ref().map(Tls::server_config), rules.subscribe());

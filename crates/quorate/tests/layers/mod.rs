@@ -55,21 +55,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("failover-http", &["api", "base", "failover", "node", "protocol", "tls", "topology"]),
     (
         "http",
-        &[
-            "acl",
-            "agent",
-            "api",
-            "base",
-            "failover",
-            "failover-http",
-            "filter",
-            "node",
-            "prometheus",
-            "protocol",
-            "state",
-            "tls",
-            "topology",
-        ],
+        &["acl", "agent", "api", "base", "failover-http", "filter", "node", "prometheus", "protocol", "state", "tls"],
     ),
     ("scripts", &["api"]),
     (

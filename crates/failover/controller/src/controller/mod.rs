@@ -23,6 +23,7 @@ use self::store::Stored;
 use crate::error::Error;
 use crate::messages::{Orders, Report};
 use crate::metrics::Metrics;
+use crate::progress::Moves;
 use crate::settings::Settings;
 
 /// What outlasts a term.
@@ -52,6 +53,7 @@ struct Inner {
     news: Notify,
     /// The keys that are published, or the clusters that have some, may have changed.
     key_changes: tokio::sync::watch::Sender<()>,
+    moves: Moves,
 }
 
 /// What is lost with the term.
@@ -218,7 +220,12 @@ impl Controller {
         self.0.key_changes.subscribe()
     }
 
-    fn policy(&self) -> &Policy {
+    /// The planned moves of this term.
+    pub fn moves(&self) -> &Moves {
+        &self.0.moves
+    }
+
+    pub(crate) fn policy(&self) -> &Policy {
         &self.settings().policy
     }
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use quorate_topology::{
-    AuditEntry, Event, Finding, HookKind, InstanceKey, Kind, Picture, Recovery, Registry, Request, Task, TaskResult,
-    Work, analyse, hindrance, react, requested,
+    AuditEntry, Event, Finding, HookKind, InstanceKey, Kind, Picture, Recovery, Refused, Registry, Request, Task,
+    TaskResult, Work, analyse, hindrance, react, requested,
 };
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -27,13 +27,7 @@ impl Controller {
         let cluster = self.registry().cluster_of(&request.key).map(|cluster| cluster.id);
         // Only a graceful takeover can wait for a refactoring to end.
         let _reservation = cluster.filter(|_| request.kind == Kind::Takeover).map(|id| self.reserve(id)).transpose()?;
-        let id = self
-            .change(|registry, _| {
-                let recovery = requested(&request, &self.picture_of(registry.clone().into()), self.policy())?;
-                self.begin(registry, recovery)
-            })
-            .await?;
-        self.0.news.notify_one();
+        let id = self.begin_recovery(|picture| requested(&request, picture, self.policy())).await?;
         loop {
             match self.registry().recovery(id).ok_or_else(Error::deposed)? {
                 recovery if recovery.ended_ms.is_some() => return Ok(recovery.clone()),
@@ -41,6 +35,18 @@ impl Controller {
             }
             sleep(POLL_PAUSE).await;
         }
+    }
+
+    /// Begins the recovery that `decide` makes of the latest picture, and returns its id.
+    pub(crate) async fn begin_recovery(
+        &self,
+        decide: impl FnOnce(&Picture) -> Result<Recovery, Refused>,
+    ) -> Result<u64, Error> {
+        let begun = self.change(|registry, _| {
+            let recovery = decide(&self.picture_of(registry.clone().into()))?;
+            self.begin(registry, recovery)
+        });
+        begun.await.inspect(|_| self.0.news.notify_one())
     }
 
     /// Runs the hooks for a replica that has changed places with its source. Their outcomes are only logged.
@@ -78,7 +84,13 @@ impl Controller {
         });
     }
 
-    fn begin(&self, registry: &mut Registry, mut recovery: Recovery) -> Result<u64, quorate_topology::Refused> {
+    fn begin(&self, registry: &mut Registry, mut recovery: Recovery) -> Result<u64, Refused> {
+        if recovery.kind != Kind::Takeover {
+            for server in self.node().status().servers {
+                let (key, id) = (&recovery.failed, server.id.as_u128());
+                recovery.votes.push(self.memory().observations.vote(key, id, &server.name, self.now_ms()));
+            }
+        }
         recovery.take_over(self.0.term, self.node().name(), self.now_ms());
         let entry = audit_entry(&recovery, self.now_ms(), format!("{} has begun", recovery.cause));
         let id = registry.begin(recovery)?;
@@ -213,7 +225,7 @@ impl Controller {
         Ok(Event::Hook(self.run_hook(hook, facts).await))
     }
 
-    fn hooks(&self, kind: HookKind) -> &[Hook] {
+    pub(crate) fn hooks(&self, kind: HookKind) -> &[Hook] {
         self.settings().hooks.get(&kind).map_or(&[], Vec::as_slice)
     }
 

@@ -16,6 +16,7 @@ use tracing::warn;
 
 use super::{Context, Controller, Inner, Memory};
 use crate::error::Error;
+use crate::progress::Moves;
 use crate::publish;
 
 /// Which version of the documents the registry in memory is; `None` if it has to be read again.
@@ -29,7 +30,17 @@ impl Controller {
         let stored = Stored(Some(state.documents_changed())).into();
         let memory = Memory { registry: Arc::new(read(&state)?), ..Memory::default() }.into();
         let (news, key_changes) = (Notify::new(), watch::Sender::new(()));
-        Ok(Self(Arc::new(Inner { context, term, ended, clock, stored, memory, news, key_changes })))
+        Ok(Self(Arc::new(Inner {
+            context,
+            term,
+            ended,
+            clock,
+            stored,
+            memory,
+            news,
+            key_changes,
+            moves: Moves::new(term),
+        })))
     }
 
     /// Edits a copy of the registry and commits it, together with what is to be published. `edit` gets the time.

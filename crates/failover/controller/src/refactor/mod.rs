@@ -1,7 +1,7 @@
 //! Changes to a topology that an operator asks for.
 //!
 //! [`method`] decides, and is pure. [`moves`] gives replicas a new source, [`single`] changes one server in its place,
-//! and [`work`] has the steps that both are made of.
+//! and [`work`] has the steps that both are made of. [`planned`] shows a move before and while it is made.
 //!
 //! Unlike a recovery, a refactoring is not replicated. If the leader dies halfway, threads may stay stopped; each
 //! replica is then below either its old or its new source, at the right place.
@@ -13,6 +13,7 @@
 
 mod method;
 mod moves;
+mod planned;
 mod request;
 mod single;
 #[cfg(test)]
@@ -23,6 +24,7 @@ use std::sync::Arc;
 
 use quorate_topology::{Action, AuditEntry, Instance, InstanceKey, Picture};
 
+pub use self::planned::may_move;
 pub use self::request::{Refactored, Refactoring};
 use self::work::{Access, Work, refused};
 use crate::{Controller, Error, Reservation};

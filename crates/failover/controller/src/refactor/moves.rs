@@ -1,12 +1,14 @@
 //! Giving replicas a new source.
 
+use std::sync::Arc;
+
 use futures_util::future::{join, join_all};
-use quorate_topology::{Action, Channel, InstanceKey, Resume};
+use quorate_topology::{Action, Channel, Instance, InstanceKey, Resume};
 use regex::Regex;
 
 use super::Refactored;
 use super::method::{Means, Method, Threads, best_of_replicas, choose, goes_by_gtids, obstacle_between, source_of};
-use super::work::{Access, Work, refused};
+use super::work::{Access, Work, check_restorable, refused};
 use crate::Error;
 
 /// How many replicas are moved at a time. The others go on serving fresh data.
@@ -77,11 +79,30 @@ impl<A: Access> Work<'_, A> {
     }
 
     pub(super) async fn move_one(&self, key: &InstanceKey, below: &InstanceKey, means: Means) -> Result<(), Error> {
+        let (replica, method) = self.decide_move(key, below, means).await?;
+        self.make_move(key, below, &replica, method).await
+    }
+
+    /// Probes both servers, and returns the replica's answer with the method. Changes nothing.
+    pub(super) async fn decide_move(
+        &self,
+        key: &InstanceKey,
+        below: &InstanceKey,
+        means: Means,
+    ) -> Result<(Arc<Instance>, Method), Error> {
         let (replica, source) = (self.probe(key).await?, self.probe(below).await?);
         let method = choose(&self.picture(), key, below, means).map_err(refused)?;
-        if method == Method::Gtids && replica.needs_purged_logs_of(&source) {
-            return Err(refused(format!("{below} has purged transactions that {key} still needs")));
-        }
+        check_move((key, &replica), (below, &source), &method)?;
+        Ok((replica, method))
+    }
+
+    pub(super) async fn make_move(
+        &self,
+        key: &InstanceKey,
+        below: &InstanceKey,
+        replica: &Instance,
+        method: Method,
+    ) -> Result<(), Error> {
         let Some(before) = replica.channel() else {
             self.wait_for_gtids(below, key, &replica.executed).await?;
             // MariaDB's numbers alone don't show that two histories have parted.
@@ -297,6 +318,18 @@ impl<A: Access> Work<'_, A> {
         self.attach(source, key, from).await?;
         Ok(Refactored::of(&[key, source]))
     }
+}
+
+/// Refuses a move that the topology allows, but the state of the two servers does not.
+pub(super) fn check_move(
+    (key, replica): (&InstanceKey, &Instance),
+    (below, source): (&InstanceKey, &Instance),
+    method: &Method,
+) -> Result<(), Error> {
+    if *method == Method::Gtids && replica.needs_purged_logs_of(source) {
+        return Err(refused(format!("{below} has purged transactions that {key} still needs")));
+    }
+    replica.channel().map_or(Ok(()), |channel| check_restorable(key, channel))
 }
 
 /// The place in its source's binary log up to which a stopped channel has applied.

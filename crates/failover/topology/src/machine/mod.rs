@@ -17,6 +17,7 @@
 mod choice;
 mod drain;
 mod loss;
+mod plan;
 mod promote;
 mod repoint;
 mod roll_back;

@@ -1,0 +1,131 @@
+//! On any server: carries requests to the leader, and caches the answers to reads for when there is none.
+
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use hyper::StatusCode;
+use quorate_failover::Failover;
+use quorate_protocol::{Access, Caller, Consistency, Refusal, Resource};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::request::{Failure, MARK, Read, Request};
+use crate::admission::ANONYMOUS;
+use crate::answer::Answer;
+use crate::settings::Settings;
+
+/// How long the leader may take. It waits for a few probes and a commit at most.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// How many answers are cached.
+const CACHED_MAX: usize = 256;
+/// How large they may be together. A cluster takes about 1 kB for each server.
+const CACHED_BYTES_MAX: usize = 8 << 20;
+/// The accessor of the token that stands in when a request has none.
+const ANONYMOUS_ACCESSOR: u128 = 2;
+
+/// The way to the leader's controller.
+pub struct Gateway {
+    failover: Failover,
+    settings: watch::Receiver<Settings>,
+    /// Oldest first.
+    cache: Mutex<VecDeque<(Read, Instant, Bytes)>>,
+}
+
+/// The answer to a request.
+pub struct Answered {
+    /// Its JSON.
+    pub body: Bytes,
+    /// Its age, if it was cached and the leader has not answered.
+    pub age: Option<Duration>,
+}
+
+impl Gateway {
+    /// Of the settings, only those count that forbid changes.
+    pub fn new(failover: Failover, settings: watch::Receiver<Settings>) -> Self {
+        Self { failover, settings, cache: Mutex::default() }
+    }
+
+    /// Answers a caller that is known to have `operator:read`.
+    pub fn ask(&self, caller: Caller, request: Request) -> BoxFuture<'_, Result<Answered, Failure>> {
+        Box::pin(async move {
+            let body = match &request {
+                Request::Read(read) => {
+                    return self.with_cache(read, self.call("", &request, Failure::unavailable).await);
+                }
+                Request::Plan(_) | Request::Operation(_) => self.call("", &request, Failure::unavailable).await?,
+                Request::Begin(..) | Request::Acknowledge(..) => {
+                    self.call(&self.admit_change(&caller).await?, &request, Failure::uncertain).await?
+                }
+            };
+            Ok(Answered { body, age: None })
+        })
+    }
+
+    /// Returns the caller's name for the audit.
+    async fn admit_change(&self, caller: &Caller) -> Result<String, Failure> {
+        let forbidden = |text: &str| Failure::new(StatusCode::FORBIDDEN, text);
+        let failure = |refusal| match refusal {
+            Refusal::Denied(text) => forbidden(&text),
+            other => Failure::unavailable(format_args!("{other}; nothing was done")),
+        };
+        self.check_quorum()?;
+        // Catch up first: this server may not have heard yet that the token was revoked.
+        let node = self.failover.node();
+        node.view(&Caller::itself(), Consistency::Default).await.map_err(failure)?;
+        let permissions = node.permissions(caller).await.map_err(failure)?;
+        permissions.require(Resource::Operator, Access::Write, "").map_err(failure)?;
+
+        let settings = self.settings.borrow();
+        match permissions.accessor().filter(|accessor| accessor.as_u128() != ANONYMOUS_ACCESSOR) {
+            _ if settings.is_read_only => Err(forbidden("failover.api.read_only is set on this server")),
+            Some(accessor) => Ok(format!("token {accessor}")),
+            // Without ACLs, these routes must not open what orchestrator's API keeps closed.
+            None if settings.allows_anonymous_mutations && settings.users.is_empty() => Ok(ANONYMOUS.to_owned()),
+            None => Err(forbidden(
+                "changes to databases need an ACL token, or failover.api with allow_anonymous_mutations and no users",
+            )),
+        }
+    }
+
+    fn check_quorum(&self) -> Result<(), Failure> {
+        let is_in_touch = self.failover.node().is_in_touch();
+        is_in_touch.then_some(()).ok_or_else(|| Failure::unavailable("No cluster leader; nothing was done"))
+    }
+
+    /// `lost` makes the failure for a call that was sent and got no answer.
+    async fn call(&self, who: &str, request: &Request, lost: fn(String) -> Failure) -> Result<Bytes, Failure> {
+        self.check_quorum()?;
+        let call = [MARK, &Answer::bare((who, request)).body].concat();
+        let answer = timeout(TIMEOUT, self.failover.call(call.into())).await;
+        let answer = answer.map_err(|_| lost(format!("the leader has not answered within {TIMEOUT:?}")))?;
+        match Answer::decode(&answer.map_err(|error| lost(error.to_string()))?) {
+            Some(Answer { status: StatusCode::OK, body }) => Ok(body),
+            Some(Answer { status: StatusCode::INTERNAL_SERVER_ERROR, .. }) => {
+                Err(Failure::unavailable("the leader runs a release without this route; nothing was done"))
+            }
+            Some(Answer { status, body }) => Err(Failure::new(status, String::from_utf8_lossy(&body))),
+            None => Err(lost("the leader's answer can't be read".to_owned())),
+        }
+    }
+
+    fn with_cache(&self, read: &Read, answer: Result<Bytes, Failure>) -> Result<Answered, Failure> {
+        // No invariant spans a panic here.
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        if answer.as_ref().is_err_and(|failure| failure.status == StatusCode::SERVICE_UNAVAILABLE)
+            && let Some((_, at, body)) = cache.iter().find(|(cached, ..)| cached == read)
+        {
+            return Ok(Answered { body: body.clone(), age: Some(at.elapsed()) });
+        }
+        cache.retain(|(cached, ..)| cached != read);
+        let body = answer?;
+        // A copy, since the answer may be a part of a connection's much larger buffer.
+        cache.push_back((read.clone(), Instant::now(), Bytes::copy_from_slice(&body)));
+        while cache.len() > CACHED_MAX || cache.iter().map(|(.., body)| body.len()).sum::<usize>() > CACHED_BYTES_MAX {
+            cache.pop_front();
+        }
+        Ok(Answered { body, age: None })
+    }
+}
