@@ -72,7 +72,9 @@ function App() {
     shown.current = key;
   }, [key]);
   return html`
-    <${Sidebar} groups=${GROUPS} current=${page}>${settings.ACLsEnabled && html`<${Account} />`}<//>
+    <${Sidebar} groups=${GROUPS} current=${page}>
+      ${settings.ACLsEnabled && html`<${Account} />`}
+    <//>
     <main id="main" tabindex="-1">
       <${Connection} />
       <${Guarded} key=${key} view=${page?.view ?? UNLISTED.get(section) ?? NotFound} />

@@ -40,8 +40,12 @@ function bars(heading, counts) {
     (row) => row.name,
     {
       [heading]: (row) => row.name,
-      Count: (row) =>
-        html`<span class="line"><meter aria-hidden="true" value=${row.count / rows[0].count || 0} />${number(row.count)}</span>`,
+      Count: (row) => html`
+        <span class="line">
+          <meter aria-hidden="true" value=${row.count / rows[0].count || 0} />
+          ${number(row.count)}
+        </span>
+      `,
     },
     `${heading.toLowerCase()}-page`,
   );
@@ -69,20 +73,26 @@ function details(cluster) {
       })
     }
     <div class="columns">
-      <${Section} title="Activations by kind">${bars(
-        "Kind",
-        members.flatMap((it) => it.kinds),
-      )}<//>
-      <${Section} title="Dead letters by reason">${bars(
-        "Reason",
-        members.flatMap((it) => it.reasons),
-      )}<//>
+      <${Section} title="Activations by kind">
+        ${bars(
+          "Kind",
+          members.flatMap((it) => it.kinds),
+        )}
+      <//>
+      <${Section} title="Dead letters by reason">
+        ${bars(
+          "Reason",
+          members.flatMap((it) => it.reasons),
+        )}
+      <//>
     </div>
     ${
       evicted.length > 0 &&
-      html`<${Section} title="Evicted members">
-      ${table(evicted, (row) => row.id, { Member: (row) => code(row.name), Reason: (row) => row.reason }, "evicted-page")}
-    <//>`
+      html`
+        <${Section} title="Evicted members">
+          ${table(evicted, (row) => row.id, { Member: (row) => code(row.name), Reason: (row) => row.reason }, "evicted-page")}
+        <//>
+      `
     }
   `;
 }
@@ -90,9 +100,11 @@ function details(cluster) {
 export function Actors() {
   const [live, name] = [useActorClusters(), routeName()];
   const cluster = live.data?.find((it) => it.name === name);
-  const empty = html`<${Empty} icon="actors" title=${name ? "No such cluster" : "No actor clusters"}>
-    A cluster built with ${code("quorate-actor")} appears here when its first member joins through Quorate.
-  <//>`;
+  const empty = html`
+    <${Empty} icon="actors" title=${name ? "No such cluster" : "No actor clusters"}>
+      A cluster built with ${code("quorate-actor")} appears here when its first member joins through Quorate.
+    <//>
+  `;
   return html`
     <${Heading} title=${name || "Actors"} above=${name ? [["Actors", link("actors")]] : []} />
     ${loaded(live, (clusters) => (cluster ? details(cluster) : clusters.length && !name ? list(clusters) : empty))}

@@ -22,16 +22,20 @@ export const nameOfCopy = ({ Kind, Prefix }) => (Kind === "acls" ? "ACLs" : `key
 
 /** @param {Federation} federation */
 function links({ Datacenters, Primary, Successor }) {
-  const card = (/** @type {Datacenter} */ it) => html`<div class="card vertex ${levelOfLink(it)}">
-    <div class="line">
-      <a href=${link("", {}, it.Name)}>${it.Name}</a>
-      ${it.Name === Primary && html`<span class="tag accent">primary</span>`}
-      ${it.Name === Successor && html`<span class="tag">next primary</span>`}
-      <${Status} level=${levelOfLink(it)}>${it.Link}<//>
+  const card = (/** @type {Datacenter} */ it) => html`
+    <div class="card vertex ${levelOfLink(it)}">
+      <div class="line">
+        <a href=${link("", {}, it.Name)}>${it.Name}</a>
+        ${it.Name === Primary && html`<span class="tag accent">primary</span>`}
+        ${it.Name === Successor && html`<span class="tag">next primary</span>`}
+        <${Status} level=${levelOfLink(it)}>${it.Link}<//>
+      </div>
+      <p class="muted">
+        ${count(it.Servers, "server")}${it.RoundTripMs > 0 && ` · round trip ${duration(it.RoundTripMs)}`}
+      </p>
+      ${it.Error && html`<p>${it.Error}</p>`}
     </div>
-    <p class="muted">${count(it.Servers, "server")}${it.RoundTripMs > 0 && ` · round trip ${duration(it.RoundTripMs)}`}</p>
-    ${it.Error && html`<p>${it.Error}</p>`}
-  </div>`;
+  `;
   const local = Datacenters.find((it) => it.Link === "local");
   const sorted = Datacenters.toSorted((a, b) => byName(a.Name, b.Name));
   return tree(
@@ -46,21 +50,23 @@ function links({ Datacenters, Primary, Successor }) {
 function replication({ Datacenters }) {
   const rows = Datacenters.flatMap(({ Name, Replication }) => (Replication ?? []).map((copy) => ({ ...copy, Name })));
   const silent = Datacenters.filter((it) => !it.Replication).map((it) => it.Name);
-  return html`<${Section} title="Replication">
-    ${silent.length > 0 && html`<${Notice} level="warning">No report from ${silent.join(", ")}.<//>`}
-    ${!silent.length && !rows.length && html`<p class="muted">Neither ACLs nor keys are replicated.</p>`}
-    ${
-      rows.length > 0 &&
-      table(rows, (row) => `${row.Name} ${nameOfCopy(row)}`, {
-        Datacenter: (row) => row.Name,
-        Copies: nameOfCopy,
-        From: (row) => row.Source,
-        Lag: (row) => duration(row.LagSeconds * 1000),
-        Status: ({ Error }) =>
-          html`<${Status} level=${Error ? "critical" : "passing"}>${Error ? "failing" : "running"}<//> ${Error}`,
-      })
-    }
-  <//>`;
+  return html`
+    <${Section} title="Replication">
+      ${silent.length > 0 && html`<${Notice} level="warning">No report from ${silent.join(", ")}.<//>`}
+      ${!silent.length && !rows.length && html`<p class="muted">Neither ACLs nor keys are replicated.</p>`}
+      ${
+        rows.length > 0 &&
+        table(rows, (row) => `${row.Name} ${nameOfCopy(row)}`, {
+          Datacenter: (row) => row.Name,
+          Copies: nameOfCopy,
+          From: (row) => row.Source,
+          Lag: (row) => duration(row.LagSeconds * 1000),
+          Status: ({ Error }) =>
+            html`<${Status} level=${Error ? "critical" : "passing"}>${Error ? "failing" : "running"}<//> ${Error}`,
+        })
+      }
+    <//>
+  `;
 }
 
 /** @param {{name: string}} props */
@@ -77,18 +83,18 @@ function Everywhere({ name }) {
   return loaded(
     live,
     (all) => html`
-    ${missing && html`<${Notice} level="warning">No answer from ${missing}.<//>`}
-    ${table(
-      [...Map.groupBy(all, (it) => it.Node.Datacenter)],
-      ([datacenter]) => datacenter,
-      {
-        Datacenter: ([datacenter]) => html`<a href=${linkTo("services", name, {}, datacenter)}>${datacenter}</a>`,
-        Instances: ([, instances]) => number(instances.length),
-        Health: ([, instances]) => html`<span class="tags">${counts(instances)}</span>`,
-      },
-      "service-page",
-    )}
-  `,
+      ${missing && html`<${Notice} level="warning">No answer from ${missing}.<//>`}
+      ${table(
+        [...Map.groupBy(all, (it) => it.Node.Datacenter)],
+        ([datacenter]) => datacenter,
+        {
+          Datacenter: ([datacenter]) => html`<a href=${linkTo("services", name, {}, datacenter)}>${datacenter}</a>`,
+          Instances: ([, instances]) => number(instances.length),
+          Health: ([, instances]) => html`<span class="tags">${counts(instances)}</span>`,
+        },
+        "service-page",
+      )}
+    `,
   );
 }
 
@@ -96,16 +102,21 @@ export function Datacenters() {
   /** @type {Live<Federation>} */
   const live = useLive("operator/datacenters");
   const name = useSettled(parameter("service"));
-  const alone = html`<${Message} icon="datacenters" title="This is the only datacenter" command="quorate join -wan ADDRESS">
-    Join a server of a different datacenter to form a federation.
-  <//>`;
+  const alone = html`
+    <${Message} icon="datacenters" title="This is the only datacenter" command="quorate join -wan ADDRESS">
+      Join a server of a different datacenter to form a federation.
+    <//>
+  `;
   return html`
     <${Heading} title="Datacenters" />
     ${loaded(live, (federation) => (federation.Datacenters.length > 1 ? [links(federation), replication(federation)] : alone))}
     <${Section} title="One service in all datacenters">
       <div class="toolbar">
-        <${Input} field=${{ label: "Service", example: "Name of a service" }} value=${parameter("service")}
-          set=${(service) => setParameters({ service })} />
+        <${Input}
+          field=${{ label: "Service", example: "Name of a service" }}
+          value=${parameter("service")}
+          set=${(service) => setParameters({ service })}
+        />
       </div>
       ${name && html`<${Everywhere} name=${name} />`}
     <//>

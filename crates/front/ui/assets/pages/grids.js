@@ -50,10 +50,15 @@ function AllGrids() {
       Hosts: (row) => number(row.Hosts),
       Problem: (row) => row.Problem,
     });
-  const empty = html`<${Empty} icon="grids" title="No grids">
-    A dataflow built with ${code("quorate-grid")} appears here when its first host starts.
-  <//>`;
-  return html`<${Heading} title="Grids" />${loaded(live, () => (rows.length ? list() : empty))}`;
+  const empty = html`
+    <${Empty} icon="grids" title="No grids">
+      A dataflow built with ${code("quorate-grid")} appears here when its first host starts.
+    <//>
+  `;
+  return html`
+    <${Heading} title="Grids" />
+    ${loaded(live, () => (rows.length ? list() : empty))}
+  `;
 }
 
 /** @param {Subsystem} subsystem */
@@ -64,11 +69,19 @@ function card({ Name, Host, Place, State, Stall, PerSecond, Queue, Errors }) {
     Queue !== null && `${number(Queue)} queued`,
     Errors && count(Errors, "error"),
   ];
-  return html`<div class="card vertex ${levelOfState(Stall)}" role="group" aria-label=${Name}>
-    <div class="line"><strong>${Name}</strong><${Status} level=${levelOfState(Stall)}>${label}<//></div>
-    <p class="entry"><${Icon} name="nodes" />${Host ? `host ${Host}` : "no host"}${Place && Place !== Host && `, placed on ${Place}`}</p>
-    <p class="muted">${figures.filter(Boolean).join(" · ")}</p>
-  </div>`;
+  return html`
+    <div class="card vertex ${levelOfState(Stall)}" role="group" aria-label=${Name}>
+      <div class="line">
+        <strong>${Name}</strong>
+        <${Status} level=${levelOfState(Stall)}>${label}<//>
+      </div>
+      <p class="entry">
+        <${Icon} name="nodes" />
+        ${Host ? `host ${Host}` : "no host"}${Place && Place !== Host && `, placed on ${Place}`}
+      </p>
+      <p class="muted">${figures.filter(Boolean).join(" · ")}</p>
+    </div>
+  `;
 }
 
 /** @param {Grid} grid
@@ -82,7 +95,12 @@ const apply = ({ Name, Descriptor, Index }, text, after) => ({
   async plan() {
     /** @type {{Steps: string[]}} */
     const { Steps } = await perform(call("PUT", `grid/${Name}`, { cas: Index, "dry-run": true }, text));
-    const preview = html`<${Diff} before=${Descriptor} after=${text} /><ul>${Steps.map((step) => html`<li>${step}</li>`)}</ul>`;
+    const preview = html`
+      <${Diff} before=${Descriptor} after=${text} />
+      <ul>
+        ${Steps.map((step) => html`<li>${step}</li>`)}
+      </ul>
+    `;
     return { calls: [call("PUT", `grid/${Name}`, { cas: Index }, text)], preview, after };
   },
 });
@@ -94,20 +112,35 @@ function Descriptor({ grid }) {
   if (!draft) {
     const edit = () => setDraft({ text: grid.Descriptor, index: grid.Index });
     const button = html`<${Button} needs=${["key", `quorate-grid/${grid.Name}/descriptor`]} onClick=${edit}>Edit<//>`;
-    return html`<${Section} title="Descriptor" actions=${button}>
-      ${grid.Descriptor ? html`<div class="card value"><${Output} text=${grid.Descriptor} /></div>` : html`<p class="muted">There is none yet.</p>`}
-    <//>`;
+    return html`
+      <${Section} title="Descriptor" actions=${button}>
+        ${
+          grid.Descriptor
+            ? html`<div class="card value"><${Output} text=${grid.Descriptor} /></div>`
+            : html`<p class="muted">There is none yet.</p>`
+        }
+      <//>
+    `;
   }
-  return html`<${Section} title="Descriptor">
-    ${draft.index !== grid.Index && html`<${Notice} level="warning">Somebody changed the descriptor while you were editing.<//>`}
-    <div class="card form editor">
-      <${Input} field=${{ label: "New descriptor", type: "lines" }} value=${draft.text} set=${(text) => setDraft({ ...draft, text })} />
-      <footer>
-        <button onClick=${() => setDraft()}>Discard</button>
-        ${offer("Review changes", undefined, () => apply(grid, draft.text, () => setDraft()), "primary")}
-      </footer>
-    </div>
-  <//>`;
+  return html`
+    <${Section} title="Descriptor">
+      ${
+        draft.index !== grid.Index &&
+        html`<${Notice} level="warning">Somebody changed the descriptor while you were editing.<//>`
+      }
+      <div class="card form editor">
+        <${Input}
+          field=${{ label: "New descriptor", type: "lines" }}
+          value=${draft.text}
+          set=${(text) => setDraft({ ...draft, text })}
+        />
+        <footer>
+          <button onClick=${() => setDraft()}>Discard</button>
+          ${offer("Review changes", undefined, () => apply(grid, draft.text, () => setDraft()), "primary")}
+        </footer>
+      </div>
+    <//>
+  `;
 }
 
 /** @param {Grid} grid */
@@ -126,16 +159,18 @@ function details(grid) {
     }
     ${
       grid.Hosts.length > 0 &&
-      html`<${Section} title="Hosts">
-      ${table(grid.Hosts, (host) => `${host.Name} ${host.Node}`, {
-        Host: (host) => host.Name,
-        Status: statusOf,
-        Runs: (host) => tags(grid.Subsystems.filter((it) => it.Host === host.Name).map((it) => it.Name)),
-        Address: (host) => code(host.Node),
-        Build: (host) => code(host.Build),
-        Version: (host) => host.Version,
-      })}
-    <//>`
+      html`
+        <${Section} title="Hosts">
+          ${table(grid.Hosts, (host) => `${host.Name} ${host.Node}`, {
+            Host: (host) => host.Name,
+            Status: statusOf,
+            Runs: (host) => tags(grid.Subsystems.filter((it) => it.Host === host.Name).map((it) => it.Name)),
+            Address: (host) => code(host.Node),
+            Build: (host) => code(host.Build),
+            Version: (host) => host.Version,
+          })}
+        <//>
+      `
     }
     <${Descriptor} grid=${grid} />
   `;

@@ -47,14 +47,25 @@ const destroy = ({ ID, Name, Behavior, LockDelay }) => ({
  * @returns {Record<string, (row: {Session: string, session?: Session}) => View>} */
 const sessionColumns = (failing) => ({
   Holder: ({ session }) => session && html`<a href=${linkTo("nodes", session.Node)}>${session.Node}</a>`,
-  Session: ({ Session, session }) => html`<div>${session?.Name}<p><code class="muted">${Session}</code></p></div>`,
+  Session: ({ Session, session }) => html`
+    <div>
+      ${session?.Name}
+      <p><code class="muted">${Session}</code></p>
+    </div>
+  `,
   TTL: ({ session }) => session && (session.TTL || "none"),
   Checks({ session }) {
     const ids = [...(session?.NodeChecks ?? []), ...(session?.ServiceChecks ?? []).map((check) => check.ID)];
-    return html`<span class="tags">${ids.map((id) => {
-      const check = failing?.find((it) => it.Node === session?.Node && it.CheckID === id);
-      return html`<${Status} level=${check ? levelOfCheck(check) : failing ? "passing" : "unknown"}>${id} ${check?.Status}<//>`;
-    })}</span>`;
+    return html`
+      <span class="tags">
+        ${ids.map((id) => {
+          const check = failing?.find((it) => it.Node === session?.Node && it.CheckID === id);
+          return html`
+            <${Status} level=${check ? levelOfCheck(check) : failing ? "passing" : "unknown"}>${id} ${check?.Status}<//>
+          `;
+        })}
+      </span>
+    `;
   },
 });
 
@@ -76,14 +87,18 @@ export function Locks() {
     (row) => [row.Key, row.Session, row.session?.Name, row.session?.Node],
   );
   const idle = rows.filter((row) => !row.Key);
-  const Actions = (/** @type {HeldKey & {session?: Session}} */ { session, ...lock }) => html`<div class="actions">
-    ${lock.Key && offer("Release", ["key", lock.Key], () => release(lock), "danger")}
-    ${session && offer("End session", ["session", session.Node], () => destroy(session), "danger")}
-  </div>`;
+  const Actions = (/** @type {HeldKey & {session?: Session}} */ { session, ...lock }) => html`
+    <div class="actions">
+      ${lock.Key && offer("Release", ["key", lock.Key], () => release(lock), "danger")}
+      ${session && offer("End session", ["session", session.Node], () => destroy(session), "danger")}
+    </div>
+  `;
   const Key = (/** @type {HeldKey} */ row) => html`<a href=${linkToKey(row.Key)}>${row.Key}</a>`;
-  const empty = html`<${Empty} icon="locks" title="No locks are held" command="quorate lock jobs/nightly 'sleep 60'">
-    A lock is a key that a session holds.
-  <//>`;
+  const empty = html`
+    <${Empty} icon="locks" title="No locks are held" command="quorate lock jobs/nightly 'sleep 60'">
+      A lock is a key that a session holds.
+    <//>
+  `;
   return html`
     <${Heading} title="Locks" />
     <div class="toolbar"><${Search} label="Search keys, sessions and nodes" /></div>
@@ -98,9 +113,11 @@ export function Locks() {
     )}
     ${
       idle.length > 0 &&
-      html`<${Section} title="Other sessions">
-      ${table(idle, (row) => row.Session, { ...columns, Actions }, "sessions-page")}
-    <//>`
+      html`
+        <${Section} title="Other sessions">
+          ${table(idle, (row) => row.Session, { ...columns, Actions }, "sessions-page")}
+        <//>
+      `
     }
   `;
 }

@@ -73,7 +73,10 @@ function Cluster({ cluster, members }) {
   return html`
     <div class="tiles">
       <${Tile} label="Leader" value=${leader?.Name ?? "none"} note=${leader?.Address} />
-      ${leader && html`<${Tile} label="Term" value=${number(leader.LastTerm)} note="Log index ${number(leader.LastIndex)}" />`}
+      ${
+        leader &&
+        html`<${Tile} label="Term" value=${number(leader.LastTerm)} note="Log index ${number(leader.LastIndex)}" />`
+      }
       <${Tolerance} cluster=${cluster} />
     </div>
     ${table(servers, (server) => server.ID, {
@@ -93,15 +96,18 @@ function Cluster({ cluster, members }) {
 
 /** Only a leader knows the followers' progress. Gossip still knows who is alive.
  * @param {Member[]} members */
-const byGossip = (members) => html`<${Section} title="As this agent sees them">
-  ${table(members, (member) => member.Name, {
-    Server: (member) => member.Name,
-    Gossip: (it) =>
-      html`<${Status} level=${it.Status === ALIVE ? "passing" : "critical"}>${it.Status === ALIVE ? "alive" : "gone"}<//>`,
-    Address: (member) => code(member.Addr),
-    Version: (member) => member.Tags.quorate,
-  })}
-<//>`;
+const byGossip = (members) => html`
+  <${Section} title="As this agent sees them">
+    ${table(members, (member) => member.Name, {
+      Server: (member) => member.Name,
+      Gossip: (it) => html`
+        <${Status} level=${it.Status === ALIVE ? "passing" : "critical"}>${it.Status === ALIVE ? "alive" : "gone"}<//>
+      `,
+      Address: (member) => code(member.Addr),
+      Version: (member) => member.Tags.quorate,
+    })}
+  <//>
+`;
 
 export function Servers() {
   const { datacenter } = route.value;

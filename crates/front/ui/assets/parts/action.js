@@ -89,22 +89,31 @@ function Form({ action, showResult }) {
     }
   };
 
-  return html`<form onSubmit=${submit}>
-    ${action.text && html`<p>${action.text}</p>`}
-    ${fields.map(
-      ([name, field]) => html`
-      <${Input} field=${field} value=${values[name]} set=${(value) => setValues((old) => ({ ...old, [name]: value }))} />`,
-    )}
-    ${plan?.preview}
-    ${plan && html`<${Copyable} text=${plan.command ?? plan.calls.map(curl).join("\n")} />`}
-    <div role="alert">${(refusal || run.error) && html`<${Notice} level="critical">${refusal || run.error}<//>`}</div>
-    <footer>
-      <button type="button" onClick=${close}>${run.isBusy ? "Close" : "Cancel"}</button>
-      <button class="primary ${action.isDestructive ? "danger" : ""}" disabled=${!isReady}>
-        ${run.isBusy ? "Working…" : action.verb}
-      </button>
-    </footer>
-  </form>`;
+  return html`
+    <form onSubmit=${submit}>
+      ${action.text && html`<p>${action.text}</p>`}
+      ${fields.map(
+        ([name, field]) => html`
+          <${Input}
+            field=${field}
+            value=${values[name]}
+            set=${(value) => setValues((old) => ({ ...old, [name]: value }))}
+          />
+        `,
+      )}
+      ${plan?.preview}
+      ${plan && html`<${Copyable} text=${plan.command ?? plan.calls.map(curl).join("\n")} />`}
+      <div role="alert">
+        ${(refusal || run.error) && html`<${Notice} level="critical">${refusal || run.error}<//>`}
+      </div>
+      <footer>
+        <button type="button" onClick=${close}>${run.isBusy ? "Close" : "Cancel"}</button>
+        <button class="primary ${action.isDestructive ? "danger" : ""}" disabled=${!isReady}>
+          ${run.isBusy ? "Working…" : action.verb}
+        </button>
+      </footer>
+    </form>
+  `;
 }
 
 /** @param {{action: Action}} props */
@@ -117,14 +126,21 @@ function Dialog({ action }) {
     // This gives the focus back to the button that opened it.
     return () => element?.close();
   }, []);
-  return html`<dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${() => pending.value === action && close()}>
-    <h2 id="dialog-title">${action.title}</h2>
-    ${
-      result
-        ? html`<form method="dialog">${result}<footer><button type="button" onClick=${close}>Close</button></footer></form>`
-        : html`<${Form} action=${action} showResult=${showResult} />`
-    }
-  </dialog>`;
+  return html`
+    <dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${() => pending.value === action && close()}>
+      <h2 id="dialog-title">${action.title}</h2>
+      ${
+        result
+          ? html`
+              <form method="dialog">
+                ${result}
+                <footer><button type="button" onClick=${close}>Close</button></footer>
+              </form>
+            `
+          : html`<${Form} action=${action} showResult=${showResult} />`
+      }
+    </dialog>
+  `;
 }
 
 /** Where the dialog and the report of its success appear. */
@@ -136,6 +152,8 @@ export function Overlays() {
   }, [message]);
   return html`
     ${action && html`<${Dialog} key=${action} action=${action} />`}
-    <div role="status">${message.text && html`<div class="toast">${message.text}</div>`}</div>
+    <div role="status">
+      ${message.text && html`<div class="toast">${message.text}</div>`}
+    </div>
   `;
 }

@@ -39,8 +39,13 @@ export function Connection() {
 
   return (
     trouble &&
-    html`<${Notice} level="warning">
-    <p><strong role="alert">${trouble}.</strong> ${answeredAt && `The data is ${duration(Math.max(1000, Date.now() - freshAt))} old.`}</p>
-  <//>`
+    html`
+      <${Notice} level="warning">
+        <p>
+          <strong role="alert">${trouble}.</strong>
+          ${answeredAt && ` The data is ${duration(Math.max(1000, Date.now() - freshAt))} old.`}
+        </p>
+      <//>
+    `
   );
 }

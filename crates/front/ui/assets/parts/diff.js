@@ -63,11 +63,13 @@ function compare(before, after) {
 export function Diff({ before, after }) {
   const runs = useMemo(() => compare(before, after), [before, after]);
   if (before === after) return html`<p class="muted">The text is unchanged.</p>`;
-  return html`<pre class="output diff" tabindex="0">
+  return html`
+    <pre class="output diff" tabindex="0">
     ${runs.map(({ sign, lines }) =>
       sign === "…"
         ? html`<span class="muted">… ${count(lines.length, "unchanged line")}</span>`
         : html`<${sign === "+" ? "ins" : sign === "-" ? "del" : "span"}>${lines.join("\n")}<//>`,
     )}
-  </pre>`;
+  </pre>
+  `;
 }

@@ -9,14 +9,20 @@ function Several({ field: { label, options = [] }, value, set }) {
   const chosen = /** @type {string[]} */ (value);
   const toggle = (/** @type {string} */ id) =>
     set(chosen.includes(id) ? chosen.filter((it) => it !== id) : [...chosen, id]);
-  return html`<fieldset>
-    <legend>${label}</legend>
-    ${options.map(
-      ([id, name]) => html`
-      <label><input type="checkbox" checked=${chosen.includes(id)} onChange=${() => toggle(id)} />${name}</label>`,
-    )}
-    ${!options.length && html`<span class="muted">There are none.</span>`}
-  </fieldset>`;
+  return html`
+    <fieldset>
+      <legend>${label}</legend>
+      ${options.map(
+        ([id, name]) => html`
+          <label>
+            <input type="checkbox" checked=${chosen.includes(id)} onChange=${() => toggle(id)} />
+            ${name}
+          </label>
+        `,
+      )}
+      ${!options.length && html`<span class="muted">There are none.</span>`}
+    </fieldset>
+  `;
 }
 
 /** @param {Props} props */
@@ -28,7 +34,11 @@ function input({ field: { type, label, options = [], example }, value, set }) {
     case "lines":
       return html`<textarea rows="10" ...${typed} />`;
     case "one":
-      return html`<select ...${common}>${options.map(([id, name]) => html`<option value=${id}>${name}</option>`)}</select>`;
+      return html`
+        <select ...${common}>
+          ${options.map(([id, name]) => html`<option value=${id}>${name}</option>`)}
+        </select>
+      `;
     case "file":
       return html`<input type="file" onChange=${(event) => set(event.target.files[0])} />`;
     default:
@@ -40,4 +50,9 @@ function input({ field: { type, label, options = [], example }, value, set }) {
 export const Input = (props) =>
   props.field.type === "several"
     ? html`<${Several} ...${props} />`
-    : html`<label class="field"><span>${props.field.label}</span>${input(props)}</label>`;
+    : html`
+        <label class="field">
+          <span>${props.field.label}</span>
+          ${input(props)}
+        </label>
+      `;

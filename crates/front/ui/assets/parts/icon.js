@@ -35,5 +35,9 @@ export const Icon = ({ name }) =>
   html`<svg class="icon" viewBox="0 0 24 24" aria-hidden="true"><path d=${PATHS[name]} /></svg>`;
 
 /** @param {{level: Level, children?: View}} props */
-export const Status = ({ level, children }) =>
-  html`<span class="status ${level}"><${Icon} name=${level} />${children ?? level}</span>`;
+export const Status = ({ level, children }) => html`
+  <span class="status ${level}">
+    <${Icon} name=${level} />
+    ${children ?? level}
+  </span>
+`;

@@ -29,26 +29,55 @@ function DatacenterChoice() {
   /** @type {Live<string[]>} */
   const { data = [] } = useLive("catalog/datacenters", { dc: "" }, { everyMs: 5000 });
   const options = [...new Set([...data, datacenter, settings.Datacenter])].sort(byName).map((name) => [name, name]);
-  return html`<${Input} field=${{ label: "Datacenter", type: "one", options }} value=${datacenter}
-    set=${(name) => go(link(section, {}, name))} />`;
+  return html`
+    <${Input}
+      field=${{ label: "Datacenter", type: "one", options }}
+      value=${datacenter}
+      set=${(name) => go(link(section, {}, name))}
+    />
+  `;
 }
 
 /** @param {{groups: Page[][], current?: Page, children: View}} props */
 export function Sidebar({ groups, current, children }) {
   const [isOpen, setOpen] = useState(false);
   useEffect(() => setOpen(false), [route.value]);
-  const item = (/** @type {Page} */ page) => html`<li>
-    <a href=${link(page.section)} aria-current=${page === current && "page"}><${Icon} name=${page.title.toLowerCase()} />${page.title}</a>
-  </li>`;
-  return html`<header class="sidebar ${isOpen ? "open" : ""}">
-    <a class="skip" href="#main">Skip to content</a>
-    <div class="brand">
-      <a href=${link("")}><img src="${UI_ROOT.pathname}assets/icon.svg" alt="" width="28" height="28" />Quorate</a>
-      <span class="tag">${route.value.datacenter}</span>
-      <button aria-label="Menu" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}><${Icon} name="menu" /></button>
-    </div>
-    <${DatacenterChoice} />
-    <nav aria-label="Pages">${groups.map((group) => html`<ul>${group.map(item)}</ul>`)}</nav>
-    <div class="foot">${children}<${Theme} /><p class="muted clipped">${settings.NodeName} · ${settings.Version}</p></div>
-  </header>`;
+  const item = (/** @type {Page} */ page) => html`
+    <li>
+      <a href=${link(page.section)} aria-current=${page === current && "page"}>
+        <${Icon} name=${page.title.toLowerCase()} />
+        ${page.title}
+      </a>
+    </li>
+  `;
+  return html`
+    <header class="sidebar ${isOpen ? "open" : ""}">
+      <a class="skip" href="#main">Skip to content</a>
+      <div class="brand">
+        <a href=${link("")}>
+          <img src="${UI_ROOT.pathname}assets/icon.svg" alt="" width="28" height="28" />
+          Quorate
+        </a>
+        <span class="tag">${route.value.datacenter}</span>
+        <button aria-label="Menu" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>
+          <${Icon} name="menu" />
+        </button>
+      </div>
+      <${DatacenterChoice} />
+      <nav aria-label="Pages">
+        ${groups.map(
+          (group) => html`
+            <ul>
+              ${group.map(item)}
+            </ul>
+          `,
+        )}
+      </nav>
+      <div class="foot">
+        ${children}
+        <${Theme} />
+        <p class="muted clipped">${settings.NodeName} · ${settings.Version}</p>
+      </div>
+    </header>
+  `;
 }

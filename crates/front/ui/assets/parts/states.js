@@ -11,29 +11,50 @@ import { Copyable, Notice } from "./layout.js";
 export const loginLink = () => link("login", { next: location.pathname + location.search });
 
 /** @param {{icon: string, title: string, command?: string, children?: View}} props */
-export const Message = ({ icon, title, command, children }) => html`<div class="card message ${icon}">
-  <${Icon} name=${icon} />
-  <h2>${title}</h2>
-  ${children && html`<p>${children}</p>`}
-  ${command && html`<${Copyable} text=${command} />`}
-</div>`;
+export const Message = ({ icon, title, command, children }) => html`
+  <div class="card message ${icon}">
+    <${Icon} name=${icon} />
+    <h2>${title}</h2>
+    ${children && html`<p>${children}</p>`}
+    ${command && html`<${Copyable} text=${command} />`}
+  </div>
+`;
 
 /** With ACLs, lists leave out what is forbidden, and don't say so to a visitor without a token.
  * @param {Parameters<typeof Message>[0]} props */
-export const Empty = ({ children, ...rest }) => html`<${Message} ...${rest}>
-  ${children}
-  ${settings.ACLsEnabled && !token.value && html`<br />ACLs may hide some. <a href=${loginLink()}>Log in</a> to see more.`}
-<//>`;
+export const Empty = ({ children, ...rest }) => html`
+  <${Message} ...${rest}>
+    ${children}
+    ${
+      settings.ACLsEnabled &&
+      !token.value &&
+      html`
+        <br />
+        ACLs may hide some. <a href=${loginLink()}>Log in</a> to see more.
+      `
+    }
+  <//>
+`;
 
 /** @param {{error: NonNullable<Live<unknown>["error"]>}} props */
 function Failure({ error: { status, message } }) {
   if (status === 404) return html`<${Message} icon="search" title="Not found">${message}<//>`;
   if (status === 421) return html`<${Message} icon="servers" title="Open this page on a server">${message}<//>`;
   if (status !== 403)
-    return html`<${Message} icon="critical" title="Could not load this">${message}<br />Retrying…<//>`;
-  return html`<${Message} icon="locks" title="Access denied">
-    ${message}<br /><a href=${loginLink()}>${token.value ? "Use a different token" : "Log in"}</a>
-  <//>`;
+    return html`
+      <${Message} icon="critical" title="Could not load this">
+        ${message}
+        <br />
+        Retrying…
+      <//>
+    `;
+  return html`
+    <${Message} icon="locks" title="Access denied">
+      ${message}
+      <br />
+      <a href=${loginLink()}>${token.value ? "Use a different token" : "Log in"}</a>
+    <//>
+  `;
 }
 
 /** The view of some data, or what stands in for it.
@@ -44,11 +65,23 @@ function Failure({ error: { status, message } }) {
 export function loaded({ data, error, answeredAt = 0, headers }, view) {
   if (data === undefined && error) return html`<${Failure} error=${error} />`;
   if (data === undefined)
-    return html`<div class="card loading" role="status" aria-label="Loading"><i /><i /><i /></div>`;
+    return html`
+      <div class="card loading" role="status" aria-label="Loading">
+        <i />
+        <i />
+        <i />
+      </div>
+    `;
   return html`
-    ${error && html`<${Notice} level="warning">Last updated ${duration(Date.now() - answeredAt)} ago. ${error.message}<//>`}
+    ${
+      error &&
+      html`<${Notice} level="warning">Last updated ${duration(Date.now() - answeredAt)} ago. ${error.message}<//>`
+    }
     ${view(data)}
-    ${headers?.has("X-Consul-Results-Filtered-By-ACLs") && html`<p class="muted">ACLs hide some entries from this token.</p>`}
+    ${
+      headers?.has("X-Consul-Results-Filtered-By-ACLs") &&
+      html`<p class="muted">ACLs hide some entries from this token.</p>`
+    }
   `;
 }
 

@@ -22,11 +22,13 @@ export function paged(rows, view, name = "page") {
     ${view(rows.slice(start, end))}
     ${
       pages > 1 &&
-      html`<div class="pager">
-      <span class="muted">${number(start + 1)}–${number(end)} of ${number(rows.length)}</span>
-      <button disabled=${page === 1} onClick=${() => setParameters({ [name]: page - 1 })}>Previous</button>
-      <button disabled=${page === pages} onClick=${() => setParameters({ [name]: page + 1 })}>Next</button>
-    </div>`
+      html`
+        <div class="pager">
+          <span class="muted">${number(start + 1)}–${number(end)} of ${number(rows.length)}</span>
+          <button disabled=${page === 1} onClick=${() => setParameters({ [name]: page - 1 })}>Previous</button>
+          <button disabled=${page === pages} onClick=${() => setParameters({ [name]: page + 1 })}>Next</button>
+        </div>
+      `
     }
   `;
 }
@@ -43,31 +45,53 @@ export function table(rows, id, columns, pageParameter) {
   const names = Object.keys(columns);
   const cells = (/** @type {T} */ row) =>
     names.map((name) => html`<td data-label=${name}>${columns[name](row) || null}</td>`);
-  const view = (/** @type {T[]} */ shown) => html`<table class="card">
-    <thead><tr>${names.map((name) => html`<th data-label=${name}>${name}</th>`)}</tr></thead>
-    <tbody>${shown.map((row) => html`<tr key=${id(row)}>${cells(row)}</tr>`)}</tbody>
-  </table>`;
+  const view = (/** @type {T[]} */ shown) => html`
+    <table class="card">
+      <thead>
+        <tr>
+          ${names.map((name) => html`<th data-label=${name}>${name}</th>`)}
+        </tr>
+      </thead>
+      <tbody>
+        ${shown.map((row) => html`<tr key=${id(row)}>${cells(row)}</tr>`)}
+      </tbody>
+    </table>
+  `;
   return paged(rows, view, pageParameter);
 }
 
 /** @param {{label: string}} props */
-export const Search = ({ label }) => html`<label class="search">
-  <${Icon} name="search" />
-  <input type="search" aria-label=${label} placeholder=${label} value=${parameter("filter")}
-    onInput=${(event) => setParameters({ filter: event.target.value })} />
-  <kbd aria-hidden="true">/</kbd>
-</label>`;
+export const Search = ({ label }) => html`
+  <label class="search">
+    <${Icon} name="search" />
+    <input
+      type="search"
+      aria-label=${label}
+      placeholder=${label}
+      value=${parameter("filter")}
+      onInput=${(event) => setParameters({ filter: event.target.value })}
+    />
+    <kbd aria-hidden="true">/</kbd>
+  </label>
+`;
 
 /** Buttons that choose the value of a parameter.
  * @param {{name: string, choices: [value: string, label: View][]}} props */
-export const Choice = ({ name, choices }) => html`<div class="choice" role="group" aria-label=${name}>
-  ${choices.map(
-    ([value, label]) => html`
-    <button key=${value} aria-pressed=${parameter(name) === value} onClick=${() => setParameters({ [name]: value })}>
-      ${label}
-    </button>`,
-  )}
-</div>`;
+export const Choice = ({ name, choices }) => html`
+  <div class="choice" role="group" aria-label=${name}>
+    ${choices.map(
+      ([value, label]) => html`
+        <button
+          key=${value}
+          aria-pressed=${parameter(name) === value}
+          onClick=${() => setParameters({ [name]: value })}
+        >
+          ${label}
+        </button>
+      `,
+    )}
+  </div>
+`;
 
 /** A search field, and a button with a count for each status.
  * @param {{label: string, rows: {level: Level}[]}} props */
@@ -78,9 +102,12 @@ export function Filters({ label, rows }) {
     level,
     html`<${Status} level=${level}>${number(byLevel.get(level)?.length ?? 0)} ${level}<//>`,
   ]);
-  return html`<div class="toolbar">
-    <${Search} label=${label} /><${Choice} name="status" choices=${[["", `All ${number(rows.length)}`], ...choices]} />
-  </div>`;
+  return html`
+    <div class="toolbar">
+      <${Search} label=${label} />
+      <${Choice} name="status" choices=${[["", `All ${number(rows.length)}`], ...choices]} />
+    </div>
+  `;
 }
 
 /** The rows that `Search` and `Filters` select.

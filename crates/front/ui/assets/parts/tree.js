@@ -16,15 +16,28 @@ export function tree(items, parentOf, card, isCutOff) {
   const branch = (item) => {
     drawn.add(item);
     const below = (children.get(item.Name) ?? []).filter((child) => !drawn.has(child));
-    return html`<li key=${item.Name} class=${isCutOff(item) ? "broken" : ""}>
-      ${card(item)}${below.length > 0 && html`<ul>${below.map(branch)}</ul>`}
-    </li>`;
+    return html`
+      <li key=${item.Name} class=${isCutOff(item) ? "broken" : ""}>
+        ${card(item)}${
+          below.length > 0 &&
+          html`
+            <ul>
+              ${below.map(branch)}
+            </ul>
+          `
+        }
+      </li>
+    `;
   };
   const rootOf = (/** @type {T} */ item) => {
     for (const seen = new Set(); !seen.has(item); item = byName.get(parentOf(item) ?? "") ?? item) seen.add(item);
     return item;
   };
-  return html`<div class="canvas" tabindex="0">
-    <ul class="tree">${items.map((item) => !drawn.has(item) && branch(rootOf(item)))}</ul>
-  </div>`;
+  return html`
+    <div class="canvas" tabindex="0">
+      <ul class="tree">
+        ${items.map((item) => !drawn.has(item) && branch(rootOf(item)))}
+      </ul>
+    </div>
+  `;
 }

@@ -21,22 +21,31 @@ export function Access() {
   const [list, id] = route.value.rest;
   const kind = KINDS.find((it) => it.list === list) ?? KINDS[0];
   if (!settings.ACLsEnabled) {
-    return html`<${Heading} title="Access" />
+    return html`
+      <${Heading} title="Access" />
       <${Message} icon="access" title="ACLs are off" command='acl { enabled = true, default_policy = "deny" }'>
         Anybody who can reach an agent may do anything. To change that, add this to the configuration of every agent.
-      <//>`;
+      <//>
+    `;
   }
-  if (list === "explain") return html`<${Heading} title="Access" />${tabs(list)}<${Explain} />`;
+  if (list === "explain")
+    return html`
+      <${Heading} title="Access" />
+      ${tabs(list)}
+      <${Explain} />
+    `;
   return id && id !== "create" ? html`<${One} kind=${kind} id=${id} />` : html`<${All} kind=${kind} />`;
 }
 
 /** @param {string} current */
-const tabs = (current) => html`<nav class="tabs" aria-label="Access">
-  ${[...KINDS, { list: "explain", title: "Check a permission" }].map(
-    ({ list, title }) => html`
-    <a href=${link(`acls/${list}`)} aria-current=${list === current && "page"}>${title}</a>`,
-  )}
-</nav>`;
+const tabs = (current) => html`
+  <nav class="tabs" aria-label="Access">
+    ${[...KINDS, { list: "explain", title: "Check a permission" }].map(
+      ({ list, title }) =>
+        html`<a href=${link(`acls/${list}`)} aria-current=${list === current && "page"}>${title}</a>`,
+    )}
+  </nav>
+`;
 
 /** A hook: what the forms offer.
  * @returns {Grants | undefined} */
@@ -89,9 +98,13 @@ function All({ kind }) {
     )}
   `;
   return html`
-    <${Heading} title="Access">${grants && offer(`New ${nounOf(kind)}`, ["acl"], () => create(kind, grants), "primary")}<//>
+    <${Heading} title="Access">
+      ${grants && offer(`New ${nounOf(kind)}`, ["acl"], () => create(kind, grants), "primary")}
+    <//>
     ${tabs(kind.list)}
-    ${loaded(live, () => (rows.length ? list() : html`<${Message} icon="access" title="No ${kind.title.toLowerCase()} yet" />`))}
+    ${loaded(live, () =>
+      rows.length ? list() : html`<${Message} icon="access" title="No ${kind.title.toLowerCase()} yet" />`,
+    )}
   `;
 }
 
@@ -113,24 +126,33 @@ function details(object) {
   /** @type {(list: string, linked?: AclObject[]) => View} */
   const links = (list, linked) =>
     linked?.length &&
-    html`<span class="line">${linked.map((it) => html`<a href=${link(`acls/${list}/${it.ID}`)}>${it.Name}</a>`)}</span>`;
+    html`
+      <span class="line">
+        ${linked.map((it) => html`<a href=${link(`acls/${list}/${it.ID}`)}>${it.Name}</a>`)}
+      </span>
+    `;
   /** @type {(title: string, text: string) => View} */
-  const block = (title, text) =>
-    html`<${Section} title=${title}><div class="card value"><${Output} text=${text} /></div><//>`;
+  const block = (title, text) => html`
+    <${Section} title=${title}>
+      <div class="card value"><${Output} text=${text} /></div>
+    <//>
+  `;
   return html`
-    <${Facts} of=${[
-      ["Accessor ID", object.AccessorID && code(object.AccessorID)],
-      ["ID", object.ID && code(object.ID)],
-      ["Type", object.Type],
-      ["Description", object.Name && object.Description],
-      ["Policies", links("policies", object.Policies)],
-      ["Roles", links("roles", object.Roles)],
-      ["Identities", tags(identities(object))],
-      ["Valid in", object.Local ? "this datacenter only" : tags(object.Datacenters)],
-      ["Auth method", object.AuthMethod],
-      ["Created", object.CreateTime && time(object.CreateTime)],
-      ["Expires", object.ExpirationTime && time(object.ExpirationTime)],
-    ]} />
+    <${Facts}
+      of=${[
+        ["Accessor ID", object.AccessorID && code(object.AccessorID)],
+        ["ID", object.ID && code(object.ID)],
+        ["Type", object.Type],
+        ["Description", object.Name && object.Description],
+        ["Policies", links("policies", object.Policies)],
+        ["Roles", links("roles", object.Roles)],
+        ["Identities", tags(identities(object))],
+        ["Valid in", object.Local ? "this datacenter only" : tags(object.Datacenters)],
+        ["Auth method", object.AuthMethod],
+        ["Created", object.CreateTime && time(object.CreateTime)],
+        ["Expires", object.ExpirationTime && time(object.ExpirationTime)],
+      ]}
+    />
     ${object.Rules && block("Rules", object.Rules)}
     ${
       object.Config &&
@@ -150,7 +172,10 @@ function One({ kind, id }) {
   const [object, grants] = [live.data, useGrants()];
   return html`
     <${Heading} title=${object ? nameOf(object) : id} above=${[[kind.title, link(`acls/${kind.list}`)]]}>
-      ${object?.AccessorID && html`<a class="button" href=${link("acls/explain", { accessor: id })}>Check a permission</a>`}
+      ${
+        object?.AccessorID &&
+        html`<a class="button" href=${link("acls/explain", { accessor: id })}>Check a permission</a>`
+      }
       ${object && offer("Delete", ["acl"], () => erase(kind, object), "danger")}
       ${object && grants && offer("Edit", ["acl"], () => edit(kind, object, grants), "primary")}
     <//>

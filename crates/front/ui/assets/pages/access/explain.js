@@ -14,7 +14,11 @@ const UNNAMED = ["operator", "acl", "keyring"];
 
 /** @param {AclExplanation} explanation */
 const verdict = ({ Allowed, Reason, Rules }) => html`
-  <${Notice} level=${Allowed ? "passing" : "critical"}><p><strong>${Allowed ? "Allowed." : "Denied."}</strong> ${Reason}</p><//>
+  <${Notice} level=${Allowed ? "passing" : "critical"}>
+    <p>
+      <strong>${Allowed ? "Allowed." : "Denied."}</strong> ${Reason}
+    </p>
+  <//>
   ${
     Rules.length > 0 &&
     table(Rules, (row) => JSON.stringify(row), {
@@ -40,12 +44,14 @@ export function Explain() {
   const oneOf = (label, names) => ({ label, type: "one", options: names.map((it) => [it, it]) });
   const flags = accessor ? [`-accessor-id=${accessor}`] : [];
   return html`
-    <div class="card form"><div class="toolbar">
-      ${input("accessor", { label: "Token's accessor ID", example: "Your own token" })}
-      ${input("access", oneOf("Access", ["read", "write", "list"]), access)}
-      ${input("resource", oneOf("Resource", [...NAMED, ...UNNAMED]), resource)}
-      ${isNamed && input("on", { label: "Name" })}
-    </div></div>
+    <div class="card form">
+      <div class="toolbar">
+        ${input("accessor", { label: "Token's accessor ID", example: "Your own token" })}
+        ${input("access", oneOf("Access", ["read", "write", "list"]), access)}
+        ${input("resource", oneOf("Resource", [...NAMED, ...UNNAMED]), resource)}
+        ${isNamed && input("on", { label: "Name" })}
+      </div>
+    </div>
     ${loaded(live, verdict)}
     <${Copyable} text=${command("explain acl", flags, [access, resource, ...(isNamed ? [name] : [])])} />
   `;

@@ -88,11 +88,16 @@ export function Login() {
     <form class="card form narrow" onSubmit=${submit}>
       <${Input} field=${{ label: "Token", type: "password" }} value=${secret} set=${setSecret} />
       <p class="muted">The token is kept in this tab only, until you close it or log out.</p>
-      <div role="alert">${error && html`<${Notice} level="critical">${error}<//>`}</div>
+      <div role="alert">
+        ${error && html`<${Notice} level="critical">${error}<//>`}
+      </div>
       <button class="primary">Log in</button>
       ${methods.data?.map(
         ({ Name, DisplayName }) => html`
-        <button type="button" onClick=${() => startOidc(Name).catch(fail)}>Continue with ${DisplayName || Name}</button>`,
+          <button type="button" onClick=${() => startOidc(Name).catch(fail)}>
+            Continue with ${DisplayName || Name}
+          </button>
+        `,
       )}
     </form>
   `;
@@ -104,5 +109,8 @@ export function Account() {
   const { data, error } = useLive(token.value && "acl/token/self", {}, { everyMs: 10_000 });
   if (!token.value) return route.value.section !== "login" && html`<a class="button" href=${loginLink()}>Log in</a>`;
   const name = error?.status === 403 ? "The token is not valid here" : data?.Description || data?.AccessorID;
-  return html`<p class="muted clipped" title=${name}>${name}</p><button onClick=${logOut}>Log out</button>`;
+  return html`
+    <p class="muted clipped" title=${name}>${name}</p>
+    <button onClick=${logOut}>Log out</button>
+  `;
 }

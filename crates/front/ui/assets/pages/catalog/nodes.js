@@ -54,7 +54,10 @@ function AllNodes() {
     })}
   `;
   const empty = html`<${Empty} icon="nodes" title="No nodes">Each agent appears here when it joins.<//>`;
-  return html`<${Heading} title="Nodes" />${loaded(both(nodes, failing), () => (rows.length ? list() : empty))}`;
+  return html`
+    <${Heading} title="Nodes" />
+    ${loaded(both(nodes, failing), () => (rows.length ? list() : empty))}
+  `;
 }
 
 /** @param {{name: string}} props */
@@ -72,8 +75,12 @@ function RoundTrips({ name }) {
       (row) => row.name,
       {
         To: (row) => html`<a href=${linkTo("nodes", row.name)}>${row.name}</a>`,
-        Estimate: (row) =>
-          html`<span class="line"><meter aria-hidden="true" value=${row.ms / rows[0].ms || 0} />${duration(row.ms)}</span>`,
+        Estimate: (row) => html`
+          <span class="line">
+            <meter aria-hidden="true" value=${row.ms / rows[0].ms || 0} />
+            ${duration(row.ms)}
+          </span>
+        `,
       },
       "round-trips-page",
     );
@@ -103,19 +110,23 @@ function OneNode({ name }) {
   const live = useLive(`internal/ui/node/${name}`, {}, { blocking: true, missing: null });
   const status = live.data && html`<${Status} level=${levelOfNode(live.data.Checks ?? [])} />`;
   const details = (/** @type {NodeDetail} */ node) => html`
-    <${Facts} of=${[
-      ["Address", code(node.Address)],
-      ["ID", node.ID && code(node.ID)],
-      ["Metadata", metaTags(node.Meta)],
-      ["Sessions", html`<a href=${link("locks", { filter: name })}>Locks on this node</a>`],
-    ]} />
+    <${Facts}
+      of=${[
+        ["Address", code(node.Address)],
+        ["ID", node.ID && code(node.ID)],
+        ["Metadata", metaTags(node.Meta)],
+        ["Sessions", html`<a href=${link("locks", { filter: name })}>Locks on this node</a>`],
+      ]}
+    />
     <${Section} title="Instances">${instances(node)}<//>
     <${Checks} checks=${node.Checks ?? []} />
     <${Section} title="Round trips"><${RoundTrips} name=${name} /><//>
   `;
   const gone = html`<${Empty} icon="nodes" title="No such node">It is not in this datacenter's catalog.<//>`;
   return html`
-    <${Heading} title=${name} above=${[["Nodes", link("nodes")]]} status=${status}>${live.data && actionsFor(live.data)}<//>
+    <${Heading} title=${name} above=${[["Nodes", link("nodes")]]} status=${status}>
+      ${live.data && actionsFor(live.data)}
+    <//>
     ${loaded(live, (node) => (node ? details(node) : gone))}
   `;
 }

@@ -27,10 +27,14 @@ function checksMeter({ ChecksPassing: passing, ChecksWarning: warning, ChecksCri
   const total = passing + warning + critical;
   if (!total) return html`<span class="muted">none</span>`;
   const parts = Object.entries({ passing, warning, critical }).filter(([, share]) => share);
-  return html`<span class="line">
-    <span class="meter">${parts.map(([level, share]) => html`<i class=${level} style=${{ flexGrow: share }} />`)}</span>
-    ${number(passing)} of ${number(total)} pass
-  </span>`;
+  return html`
+    <span class="line">
+      <span class="meter">
+        ${parts.map(([level, share]) => html`<i class=${level} style=${{ flexGrow: share }} />`)}
+      </span>
+      ${number(passing)} of ${number(total)} pass
+    </span>
+  `;
 }
 
 function AllServices() {
@@ -51,10 +55,15 @@ function AllServices() {
       },
     )}
   `;
-  const empty = html`<${Empty} icon="services" title="No services" command="quorate services register -name=web -port=8080">
-    A service appears here as soon as it is registered.
-  <//>`;
-  return html`<${Heading} title="Services" />${loaded(both(services, failing), () => (rows.length ? list() : empty))}`;
+  const empty = html`
+    <${Empty} icon="services" title="No services" command="quorate services register -name=web -port=8080">
+      A service appears here as soon as it is registered.
+    <//>
+  `;
+  return html`
+    <${Heading} title="Services" />
+    ${loaded(both(services, failing), () => (rows.length ? list() : empty))}
+  `;
 }
 
 /** A hook: who is in DNS. That follows the instances' health, and otherwise only tokens and settings.
@@ -97,11 +106,13 @@ function OneService({ name }) {
   const { data: dns, error } = useDns(name, instances);
   const rows = useMemo(() => worstFirst((instances.data ?? []).map(instanceRow)), [instances.data]);
   const list = () => html`
-    <${Facts} of=${[
-      ["DNS name", dns ? code(dns.Name) : "…"],
-      ["Instances in DNS", dns && `${number(dns.Included)} of ${number(rows.length)}`],
-      ["Note", error?.message ?? dns?.Notes.join(" ")],
-    ]} />
+    <${Facts}
+      of=${[
+        ["DNS name", dns ? code(dns.Name) : "…"],
+        ["Instances in DNS", dns && `${number(dns.Included)} of ${number(rows.length)}`],
+        ["Note", error?.message ?? dns?.Notes.join(" ")],
+      ]}
+    />
     <${Filters} label="Search instances" rows=${rows} />
     ${table(
       matching(rows, (row) => [row.name, row.node, row.at, row.tags]),
@@ -112,8 +123,12 @@ function OneService({ name }) {
         Node: (row) => html`<a href=${linkTo("nodes", row.node)}>${row.node}</a>`,
         Address: (row) => code(row.at),
         Tags: (row) => tags(row.tags, 4),
-        "In DNS": (row) =>
-          html`<div>${dnsVerdict(dns, row.node, row.name)}<p class="muted">${shorten(row.output, 120)}</p></div>`,
+        "In DNS": (row) => html`
+          <div>
+            ${dnsVerdict(dns, row.node, row.name)}
+            <p class="muted">${shorten(row.output, 120)}</p>
+          </div>
+        `,
       },
     )}
     <${Copyable} text=${command("explain dns", [], [name])} />
@@ -121,7 +136,8 @@ function OneService({ name }) {
   const empty = html`<${Empty} icon="services" title="No instances">Nothing is registered under this name here.<//>`;
   return html`
     <${Heading} title=${name} above=${[["Services", link("services")]]}>
-      ${dashboardLink(name)}<a class="button" href=${link("datacenters", { service: name })}>In all datacenters</a>
+      ${dashboardLink(name)}
+      <a class="button" href=${link("datacenters", { service: name })}>In all datacenters</a>
     <//>
     ${loaded(instances, () => (rows.length ? list() : empty))}
   `;
@@ -140,25 +156,34 @@ function OneInstance({ name, nodeName, id }) {
   ];
   if (!node || !service) {
     const gone = html`<${Empty} icon="services" title="No such instance">It is not registered on ${nodeName}.<//>`;
-    return html`<${Heading} title=${id} above=${above} />${loaded(live, () => gone)}`;
+    return html`
+      <${Heading} title=${id} above=${above} />
+      ${loaded(live, () => gone)}
+    `;
   }
   const checks = (node.Checks ?? []).filter((check) => !check.ServiceID || check.ServiceID === id);
   return html`
-    <${Heading} title=${id} above=${above} status=${html`<${Status} level=${levelOfChecks(checks)} />`}>
+    <${Heading}
+      title=${id}
+      above=${above}
+      status=${html`<${Status} level=${levelOfChecks(checks)} />`}
+    >
       ${actionsFor(node, service)}
     <//>
     ${loaded(
       live,
       () => html`
-      <${Facts} of=${[
-        ["Node", html`<a href=${linkTo("nodes", node.Node)}>${node.Node}</a>`],
-        ["Address", code(address(service.Address || node.Address, service.Port))],
-        ["In DNS", dnsVerdict(dns.data, node.Node, id)],
-        ["Tags", tags(service.Tags)],
-        ["Metadata", metaTags(service.Meta)],
-      ]} />
-      <${Checks} checks=${checks} />
-    `,
+        <${Facts}
+          of=${[
+            ["Node", html`<a href=${linkTo("nodes", node.Node)}>${node.Node}</a>`],
+            ["Address", code(address(service.Address || node.Address, service.Port))],
+            ["In DNS", dnsVerdict(dns.data, node.Node, id)],
+            ["Tags", tags(service.Tags)],
+            ["Metadata", metaTags(service.Meta)],
+          ]}
+        />
+        <${Checks} checks=${checks} />
+      `,
     )}
   `;
 }

@@ -17,9 +17,14 @@ export const stateOf = ({ State }) => html`<${Status} level=${LEVELS[State] ?? "
 export const steps = ({ Steps, Error }) => html`
   <ol class="steps">
     ${Steps.map(
-      ({ Time, Text }) => html`<li>
-      <code class="muted" title=${Time}>+${((Date.parse(Time) - Date.parse(Steps[0].Time)) / 1000).toFixed(2)} s</code><span>${Text}</span>
-    </li>`,
+      ({ Time, Text }) => html`
+        <li>
+          <code class="muted" title=${Time}>
+            +${((Date.parse(Time) - Date.parse(Steps[0].Time)) / 1000).toFixed(2)} s
+          </code>
+          <span>${Text}</span>
+        </li>
+      `,
     )}
   </ol>
   ${Error && html`<${Notice} level="critical">${Error}<//>`}
@@ -29,7 +34,13 @@ export const steps = ({ Steps, Error }) => html`
 function Operation({ id }) {
   /** @type {Live<Progress>} */
   const live = useLive(`failover/operation/${id}`, {}, { everyMs: 300 });
-  return loaded(live, (operation) => html`<p role="status">${stateOf(operation)}</p>${steps(operation)}`);
+  return loaded(
+    live,
+    (operation) => html`
+      <p role="status">${stateOf(operation)}</p>
+      ${steps(operation)}
+    `,
+  );
 }
 
 /** @param {string} path
@@ -41,7 +52,12 @@ async function planned(path, query) {
   if (Refusal) throw new Error(Refusal);
   return {
     calls: [call("POST", path, { ...query, plan: ID })],
-    preview: html`<strong>${Name}</strong><ol>${Steps.map((step) => html`<li>${step}</li>`)}</ol>`,
+    preview: html`
+      <strong>${Name}</strong>
+      <ol>
+        ${Steps.map((step) => html`<li>${step}</li>`)}
+      </ol>
+    `,
     result: (operation) => html`<${Operation} id=${operation.ID} />`,
   };
 }

@@ -22,15 +22,19 @@ export function Databases() {
 /** @param {Failover} failover */
 function list({ Enabled, RecoveriesDisabled, Clusters }) {
   if (!Enabled) {
-    return html`<${Message} icon="databases" title="Failover is off">
-      Quorate can watch MySQL and MariaDB, and promote a replica when the primary dies.
-      ${" "}Add a ${code("failover")} block to the servers' configuration.
-    <//>`;
+    return html`
+      <${Message} icon="databases" title="Failover is off">
+        Quorate can watch MySQL and MariaDB, and promote a replica when the primary dies.
+        Add a ${code("failover")} block to the servers' configuration.
+      <//>
+    `;
   }
   if (!Clusters.length) {
-    return html`<${Message} icon="databases" title="No databases yet" command="quorate failover discover -i HOST:3306">
-      Name one server, and Quorate finds the rest of its cluster.
-    <//>`;
+    return html`
+      <${Message} icon="databases" title="No databases yet" command="quorate failover discover -i HOST:3306">
+        Name one server, and Quorate finds the rest of its cluster.
+      <//>
+    `;
   }
   const rows = Clusters.map((cluster) => ({ ...cluster, level: cluster.Status }));
   return html`
@@ -50,7 +54,10 @@ function list({ Enabled, RecoveriesDisabled, Clusters }) {
   `;
 }
 
-const AllClusters = () => html`<${Heading} title="Databases" />${loaded(useLive("failover/clusters"), list)}`;
+const AllClusters = () => html`
+  <${Heading} title="Databases" />
+  ${loaded(useLive("failover/clusters"), list)}
+`;
 
 /** @param {{alias: string}} props */
 function OneCluster({ alias }) {
@@ -60,21 +67,29 @@ function OneCluster({ alias }) {
   const recoveryLink = (/** @type {number | null} */ recovery) =>
     recovery !== null && html`<a href=${linkTo("databases", alias, { recovery })}>See recovery ${recovery}</a>`;
   return html`
-    <${Heading} title=${alias} above=${[["Databases", link("databases")]]} status=${data && html`<${Status} level=${data.Status} />`}>
+    <${Heading}
+      title=${alias}
+      above=${[["Databases", link("databases")]]}
+      status=${data && html`<${Status} level=${data.Status} />`}
+    >
       ${data && offer("Take over", ["operator"], () => takeover(data))}
     <//>
     ${loaded(
       live,
       (cluster) => html`
-      ${cluster.Findings.map((it) => html`<${Notice} level=${it.Severity}>${it.Text}${recoveryLink(it.Recovery)}<//>`)}
-      <${Facts} of=${[
-        ["Primary", cluster.Primary],
-        ["Successor if it died now", cluster.Successor ?? cluster.NoSuccessorReason],
-        ["Recovering", recoveryLink(cluster.ActiveRecovery)],
-      ]} />
-      <${Topology} cluster=${cluster} />
-      <${Section} title="Recoveries"><${Recoveries} cluster=${alias} /><//>
-    `,
+        ${cluster.Findings.map(
+          (it) => html`<${Notice} level=${it.Severity}>${it.Text}${recoveryLink(it.Recovery)}<//>`,
+        )}
+        <${Facts}
+          of=${[
+            ["Primary", cluster.Primary],
+            ["Successor if it died now", cluster.Successor ?? cluster.NoSuccessorReason],
+            ["Recovering", recoveryLink(cluster.ActiveRecovery)],
+          ]}
+        />
+        <${Topology} cluster=${cluster} />
+        <${Section} title="Recoveries"><${Recoveries} cluster=${alias} /><//>
+      `,
     )}
   `;
 }

@@ -37,7 +37,10 @@ export function Recoveries({ cluster }) {
         To: (row) => row.Successor,
         Actions: acknowledgeButton,
       })}
-      ${rows.length === LISTED_MAX && html`<a href=${linkTo("databases", cluster, { before: rows.at(-1)?.ID })}>Older recoveries</a>`}
+      ${
+        rows.length === LISTED_MAX &&
+        html`<a href=${linkTo("databases", cluster, { before: rows.at(-1)?.ID })}>Older recoveries</a>`
+      }
     `;
   });
 }
@@ -45,29 +48,33 @@ export function Recoveries({ cluster }) {
 /** @param {Recovery} recovery */
 const details = (recovery) => html`
   <p>${recovery.Description}</p>
-  <${Facts} of=${[
-    ["Kind", recovery.Kind],
-    ["From", recovery.Failed],
-    ["To", recovery.Successor],
-    ["Started", time(recovery.Started)],
-    ["Took", recovery.Ended && duration(Date.parse(recovery.Ended) - Date.parse(recovery.Started))],
-    ["Lost transactions", String(recovery.LostTransactions ?? "unknown")],
-    ["Lost replicas", tags(recovery.LostReplicas)],
-    ["Requested by", recovery.RequestedBy],
-    [
-      "Acknowledged",
-      recovery.Acknowledgement && `${recovery.Acknowledgement.Comment} (${recovery.Acknowledgement.By})`,
-    ],
-  ]} />
+  <${Facts}
+    of=${[
+      ["Kind", recovery.Kind],
+      ["From", recovery.Failed],
+      ["To", recovery.Successor],
+      ["Started", time(recovery.Started)],
+      ["Took", recovery.Ended && duration(Date.parse(recovery.Ended) - Date.parse(recovery.Started))],
+      ["Lost transactions", String(recovery.LostTransactions ?? "unknown")],
+      ["Lost replicas", tags(recovery.LostReplicas)],
+      ["Requested by", recovery.RequestedBy],
+      [
+        "Acknowledged",
+        recovery.Acknowledgement && `${recovery.Acknowledgement.Comment} (${recovery.Acknowledgement.By})`,
+      ],
+    ]}
+  />
   ${
     recovery.Votes.length > 0 &&
-    html`<${Section} title="Votes">
-    ${table(recovery.Votes, (row) => row.Observer, {
-      Observer: (row) => row.Observer,
-      Vote: (row) => html`<${Status} level=${VOTES[row.Vote] ?? "unknown"}>${row.Vote}<//>`,
-      Probe: (row) => row.Text,
-    })}
-  <//>`
+    html`
+      <${Section} title="Votes">
+        ${table(recovery.Votes, (row) => row.Observer, {
+          Observer: (row) => row.Observer,
+          Vote: (row) => html`<${Status} level=${VOTES[row.Vote] ?? "unknown"}>${row.Vote}<//>`,
+          Probe: (row) => row.Text,
+        })}
+      <//>
+    `
   }
   <${Section} title="Steps"><div class="card form">${steps(recovery)}</div><//>
 `;

@@ -18,7 +18,10 @@ function summary(server) {
   const traits = [server.Version?.replace(/(-MariaDB)?-.*/, "$1"), server.Datacenter, server.SemiSync && "semi-sync"];
   const errors = [server.Error, ...server.Channels.flatMap((it) => [it.ReceiverError, it.ApplierError])];
   return html`
-    <div class="line"><strong>${server.Name}</strong><${Status} level=${server.Status}>${server.Reachability}<//></div>
+    <div class="line">
+      <strong>${server.Name}</strong>
+      <${Status} level=${server.Status}>${server.Reachability}<//>
+    </div>
     <div class="tags">
       <span class="tag ${server.Role === "primary" ? "accent" : ""}">${server.Role}</span>
       ${ReadOnly !== null && tags([ReadOnly ? "read-only" : "writable"])}
@@ -52,17 +55,32 @@ export function Topology({ cluster: { Servers, Primary } }) {
       event.preventDefault();
       if (dragged) propose(move(dragged.Name, [server.Name]));
     };
-    return html`<div class="card vertex ${server.Status} ${isTarget ? "target" : ""}" role="group" aria-label=${server.Name}
-      draggable=${isMovable} onDragStart=${isMovable ? start : undefined} onDragEnd=${() => setDragged(undefined)}
-      onDragEnter=${accept} onDragOver=${accept} onDrop=${drop}>
-      ${summary(server)}
-      ${isMovable && html`<button onClick=${() => propose(move(server.Name, targetsOf(server)))}>Move</button>`}
-    </div>`;
+    return html`
+      <div
+        class="card vertex ${server.Status} ${isTarget ? "target" : ""}"
+        role="group"
+        aria-label=${server.Name}
+        draggable=${isMovable}
+        onDragStart=${isMovable ? start : undefined}
+        onDragEnd=${() => setDragged(undefined)}
+        onDragEnter=${accept}
+        onDragOver=${accept}
+        onDrop=${drop}
+      >
+        ${summary(server)}
+        ${isMovable && html`<button onClick=${() => propose(move(server.Name, targetsOf(server)))}>Move</button>`}
+      </div>
+    `;
   };
 
   const primaryFirst = Servers.toSorted((a, b) => Number(b.Name === Primary) - Number(a.Name === Primary));
   return html`
     ${tree(primaryFirst, (server) => server.Source, card, isCutOff)}
-    ${mayMove && html`<p class="muted">Drag a replica onto its new source, or use Move. You see the plan before anything changes.</p>`}
+    ${
+      mayMove &&
+      html`
+        <p class="muted">Drag a replica onto its new source, or use Move. You see the plan before anything changes.</p>
+      `
+    }
   `;
 }

@@ -23,11 +23,18 @@ import { ofActors, ofChecks, ofDatabases, ofDatacenters, ofGrids, ofServers } fr
 const SERVICES_SHOWN_MAX = 24;
 
 /** @param {Problem} problem */
-const line = ({ level, name, detail, href }) => html`<li><a class="problem" href=${href}>
-  <${Status} level=${level} />
-  <span><strong>${name}</strong><span class="muted">${shorten(detail, 200)}</span></span>
-  <${Icon} name="next" />
-</a></li>`;
+const line = ({ level, name, detail, href }) => html`
+  <li>
+    <a class="problem" href=${href}>
+      <${Status} level=${level} />
+      <span>
+        <strong>${name}</strong>
+        <span class="muted">${shorten(detail, 200)}</span>
+      </span>
+      <${Icon} name="next" />
+    </a>
+  </li>
+`;
 
 /** @param {{parts: Part[]}} props */
 function Problems({ parts }) {
@@ -47,16 +54,28 @@ function Problems({ parts }) {
   const calm = isPartial
     ? html`<${Empty} icon="unknown" title="No problems in what could be checked" />`
     : html`<${Empty} icon="passing" title="All is well">No check fails, and every server is healthy.<//>`;
-  const list = paged(worstFirst(found), (shown) => html`<ul class="card list">${shown.map(line)}</ul>`);
-  return html`<${Section} title=${found.length ? count(found.length, "problem") : "Problems"}>
-    ${found.length ? list : loaded(isLoading ? {} : { data: true }, () => calm)}
-    ${
-      unchecked.length > 0 &&
-      html`<p class="line muted">
-      Could not check:${unchecked.map(({ section }) => html`<a href=${link(section)}>${section}</a>`)}
-    </p>`
-    }
-  <//>`;
+  const list = paged(
+    worstFirst(found),
+    (shown) => html`
+      <ul class="card list">
+        ${shown.map(line)}
+      </ul>
+    `,
+  );
+  return html`
+    <${Section} title=${found.length ? count(found.length, "problem") : "Problems"}>
+      ${found.length ? list : loaded(isLoading ? {} : { data: true }, () => calm)}
+      ${
+        unchecked.length > 0 &&
+        html`
+          <p class="line muted">
+            Could not
+            check:${unchecked.map(({ section }) => html`<a href=${link(section)}>${section}</a>`)}
+          </p>
+        `
+      }
+    <//>
+  `;
 }
 
 /** @param {string} label
@@ -74,17 +93,26 @@ function tile(label, section, levels) {
 /** @param {ReturnType<typeof rateServices>} services */
 function mosaic(services) {
   const instances = count(sum(services.map((it) => it.InstanceCount)), "instance");
-  return html`<${Section} title="Services" actions=${html`<a href=${link("services")}>All ${instances}</a>`}>
-    <div class="mosaic">
-      ${services.slice(0, SERVICES_SHOWN_MAX).map(
-        ({ name, level, InstanceCount }) => html`
-        <a key=${name} class="card" href=${linkTo("services", name)}>
-          <strong class="clipped">${name}</strong>
-          <span class="line"><${Status} level=${level} /><span class="muted">${count(InstanceCount, "instance")}</span></span>
-        </a>`,
-      )}
-    </div>
-  <//>`;
+  return html`
+    <${Section}
+      title="Services"
+      actions=${html`<a href=${link("services")}>All ${instances}</a>`}
+    >
+      <div class="mosaic">
+        ${services.slice(0, SERVICES_SHOWN_MAX).map(
+          ({ name, level, InstanceCount }) => html`
+            <a key=${name} class="card" href=${linkTo("services", name)}>
+              <strong class="clipped">${name}</strong>
+              <span class="line">
+                <${Status} level=${level} />
+                <span class="muted">${count(InstanceCount, "instance")}</span>
+              </span>
+            </a>
+          `,
+        )}
+      </div>
+    <//>
+  `;
 }
 
 export function Home() {
@@ -113,19 +141,24 @@ export function Home() {
     ${loaded(
       failing,
       () => html`
-      <div class="tiles">
-        ${servers.data && !servers.error && !isLeaderless && html`<${Tolerance} cluster=${servers.data} href=${link("servers")} />`}
-        ${tile(
-          "Services",
-          "services",
-          services.map((it) => it.level),
-        )}
-        ${tile("Datacenters", "datacenters", federation.data?.Datacenters.map(levelOfLink) ?? [])}
-        ${tile("Databases", "databases", failover.data?.Clusters.map((it) => it.Status) ?? [])}
-      </div>
-      <${Problems} parts=${parts} />
-      ${services.length > 0 && mosaic(services)}
-    `,
+        <div class="tiles">
+          ${
+            servers.data &&
+            !servers.error &&
+            !isLeaderless &&
+            html`<${Tolerance} cluster=${servers.data} href=${link("servers")} />`
+          }
+          ${tile(
+            "Services",
+            "services",
+            services.map((it) => it.level),
+          )}
+          ${tile("Datacenters", "datacenters", federation.data?.Datacenters.map(levelOfLink) ?? [])}
+          ${tile("Databases", "databases", failover.data?.Clusters.map((it) => it.Status) ?? [])}
+        </div>
+        <${Problems} parts=${parts} />
+        ${services.length > 0 && mosaic(services)}
+      `,
     )}
   `;
 }

@@ -62,9 +62,12 @@ function planMany(changes) {
     <${Output} text=${lines.join("\n") + (changes.length > LISTED_MAX ? "\n…" : "")} />
     ${
       calls.length > 1 &&
-      html`<${Notice} level="warning">
-      This is too much for one transaction, and takes ${calls.length} requests. If one fails, the earlier ones stay in effect.
-    <//>`
+      html`
+        <${Notice} level="warning">
+          This is too much for one transaction, and takes ${calls.length} requests. If one fails, the earlier ones stay
+          in effect.
+        <//>
+      `
     }
   `;
   return { calls, preview };

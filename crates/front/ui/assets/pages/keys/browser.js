@@ -57,13 +57,18 @@ function Listing({ folder }) {
   }, [live.data, isFlat]);
   const Name = (/** @type {string} */ name) => {
     const isFolder = !isFlat && name.endsWith("/") && name !== folder;
-    return html`<a class="entry" href=${isFolder ? linkToFolder(name) : linkToKey(name)}>
-      <${Icon} name=${isFolder ? "folder" : "file"} />${name.slice(folder.length) || "(the folder's own key)"}
-    </a>`;
+    return html`
+      <a class="entry" href=${isFolder ? linkToFolder(name) : linkToKey(name)}>
+        <${Icon} name=${isFolder ? "folder" : "file"} />
+        ${name.slice(folder.length) || "(the folder's own key)"}
+      </a>
+    `;
   };
-  const empty = html`<${Empty} icon="keys" title="No keys here" command="quorate kv put config/greeting hello">
-    Create a key, or import a file.
-  <//>`;
+  const empty = html`
+    <${Empty} icon="keys" title="No keys here" command="quorate kv put config/greeting hello">
+      Create a key, or import a file.
+    <//>
+  `;
   return loaded(live, () => (names.length ? table(names, String, { Name }) : empty));
 }
 
@@ -74,17 +79,19 @@ function Matches({ folder, search }) {
   return loaded(
     live,
     ({ Matches, Truncated }) => html`
-    ${
-      Truncated &&
-      html`<${Notice} level="warning">
-      The search stopped after ${count(Matches.length, "match", "matches")}. Type more, or search in a folder.
-    <//>`
-    }
-    ${table(Matches, (row) => row.Key, {
-      Name: (row) => html`<a href=${linkToKey(row.Key)}>${row.Key}</a>`,
-      "In the value": (row) => row.Excerpt && code(row.Excerpt),
-    })}
-  `,
+      ${
+        Truncated &&
+        html`
+          <${Notice} level="warning">
+            The search stopped after ${count(Matches.length, "match", "matches")}. Type more, or search in a folder.
+          <//>
+        `
+      }
+      ${table(Matches, (row) => row.Key, {
+        Name: (row) => html`<a href=${linkToKey(row.Key)}>${row.Key}</a>`,
+        "In the value": (row) => row.Excerpt && code(row.Excerpt),
+      })}
+    `,
   );
 }
 
@@ -106,10 +113,14 @@ function Folder({ folder }) {
       ${offer("New key", undefined, () => create(folder), "primary")}
     <//>
     <div class="toolbar">
-      <${Search} label="Search names and values" /><${Choice} name="view" choices=${[
-        ["", "Tree"],
-        ["flat", "Flat"],
-      ]} />
+      <${Search} label="Search names and values" />
+      <${Choice}
+        name="view"
+        choices=${[
+          ["", "Tree"],
+          ["flat", "Flat"],
+        ]}
+      />
     </div>
     ${search ? html`<${Matches} folder=${folder} search=${search} />` : html`<${Listing} folder=${folder} />`}
   `;

@@ -77,22 +77,30 @@ function Editor({ draft, setDraft, current }) {
     <div role="alert">
       ${
         current?.ModifyIndex !== draft.base.ModifyIndex &&
-        html`<${Notice} level="warning">
-        <strong>Somebody ${current ? "changed" : "deleted"} this key while you were editing.</strong>${theirs}
-      <//>`
+        html`
+          <${Notice} level="warning">
+            <strong>Somebody ${current ? "changed" : "deleted"} this key while you were editing.</strong>
+            ${theirs}
+          <//>
+        `
       }
       ${error && html`<${Notice} level="critical">${error}<//>`}
     </div>
     <div class="card form editor">
-      <${Input} field=${{ label: draft.isHex ? "Value (hex)" : "Value", type: "lines" }} value=${draft.text}
-        set=${(text) => setDraft({ ...draft, text })} />
+      <${Input}
+        field=${{ label: draft.isHex ? "Value (hex)" : "Value", type: "lines" }}
+        value=${draft.text}
+        set=${(text) => setDraft({ ...draft, text })}
+      />
       <div class="toolbar">
         <${Input} field=${{ label: "Flags" }} value=${draft.flags} set=${(flags) => setDraft({ ...draft, flags })} />
-        <${Input} field=${{ label: "Replace with a file", type: "file" }}
+        <${Input}
+          field=${{ label: "Replace with a file", type: "file" }}
           set=${(file) =>
             load(file)
               .then(() => "", messageOf)
-              .then(setError)} />
+              .then(setError)}
+        />
       </div>
       <footer>
         <button onClick=${() => setDraft()}>Discard</button>
@@ -108,14 +116,20 @@ function Value({ entry }) {
   const { text, isHex } = useMemo(() => editable(bytes), [bytes]);
   const saveFile = html`<button onClick=${() => download(entry.Key.slice(parentOf(entry.Key).length), bytes)}>Download</button>`;
   return html`
-    <${Facts} of=${[
-      ["Size", count(bytes.length, "byte")],
-      ["Flags", entry.Flags],
-      ["Modify index", String(entry.ModifyIndex)],
-      ["Locked by", entry.Session && html`<a href=${link("locks", { filter: entry.Session })}>${entry.Session}</a>`],
-    ]} />
+    <${Facts}
+      of=${[
+        ["Size", count(bytes.length, "byte")],
+        ["Flags", entry.Flags],
+        ["Modify index", String(entry.ModifyIndex)],
+        ["Locked by", entry.Session && html`<a href=${link("locks", { filter: entry.Session })}>${entry.Session}</a>`],
+      ]}
+    />
     <${Section} title=${isHex ? "Value (hex)" : "Value"} actions=${saveFile}>
-      ${text ? html`<div class="card value"><${Output} text=${text} /></div>` : html`<p class="muted">The value is empty.</p>`}
+      ${
+        text
+          ? html`<div class="card value"><${Output} text=${text} /></div>`
+          : html`<p class="muted">The value is empty.</p>`
+      }
     <//>
   `;
 }
@@ -131,8 +145,13 @@ export function OneKey({ name, above }) {
     ${offer("Copy", undefined, () => transfer("Copy", { name, entry }))}
     ${offer("Move", needs, () => transfer("Move", { name, entry }))}
     ${offer("Delete", needs, () => erase({ name, entry }), "danger")}
-    <${Button} kind="primary" needs=${needs}
-      onClick=${() => setDraft({ base: entry, flags: entry.Flags, ...editable(fromBase64(entry.Value)) })}>Edit<//>
+    <${Button}
+      kind="primary"
+      needs=${needs}
+      onClick=${() => setDraft({ base: entry, flags: entry.Flags, ...editable(fromBase64(entry.Value)) })}
+    >
+      Edit
+    <//>
   `;
   return html`
     <${Heading} title=${name.slice(parentOf(name).length)} above=${above}>
