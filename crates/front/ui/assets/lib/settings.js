@@ -5,5 +5,6 @@ export const settings = JSON.parse(
   document.querySelector("meta[name=quorate-settings]")?.getAttribute("content") ?? "",
 );
 
-export const UI_ROOT = new URL("../../", import.meta.url);
+// A bookmark may have a proxy's user and password, which `fetch` refuses.
+export const UI_ROOT = new URL(new URL("../../", import.meta.url).pathname, location.origin);
 export const API_ROOT = new URL(settings.API, UI_ROOT);

@@ -90,7 +90,12 @@ function details(cluster) {
       evicted.length > 0 &&
       html`
         <${Section} title="Evicted members">
-          ${table(evicted, (row) => row.id, { Member: (row) => code(row.name), Reason: (row) => row.reason }, "evicted-page")}
+          ${table(
+            evicted,
+            (row) => row.id,
+            { Member: (row) => code(row.name), Reason: (row) => row.reason },
+            "evicted-page",
+          )}
         <//>
       `
     }

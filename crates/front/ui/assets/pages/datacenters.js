@@ -109,7 +109,7 @@ export function Datacenters() {
   `;
   return html`
     <${Heading} title="Datacenters" />
-    ${loaded(live, (federation) => (federation.Datacenters.length > 1 ? [links(federation), replication(federation)] : alone))}
+    ${loaded(live, (it) => (it.Datacenters.length > 1 ? [links(it), replication(it)] : alone))}
     <${Section} title="One service in all datacenters">
       <div class="toolbar">
         <${Input}

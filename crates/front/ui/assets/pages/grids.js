@@ -22,6 +22,7 @@ const LEVELS = {
   "in place": "passing",
   stalled: "critical",
   stopped: "unknown",
+  unknown: "unknown",
   alive: "passing",
   missing: "critical",
   none: "passing",

@@ -19,7 +19,7 @@ import { transaction } from "./keys/requests.js";
  * @returns {Action} */
 const release = ({ Key, Session }) => ({
   title: `Release ${Key}`,
-  text: "Others can take the lock at once, perhaps before the holder notices and stops. The value and the session stay.",
+  text: "Others can take the lock at once, perhaps before the holder notices. The value and the session stay.",
   verb: "Release",
   success: "Lock released",
   isDestructive: true,

@@ -3,7 +3,8 @@
 import { html, useEffect, useRef, useState } from "../lib/view.js";
 import { Icon } from "./icon.js";
 
-/** @param {{title: string, above?: [string, string][], status?: View, children?: View}} props The children are actions. */
+/** The children are its actions.
+ * @param {{title: string, above?: [string, string][], status?: View, children?: View}} props */
 export function Heading({ title, above = [], status, children }) {
   useEffect(() => void (document.title = `${title} · Quorate`), [title]);
   return html`

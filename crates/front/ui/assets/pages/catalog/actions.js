@@ -25,7 +25,7 @@ function startMaintenance({ Node, Address }, service) {
   const CheckID = service ? `_operator_maintenance:${service.ID}` : "_operator_maintenance";
   return {
     title: `Put ${service?.ID ?? Node} into maintenance`,
-    text: `${service ? "This instance leaves" : "All instances on this node leave"} DNS and the lists of healthy instances.`,
+    text: `${service ? "This instance leaves" : "All its instances leave"} DNS and the lists of healthy instances.`,
     verb: "Start maintenance",
     success: "Maintenance started",
     isDestructive: true,
@@ -90,7 +90,7 @@ function deregister(node, service) {
  * @returns {Action} */
 const forceLeave = ({ Node }) => ({
   title: `Force ${Node} to leave`,
-  text: "The cluster stops trying to reach this failed agent, and removes its node and services. It can join again later.",
+  text: "The cluster stops trying to reach this failed agent, and removes its node and services. It can rejoin.",
   verb: "Force leave",
   success: "Marked as left",
   isDestructive: true,

@@ -1,4 +1,4 @@
-// Moving a replica, a takeover, and acknowledging a recovery. The leader makes the plans, and runs only a confirmed one.
+// Moving a replica, a takeover, and acknowledging a recovery. The leader plans, and runs only a confirmed plan.
 
 import { call, perform } from "../../lib/api.js";
 import { useLive } from "../../lib/live.js";

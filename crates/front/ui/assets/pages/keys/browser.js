@@ -3,8 +3,9 @@
 import { count } from "../../lib/format.js";
 import { useLive, useSettled } from "../../lib/live.js";
 import { linkToFolder, linkToKey, parameter, route } from "../../lib/router.js";
-import { html, useMemo } from "../../lib/view.js";
+import { html, useMemo, useState } from "../../lib/view.js";
 import { offer } from "../../parts/action.js";
+import { Input } from "../../parts/field.js";
 import { Icon } from "../../parts/icon.js";
 import { Heading, Notice, code } from "../../parts/layout.js";
 import { Empty, loaded } from "../../parts/states.js";
@@ -69,7 +70,22 @@ function Listing({ folder }) {
       Create a key, or import a file.
     <//>
   `;
-  return loaded(live, () => (names.length ? table(names, String, { Name }) : empty));
+  return html`
+    ${loaded(live, () => (names.length ? table(names, String, { Name }) : empty))}
+    ${live.error?.status === 403 && html`<${OpenFolder} start=${folder} />`}
+  `;
+}
+
+/** With `enable_key_list_policy`, a token may list a folder but none of those above it.
+ * @param {{start: string}} props */
+function OpenFolder({ start }) {
+  const [folder, setFolder] = useState(start);
+  return html`
+    <div class="card form narrow">
+      <${Input} field=${{ label: "A folder that you may list" }} value=${folder} set=${setFolder} />
+      <a class="button" href=${linkToFolder(folder)}>Open</a>
+    </div>
+  `;
 }
 
 /** @param {{folder: string, search: string}} props */

@@ -114,7 +114,8 @@ function Editor({ draft, setDraft, current }) {
 function Value({ entry }) {
   const bytes = useMemo(() => fromBase64(entry.Value), [entry]);
   const { text, isHex } = useMemo(() => editable(bytes), [bytes]);
-  const saveFile = html`<button onClick=${() => download(entry.Key.slice(parentOf(entry.Key).length), bytes)}>Download</button>`;
+  const fileName = entry.Key.slice(parentOf(entry.Key).length);
+  const saveFile = html`<button onClick=${() => download(fileName, bytes)}>Download</button>`;
   return html`
     <${Facts}
       of=${[

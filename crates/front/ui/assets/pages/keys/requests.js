@@ -12,7 +12,7 @@ import { fitsInPath } from "../../lib/router.js";
 const OPERATIONS_MAX = 128;
 const BYTES_MAX = 500_000;
 
-/** @typedef {{Verb: string, Key: string, Index?: number, Value?: string | null, Flags?: string, Session?: string}} Operation */
+/** @typedef {{Verb: string, Key: string, Index?: number} & Partial<Entry>} Operation */
 
 /** @param {Operation[]} operations */
 const encode = (operations) => keysToJson(operations.map((KV) => ({ KV })));
