@@ -83,6 +83,7 @@ impl Filled {
         manage(&agent, "PUT", "/v1/coordinate/update", Self::coordinate());
         let id = |answer: Value| answer["ID"].as_str().unwrap().to_owned();
         let session = id(manage(&agent, "PUT", "/v1/session/create", json!({})));
+        manage(&agent, "PUT", &format!("/v1/kv/quorate-grid/{NAME}/descriptor?acquire={session}"), Value::Null);
         let query = id(manage(&agent, "POST", "/v1/query", Self::query()));
         Self { agent, session, query }
     }
@@ -105,6 +106,8 @@ impl Filled {
         let rest = match pattern {
             "/v1/session/destroy/" | "/v1/session/info/" | "/v1/session/renew/" => &self.session,
             "/v1/query/" => &self.query,
+            "/v1/search/kv" => "?q=ebr",
+            "/v1/acl/explain" => "?resource=key&access=read&accessor=00000000-0000-0000-0000-000000000002",
             "/v1/health/state/" => "any",
             "/v1/operator/datacenters/accept" => "?acls",
             "/v1/operator/datacenters/merge/" => ID,
@@ -132,6 +135,11 @@ impl Filled {
     }
 }
 
+/// How often an answer repeats the name that was asked for.
+fn echoes(pattern: &str) -> usize {
+    usize::from(matches!(pattern, "/v1/query/*/execute" | "/v1/explain/dns/"))
+}
+
 #[test]
 fn each_route_holds_to_the_right_that_it_states() {
     let filled = Filled::start();
@@ -152,9 +160,7 @@ fn each_route_holds_to_the_right_that_it_states() {
             }
             Needs::Sees(resource) => {
                 let (all, screened) = (send(MANAGEMENT), without(resource, Access::Read));
-                // The result of a query repeats the name that was asked for.
-                let shown =
-                    |(_, text): &(u16, String)| text.matches(NAME).count() > usize::from(pattern.ends_with("execute"));
+                let shown = |(_, text): &(u16, String)| text.matches(NAME).count() > echoes(pattern);
                 assert!(shown(&all) && !shown(&screened), "{method} {target}: {all:?} {screened:?}");
             }
             Needs::Nothing if method == "GET" && pattern != "/v1/acl/token/self" => {
@@ -192,7 +198,7 @@ fn a_client_agent_with_laxer_acls_opens_nothing_of_the_cluster() {
             let (target, body) = filled.request(pattern);
             let (status, text) = ask(&client, "", method, &target, &body.to_string());
             let is_closed = match needs {
-                Needs::Sees(_) => text.matches(NAME).count() <= usize::from(pattern.ends_with("execute")),
+                Needs::Sees(_) => text.matches(NAME).count() <= echoes(pattern),
                 _ if is_about_acls && name == "plain" => status == 401,
                 _ if pattern == "/v1/txn" => status == 409,
                 // The agent finds what is wrong with some requests before it asks a server.

@@ -86,6 +86,11 @@ pub(crate) fn found_in_service(state: &State, name: &str, tag: Option<&str>, onl
     instances.map(|(node, service, status)| Found { node: node.clone(), service: service.clone(), status }).collect()
 }
 
+/// The worst status that a check of a healthy instance may have.
+pub(crate) fn worst_served(only_passing: bool) -> CheckStatus {
+    if only_passing { CheckStatus::Passing } else { CheckStatus::Warning }
+}
+
 /// Healthy instances, each with the worst status of its checks.
 fn judged<'s, 'n>(
     state: &'s State,
@@ -93,7 +98,7 @@ fn judged<'s, 'n>(
     tag: Option<&'n str>,
     only_passing: bool,
 ) -> impl Iterator<Item = (&'s Arc<Node>, &'s Arc<Service>, CheckStatus)> + use<'s, 'n> {
-    let worst_taken = if only_passing { CheckStatus::Passing } else { CheckStatus::Warning };
+    let worst_taken = worst_served(only_passing);
     let has_tag = move |service: &Service| tag.is_none_or(|tag| service.tags.iter().any(|known| is_same(known, tag)));
     let instances = state.instances(name).filter(move |(_, service)| has_tag(service));
     instances.filter_map(move |(node, service)| {

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use domain::base::iana::Rcode;
 use quorate_base::duration::GoDuration;
 use quorate_node::Subject;
-use quorate_state::{CheckStatus, Node, Service, State, fold};
+use quorate_state::{Node, Service, State, fold};
 
 use crate::catalog::{self, Found, Instance};
 use crate::foreign::Foreign;
@@ -134,7 +134,7 @@ impl<'s, 'r> Finder<'s, 'r> {
     /// The healthy instances of a service.
     pub(crate) fn in_service(&mut self, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
         if let Some(fetched) = self.remote.take() {
-            let worst = if only_passing { CheckStatus::Passing } else { CheckStatus::Warning };
+            let worst = catalog::worst_served(only_passing);
             return fetched.found.iter().flat_map(catalog::in_execution).filter(|it| it.status <= worst).collect();
         }
         let state = self.known_or(self.source.service(name), || Subject::service(name));

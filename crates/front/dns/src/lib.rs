@@ -21,6 +21,7 @@ mod catalog;
 mod connection;
 mod datagrams;
 mod exchange;
+mod explain;
 mod fetch;
 mod finder;
 mod follow;
@@ -45,6 +46,7 @@ mod wire_name;
 mod write;
 mod zone;
 
+pub use explain::{Excluded, Explanation, Visibility};
 pub use foreign::Foreign;
 pub use random::Shuffle;
 pub use remote::{Fetched, RemoteName, RemoteSubject};

@@ -181,6 +181,42 @@ impl Call {
         Ok(self.serve(body).await.reply().await?)
     }
 
+    /// Answers a query without waiting, as fresh as the request asks for.
+    pub(crate) async fn read(&self, query: protocol::Query) -> Result<protocol::Answered, Refused> {
+        let ask = protocol::Ask { query, consistency: self.options()?.consistency, wait: None, near: None };
+        match self.serve_now(protocol::Body::Ask(ask)).await? {
+            protocol::Reply::Answered(answered) => Ok(answered),
+            other => Err(protocol::unexpected_reply(&other).into()),
+        }
+    }
+
+    /// The permissions that the servers of the requested datacenter give a caller.
+    pub(crate) async fn permissions_at_servers(&self, caller: &Caller) -> Result<Permissions, protocol::Refusal> {
+        match self.remote_datacenter() {
+            Some(datacenter) => self.server.node.permissions_in(&datacenter, caller).await,
+            None => self.server.node.cluster_permissions(caller).await,
+        }
+    }
+
+    /// Builds and encodes an answer on another thread. It has no index, because it can't be waited for.
+    pub(crate) async fn json_offloaded<T: serde::Serialize>(
+        &self,
+        freshness: protocol::Freshness,
+        build: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<reply::Outcome, Refused> {
+        let pretty = self.pretty();
+        let mut reply = reply::json(self.server.node.offload(move || encode::json(&build(), pretty)).await?);
+        reply.headers_mut().insert(reply::KNOWN_LEADER, reply::truth(freshness.known_leader));
+        reply.headers_mut().insert(reply::LAST_CONTACT, freshness.last_contact_ms.into());
+        Ok(reply::Outcome::Ready(reply))
+    }
+
+    /// A parameter that must be a whole number if it is present.
+    pub(crate) fn number<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, Refused> {
+        let parsed = self.parameters.has(name).then(|| self.parameters.first(name).parse());
+        parsed.transpose().map_err(|_| Refused::bad_request(format!("The parameter {name} must be a whole number")))
+    }
+
     /// The options that most reads understand.
     pub(crate) fn options(&self) -> Result<Options, Refused> {
         Options::of(&self.parameters, &self.head.headers)

@@ -48,8 +48,8 @@ pub struct Terms {
     pub allowed_origins: Vec<Origin>,
     /// How long requests in flight may take to finish when the server stops.
     pub drain_timeout: Duration,
-    /// The DNS domain, without a final dot. The web UI shows names in it.
-    pub domain: String,
+    /// The agent's DNS zone, whose answers the API explains.
+    pub dns: quorate_dns::Settings,
     /// The web UI's links to dashboards, by the kind of page.
     pub dashboard_url_templates: BTreeMap<String, String>,
     /// The agent's other settings, as `DebugConfig` of `agent/self` shows them.
@@ -75,7 +75,7 @@ impl Default for Terms {
             write_networks: Vec::new(),
             allowed_origins: Vec::new(),
             drain_timeout: Duration::from_secs(5),
-            domain: "consul".into(),
+            dns: quorate_dns::Settings::default(),
             dashboard_url_templates: BTreeMap::new(),
             debug_config: BTreeMap::new(),
         }
@@ -127,6 +127,8 @@ pub struct Settings {
     pub stall_timeout: Duration,
     /// How many bytes of encoded answers are kept for the next client; 0 for none.
     pub answer_cache_bytes_max: usize,
+    /// Whether the agent serves DNS.
+    pub serves_dns: bool,
     /// The web UI, if it is served.
     pub ui: Option<Ui>,
 }
@@ -165,6 +167,7 @@ impl Default for Settings {
             idle_timeout: Duration::from_secs(600),
             stall_timeout: Duration::from_secs(60),
             answer_cache_bytes_max: 16 * 1024 * 1024,
+            serves_dns: false,
             ui: None,
         }
     }

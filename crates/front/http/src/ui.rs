@@ -120,7 +120,7 @@ fn settings(server: &Shared, ui: &Ui) -> String {
         "NodeName": server.settings.node_name,
         "Version": server.settings.quorate_version,
         "ACLsEnabled": server.node.acl().is_some(),
-        "Domain": in_force.terms.domain,
+        "Domain": in_force.terms.dns.domain.trim_matches('.'),
         "DashboardURLTemplates": in_force.terms.dashboard_url_templates,
     });
     encode::html(&settings.to_string())

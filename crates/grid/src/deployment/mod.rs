@@ -8,6 +8,7 @@
 //! to an [`Overview`].
 
 mod builds;
+mod change;
 mod descriptor;
 mod fit;
 mod keys;
@@ -15,18 +16,21 @@ mod layout;
 mod overview;
 mod plan;
 mod status;
+mod subsystems;
 mod text;
 
 pub use self::builds::{BuildId, NotABuildId};
 #[cfg(feature = "hosts")]
 pub(crate) use self::builds::{first_difference, obstacles, shape};
+pub use self::change::stored_schema;
 #[cfg(feature = "hosts")]
 pub(crate) use self::descriptor::instance_name;
 pub use self::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Place, Spread, subsystem_of};
 pub use self::keys::Keys;
 pub use self::overview::Overview;
 pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
-pub use self::status::{Phase, Refusal, Status};
+pub use self::status::{Load, Phase, Refusal, Status};
+pub use self::subsystems::{Stall, Subsystem};
 pub use self::text::ParseError;
 #[cfg(feature = "hosts")]
 pub(crate) use self::{

@@ -56,6 +56,11 @@ impl Overview {
         Self { index: index.unwrap_or(0), written: text.map(parse), hosts, unreadable }
     }
 
+    /// Whether the store has neither a descriptor nor a status.
+    pub fn is_empty(&self) -> bool {
+        self.written.is_none() && self.hosts.is_empty() && self.unreadable.is_empty()
+    }
+
     /// The descriptor that the hosts have or are about to get. That is the key's, unless they have refused it.
     pub fn descriptor(&self) -> Option<Descriptor> {
         let is_taken = |written: &Descriptor| {

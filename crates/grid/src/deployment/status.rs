@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::builds::BuildId;
 use crate::picture::Counters;
+use crate::schema::{Role, Schema};
 
 /// The size from which a status leaves its counters out. A busy host sends one through Raft each second.
 const COUNTED_BYTES_MAX: usize = 128 << 10;
@@ -60,6 +61,33 @@ pub enum Phase {
     Leaving,
 }
 
+/// The work of a subsystem on one host, as far as that host has reported it. Its instances there add up.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Load {
+    /// How many signals its inputs have had.
+    pub signals: Option<u64>,
+    /// How many they have had in about the last second.
+    pub per_second: Option<f64>,
+    /// How many are waiting for it, or are being run by it.
+    pub queue_len: Option<u64>,
+    /// How long its ticks have taken on average.
+    pub mean_tick_seconds: Option<f64>,
+    /// How many errors it has had.
+    pub errors: Option<u64>,
+}
+
+impl Phase {
+    /// Its name in lower case.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Running => "running",
+            Self::Leaving => "leaving",
+        }
+    }
+}
+
 impl Refusal {
     /// Keeps the first 2,000 characters of the reason.
     pub fn new(index: u64, reason: &str) -> Self {
@@ -68,6 +96,22 @@ impl Refusal {
 }
 
 impl Status {
+    /// The load of the subsystem with this path. Without a schema, its inputs are unknown.
+    pub fn load(&self, path: &str, schema: Option<&Schema>) -> Load {
+        let system = schema.and_then(|schema| schema.system(path));
+        let contacts = schema.into_iter().flat_map(|schema| &schema.contacts);
+        let inputs = contacts.filter(|it| Some(it.system) == system && it.role == Role::Input);
+        let inputs = Vec::from_iter(inputs.filter_map(|input| self.counters.contacts.get(&input.path)));
+        let own = self.counters.systems.get(path);
+        Load {
+            signals: inputs.iter().map(|it| it.total).reduce(u64::saturating_add),
+            per_second: inputs.iter().filter_map(|it| it.per_second).reduce(|one, other| one + other),
+            queue_len: own.and_then(|it| it.queue_len),
+            mean_tick_seconds: own.and_then(|it| it.mean_tick_seconds),
+            errors: own.map(|it| it.errors),
+        }
+    }
+
     /// The value of its key. While that has more than 128 KiB, it leaves out first the counters of contacts, then those
     /// of systems, and then the descriptor.
     pub fn into_json(mut self) -> Vec<u8> {

@@ -67,13 +67,17 @@ pub(super) fn listen_dns(settings: &Settings) -> anyhow::Result<Vec<Listeners>> 
 
 /// The zone of an agent that was started with `settings`, configured by `dns`.
 pub(super) fn zone(settings: &Settings, dns: &DnsSettings) -> anyhow::Result<Zone> {
-    let settings = quorate_dns::Settings {
+    Zone::new(zone_settings(settings, dns)).context("the DNS zone")
+}
+
+/// The settings of that zone.
+pub(super) fn zone_settings(settings: &Settings, dns: &DnsSettings) -> quorate_dns::Settings {
+    quorate_dns::Settings {
         datacenter: settings.datacenter.clone(),
         translates_addresses: settings.federation.translates_addresses,
         node_name: settings.node.name.clone(),
         ..dns.zone.clone()
-    };
-    Zone::new(settings).context("the DNS zone")
+    }
 }
 
 /// Serves DNS on threads of its own until the value is dropped; `None` if there are no listeners.

@@ -16,7 +16,7 @@ use quorate_protocol::NodeId;
 use quorate_protocol::codec::FORMAT_NEWEST;
 use quorate_state::Autopilot;
 
-use super::{open_files, registration};
+use super::{listening, open_files, registration};
 use quorate_config::Settings;
 use quorate_config::settings::{AutopilotSettings, Limits, Mode};
 use quorate_config::version;
@@ -139,6 +139,7 @@ pub(super) fn http_settings(settings: &Settings, id: NodeId, file_limit: Option<
             file_limit,
             !settings.dns.addresses.is_empty(),
         ),
+        serves_dns: !settings.dns.addresses.is_empty(),
         ui: settings.ui.is_enabled.then(|| Ui {
             root: settings.ui.content_path.clone(),
             files: settings
@@ -170,7 +171,7 @@ pub(super) fn terms(settings: &Settings) -> quorate_http::Terms {
         write_networks: settings.http.write_networks.clone(),
         allowed_origins: settings.http.allowed_origins.clone(),
         drain_timeout: settings.drain,
-        domain: settings.dns.zone.domain.trim_end_matches('.').to_owned(),
+        dns: listening::zone_settings(settings, &settings.dns),
         dashboard_url_templates: settings.ui.dashboard_url_templates.clone(),
         debug_config: debug_config::of_agent(settings),
     }

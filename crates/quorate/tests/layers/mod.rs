@@ -55,7 +55,21 @@ const CRATES: &[(&str, &[&str])] = &[
     ("failover-http", &["api", "base", "failover", "node", "protocol", "tls", "topology"]),
     (
         "http",
-        &["acl", "agent", "api", "base", "failover-http", "filter", "node", "prometheus", "protocol", "state", "tls"],
+        &[
+            "acl",
+            "agent",
+            "api",
+            "base",
+            "dns",
+            "failover-http",
+            "filter",
+            "grid",
+            "node",
+            "prometheus",
+            "protocol",
+            "state",
+            "tls",
+        ],
     ),
     ("scripts", &["api"]),
     (

@@ -135,6 +135,10 @@ fn create_oidc_method(agent: &Story<'_>) {
     let (status, untrusted) = agent.ask("PUT /v1/acl/auth-method", MANAGEMENT, &method(&config));
     assert!(status == 500 && untrusted.to_string().contains("certificate"), "{untrusted}");
     agent.create("auth-method", method(&with(config, &json!({ "OIDCDiscoveryCACert": agent.provider.authority }))));
+    let keys = json!({ "OIDCDiscoveryURL": agent.provider.url, "OIDCDiscoveryCACert": agent.provider.authority });
+    agent.create("auth-method", json!({ "Name": "machines", "Type": "jwt", "Config": keys }));
+    let offered = agent.ask("GET /v1/acl/login-methods", "", &Value::Null);
+    assert_eq!(offered, (200, json!([{ "Name": "sso", "DisplayName": "" }])));
     agent.create("policy", json!({ "Name": "web-readers", "Rules": r#"key "web" { policy = "read" }"# }));
     agent.create("binding-rule", rule("sso", "", "policy", "${value.team}-readers"));
     let templated = |template: &str, name: &str| {

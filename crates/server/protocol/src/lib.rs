@@ -19,6 +19,7 @@ mod events;
 mod execute;
 mod federation;
 mod freshness;
+pub mod inspect;
 pub mod message;
 mod permissions;
 mod pool;

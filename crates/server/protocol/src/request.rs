@@ -23,6 +23,7 @@ use crate::events::{Event, EventList};
 use crate::execute::Execute;
 use crate::federation::{FederationReply, FederationRequest};
 use crate::freshness::{Consistency, Freshness};
+use crate::inspect::{Inspect, Inspected};
 use crate::permissions::Holder;
 use crate::pool::{PoolReply, PoolRequest};
 use crate::query::{Indexed, Query};
@@ -112,6 +113,8 @@ pub enum Body {
     Control(Bytes),
     /// A request about several datacenters.
     Federation(Box<FederationRequest>),
+    /// Searches or explains something. Answered by [`Reply::Inspected`].
+    Inspect(Box<Inspect>, Consistency),
 }
 
 /// A step of logging in.
@@ -268,6 +271,8 @@ pub enum Reply {
     Control(Bytes),
     /// Something about several datacenters.
     Federation(Box<FederationReply>),
+    /// What was found, or the explanation.
+    Inspected(Box<Inspected>, Freshness),
 }
 
 impl From<FederationRequest> for Body {

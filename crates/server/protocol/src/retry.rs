@@ -25,7 +25,7 @@ impl Effect {
     /// The effect of a request.
     pub fn of(body: &Body) -> Self {
         match body {
-            Body::Ask(_) | Body::Explain(..) | Body::Execute(..) | Body::Resolve => Self::Query,
+            Body::Ask(_) | Body::Explain(..) | Body::Execute(..) | Body::Resolve | Body::Inspect(..) => Self::Query,
             Body::Txn(txn) if !txn.writes => Self::Idempotent,
             Body::Federation(request) if request.repeats_safely() => Self::Idempotent,
             Body::RenewSession(_)

@@ -75,7 +75,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 7;
+pub const FORMAT_NEWEST: Format = 8;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

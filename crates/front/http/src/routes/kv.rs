@@ -83,7 +83,7 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 /// Reads the value of a key.
-async fn take_value(call: &mut Call) -> Result<Bytes, Refused> {
+pub(super) async fn take_value(call: &mut Call) -> Result<Bytes, Refused> {
     const SEE: &str = "https://www.consul.io/docs/agent/config/config-files#kv_max_value_size";
     let bytes_max = call.server.in_force().terms.kv_value_bytes_max;
     let too_large = |announced: Option<u64>| {
@@ -112,7 +112,7 @@ async fn delete(call: Call) -> Result<Outcome, Refused> {
     Ok(flag(&call, cas.is_none() || held))
 }
 
-async fn apply(call: &Call, operation: KeyOperation) -> Result<bool, Refused> {
+pub(super) async fn apply(call: &Call, operation: KeyOperation) -> Result<bool, Refused> {
     let _timer = call.server.timers.kvs_apply.start();
     match super::propose(call, Operation::Key(operation)).await? {
         Response::Flag(held) => Ok(held),

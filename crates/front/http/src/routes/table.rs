@@ -10,7 +10,7 @@ use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_MESH, NO_PEERING};
 use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
-    datacenters,
+    datacenters, explain_dns, grid, inspect,
 };
 use super::{
     autopilot, ca, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status,
@@ -37,7 +37,7 @@ const fn delete(needs: Needs, action: Action) -> Verb {
 
 /// The routes of this table, in no order.
 pub(super) fn entries() -> impl Iterator<Item = Entry> {
-    [SERVED, ACL, AGENT, MESH, INTERNAL].into_iter().flatten().copied()
+    [SERVED, FOR_UI, ACL, AGENT, MESH, INTERNAL].into_iter().flatten().copied()
 }
 
 /// Whether a route exists only while ACLs are enabled.
@@ -129,6 +129,15 @@ const SERVED: &[Entry] = &[
     ("/v1/txn", &[put(To(Key, Write), txn::PUT)]),
 ];
 
+/// Our own, for the web UI.
+const FOR_UI: &[Entry] = &[
+    ("/v1/explain/dns/", &[get(Sees(Service), explain_dns::GET)]),
+    ("/v1/grid/", &[get(To(Key, Read), grid::GET), put(To(Key, Write), grid::PUT)]),
+    ("/v1/grids", &[get(Sees(Key), grid::LIST)]),
+    ("/v1/search/kv", &[get(Sees(Key), inspect::KEYS)]),
+    ("/v1/search/locks", &[get(Sees(Key), inspect::LOCKS)]),
+];
+
 const READ_ACL: Needs = To(Acl, Read);
 const WRITE_ACL: Needs = To(Acl, Write);
 
@@ -183,6 +192,9 @@ const ACL: &[Entry] = &[
     ("/v1/acl/templated-policies", &[get(Own(Acl, Read), own::TEMPLATES)]),
     ("/v1/acl/templated-policy/name/", &[get(Own(Acl, Read), own::TEMPLATE)]),
     ("/v1/acl/templated-policy/preview/", &[post(Own(Acl, Read), own::PREVIEW)]),
+    // Our own. A token needs no permission to have itself explained.
+    ("/v1/acl/explain", &[get(READ_ACL, inspect::ACCESS)]),
+    ("/v1/acl/login-methods", &[get(Nothing, inspect::LOGIN_METHODS)]),
     // Older than 1.4.
     ("/v1/acl/clone/", &[put(Nothing, own::LEGACY)]),
     ("/v1/acl/create", &[put(Nothing, own::LEGACY)]),

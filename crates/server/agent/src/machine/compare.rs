@@ -87,6 +87,7 @@ impl Machine {
         let id = Id::from(&*there.id);
         match self.sync.gone_services.get(&*there.service_id).cloned() {
             Some(service) => self.check_goes_with(&service, id),
+            None if there.is_operator_maintenance() => {}
             None => drop(self.sync.gone_checks.insert(id)),
         }
     }

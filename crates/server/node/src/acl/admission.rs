@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use quorate_protocol::inspect::Inspect;
 use quorate_protocol::{
     AclRequest, Body, CaRequest, Caller, Consistency, FederationRequest, Permissions, PoolRequest, ProposeError,
     ReadError, Refusal,
@@ -88,6 +89,9 @@ fn checked_by(body: &Body) -> CheckedBy {
             | FederationRequest::ForcePromote
             | FederationRequest::Accept(_) => CheckedBy::Leader,
         },
+        // Somebody whose token has expired must still find the way to log in.
+        Body::Inspect(inspect, _) if **inspect == Inspect::LoginMethods => CheckedBy::Nobody,
+        Body::Inspect(_, consistency) => CheckedBy::Server(*consistency),
         Body::Ask(ask) => CheckedBy::Server(ask.consistency),
         Body::Txn(txn) if !txn.writes => CheckedBy::Server(txn.consistency),
         Body::Save(consistency) | Body::Explain(_, consistency) => CheckedBy::Server(*consistency),

@@ -13,6 +13,7 @@
 mod admission;
 mod cache;
 mod config;
+mod explain;
 mod login;
 mod lookup;
 mod needs;

@@ -9,6 +9,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use quorate_protocol::Access::{List, Read, Write};
+use quorate_protocol::inspect::Inspect;
 use quorate_protocol::{
     AclQuery, Amendment, Body, CaRequest, FederationRequest, KeyRequest, Permissions, PoolRequest, Pull, Query,
     Refusal, Resource, SummaryQuery,
@@ -40,6 +41,11 @@ impl Acl {
             Body::ReportCoordinate(report) => check.node(&report.node),
             Body::Federation(request) => check_federation(permissions, request),
             Body::Pool(request) => check_pool(permissions, request, self.local.name()),
+            Body::Inspect(inspect, _) => match &**inspect {
+                Inspect::Access(query) if query.subject.is_some() => permissions.require(Resource::Acl, Read, ""),
+                // Keys and locks are filtered.
+                Inspect::Access(_) | Inspect::LoginMethods | Inspect::Keys(_) | Inspect::Locks => Ok(()),
+            },
             // It would reach the log without any write permission.
             Body::Txn(txn) if txn.writes && txn.is_understood() && !txn.operations.iter().any(writes) => {
                 Err(Refusal::denied("a transaction that only reads can't be sent as a write"))

@@ -246,7 +246,7 @@ impl Acl {
     }
 }
 
-fn has_copies(state: &State, grants: &Grants) -> bool {
+pub(super) fn has_copies(state: &State, grants: &Grants) -> bool {
     state.cursor(&Feed::Acls).is_some()
         && grants.policies.iter().all(|link| state.policy(link.id).is_some())
         && grants.roles.iter().all(|link| state.role(link.id).is_some())

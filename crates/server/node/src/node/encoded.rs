@@ -37,6 +37,7 @@ pub(crate) async fn serve_bytes(node: &Arc<Node>, request: &[u8], from: Asker) -
         Ok(Reply::Answered(answered)) => answered.answer.answer.is_long(),
         Ok(Reply::Txn(answer)) => answer.is_long(),
         Ok(Reply::Federation(reply)) => matches!(&**reply, FederationReply::Pull(delta) if delta.changes.len() > 1),
+        Ok(Reply::Inspected(found, _)) => found.is_long(),
         _ => false,
     };
     let encode = move || message::encode_reply(&reply, format);

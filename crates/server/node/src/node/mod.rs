@@ -172,6 +172,9 @@ impl Node {
             Body::Execute(execute, consistency) => {
                 Box::pin(self.datacenters.execute(caller, execute, *consistency, wait)).await?
             }
+            Body::Inspect(inspect, consistency) => {
+                Box::pin(self.reads.inspect(&permissions, inspect, *consistency, wait)).await?
+            }
             Body::Pool(request) => Reply::Pool(self.pool.ask(&permissions, request).await?),
             Body::Ca(request) => Box::pin(self.ca.ask(request, wait)).await?,
             Body::Acl(request) => Reply::Acl(self.acl_writer.change(&permissions, request.clone(), wait).await?),

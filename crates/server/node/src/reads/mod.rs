@@ -8,6 +8,7 @@ mod asked;
 mod blocking;
 mod cache;
 mod evaluation;
+mod inspect;
 mod near;
 mod on_client;
 mod prepared;

@@ -28,7 +28,10 @@ pub(crate) fn demand_newest(body: &mut Body) {
     let consistency = match body {
         Body::Ask(ask) => &mut ask.consistency,
         Body::Txn(txn) => &mut txn.consistency,
-        Body::Save(consistency) | Body::Explain(_, consistency) | Body::Execute(_, consistency) => consistency,
+        Body::Save(consistency)
+        | Body::Explain(_, consistency)
+        | Body::Execute(_, consistency)
+        | Body::Inspect(_, consistency) => consistency,
         _ => return,
     };
     if let Consistency::Stale(_) = consistency {

@@ -5,6 +5,7 @@
 //! have been carried out, who leads, whether to try again.
 
 mod federation;
+mod inspect;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -149,6 +150,7 @@ wire_enum!(Body {
     19 = Resolve since 5,
     20 = Control(message) since 6,
     21 = Federation(request) since 7,
+    22 = Inspect(inspect, consistency) since 8,
     30 = Login(login) since 5,
     31 = Logout since 5,
     40 = Ca(request) since 5,
@@ -484,6 +486,10 @@ impl Wire for Reply {
             Self::Holder(holder) => tagged_since(5, 14, holder, out),
             Self::Control(answer) => tagged_since(6, 15, answer, out),
             Self::Federation(reply) => tagged_since(7, 16, reply, out),
+            Self::Inspected(found, freshness) => {
+                tagged_since(8, 17, found, out);
+                freshness.put(out);
+            }
             Self::AuthUrl(url) => tagged_since(5, 30, url, out),
             Self::Roots(roots) => tagged_since(5, 40, roots, out),
             Self::Grant(grant) => tagged_since(5, 41, grant, out),
@@ -515,6 +521,7 @@ impl Wire for Reply {
             14 if from.knows(5) => Self::Holder(Wire::take(from)?),
             15 if from.knows(6) => Self::Control(Wire::take(from)?),
             16 if from.knows(7) => Self::Federation(Wire::take(from)?),
+            17 if from.knows(8) => Self::Inspected(Wire::take(from)?, Wire::take(from)?),
             30 if from.knows(5) => Self::AuthUrl(Wire::take(from)?),
             40 if from.knows(5) => Self::Roots(Wire::take(from)?),
             41 if from.knows(5) => Self::Grant(Wire::take(from)?),

@@ -39,16 +39,22 @@ impl Holder {
         let ids: BTreeSet<Uuid> = grants.iter().flat_map(|grants| &grants.policies).map(|link| link.id).collect();
         let policies = ids.into_iter().filter_map(|id| state.policy(id).cloned());
         let identities = grants.iter().flat_map(|grants| rules_of_identities(grants)).map(Arc::new);
-        let holds_here = |policy: &Arc<Policy>| {
-            policy.datacenters.is_empty() || policy.datacenters.iter().any(|it| it == datacenter)
-        };
-        policies.chain(identities).filter(holds_here).map(|policy| policy.rules.clone()).collect()
+        policies
+            .chain(identities)
+            .filter(|policy| applies_in(policy, datacenter))
+            .map(|policy| policy.rules.clone())
+            .collect()
     }
 
     /// How many bytes of rules it has.
     pub fn bytes(&self) -> usize {
         self.rules.iter().map(|text| text.len()).sum()
     }
+}
+
+/// Whether a policy counts in this datacenter.
+pub(crate) fn applies_in(policy: &Policy, datacenter: &str) -> bool {
+    policy.datacenters.is_empty() || policy.datacenters.iter().any(|it| it == datacenter)
 }
 
 /// The policies that identities and templates stand for. They have no id and no name.

@@ -16,6 +16,7 @@ use quorate_state::Topic;
 use uuid::Uuid;
 
 pub use filter::{AclFilter, HIDDEN};
+pub(crate) use holder::applies_in;
 pub use holder::{Holder, rules_of_identities};
 
 use crate::caller::Caller;

@@ -17,6 +17,11 @@ impl State {
         self.keys.under(&Key::from(prefix))
     }
 
+    /// The keys that sessions hold, by session. Other keys are not looked at.
+    pub fn held_keys(&self) -> impl Iterator<Item = (&Key, &Arc<KeyEntry>)> + use<'_> {
+        self.keys.holds().filter_map(|(_, key)| Some((key, self.keys.get(key)?)))
+    }
+
     /// The names of the keys with this prefix, each cut off after the first separator that follows the prefix; in
     /// order, each once. Keys that share a name are skipped quickly, however many there are.
     pub fn key_names(&self, prefix: &[u8], separator: &[u8]) -> Vec<Key> {

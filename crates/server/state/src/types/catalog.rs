@@ -160,3 +160,15 @@ pub struct Check {
     /// When it was created and last changed.
     pub stamp: Stamp,
 }
+
+impl Check {
+    /// Whether it puts a node or an instance into maintenance from outside. The node's agent leaves such a check alone.
+    pub fn is_operator_maintenance(&self) -> bool {
+        self.id.strip_prefix("_operator_maintenance").is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
+    }
+
+    /// Whether it stands for maintenance of any kind.
+    pub fn is_maintenance(&self) -> bool {
+        self.is_operator_maintenance() || self.id == "_node_maintenance" || self.id.starts_with("_service_maintenance:")
+    }
+}

@@ -1,10 +1,10 @@
 //! `grid plan` and `grid apply`.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_grid::deployment::{BuildId, Descriptor, Keys, Plan, Rollout};
+use quorate_grid::deployment::{Descriptor, Keys, Plan, Rollout};
 use tokio::time::{sleep, timeout};
 
 use super::store::{Grid, Store, arguments, schema_in, text_in};
@@ -51,36 +51,12 @@ async fn prepare(flags: &GridPlanFlags) -> Result<Change, Failure> {
     let store = Store::open(&flags.grid.http, name).await?;
     let grid = store.read().await?;
     let new = given.as_ref().or(grid.schema.as_ref()).ok_or_else(|| store.lacks_schema())?;
-    if let Some(running) = grid.overview.build().filter(|it| grid.schema.is_none() && *it != BuildId::of(new)) {
-        return Err(Failure::new(format!("can't compare with the running build {running}: its schema is not stored")));
+    let mut running = BTreeMap::new();
+    for build in grid.overview.builds() {
+        running.extend(store.schema_of(build).await?.map(|schema| (build, schema)));
     }
-    let current = grid.overview.descriptor();
-    let plan = Plan::new((grid.schema.as_ref().unwrap_or(new), current.as_ref()), (new, &descriptor));
-    let plan = plan.map_err(|error| Failure::new(error.to_string()))?;
-    if plan.rollout != Rollout::Restart {
-        check_hosts(&store, &grid, &descriptor).await?;
-    }
+    let plan = grid.overview.plan(grid.schema.as_ref(), &running, (new, &descriptor)).map_err(Failure::new)?;
     Ok(Change { store, grid, text, descriptor, plan })
-}
-
-/// During a rolling change, the descriptor must fit more builds than the plan has looked at.
-async fn check_hosts(store: &Store, grid: &Grid, descriptor: &Descriptor) -> Result<(), Failure> {
-    let mut builds = BTreeSet::new();
-    for host in &grid.overview.hosts {
-        let refused = format!("host {} would refuse", host.name);
-        if descriptor.snapshot_every_ms.is_some() && !host.has_journal {
-            return Err(Failure::new(format!("{refused}: the descriptor asks for snapshots, and it has no journal")));
-        }
-        if builds.insert(host.build)
-            && let Some(schema) = store.schema_of(host.build).await?
-        {
-            Plan::new((&schema, None), (&schema, descriptor)).map_err(Failure::of(&refused))?;
-        }
-    }
-    match grid.overview.descriptor().filter(|_| builds.len() > 1).and_then(|it| descriptor.newly_spread(&it)) {
-        Some(path) => Err(Failure::new(format!("{path} can't get its second instance while different builds run"))),
-        None => Ok(()),
-    }
 }
 
 async fn until_in_place(store: &Store, descriptor: &Descriptor, time_limit: Duration) -> Result<(), Failure> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_api::KvPair;
 use quorate_api::client::{Client, PutCondition, Query, Write};
-use quorate_grid::deployment::{BuildId, Keys, Overview};
+use quorate_grid::deployment::{BuildId, Keys, Overview, stored_schema};
 use quorate_grid::schema::Schema;
 use tokio::time::{sleep, timeout};
 
@@ -28,9 +28,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The size of the largest schema in a file. It keeps a wrong path from filling the memory.
 const SCHEMA_BYTES_MAX: usize = 64 << 20;
-
-/// The longest path of a schema in the store. Links repeat paths, so a forged one could otherwise fill the memory.
-const PATH_BYTES_MAX: usize = 1 << 10;
 
 pub(super) struct Store {
     client: Client,
@@ -70,8 +67,7 @@ impl Store {
     /// Reads it, and fails if it has no keys.
     pub(super) async fn read_existing(&self) -> Result<Grid, Failure> {
         let grid = self.read().await?;
-        let Overview { written, hosts, unreadable, .. } = &grid.overview;
-        if written.is_none() && hosts.is_empty() && unreadable.is_empty() && grid.schema.is_none() {
+        if grid.overview.is_empty() && grid.schema.is_none() {
             return Err(Failure::new(format!("there is no grid {:?}; \"quorate grid list\" lists them", self.name)));
         }
         Ok(grid)
@@ -123,10 +119,7 @@ impl Store {
 
 /// A damaged schema counts as missing, so that `-schema` can stand in for it.
 fn schema_under(pair: &KvPair<'_>) -> Option<Schema> {
-    let schema: Schema = serde_json::from_slice(pair.value_bytes()).ok()?;
-    let paths = schema.contacts.iter().map(|it| &it.path).chain(schema.states.iter().map(|it| &it.path));
-    let longest = paths.chain(schema.systems.iter().map(|it| &it.path)).map(String::len).max();
-    (longest <= Some(PATH_BYTES_MAX)).then_some(schema)
+    stored_schema(pair.value_bytes())
 }
 
 async fn ask<T>(

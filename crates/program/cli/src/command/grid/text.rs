@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use quorate_grid::deployment::{Phase, Status, subsystem_of};
-use quorate_grid::schema::{Role, Schema};
+use quorate_grid::schema::Schema;
 
 use super::store::Grid;
 use crate::command::output::{Failure, columns, print_block};
@@ -92,29 +92,14 @@ fn host_row(host: &Status) -> Vec<String> {
 
 fn subsystem_rows(host: &Status, schema: Option<&Schema>) -> Vec<Vec<String>> {
     let row = |(name, phase): (&String, &Phase)| {
-        let phase = match phase {
-            Phase::Starting => "starting",
-            Phase::Running => "running",
-            Phase::Leaving => "leaving",
-        };
-        let path = subsystem_of(name);
-        let inputs = Vec::from_iter(inputs(schema, path).filter_map(|input| host.counters.contacts.get(input)));
-        let total = inputs.iter().map(|it| it.total).reduce(u64::saturating_add);
-        let rate = inputs.iter().filter_map(|it| it.per_second).reduce(|one, other| one + other);
-        let own = host.counters.systems.get(path);
-        let tick = own.and_then(|it| it.mean_tick_seconds).map(|seconds| format!("{:.1}µs", seconds * 1e6));
-        let (queue, errors) = (own.and_then(|it| it.queue_len), own.map(|it| it.errors));
-        let counters = [or_dash(total), or_dash(rate.map(f64::round)), or_dash(queue), or_dash(tick), or_dash(errors)];
-        [words(&[name, &host.name, phase]), counters.into()].concat()
+        let load = host.load(subsystem_of(name), schema);
+        let tick = load.mean_tick_seconds.map(|seconds| format!("{:.1}µs", seconds * 1e6));
+        let rate = load.per_second.map(f64::round);
+        let counters =
+            [or_dash(load.signals), or_dash(rate), or_dash(load.queue_len), or_dash(tick), or_dash(load.errors)];
+        [words(&[name, &host.name, phase.word()]), counters.into()].concat()
     };
     host.subsystems.iter().map(row).collect()
-}
-
-/// The paths of a system's inputs.
-fn inputs<'a>(schema: Option<&'a Schema>, path: &str) -> impl Iterator<Item = &'a String> {
-    let system = schema.and_then(|schema| schema.system(path));
-    let contacts = schema.into_iter().flat_map(|schema| &schema.contacts);
-    contacts.filter(move |it| Some(it.system) == system && it.role == Role::Input).map(|it| &it.path)
 }
 
 fn words(words: &[&str]) -> Vec<String> {

@@ -3,6 +3,7 @@
 //! servers of two releases talk to each other.
 
 mod added;
+mod inspect;
 mod values;
 
 use std::path::Path;

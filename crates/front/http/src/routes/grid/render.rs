@@ -1,0 +1,89 @@
+//! Grids as the API shows them.
+
+use std::collections::BTreeSet;
+
+use quorate_grid::deployment::{Phase, Stall, Status, Subsystem, subsystem_of};
+use serde_json::{Value, json};
+
+use super::store::Grid;
+use crate::encode::text_of;
+
+/// A row of the list.
+pub(super) fn summary(name: &str, grid: &Grid) -> Value {
+    let (state, problems) = condition(grid, &grid.overview.subsystems(grid.schema.as_ref()));
+    json!({
+        "Name": name,
+        "Version": grid.overview.descriptor().map(|it| it.version),
+        "Hosts": grid.overview.hosts.len(),
+        "State": state,
+        "Problem": problems.first().map_or("", String::as_str),
+    })
+}
+
+/// The row of a grid that can't be read.
+pub(super) fn unknown(name: &str, problem: &str) -> Value {
+    json!({ "Name": name, "Version": null, "Hosts": 0, "State": "unknown", "Problem": problem })
+}
+
+pub(super) fn detail(name: &str, grid: &Grid) -> Value {
+    let (hosts, subsystems) = (&grid.overview.hosts, grid.overview.subsystems(grid.schema.as_ref()));
+    let (state, problems) = condition(grid, &subsystems);
+    let places = BTreeSet::from_iter(subsystems.iter().filter_map(|it| it.place.as_deref()));
+    let missing = places.into_iter().filter(|place| hosts.iter().all(|host| host.name != *place));
+    let edges = subsystems.iter().filter_map(|it| Some(json!({ "From": it.caller.as_ref()?, "To": it.name })));
+    json!({
+        "Name": name,
+        "Version": grid.overview.descriptor().map(|it| it.version),
+        "State": state,
+        "Problems": problems,
+        "Descriptor": grid.written.as_ref().map(|entry| text_of(&entry.value)).unwrap_or_default(),
+        "Index": grid.overview.index,
+        "Hosts": Value::from_iter(hosts.iter().map(host).chain(missing.map(missing_host))),
+        "Subsystems": Value::from_iter(subsystems.iter().map(subsystem)),
+        "Edges": Value::from_iter(edges),
+    })
+}
+
+/// The state of a grid, and its problems.
+fn condition(grid: &Grid, subsystems: &[Subsystem]) -> (&'static str, Vec<String>) {
+    let pending = grid.overview.pending(grid.schema.as_ref());
+    let slow = subsystems.iter().filter(|it| it.stall == Some(Stall::Cause) && it.phase == Some(Phase::Running));
+    let slow = Vec::from_iter(slow.map(|it| format!("subsystem {} can't keep up with its signals", it.name)));
+    let state = match (pending.is_empty(), slow.is_empty()) {
+        _ if grid.overview.hosts.is_empty() => "stopped",
+        (false, _) => "not in place",
+        (true, false) => "stalled",
+        (true, true) => "in place",
+    };
+    (state, [pending, slow].concat())
+}
+
+fn host(host: &Status) -> Value {
+    let (build, state) = (host.build.to_string(), if host.is_leaving { "leaving" } else { "alive" });
+    json!({ "Name": host.name, "Node": host.node, "Build": build, "Version": host.version, "State": state })
+}
+
+fn missing_host(name: &str) -> Value {
+    json!({ "Name": name, "Node": "", "Build": "", "Version": null, "State": "missing" })
+}
+
+fn subsystem(it: &Subsystem) -> Value {
+    let stall = match it.stall {
+        Some(Stall::Cause) => "cause",
+        Some(Stall::Blocked) => "blocked",
+        None => "none",
+    };
+    json!({
+        "Name": it.name,
+        "Path": subsystem_of(&it.name),
+        "Host": it.host.as_deref().unwrap_or_default(),
+        "Place": it.place.as_deref().unwrap_or_default(),
+        "State": it.phase.map_or("missing", Phase::word),
+        "Stall": stall,
+        "Signals": it.load.signals,
+        "PerSecond": it.load.per_second,
+        "Queue": it.load.queue_len,
+        "TickSeconds": it.load.mean_tick_seconds,
+        "Errors": it.load.errors,
+    })
+}

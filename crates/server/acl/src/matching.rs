@@ -1,0 +1,64 @@
+//! Which rules are about a name, for people who ask why something is allowed. Decisions don't depend on this.
+
+use std::fmt;
+
+use crate::resource::{Level, Resource};
+use crate::rules::Rules;
+use crate::table::Scope;
+
+/// A rule that is about a name. `Display` writes it as in a policy.
+#[derive(Clone, Debug)]
+pub struct Match {
+    resource: Resource,
+    scope: Scope,
+    name: Box<[u8]>,
+    level: Level,
+}
+
+impl Rules {
+    /// The rules that are about a name. This is not for intentions, which also follow from the rules for services.
+    pub fn matching(&self, resource: Resource, name: &[u8]) -> Vec<Match> {
+        let inherited = matches!(resource, Resource::Mesh | Resource::Peering).then_some(Resource::Operator);
+        let of_resource = |resource| {
+            let rules = self.table(resource).iter().filter(|(scope, own, _)| match scope {
+                Scope::Exact => name == *own,
+                Scope::Prefix => name.starts_with(own),
+            });
+            rules.map(move |(scope, name, level)| Match { resource, scope, name: name.into(), level })
+        };
+        std::iter::once(resource).chain(inherited).flat_map(of_resource).collect()
+    }
+}
+
+impl Match {
+    /// Whether it is for just that name.
+    pub fn is_exact(&self) -> bool {
+        self.scope == Scope::Exact
+    }
+
+    /// Of the rules about one name, only the most specific ones count.
+    pub fn specificity(&self) -> impl Ord + use<> {
+        (self.is_exact(), self.name.len(), self.resource != Resource::Operator)
+    }
+
+    /// Of the rules about one name, those with the highest precedence decide.
+    pub fn precedence(&self) -> impl Ord + use<> {
+        (self.specificity(), self.level)
+    }
+}
+
+impl fmt::Display for Match {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (resource, name) = (self.resource.word(), String::from_utf8_lossy(&self.name));
+        let level = match self.level {
+            Level::Grant(access) => access.word().to_owned(),
+            Level::Capitalized(access) => access.word().to_uppercase(),
+            Level::Deny => "deny".to_owned(),
+        };
+        match self.scope {
+            _ if !self.resource.has_names() => write!(f, "{resource} = {level:?}"),
+            Scope::Exact => write!(f, "{resource} {name:?} {{ policy = {level:?} }}"),
+            Scope::Prefix => write!(f, "{resource}_prefix {name:?} {{ policy = {level:?} }}"),
+        }
+    }
+}

@@ -1,0 +1,81 @@
+"""Grids, from keys as their hosts write them: `/` calls `/a` and `/b`."""
+
+import json
+
+from lib.tools import run
+from server import QUORATE_BIN
+from world import ROOT, Checks, Node, World
+
+KEYS, BUILD = "kv/quorate-grid/logs", "0123456789abcdef"
+INPUTS = {"/": "/in", "/a": "/a/in", "/b": "/b/in"}
+CONTACT = {"role": "input", "type_name": "u32", "crosses": True}
+SCHEMA = {
+    "name": "logs",
+    "systems": [{"path": path, "parent": None if path == "/" else 0} for path in INPUTS],
+    "contacts": [CONTACT | {"path": "/errors", "system": 0, "role": "output"}]
+    + [CONTACT | {"path": path, "system": system} for system, path in enumerate(INPUTS.values())],
+    "links": [],
+    "states": [],
+}
+
+
+def descriptor(version: int, host: str = "two", path: str = "/b") -> bytes:
+    places = "".join(f'place "{it}" {{ host = "{on}" on_death = "wait" }}\n' for it, on in [("/", "one"), (path, host)])
+    return f"# A comment.\nversion = {version}\n{places}".encode()
+
+
+def report(server: Node, session: str, host: str, queues: dict[str, int]) -> None:
+    counters = {
+        "contacts": {INPUTS[path]: {"total": 900, "per_second": 10.0} for path in queues},
+        "systems": {path: {"queue_len": length} for path, length in queues.items()},
+    }
+    status = {"name": host, "node": host, "build": BUILD, "version": 1, "subsystems": dict.fromkeys(queues, "running")}
+    server.put(f"{KEYS}/hosts/{host}/{session}?acquire={session}", status | {"counters": counters})
+
+
+def checks(world: World) -> Checks:
+    server = world.server
+    yield "none", [server.ask("grids"), server.ask("grid/logs"), server.ask("grid/")], [[], 404, 400]
+    yield "no schema", server.ask("grid/logs?cas=0", ROOT, "PUT", descriptor(1)), 400
+    server.put(f"{KEYS}/builds/{BUILD}", SCHEMA)
+    server.put("grid/logs?cas=0", descriptor(1))
+    yield from stalls(server)
+    yield from changes(world)
+    server.put("kv/quorate-grid/huge/descriptor", descriptor(1, "h" * 257))
+    server.put("kv/quorate-grid/broken/descriptor", b"\xff")
+    yield "damaged grids", [it["State"] for it in server.ask("grids")], ["stopped", "unknown", "not in place"]
+
+
+def stalls(server: Node) -> Checks:
+    def look() -> list[str]:
+        grid = server.ask("grid/logs")
+        return [grid["State"], *(it["Stall"] for it in grid["Subsystems"]), grid["Hosts"][1]["State"]]
+
+    session = server.put("session/create", {})["ID"]
+    report(server, session, "one", {"/": 500, "/a": 0})
+    yield "a missing host", look(), ["not in place", "blocked", "none", "cause", "missing"]
+    report(server, session, "two", {"/b": 400})
+    yield "a slow callee", look(), ["stalled", "blocked", "none", "cause", "alive"]
+    report(server, session, "two", {"/b": 3})
+    yield "a slow caller", look(), ["stalled", "cause", "none", "none", "alive"]
+    report(server, session, "one", {"/": 3, "/a": 0})
+    yield "list", server.ask("grids"), [{"Name": "logs", "Version": 1, "Hosts": 2, "State": "in place", "Problem": ""}]
+    grid = server.ask("grid/logs")
+    yield "edges", grid["Edges"], [{"From": "/", "To": "/a"}, {"From": "/", "To": "/b"}]
+    yield "counters", [grid["Subsystems"][2][it] for it in ["Host", "Signals", "PerSecond", "Queue"]], ["two", 900, 10, 3]
+
+
+def changes(world: World) -> Checks:
+    reader, path = world.token('key_prefix "quorate-grid/" { policy = "read" }'), "grid/logs?dc=dc1"
+    command = [QUORATE_BIN, "grid", "plan", f"-http-addr={world.server.address}", f"-token={reader}", "logs", "-"]
+    for version, agent in enumerate(world.agents, 2):
+        new, write = descriptor(version, agent.node), f"{path}&cas={agent.ask(path, reader)['Index']}"
+        plan = {"Version": version, "Written": False, "Steps": run(*command, input=new.decode()).splitlines()}
+        yield f"{agent.node}: dry run", agent.ask(f"{path}&dry-run", reader, "PUT", new), plan
+        yield f"{agent.node}: denied", [agent.ask(path, ""), agent.ask(write, reader, "PUT", new)], [403, 403]
+        yield f"{agent.node}: no cas", agent.ask(path, ROOT, "PUT", new), 400
+        for bad in [b"\xff", json.dumps([1]).encode(), descriptor(1, "old"), descriptor(9, path="/missing")]:
+            yield f"{agent.node}: {bad}", agent.ask(write, ROOT, "PUT", bad), 400
+        yield f"{agent.node}: write", agent.put(write, new), plan | {"Written": True}
+        yield f"{agent.node}: conflict", agent.ask(write, ROOT, "PUT", descriptor(9)), 409
+        yield f"{agent.node}: text", agent.ask(path)["Descriptor"], new.decode()
