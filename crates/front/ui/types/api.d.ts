@@ -116,6 +116,7 @@ interface AclExplanation {
   Rules: { Rule: string; Policy: string; PolicyID: string; Role: string; Decides: boolean }[];
 }
 
+type Finding = { Severity: Level; Server: string | null; Text: string; Recovery: number | null };
 type Failover = { Enabled: boolean; RecoveriesDisabled: boolean; Clusters: DatabaseSummary[] };
 
 interface DatabaseSummary {
@@ -123,7 +124,7 @@ interface DatabaseSummary {
   Primary: string;
   ServerCount: number;
   Status: Level;
-  Findings: { Severity: Level; Text: string; Recovery: number | null }[];
+  Findings: Finding[];
   ActiveRecovery: number | null;
 }
 

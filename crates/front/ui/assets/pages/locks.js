@@ -8,9 +8,9 @@ import { linkTo, linkToKey } from "../lib/router.js";
 import { html } from "../lib/view.js";
 import { offer } from "../parts/action.js";
 import { Status } from "../parts/icon.js";
-import { Heading, Section } from "../parts/layout.js";
+import { Facts, Heading } from "../parts/layout.js";
 import { Empty, both, loaded } from "../parts/states.js";
-import { Search, matching, table } from "../parts/table.js";
+import { Search, matching, paged } from "../parts/table.js";
 import { transaction } from "./keys/requests.js";
 
 /** @typedef {{Key: string, Session: string}} HeldKey */
@@ -42,39 +42,44 @@ const destroy = ({ ID, Name, Behavior, LockDelay }) => ({
   plan: () => ({ calls: [call("PUT", `session/destroy/${ID}`)] }),
 });
 
-/** The columns about a session. It is missing if the token may read the key but not the session.
- * @param {Check[] | undefined} failing
- * @returns {Record<string, (row: {Session: string, session?: Session}) => View>} */
-const sessionColumns = (failing) => ({
-  Holder: ({ session }) => session && html`<a href=${linkTo("nodes", session.Node)}>${session.Node}</a>`,
-  Session: ({ Session, session }) => html`
-    <div>
-      ${session?.Name}
-      <p><code class="muted">${Session}</code></p>
+/** The checks whose failure ends a session.
+ * @param {Session} session
+ * @param {Check[] | undefined} failing */
+function checksOf({ Node, NodeChecks, ServiceChecks }, failing) {
+  return [...(NodeChecks ?? []), ...(ServiceChecks ?? []).map((check) => check.ID)].map((id) => {
+    const check = failing?.find((it) => it.Node === Node && it.CheckID === id);
+    const level = check ? levelOfCheck(check) : failing ? "passing" : "unknown";
+    return html`<${Status} level=${level}>${id} ${check?.Status}<//>`;
+  });
+}
+
+/** The session is missing if the token may read only the key.
+ * @param {HeldKey & {session?: Session}} row
+ * @param {Check[] | undefined} failing */
+const item = ({ session, ...lock }, failing) => html`
+  <li key=${lock.Key + lock.Session}>
+    <div class="line">
+      ${lock.Key ? html`<a href=${linkToKey(lock.Key)}>${lock.Key}</a>` : html`<strong>No key</strong>`}
+      <div class="actions">
+        ${lock.Key && offer("Release", ["key", lock.Key], () => release(lock), "danger")}
+        ${session && offer("End session", ["session", session.Node], () => destroy(session), "danger")}
+      </div>
     </div>
-  `,
-  TTL: ({ session }) => session && (session.TTL || "none"),
-  Checks({ session }) {
-    const ids = [...(session?.NodeChecks ?? []), ...(session?.ServiceChecks ?? []).map((check) => check.ID)];
-    return html`
-      <span class="tags">
-        ${ids.map((id) => {
-          const check = failing?.find((it) => it.Node === session?.Node && it.CheckID === id);
-          return html`
-            <${Status} level=${check ? levelOfCheck(check) : failing ? "passing" : "unknown"}>${id} ${check?.Status}<//>
-          `;
-        })}
-      </span>
-    `;
-  },
-});
+    <${Facts} of=${[
+      ["Holder", session && html`<a href=${linkTo("nodes", session.Node)}>${session.Node}</a>`],
+      ["Session", html`${session?.Name} <code class="muted">${lock.Session}</code>`],
+      ["TTL", session && (session.TTL || "none")],
+      ["Checks", session && html`<span class="tags">${checksOf(session, failing)}</span>`],
+    ]} />
+  </li>
+`;
 
 export function Locks() {
   /** @type {Live<HeldKey[]>} */
-  const locks = useLive("search/locks", {}, { blocking: true });
+  const locks = useLive("search/locks");
   /** @type {Live<Session[]>} */
   const sessions = useLive("session/list", {}, { blocking: true });
-  const columns = sessionColumns(useFailingChecks().data);
+  const failing = useFailingChecks().data;
   const byId = new Map(sessions.data?.map((session) => [session.ID, session]));
   const holders = new Set(locks.data?.map((lock) => lock.Session));
   const rows = matching(
@@ -86,38 +91,15 @@ export function Locks() {
     ],
     (row) => [row.Key, row.Session, row.session?.Name, row.session?.Node],
   );
-  const idle = rows.filter((row) => !row.Key);
-  const Actions = (/** @type {HeldKey & {session?: Session}} */ { session, ...lock }) => html`
-    <div class="actions">
-      ${lock.Key && offer("Release", ["key", lock.Key], () => release(lock), "danger")}
-      ${session && offer("End session", ["session", session.Node], () => destroy(session), "danger")}
-    </div>
-  `;
-  const Key = (/** @type {HeldKey} */ row) => html`<a href=${linkToKey(row.Key)}>${row.Key}</a>`;
+  const list = paged(rows, (shown) => html`<ul class="card list">${shown.map((row) => item(row, failing))}</ul>`);
   const empty = html`
-    <${Empty} icon="locks" title="No locks are held" command="quorate lock jobs/nightly 'sleep 60'">
+    <${Empty} icon="locks" title="No locks found" command="quorate lock jobs/nightly 'sleep 60'">
       A lock is a key that a session holds.
     <//>
   `;
   return html`
     <${Heading} title="Locks" />
     <div class="toolbar"><${Search} label="Search keys, sessions and nodes" /></div>
-    ${loaded(both(locks, sessions), (held) =>
-      held.length
-        ? table(
-            rows.filter((row) => row.Key),
-            (row) => row.Key,
-            { Key, ...columns, Actions },
-          )
-        : empty,
-    )}
-    ${
-      idle.length > 0 &&
-      html`
-        <${Section} title="Other sessions">
-          ${table(idle, (row) => row.Session, { ...columns, Actions }, "sessions-page")}
-        <//>
-      `
-    }
+    ${loaded(both(locks, sessions), () => (rows.length ? list : empty))}
   `;
 }

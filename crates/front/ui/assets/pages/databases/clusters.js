@@ -19,6 +19,9 @@ export function Databases() {
   return alias ? html`<${OneCluster} alias=${alias} />` : html`<${AllClusters} />`;
 }
 
+/** @param {Finding} finding */
+export const findingText = ({ Server, Text }) => (!Server || Text.includes(Server) ? Text : `${Server}: ${Text}`);
+
 /** @param {Failover} failover */
 function list({ Enabled, RecoveriesDisabled, Clusters }) {
   if (!Enabled) {
@@ -48,7 +51,7 @@ function list({ Enabled, RecoveriesDisabled, Clusters }) {
         Status: (row) => html`<${Status} level=${row.level} />`,
         Primary: (row) => code(row.Primary),
         Servers: (row) => number(row.ServerCount),
-        Finding: (row) => row.Findings[0]?.Text,
+        Finding: (row) => row.Findings.slice(0, 1).map(findingText),
       },
     )}
   `;
@@ -78,7 +81,7 @@ function OneCluster({ alias }) {
       live,
       (cluster) => html`
         ${cluster.Findings.map(
-          (it) => html`<${Notice} level=${it.Severity}>${it.Text}${recoveryLink(it.Recovery)}<//>`,
+          (it) => html`<${Notice} level=${it.Severity}>${findingText(it)}${recoveryLink(it.Recovery)}<//>`,
         )}
         <${Facts}
           of=${[

@@ -3,7 +3,7 @@
 import { duration, time } from "../../lib/format.js";
 import { useMayWrite } from "../../lib/permissions.js";
 import { html, useState } from "../../lib/view.js";
-import { propose } from "../../parts/action.js";
+import { offer, propose } from "../../parts/action.js";
 import { Status } from "../../parts/icon.js";
 import { code, tags } from "../../parts/layout.js";
 import { tree } from "../../parts/tree.js";
@@ -12,9 +12,12 @@ import { move } from "./actions.js";
 /** @param {Database} server */
 const isCutOff = (server) => server.Channels.some((it) => it.Receiver !== "running" || it.Applier !== "running");
 
-/** @param {Database} server */
-function summary(server) {
+/** @param {Database} server
+ * @param {View} action */
+function summary(server, action) {
   const { Source, LagSeconds, ReadOnly, Downtime, ErrantGTIDs } = server;
+  // The others' figures are from their last answer.
+  const isUp = server.Reachability === "up";
   const traits = [server.Version?.replace(/(-MariaDB)?-.*/, "$1"), server.Datacenter, server.SemiSync && "semi-sync"];
   const errors = [server.Error, ...server.Channels.flatMap((it) => [it.ReceiverError, it.ApplierError])];
   return html`
@@ -24,10 +27,10 @@ function summary(server) {
     </div>
     <div class="tags">
       <span class="tag ${server.Role === "primary" ? "accent" : ""}">${server.Role}</span>
-      ${ReadOnly !== null && tags([ReadOnly ? "read-only" : "writable"])}
-      ${Source && tags([`lag ${LagSeconds === null ? "unknown" : duration(LagSeconds * 1000)}`])}
+      ${isUp && tags([ReadOnly ? "read-only" : "writable"])}
+      ${isUp && Source && tags([`lag ${LagSeconds === null ? "unknown" : duration(LagSeconds * 1000)}`])}
     </div>
-    <p class="muted">${traits.filter(Boolean).join(" · ")}</p>
+    <p class="line muted">${traits.filter(Boolean).join(" · ")}${action}</p>
     ${ErrantGTIDs && html`<p>Errant GTIDs: ${code(ErrantGTIDs)}</p>`}
     ${Downtime && html`<p>Downtime until ${time(Downtime.Until)}: ${Downtime.Reason}</p>`}
     ${errors.map((error) => error && html`<p>${error}</p>`)}
@@ -67,8 +70,7 @@ export function Topology({ cluster: { Servers, Primary } }) {
         onDragOver=${accept}
         onDrop=${drop}
       >
-        ${summary(server)}
-        ${isMovable && html`<button onClick=${() => propose(move(server.Name, targetsOf(server)))}>Move</button>`}
+        ${summary(server, isMovable && offer("Move", undefined, () => move(server.Name, targetsOf(server))))}
       </div>
     `;
   };

@@ -3,6 +3,7 @@
 import { count } from "../../lib/format.js";
 import { levelOfCheck, levelOfChecks, worst } from "../../lib/health.js";
 import { link, linkTo } from "../../lib/router.js";
+import { findingText } from "../databases/clusters.js";
 import { levelOfLink, nameOfCopy } from "../datacenters.js";
 import { levelOfState } from "../grids.js";
 
@@ -74,8 +75,13 @@ export const ofDatabases = ({ Clusters, RecoveriesDisabled }) => [
     ? [problem("warning", "Databases", "Automatic recoveries are disabled.", link("databases"))]
     : []),
   ...Clusters.flatMap(({ Alias, Findings }) =>
-    Findings.map(({ Severity, Text, Recovery }) =>
-      problem(Severity, `Database ${Alias}`, Text, linkTo("databases", Alias, { recovery: Recovery ?? "" })),
+    Findings.map((it) =>
+      problem(
+        it.Severity,
+        `Database ${Alias}`,
+        findingText(it),
+        linkTo("databases", Alias, { recovery: it.Recovery ?? "" }),
+      ),
     ),
   ),
 ];
