@@ -18,7 +18,7 @@ from collections.abc import Iterator
 # Last, so that its modules hide none of ours.
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "failover"))
 
-import databases  # noqa: E402
+import databases
 
 ALIAS = "shop"
 
