@@ -290,10 +290,17 @@ fn recoveries_that_nobody_acknowledges_do_not_crowd_out_the_newest() {
 /// People's clusters hold such documents. Fields may be added if they have defaults.
 #[test]
 fn documents_of_version_1_are_read() {
-    ["documents.txt", "documents-1.1.txt"].into_iter().for_each(read_fixture);
+    let votes = ["documents.txt", "documents-1.1.txt", "documents-1.2.txt"].map(|name| read_fixture(name).votes);
+    assert_eq!(votes, [vec![], vec![], votes_of_each_kind()]);
 }
 
-fn read_fixture(name: &str) {
+fn votes_of_each_kind() -> Vec<RecordedVote> {
+    let vote = |opinion| RecordedVote { observer: "q1".to_owned(), opinion, reason: "why".to_owned() };
+    [Opinion::Up, Opinion::Down, Opinion::Unsure, Opinion::Absent].map(vote).into()
+}
+
+/// Returns its last recovery.
+fn read_fixture(name: &str) -> Recovery {
     let path = quorate_transcript::fixtures(env!("CARGO_MANIFEST_DIR"), 1).join(name);
     if !path.exists() {
         quorate_transcript::frozen(&path, &documents_after_a_failover());
@@ -308,6 +315,7 @@ fn read_fixture(name: &str) {
     assert_eq!(registry.server(&key("a")).unwrap().standing, Standing::Deposed);
     assert_eq!(registry.server(&key("b")).unwrap().tags["role"], "backup");
     assert_eq!(registry.audit().next().unwrap().1.who, "me");
+    registry.recoveries().next_back().unwrap().clone()
 }
 
 fn documents_after_a_failover() -> Vec<u8> {
@@ -316,6 +324,9 @@ fn documents_after_a_failover() -> Vec<u8> {
     world.run(&["set"], &["a gone", "b lost", "c lost", "d gone"]);
     world.run(&["recover"], &[]);
     world.run(&["acknowledge"], &[]);
+    let mut with_votes = world.registry.recoveries().next().unwrap().clone();
+    with_votes.votes = votes_of_each_kind();
+    world.registry.begin(with_votes).unwrap();
     world.registry.set_tag(&key("b"), "role", Some("backup")).unwrap();
     let (who, operation) = ("me".to_owned(), "tag".to_owned());
     world.registry.note(AuditEntry { at_ms: 1, who, operation, key: Some(key("b")), message: "role".to_owned() });
