@@ -1,0 +1,89 @@
+"""Services and nodes."""
+
+import re
+
+import pytest
+from cluster import eventually
+from playwright.sync_api import expect
+
+MARKUP = "<img src=x onerror=alert(1)><script>alert(2)</script>"
+
+
+def test_failure_moves_to_the_top_and_home_leads_to_its_reason(tab, shop):
+    for node in ("a-1", "a-2"):
+        shop.agent.register(node, "auth")
+    tab.open("services/auth")
+    tab.sees("2 of 2")
+    expect(tab.main.get_by_role("link", name="Dashboard")).to_have_attribute("href", "https://grafana.example/?s=auth")
+    shop.agent.register("a-2", "auth", "critical", "disk full")
+    expect(tab.row("").first).to_contain_text(re.compile(r"a-2.*No\..*critical.*disk full"))
+    tab.open("")
+    tab.main.get_by_role("link", name="1 instance of auth is failing").click()
+    tab.sees("1 of 2")
+    tab.click("1 passing")
+    expect(tab.row("")).to_have_text([re.compile("a-1")])
+
+
+@pytest.mark.parametrize("name", [MARKUP, "a/b?c#d%2F &'\"", "__proto__", "サービス"])
+def test_hostile_names_stay_text(tab, shop, name):
+    shop.agent.register(name, name, "critical", MARKUP, Tags=[MARKUP], Meta={"note": MARKUP})
+    tab.open("")
+    tab.sees(f"1 instance of {name} is failing{MARKUP}")
+    tab.open("services")
+    for text in ("DNS name", f"note={MARKUP}", "Round trips"):
+        tab.main.locator("table, dl").get_by_role("link", name=name, exact=True).first.click()
+        tab.sees(text)
+        tab.sees(MARKUP)
+        expect(tab.main.locator("img, script")).to_have_count(0)
+    tab.click("Deregister")
+    tab.confirm("Deregister")
+    assert name not in shop.api("catalog/services")
+
+
+@pytest.mark.parametrize("path", ["nodes/worker-1", "services/queue?node=worker-1&id=queue"])
+def test_maintenance_on_a_different_agent(tab, shop, path):
+    shop.client.api("agent/service/register", {"Name": "queue"})
+    eventually(lambda: shop.api("health/service/queue?passing"))
+    tab.open(path)
+    tab.click("Start maintenance")
+    tab.fill("Reason", "new disk")
+    tab.confirm("Start maintenance")
+    tab.sees("new disk")
+    assert shop.api("health/service/queue?passing") == []
+    tab.click("End maintenance")
+    tab.confirm("End maintenance")
+    assert shop.api("health/service/queue?passing")
+
+
+def test_own_agents_instance_is_changed_at_the_agent(tab, shop):
+    shop.api("agent/service/register", {"Name": "local"})
+    shop.api("agent/service/maintenance/local?enable=true", b"")
+    tab.open("services/local?node=server-1&id=local")
+    tab.click("End maintenance")
+    tab.confirm("End maintenance")
+    assert shop.api("agent/checks") == {}
+    tab.click("Deregister")
+    tab.confirm("Cancel")
+    assert "local" in shop.api("agent/services")
+    tab.click("Deregister")
+    tab.confirm("Deregister")
+    tab.sees("No instances")
+    assert "local" not in shop.api("agent/services")
+
+
+def test_failed_agent_is_forced_to_leave(tab, shop):
+    shop.join("doomed").kill()
+    tab.open("nodes/doomed")
+    tab.click("Force leave")
+    assert tab.command() == "quorate force-leave doomed"
+    tab.confirm("Force leave")
+    eventually(lambda: shop.api("health/node/doomed") == [])
+
+
+def test_round_trips(tab, shop):
+    for node, x in [("app-1", 0), ("app-2", 0.04)]:
+        coordinate = {"Vec": [x] + [0] * 7, "Height": 0.001, "Error": 1, "Adjustment": 0}
+        shop.api("coordinate/update", {"Node": node, "Coord": coordinate})
+    eventually(lambda: shop.api("coordinate/node/app-2"))
+    tab.open("nodes/app-1")
+    expect(tab.row("app-2")).to_contain_text("42 ms")

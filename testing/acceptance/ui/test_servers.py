@@ -1,0 +1,61 @@
+"""Servers and datacenters."""
+
+import contextlib
+import re
+import subprocess
+
+from cluster import eventually, three_servers
+from playwright.sync_api import expect
+from server import QUORATE_BIN
+from tab import Tab
+
+
+def test_leadership_moves_and_pages_go_on_without_a_leader(browser, tmp_path):
+    with contextlib.ExitStack() as stack:
+        own, *others = three_servers(stack, tmp_path)
+        own.api("kv/kept", b"still here")
+        tab = stack.enter_context(Tab(browser, f"http://{own.address}", "/ui/dc1/"))
+        tab.load("servers")
+        tab.sees("Servers that may still fail1")
+        follower = tab.row("Make leader").first.get_by_role("link").inner_text()
+        tab.click("Make leader", tab.row(follower))
+        tab.confirm("Transfer leadership")
+        tab.sees(f"Leader{follower}")
+        tab.open("")
+        others[0].kill()
+        tab.sees("Server server-2 is unhealthy")
+        tab.sees("Servers that may still fail0")
+        others[1].kill()
+        tab.sees(re.compile(r"dc1 has no leader\. The data is ([3-9]|[1-5]\d) s old"))
+        tab.load("kv/kept/edit")
+        tab.sees("still here")
+        tab.open("servers")
+        tab.sees("As this agent sees them")
+        others[1].launch()
+        tab.lacks("has no leader")
+
+
+def test_snapshot_is_downloaded_whole(tab):
+    tab.open("servers")
+    tab.click("Download snapshot")
+    assert "KVS" in subprocess.check_output([QUORATE_BIN, "snapshot", "inspect", tab.downloaded()], text=True)
+
+
+def test_other_datacenter_is_used_and_its_loss_reported(tab, shop):
+    tab.open("kv")
+    tab.field("Datacenter").select_option("west")
+    tab.click("New key")
+    tab.fill("Key", "only-west")
+    tab.confirm("Create")
+    assert shop.west.api("kv/only-west") and not shop.api("kv/only-west")
+    tab.open("services/web")
+    tab.follow("In all datacenters")
+    tab.sees("round trip")
+    expect(tab.row("ACLs")).to_contain_text("running")
+    expect(tab.row("1 passing")).to_contain_text("west")
+    shop.west.kill()
+    tab.sees("No answer from west")
+    tab.open("")
+    tab.sees("Datacenter west: down")
+    shop.west.launch()
+    eventually(lambda: shop.api("kv/only-west?dc=west"))
