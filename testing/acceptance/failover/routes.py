@@ -1,4 +1,4 @@
-"""The routes of docs/operating/failover-api.md, asked of a server that does not lead."""
+"""The routes of docs/operating/failover-api.md."""
 
 import dataclasses
 import http.client
@@ -13,8 +13,8 @@ from server import ACCEPTANCE
 from stage import ALIAS, Stage, scenario
 
 MANAGEMENT = "5ec2e700-0000-4000-8000-00000000000a"
-# It is safe to ask again after these.
-NOT_NOW = re.compile("No cluster leader; nothing was done|another operation; try again")
+# It is safe to ask again after these. On a busy machine, an agent may be out of touch for a moment.
+NOT_NOW = re.compile("^No cluster leader(; nothing was done)?$|another operation; try again")
 MANUAL = (ACCEPTANCE.parents[1] / "docs/operating/failover-api.md").read_text()
 LIST, CLUSTER, PLAN, OPERATION, RECOVERY = map(json.loads, re.findall(r"```json\n(.*?)```", MANUAL, re.DOTALL))
 
@@ -64,7 +64,7 @@ class Client:
 
 
 def begin_with_acls(stage: Stage) -> list[Client]:
-    """Returns clients whose rule for `operator` is write, read and deny. The stage itself needs no token."""
+    """Returns clients of a follower, whose rule for `operator` is write, read and deny. The stage itself needs no token."""
     acl = {"enabled": True, "default_policy": "allow", "tokens": {"initial_management": MANAGEMENT}}
     (stage.directory / "config/acl.json").write_text(json.dumps({"acl": acl}))
     stage.begin()
@@ -77,10 +77,20 @@ def begin_with_acls(stage: Stage) -> list[Client]:
     return clients
 
 
+def start_agent(stage: Stage, *arguments: str) -> Agent:
+    agent = Agent(stage.databases[0].host, stage.directory, list(arguments))
+    stage.agents.append(agent)
+    agent.start()
+    return agent
+
+
 @scenario()
 def planned_changes(stage: Stage, primary: Database, first: Database, second: Database) -> None:
-    """Only an operator's confirmed plan is carried out, and no row is lost."""
-    operator, reader, stranger = begin_with_acls(stage)
+    """Only an operator's confirmed plan is carried out, and no row is lost. All ask a client agent without ACLs of its own."""
+    clients = begin_with_acls(stage)
+    agent = start_agent(stage, *client_arguments([node.host for node in stage.nodes]))
+    operator, reader, stranger = (dataclasses.replace(it, agent=agent) for it in clients)
+    wait(lambda: agent.get("/v1/failover/clusters"), "the client agent has joined")
     wait(lambda: reader.get("clusters")["Clusters"][0]["Status"] == "passing", "the cluster is healthy")
     assert reader.get(f"cluster/{ALIAS}").keys() == CLUSTER.keys() | LIST["Clusters"][0].keys()
     assert reader.server(second).keys() == CLUSTER["Servers"][0].keys()
@@ -128,11 +138,10 @@ def planned_changes(stage: Stage, primary: Database, first: Database, second: Da
 
 @scenario()
 def votes_and_acknowledgements(stage: Stage, old: Database, *_: Database) -> None:
-    """Also what a client agent says, and a server without a leader."""
+    """Also from a different datacenter, and without a leader."""
     operator, reader, stranger = begin_with_acls(stage)
-    agent = Agent(old.host, stage.directory, client_arguments([node.host for node in stage.nodes]))
-    stage.agents.append(agent)
-    agent.start()
+    secondary = ["-datacenter=dc2", '-hcl=primary_datacenter = "dc1"', f"-retry-join-wan={reader.agent.address}"]
+    remote = start_agent(stage, "-server", "-bootstrap", *secondary)
 
     new = stage.kill(old)
     number = reader.finding("Unacknowledged")["Recovery"]
@@ -141,17 +150,18 @@ def votes_and_acknowledgements(stage: Stage, old: Database, *_: Database) -> Non
     assert sorted(it["Observer"] for it in recovery["Votes"]) == [node.name for node in stage.nodes], recovery
     assert sum(it["Vote"] == "down" for it in recovery["Votes"]) >= 2, recovery
     assert reader.get("recoveries", before=number) == [] and reader.server(old)["Role"] == "deposed"
+    assert reader.finding("DeadReplica")["Text"] == "A former primary is down"
 
     since = stage.strike(new, new.kill)
     assert reader.finding("RecoveryBlocked")["Recovery"] == number and reader.finding("NoWrites")["Severity"] == "critical"
     reader.expect(403, "POST", f"acknowledge/{number}", comment="seen")
     operator.expect(400, "POST", f"acknowledge/{number}", comment="two\nlines")
-    acknowledged = operator.expect(200, "POST", f"acknowledge/{number}", comment="seen")
+    assert wait(lambda: remote.get("/v1/failover/clusters?dc=dc1"), "the datacenters are linked")["Enabled"]
+    assert not Client(remote).get("clusters")["Enabled"]
+    Client(remote, reader.token).expect(403, "POST", f"acknowledge/{number}", comment="seen", dc="dc1")
+    acknowledged = Client(remote, operator.token).expect(200, "POST", f"acknowledge/{number}", comment="seen", dc="dc1")
     assert acknowledged["Acknowledgement"]["By"] == f"token {operator.accessor}"
     stage.count(stage.successor(new, since, "and after the acknowledgement"))
-
-    wait(lambda: agent.get("/v1/status/leader"), "the client agent has joined")
-    assert reader.agent.address in Client(agent, reader.token).expect(421, "GET", "clusters")
 
     last = reader.get("clusters")
     for node in set(stage.nodes) - {reader.agent}:

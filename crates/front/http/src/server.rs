@@ -55,11 +55,6 @@ impl Server {
         Self { shared: Arc::new(shared) }
     }
 
-    /// Turns on the routes of failover. Call it once, before [`serve`](Self::serve).
-    pub fn set_failover(&self, gateway: quorate_failover_http::v1::Gateway) {
-        self.shared.failover.get_or_init(|| gateway);
-    }
-
     /// Accepts connections until the server stops. May run for several listeners concurrently.
     pub async fn serve(&self, listener: impl Into<Listener>) {
         let _accepting = self.shared.accepting.read().await;

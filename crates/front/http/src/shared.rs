@@ -3,8 +3,8 @@
 //! It does not know routes or connections, which are built on it.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
@@ -13,7 +13,6 @@ use hyper::header::DATE;
 use quorate_base::clients::{ClientGuard, Clients};
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::{Counter, Gauge, Registry};
-use quorate_failover_http::v1::Gateway;
 use quorate_node::{Handle, Permits};
 use quorate_protocol::{Answer, translate};
 use tokio::sync::watch;
@@ -34,8 +33,6 @@ pub(crate) struct Shared {
     pub(crate) node: Handle,
     /// The agent. Without one, its routes answer with an error.
     pub(crate) local: Option<Local>,
-    /// Set on a server that runs failover.
-    pub(crate) failover: OnceLock<Gateway>,
     pub(crate) settings: Settings,
     in_force: ArcSwap<InForce>,
     pub(crate) clients: Arc<Clients>,
@@ -112,7 +109,6 @@ impl Shared {
             in_force: ArcSwap::from_pointee(InForce::new(terms)),
             node,
             local,
-            failover: OnceLock::new(),
             settings,
             metrics,
         }

@@ -11,10 +11,9 @@ use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_failover::Failover;
 use quorate_failover_http::v1::Gateway;
-use quorate_http::Server;
 use quorate_http::tls::Tls;
 use quorate_mysql::Mysql;
-use quorate_node::Handle;
+use quorate_node::{FailoverGateway, Handle};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tracing::info;
@@ -46,7 +45,11 @@ pub(super) struct Api {
 }
 
 /// Failover at work.
-pub(super) struct Running(Arc<SideThread>);
+pub(super) struct Running {
+    thread: Arc<SideThread>,
+    /// The node holds it only weakly.
+    _gateway: Arc<dyn FailoverGateway>,
+}
 
 /// Fails if failover would not start with these settings, other than for a port that is taken.
 pub(super) fn check(settings: &FailoverSettings) -> anyhow::Result<()> {
@@ -79,8 +82,8 @@ impl<'a> Prepared<'a> {
         Ok(Self { settings, thread, host, databases, consul, listeners, tls })
     }
 
-    /// Starts watching database servers, serves orchestrator's API, and turns on the routes of `http`.
-    pub(super) fn start(self, node: &Handle, http: &Server, metrics: &Registry) -> (Running, Api) {
+    /// Starts watching database servers, and serves orchestrator's API and the routes under `/v1`.
+    pub(super) fn start(self, node: &Handle, metrics: &Registry) -> (Running, Api) {
         let Self { settings, thread, host, databases, consul, listeners, tls } = self;
         let (control, desk) = (settings.control.clone(), quorate_failover_http::desk());
         let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), desk, metrics);
@@ -88,19 +91,20 @@ impl<'a> Prepared<'a> {
             host.spawn(failover.clone().mirror(consul));
         }
         let rules = watch::Sender::new(settings.api.rules.clone());
-        http.set_failover(Gateway::new(failover.clone(), rules.subscribe()));
+        let gateway: Arc<dyn FailoverGateway> = Arc::new(Gateway::new(failover.clone(), rules.subscribe()));
+        node.set_failover_gateway(Arc::downgrade(&gateway));
         for (listener, address) in listeners.into_iter().zip(&settings.api.addresses) {
             info!(%address, "serving the failover API");
             let (tls, rules) = (tls.as_ref().map(Tls::server_config), rules.subscribe());
             host.spawn(quorate_failover_http::serve(listener, tls, failover.clone(), rules));
         }
-        (Running(thread), Api { tls, rules })
+        (Running { thread, _gateway: gateway }, Api { tls, rules })
     }
 }
 
 impl Running {
     /// Ends probes, hooks and the API. The next leader resumes a recovery that is under way.
     pub(super) fn stop(&self) {
-        self.0.stop();
+        self.thread.stop();
     }
 }

@@ -131,7 +131,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         None => host.clone(),
     };
     let dns = listening::serve_dns(settings, &node, &host, &metrics, dns)?;
-    let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, &server, &metrics)).unzip();
+    let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, &metrics)).unzip();
     serve_http(&http_host, &server, http);
     let lease_thread = lease.map(|prepared| prepared.start(&node));
     let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());

@@ -36,6 +36,32 @@ fn failover_starts_from_a_file_of_orchestrator_keeps_its_password_and_needs_a_re
 }
 
 #[test]
+fn without_acls_the_routes_under_v1_change_only_what_the_api_lets_anybody_change() {
+    let users = r#"users = [{ name = "ann", token = "a", access = "write" }]"#;
+    for (api, expected) in [
+        ("", "need an ACL token"),
+        (users, "need an ACL token"),
+        ("read_only = true", "read_only is set"),
+        ("allow_anonymous_mutations = true", "there is no recovery 1"),
+    ] {
+        let agent =
+            Agent::start_in_memory(&[&format!(r#"-hcl=failover {{ database {{ user = "a" }} api {{ {api} }} }}"#)]);
+        wait_until("clusters are listed", || {
+            agent.ask("GET", "/v1/failover/clusters?pretty", "").contains(r#""Enabled": true"#)
+        });
+        let answer = agent.ask("POST", "/v1/failover/acknowledge/1?comment=seen", "");
+        assert!(answer.contains(expected), "{api}: {answer}");
+    }
+}
+
+#[test]
+fn a_server_without_failover_says_so() {
+    let agent = Agent::start_in_memory(&[]);
+    assert!(agent.ask("GET", "/v1/failover/clusters?pretty", "").contains(r#""Enabled": false"#));
+    assert!(agent.ask("GET", "/v1/failover/recoveries", "").contains("not configured"));
+}
+
+#[test]
 fn an_agent_holds_the_lease_of_its_database() {
     let block = r#"-hcl=failover { lease { database = "127.0.0.1:1", ttl = "3s" } database { user = "watcher" } }"#;
     let agent = Agent::start_in_memory(&[block]);

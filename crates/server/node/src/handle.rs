@@ -20,7 +20,7 @@ use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response};
 use crate::Gathered;
 use crate::acl::{AclConfig, AgentToken, AgentTokens};
 use crate::client::Subject;
-use crate::leader::{Controller, within_answer_time};
+use crate::leader::{Controller, FailoverGateway, within_answer_time};
 use crate::node::{Asker, Node, serve_bytes};
 use crate::pool::EventReceiver;
 use crate::reads::{Templates, View, WaitPermit};
@@ -340,6 +340,11 @@ impl Handle {
     /// because a controller holds its node.
     pub fn set_controller(&self, controller: Weak<dyn Controller>) {
         self.0.leader.set_controller(controller);
+    }
+
+    /// Sets what answers [`Body::Failover`] on this server. Call this once. The reference is weak for the same reason.
+    pub fn set_failover_gateway(&self, gateway: Weak<dyn FailoverGateway>) {
+        self.0.leader.set_gateway(gateway);
     }
 
     /// Delivers the user events that target this agent to `receiver`. Call this once. Until then, events are buffered

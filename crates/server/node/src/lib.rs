@@ -67,7 +67,7 @@ pub use self::datacenters::Gathered;
 pub use self::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
 pub use self::generations::Generations;
 pub use self::handle::Handle;
-pub use self::leader::{Controller, Duty, Leader};
+pub use self::leader::{Controller, Duty, FailoverGateway, Leader};
 pub use self::node::Asker;
 pub use self::pool::{CoordinateConfig, EventReceiver, Joining, NotJoined, OwnService};
 pub use self::reads::{Templates, View, WaitPermit};

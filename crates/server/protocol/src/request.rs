@@ -24,7 +24,7 @@ use crate::execute::Execute;
 use crate::federation::{FederationReply, FederationRequest};
 use crate::freshness::{Consistency, Freshness};
 use crate::inspect::{Inspect, Inspected};
-use crate::permissions::Holder;
+use crate::permissions::{Access, Holder};
 use crate::pool::{PoolReply, PoolRequest};
 use crate::query::{Indexed, Query};
 use crate::status::{Counts, ServerHealth, Status};
@@ -115,6 +115,9 @@ pub enum Body {
     Federation(Box<FederationRequest>),
     /// Searches or explains something. Answered by [`Reply::Inspected`].
     Inspect(Box<Inspect>, Consistency),
+    /// An operator's request about databases, which may do no more than this access to `operator` allows. Any server
+    /// answers it with [`Reply::Control`], which is empty if that server runs no failover.
+    Failover(Access, Bytes),
 }
 
 /// A step of logging in.

@@ -8,6 +8,7 @@ use quorate_consensus::{Member, NodeId};
 
 use crate::certificates::CaRequest;
 use crate::error::{Outcome, ProposeError, ReadError, Refusal};
+use crate::permissions::Access;
 use crate::request::Body;
 
 /// What happens if a request is carried out twice.
@@ -26,6 +27,7 @@ impl Effect {
     pub fn of(body: &Body) -> Self {
         match body {
             Body::Ask(_) | Body::Explain(..) | Body::Execute(..) | Body::Resolve | Body::Inspect(..) => Self::Query,
+            Body::Failover(Access::Read, _) => Self::Query,
             Body::Txn(txn) if !txn.writes => Self::Idempotent,
             Body::Federation(request) if request.repeats_safely() => Self::Idempotent,
             Body::RenewSession(_)
@@ -48,6 +50,7 @@ impl Effect {
             | Body::Login(_)
             | Body::Logout
             | Body::Federation(_)
+            | Body::Failover(..)
             | Body::Control(_) => Self::Write,
         }
     }

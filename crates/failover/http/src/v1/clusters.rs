@@ -14,7 +14,7 @@ use crate::wire::merged;
 const SERVERS_WITH_TARGETS_MAX: usize = 100;
 
 /// The list of clusters on a server without failover.
-pub fn not_enabled() -> Value {
+pub(super) fn not_enabled() -> Value {
     json!({ "Enabled": false, "RecoveriesDisabled": false, "Clusters": [] })
 }
 

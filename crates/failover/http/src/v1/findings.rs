@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_topology::{
-    ClusterId, Code, Finding, Hindrance, InstanceKey, Picture, Policy, Thread, analyse, hindrance, outage,
+    ClusterId, Code, Finding, Hindrance, InstanceKey, Picture, Policy, Standing, Thread, analyse, hindrance, outage,
 };
 use serde::Serialize;
 
@@ -56,7 +56,7 @@ pub(super) fn survey(picture: &Picture, policy: &Policy) -> BTreeMap<ClusterId, 
     }
     for finding in analyse(picture, policy) {
         let problems = &mut all.entry(finding.cluster).or_default().problems;
-        problems.extend(of_analysis(&finding).chain(blocked(&finding, picture, policy)));
+        problems.extend(of_analysis(&finding, picture).chain(blocked(&finding, picture, policy)));
     }
     for (key, server) in picture.registry.servers() {
         let Some(health) = server.cluster.and_then(|id| all.get_mut(&id)) else { continue };
@@ -76,7 +76,7 @@ pub(super) fn survey(picture: &Picture, policy: &Policy) -> BTreeMap<ClusterId, 
     all
 }
 
-fn of_analysis(finding: &Finding) -> impl Iterator<Item = Problem> {
+fn of_analysis(finding: &Finding, picture: &Picture) -> impl Iterator<Item = Problem> {
     use Code::{DeadPrimaryAndReplicas, DeadPrimaryWithoutReplicas, FullPrimary, HungPrimary, SemiSyncLocked};
     let severity = match finding.code {
         Some(DeadPrimaryAndReplicas | DeadPrimaryWithoutReplicas | HungPrimary | FullPrimary | SemiSyncLocked) => {
@@ -85,7 +85,11 @@ fn of_analysis(finding: &Finding) -> impl Iterator<Item = Problem> {
         _ if finding.remedy.is_some() => Status::Critical,
         _ => Status::Warning,
     };
-    let main = finding.code.map(|code| Problem::new(severity, code.name(), &finding.key, code.description()));
+    let text = |code: Code| match (code, picture.registry.server(&finding.key).map(|it| &it.standing)) {
+        (Code::DeadReplica, Some(Standing::Deposed)) => "A former primary is down",
+        _ => code.description(),
+    };
+    let main = finding.code.map(|code| Problem::new(severity, code.name(), &finding.key, text(code)));
     let warnings = finding.warnings.iter().filter(|it| finding.code.map(Code::name) != Some(it.name()));
     main.into_iter().chain(warnings.map(|it| Problem::new(Status::Warning, it.name(), &finding.key, it.description())))
 }

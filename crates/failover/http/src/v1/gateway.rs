@@ -8,10 +8,13 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hyper::StatusCode;
 use quorate_failover::Failover;
-use quorate_protocol::{Access, Caller, Consistency, Refusal, Resource};
+use quorate_node::FailoverGateway;
+use quorate_protocol::Access;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
+use uuid::Uuid;
 
+use super::message::{Answered, encode_outcome};
 use super::request::{Failure, MARK, Read, Request};
 use crate::admission::ANONYMOUS;
 use crate::answer::Answer;
@@ -23,8 +26,6 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const CACHED_MAX: usize = 256;
 /// How large they may be together. A cluster takes about 1 kB for each server.
 const CACHED_BYTES_MAX: usize = 8 << 20;
-/// The accessor of the token that stands in when a request has none.
-const ANONYMOUS_ACCESSOR: u128 = 2;
 
 /// The way to the leader's controller.
 pub struct Gateway {
@@ -34,12 +35,10 @@ pub struct Gateway {
     cache: Mutex<VecDeque<(Read, Instant, Bytes)>>,
 }
 
-/// The answer to a request.
-pub struct Answered {
-    /// Its JSON.
-    pub body: Bytes,
-    /// Its age, if it was cached and the leader has not answered.
-    pub age: Option<Duration>,
+impl FailoverGateway for Gateway {
+    fn answer(&self, accessor: Option<Uuid>, access: Access, message: Bytes) -> BoxFuture<'_, Bytes> {
+        Box::pin(async move { encode_outcome(self.ask(accessor, access, &message).await) })
+    }
 }
 
 impl Gateway {
@@ -48,39 +47,23 @@ impl Gateway {
         Self { failover, settings, cache: Mutex::default() }
     }
 
-    /// Answers a caller that is known to have `operator:read`.
-    pub fn ask(&self, caller: Caller, request: Request) -> BoxFuture<'_, Result<Answered, Failure>> {
-        Box::pin(async move {
-            let body = match &request {
-                Request::Read(read) => {
-                    return self.with_cache(read, self.call("", &request, Failure::unavailable).await);
-                }
-                Request::Plan(_) | Request::Operation(_) => self.call("", &request, Failure::unavailable).await?,
-                Request::Begin(..) | Request::Acknowledge(..) => {
-                    self.call(&self.admit_change(&caller).await?, &request, Failure::uncertain).await?
-                }
-            };
-            Ok(Answered { body, age: None })
-        })
+    async fn ask(&self, accessor: Option<Uuid>, access: Access, message: &[u8]) -> Result<Answered, Failure> {
+        let request = Request::decode(access, message)?;
+        let body = match &request {
+            Request::Read(read) => return self.with_cache(read, self.call("", &request, Failure::unavailable).await),
+            Request::Plan(_) | Request::Operation(_) => self.call("", &request, Failure::unavailable).await?,
+            Request::Begin(..) | Request::Acknowledge(..) => {
+                self.call(&self.admit_change(accessor)?, &request, Failure::uncertain).await?
+            }
+        };
+        Ok(Answered { body, age_ms: None })
     }
 
     /// Returns the caller's name for the audit.
-    async fn admit_change(&self, caller: &Caller) -> Result<String, Failure> {
-        let forbidden = |text: &str| Failure::new(StatusCode::FORBIDDEN, text);
-        let failure = |refusal| match refusal {
-            Refusal::Denied(text) => forbidden(&text),
-            other => Failure::unavailable(format_args!("{other}; nothing was done")),
-        };
-        self.check_quorum()?;
-        // Catch up first: this server may not have heard yet that the token was revoked.
-        let node = self.failover.node();
-        node.view(&Caller::itself(), Consistency::Default).await.map_err(failure)?;
-        let permissions = node.permissions(caller).await.map_err(failure)?;
-        permissions.require(Resource::Operator, Access::Write, "").map_err(failure)?;
-
-        let settings = self.settings.borrow();
-        match permissions.accessor().filter(|accessor| accessor.as_u128() != ANONYMOUS_ACCESSOR) {
-            _ if settings.is_read_only => Err(forbidden("failover.api.read_only is set on this server")),
+    fn admit_change(&self, accessor: Option<Uuid>) -> Result<String, Failure> {
+        let (settings, forbidden) = (self.settings.borrow(), |text| Failure::new(StatusCode::FORBIDDEN, text));
+        match accessor {
+            _ if settings.is_read_only => Err(forbidden("failover.api.read_only is set on the server")),
             Some(accessor) => Ok(format!("token {accessor}")),
             // Without ACLs, these routes must not open what orchestrator's API keeps closed.
             None if settings.allows_anonymous_mutations && settings.users.is_empty() => Ok(ANONYMOUS.to_owned()),
@@ -90,14 +73,11 @@ impl Gateway {
         }
     }
 
-    fn check_quorum(&self) -> Result<(), Failure> {
-        let is_in_touch = self.failover.node().is_in_touch();
-        is_in_touch.then_some(()).ok_or_else(|| Failure::unavailable("No cluster leader; nothing was done"))
-    }
-
     /// `lost` makes the failure for a call that was sent and got no answer.
     async fn call(&self, who: &str, request: &Request, lost: fn(String) -> Failure) -> Result<Bytes, Failure> {
-        self.check_quorum()?;
+        if !self.failover.node().is_in_touch() {
+            return Err(Failure::unavailable("No cluster leader; nothing was done"));
+        }
         let call = [MARK, &Answer::bare((who, request)).body].concat();
         let answer = timeout(TIMEOUT, self.failover.call(call.into())).await;
         let answer = answer.map_err(|_| lost(format!("the leader has not answered within {TIMEOUT:?}")))?;
@@ -117,7 +97,7 @@ impl Gateway {
         if answer.as_ref().is_err_and(|failure| failure.status == StatusCode::SERVICE_UNAVAILABLE)
             && let Some((_, at, body)) = cache.iter().find(|(cached, ..)| cached == read)
         {
-            return Ok(Answered { body: body.clone(), age: Some(at.elapsed()) });
+            return Ok(Answered { body: body.clone(), age_ms: Some(at.elapsed().as_millis() as u64) });
         }
         cache.retain(|(cached, ..)| cached != read);
         let body = answer?;
@@ -126,6 +106,6 @@ impl Gateway {
         while cache.len() > CACHED_MAX || cache.iter().map(|(.., body)| body.len()).sum::<usize>() > CACHED_BYTES_MAX {
             cache.pop_front();
         }
-        Ok(Answered { body, age: None })
+        Ok(Answered { body, age_ms: None })
     }
 }

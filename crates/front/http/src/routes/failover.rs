@@ -1,22 +1,20 @@
 //! Database failover: `/v1/failover/`. This parses the requests; [`quorate_failover_http::v1`] answers them.
-//!
-//! Only servers may talk to their leader's controller, so other agents and datacenters say where to go.
 
 use std::fmt::Display;
 use std::str::FromStr;
 
 use hyper::StatusCode;
-use quorate_failover_http::v1::{self, Answered, Change, Read, Request};
-use quorate_protocol::{Access, Consistency, Resource};
+use quorate_failover_http::v1::{Answered, Change, Read, Request};
+use quorate_protocol::{Access, Reply, Resource};
 
-use super::status::cluster_status;
 use super::table::{Entry, get, post};
 use super::{Action, HandlerFuture, Needs};
+use crate::ask;
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused};
 
-const READ: Needs = Needs::Cluster(Resource::Operator, Access::Read);
-const WRITE: Needs = Needs::Cluster(Resource::Operator, Access::Write);
+const READ: Needs = Needs::To(Resource::Operator, Access::Read);
+const WRITE: Needs = Needs::To(Resource::Operator, Access::Write);
 
 pub(super) const ENTRIES: &[Entry] = &[
     ("/v1/failover/acknowledge/", &[post(WRITE, ACKNOWLEDGE)]),
@@ -47,38 +45,25 @@ const ACKNOWLEDGE: Action =
 fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFuture {
     Box::pin(async move {
         let request = parse(&call)?;
-        require_local_server(&call).await?;
-        let gateway = match call.server.failover.get() {
-            Some(gateway) => gateway,
-            None if request == Request::Read(Read::Clusters) => {
-                return Ok(Outcome::Ready(call.json(&v1::not_enabled())));
-            }
-            None => return Err(Refused::not_found("failover is not configured on this server")),
+        let answered = match call.serve_now(request.to_body()).await.map_err(unavailable)? {
+            Reply::Control(answer) => request.outcome(&answer),
+            other => return Err(ask::unexpected(&other)),
         };
-        let answered = gateway.ask(call.caller(), request).await;
-        let Answered { body, age } = answered.map_err(|it| Refused { status: it.status, text: it.text.into() })?;
+        let Answered { body, age_ms } = answered.map_err(|it| Refused { status: it.status, text: it.text.into() })?;
         let parsed = call.pretty().then(|| serde_json::from_slice::<serde_json::Value>(&body).ok()).flatten();
         let mut reply = parsed.map_or_else(|| reply::json(body), |value| call.json(&value));
-        reply.headers_mut().insert(reply::KNOWN_LEADER, reply::truth(age.is_none()));
-        reply.headers_mut().insert(reply::LAST_CONTACT, (age.unwrap_or_default().as_millis() as u64).into());
+        reply.headers_mut().insert(reply::KNOWN_LEADER, reply::truth(age_ms.is_none()));
+        reply.headers_mut().insert(reply::LAST_CONTACT, age_ms.unwrap_or(0).into());
         Ok(Outcome::Ready(reply))
     })
 }
 
-async fn require_local_server(call: &Call) -> Result<(), Refused> {
-    let (node, remote) = (&call.server.node, call.remote_datacenter());
-    if node.is_server() && remote.is_none() {
-        return Ok(());
+/// Consul's routes answer 500 when no server does. These are our own.
+fn unavailable(refused: Refused) -> Refused {
+    match refused.status {
+        StatusCode::INTERNAL_SERVER_ERROR => Refused { status: StatusCode::SERVICE_UNAVAILABLE, ..refused },
+        _ => refused,
     }
-    let status = cluster_status(call, Consistency::STALE).await?;
-    let servers = status.servers.iter().map(|server| {
-        let host = server.address.rsplit_once(':').map_or(&*server.address, |(host, _)| host);
-        format!("{} ({host})", server.name)
-    });
-    let (datacenter, servers) =
-        (remote.as_deref().unwrap_or(node.datacenter()), servers.collect::<Vec<_>>().join(", "));
-    let text = format!("Only the servers of {datacenter} know its databases. Ask one of them directly: {servers}");
-    Err(Refused { status: StatusCode::MISDIRECTED_REQUEST, text: text.into() })
 }
 
 fn move_of(call: &Call) -> Result<Change, Refused> {

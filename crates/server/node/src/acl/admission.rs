@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use quorate_protocol::inspect::Inspect;
 use quorate_protocol::{
-    AclRequest, Body, CaRequest, Caller, Consistency, FederationRequest, Permissions, PoolRequest, ProposeError,
-    ReadError, Refusal,
+    Access, AclRequest, Body, CaRequest, Caller, Consistency, FederationRequest, Permissions, PoolRequest,
+    ProposeError, ReadError, Refusal,
 };
 use quorate_state::{Changes, Command, Operation, Response, State};
 
@@ -92,6 +92,9 @@ fn checked_by(body: &Body) -> CheckedBy {
         // Somebody whose token has expired must still find the way to log in.
         Body::Inspect(inspect, _) if **inspect == Inspect::LoginMethods => CheckedBy::Nobody,
         Body::Inspect(_, consistency) => CheckedBy::Server(*consistency),
+        // Reads go on without a leader. For a change, a token that was just revoked must not count.
+        Body::Failover(Access::Read, _) => CheckedBy::Server(Consistency::STALE),
+        Body::Failover(..) => CheckedBy::Server(Consistency::Default),
         Body::Ask(ask) => CheckedBy::Server(ask.consistency),
         Body::Txn(txn) if !txn.writes => CheckedBy::Server(txn.consistency),
         Body::Save(consistency) | Body::Explain(_, consistency) => CheckedBy::Server(*consistency),

@@ -1,13 +1,15 @@
 //! Carries messages from any server to the failover controller on the leader. Like a write, a message is delivered at
-//! most once.
+//! most once. Nobody else reaches the controller: an operator's request goes to a server's gateway, which asks for it.
 
 use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::BoxFuture;
-use quorate_protocol::Refusal;
+use quorate_protocol::{Access, Permissions, Refusal};
+use quorate_state::ANONYMOUS_TOKEN;
 use tokio::time::timeout;
+use uuid::Uuid;
 
 use super::LeaderState;
 use crate::route::LeaderWait;
@@ -23,7 +25,31 @@ pub trait Controller: Send + Sync + 'static {
     fn answer(self: Arc<Self>, message: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
+/// What answers operators' requests about databases, on any server. The node doesn't look into them either.
+pub trait FailoverGateway: Send + Sync + 'static {
+    /// Answers a caller that has this access to `operator`, and must refuse a message that needs more. `accessor` is
+    /// that of the caller's token, unless it is anonymous. The future must not compute for long.
+    fn answer(&self, accessor: Option<Uuid>, access: Access, message: Bytes) -> BoxFuture<'_, Bytes>;
+}
+
 impl LeaderState {
+    pub(crate) fn set_gateway(&self, gateway: Weak<dyn FailoverGateway>) {
+        self.gateway.get_or_init(|| gateway);
+    }
+
+    /// Hands an admitted request to this server's gateway. Without one, the answer is empty.
+    pub(crate) async fn ask_gateway(
+        &self,
+        permissions: &Permissions,
+        access: Access,
+        message: Bytes,
+    ) -> Result<Bytes, Refusal> {
+        self.role.require_server()?;
+        let Some(gateway) = self.gateway.get() else { return Ok(Bytes::new()) };
+        let accessor = permissions.accessor().filter(|accessor| *accessor != ANONYMOUS_TOKEN);
+        Ok(gateway.upgrade().ok_or_else(Refusal::stopping)?.answer(accessor, access, message).await)
+    }
+
     /// The reference is weak, because a controller holds its node.
     pub(crate) fn set_controller(&self, controller: Weak<dyn Controller>) {
         *self.controller.lock().unwrap_or_else(PoisonError::into_inner) = Some(controller);

@@ -5,7 +5,7 @@ mod controller;
 mod duties;
 mod govern;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use quorate_protocol::{ReadError, ServerHealth};
@@ -13,8 +13,8 @@ use quorate_state::{Autopilot, Registration};
 use tokio::sync::watch;
 use uuid::Uuid;
 
-pub use self::controller::Controller;
 pub(crate) use self::controller::within_answer_time;
+pub use self::controller::{Controller, FailoverGateway};
 pub(crate) use self::duties::run as run_duties;
 pub use self::duties::{Duty, Leader};
 use crate::local::Local;
@@ -36,6 +36,7 @@ pub(crate) struct LeaderState {
     interrupted_restore: Option<Uuid>,
     servers_health: Mutex<Vec<ServerHealth>>,
     controller: Mutex<Option<Weak<dyn Controller>>>,
+    gateway: OnceLock<Weak<dyn FailoverGateway>>,
 }
 
 impl LeaderState {
@@ -61,6 +62,7 @@ impl LeaderState {
             interrupted_restore,
             servers_health,
             controller,
+            gateway: OnceLock::new(),
         }
     }
 

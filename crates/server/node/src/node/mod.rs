@@ -181,6 +181,9 @@ impl Node {
             Body::Login(login) => Box::pin(self.acl_writer.log_in(login, wait)).await?,
             Body::Logout => self.acl_writer.log_out(caller, wait).await?,
             Body::Control(message) => Reply::Control(self.leader.control(message.clone(), wait).await?),
+            Body::Failover(access, message) => {
+                Reply::Control(self.leader.ask_gateway(&permissions, *access, message.clone()).await?)
+            }
             Body::Resolve => Reply::Holder(self.acl.holder(caller, wait).await?),
             Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
         })

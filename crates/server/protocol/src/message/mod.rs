@@ -151,6 +151,7 @@ wire_enum!(Body {
     20 = Control(message) since 6,
     21 = Federation(request) since 7,
     22 = Inspect(inspect, consistency) since 8,
+    23 = Failover(access, message) since 8,
     30 = Login(login) since 5,
     31 = Logout since 5,
     40 = Ca(request) since 5,

@@ -77,6 +77,15 @@ fn check_additions(format: Format) {
 }
 
 #[test]
+fn a_request_about_databases_is_read_and_written_as_before_and_needs_format_8() {
+    const FROZEN: &[u8] = b"\x01\x08\0\0\0\0\x17\x03\x05asked";
+    let request = Request::local(Body::Failover(crate::Access::Write, "asked".into()));
+    assert_eq!(encode_request(&request, 8), Ok(FROZEN.into()));
+    assert_eq!(encode_request(&request, 7), Err(NeedsNewerFormat { needed: 8, format: 7 }.into()));
+    assert_eq!(decode_request(FROZEN), Ok((request, 8)));
+}
+
+#[test]
 fn prepared_queries_are_not_sent_to_older_servers_and_their_tokens_are_not_printed() {
     for (name, request) in added::requests(4) {
         assert_eq!(encode_request(&request, 3), Err(NeedsNewerFormat { needed: 4, format: 3 }.into()), "{name}");
