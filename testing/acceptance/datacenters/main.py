@@ -21,11 +21,13 @@ from wan import Wan
 MODULES = [
     "sites",
     "lost_site",
+    "lost_primary",
     "outages",
     "acls",
     "revocations",
     "membership",
     "certificates",
+    "gossip_keys",
     "queries",
     "prefixes",
     "budgets",

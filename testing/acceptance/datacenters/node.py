@@ -34,6 +34,10 @@ class Node(Agent):
         (self.config / "settings.json").write_text(json.dumps(self.settings))
         super().start()
 
+    def use_binary(self, path: str) -> None:
+        """Sets the program for its next start."""
+        self._command[0] = path
+
     def restart(self, **settings: Any) -> None:
         """Kills the process, and starts it with these settings replaced."""
         self.kill()
