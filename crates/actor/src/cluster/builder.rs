@@ -9,7 +9,7 @@ use super::host::{Host, Limits, Spawn};
 use super::kind::Kind;
 use super::membership::{Membership, MembershipError, Provider, Settings};
 use super::placement::Placement;
-use super::{Cluster, Duties, Shared};
+use super::{Cluster, Duties, Shared, summary};
 use crate::actor::Actor;
 use crate::lock;
 use crate::remote::{Protocol, Remote};
@@ -109,13 +109,18 @@ impl ClusterBuilder {
         // Others may send as soon as the view lists this member.
         let (host, serving) = Host::new(&self.remote, self.limits, self.placements)
             .map_err(|_| MembershipError::Invalid("this node is a member of a cluster already".to_owned()))?;
+        let summary_store = self.provider.summary_store();
         let membership = Membership::start(self.remote, self.provider, self.settings, names).await?;
         let (duties, subscribers) = Default::default();
         let cluster = Cluster(Arc::new(Shared { host, membership, limits: self.limits, subscribers, duties }));
         let kinds = self.kinds.into_iter().map(|(name, prepared)| (name, prepared(cluster.clone()))).collect();
-        let task = cluster.0.host.open(cluster.membership().clone(), kinds);
+        let mut tasks = vec![cluster.0.host.open(cluster.membership().clone(), kinds)];
+        if let Some(store) = summary_store {
+            let publish = summary::publish(cluster.system().clone(), Arc::downgrade(&cluster.0), store);
+            tasks.push(cluster.system().spawn_task(publish).into());
+        }
         let services = self.services.into_iter().map(|start| start(&cluster)).collect();
-        *lock(&cluster.0.duties) = Some(Duties { _tasks: vec![task], _serving: serving, _services: services });
+        *lock(&cluster.0.duties) = Some(Duties { _tasks: tasks, _serving: serving, _services: services });
         Ok(cluster)
     }
 }

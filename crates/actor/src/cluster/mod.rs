@@ -77,6 +77,7 @@ pub mod providers;
 pub mod pubsub;
 pub mod reminders;
 mod singleton;
+mod summary;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};

@@ -110,6 +110,13 @@ impl Directory {
         lock(&self.0).slots.iter().flatten().cloned().collect()
     }
 
+    /// The same in pages of at most `len`. The lock is held for one page at a time.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn pages(&self, len: usize) -> impl Iterator<Item = Vec<Pid>> + Send {
+        let starts = (0..lock(&self.0).slots.len()).step_by(len);
+        starts.map(move |start| lock(&self.0).slots.iter().skip(start).take(len).flatten().cloned().collect())
+    }
+
     /// Refuses actors without a parent from now on.
     pub(super) fn close(&self) {
         lock(&self.0).is_closed = true;

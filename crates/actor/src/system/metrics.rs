@@ -16,7 +16,7 @@ pub(crate) struct Counters {
     pub(crate) asks_timed_out: AtomicU64,
     /// By the actors that have ended.
     pub(crate) received: AtomicU64,
-    pub(super) dead_letters: Mutex<BTreeMap<SendError, u64>>,
+    pub(crate) dead_letters: Mutex<BTreeMap<SendError, u64>>,
 }
 
 /// The numbers of a [`System`] at one moment. Counts are since its start.

@@ -6,5 +6,6 @@ mod consul;
 mod gossip;
 mod node;
 mod story;
+mod summary;
 mod support;
 mod test_provider;

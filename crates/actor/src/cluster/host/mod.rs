@@ -125,6 +125,10 @@ impl Host {
         state.table.hosted().iter().map(|(name, it)| (name.clone(), it.actor.pid(), it.grant.epoch)).collect()
     }
 
+    pub(super) fn activations_by_kind(&self) -> BTreeMap<String, usize> {
+        lock(&self.state).table.hosted_by_kind().clone()
+    }
+
     fn route(self: &Arc<Self>, parcel: Parcel) -> Delivery {
         let state = lock(&self.state);
         if state.held.has(&parcel.packet.target) {

@@ -47,7 +47,7 @@ use tokio::time::timeout;
 use self::driver::Driver;
 pub use self::events::{Evicted, TopologyChanged};
 use self::machine::Event;
-pub use self::provider::{Call, Outage, Provider, ProviderError, Stored};
+pub use self::provider::{Call, Outage, Provider, ProviderError, Stored, SummaryStore};
 pub use self::settings::Settings;
 pub use self::view::{Eviction, MEMBERS_MAX, Member, Reason, Standing, View};
 use crate::remote::Remote;

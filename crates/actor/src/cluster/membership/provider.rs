@@ -38,7 +38,7 @@ pub enum Outage {
 /// A provider decides nothing. Members write the view themselves, and evict each other by their heartbeats. Each member
 /// has its own provider. Calls of different methods overlap, and membership times them out and repeats them.
 pub trait Provider: Send + Sync + 'static {
-    /// Called once, before everything else, with the node of the member. An error ends the start.
+    /// Called once, before the member joins, with the node of the member. An error ends the start.
     fn attach(&mut self, remote: &Remote) -> Result<(), ProviderError> {
         let _ = remote;
         Ok(())
@@ -67,6 +67,19 @@ pub trait Provider: Send + Sync + 'static {
     fn outage(&self) -> Outage {
         Outage::Stop
     }
+
+    /// Where the member publishes its summary; by default nowhere. A cluster asks once, before it calls
+    /// [`attach`](Self::attach).
+    fn summary_store(&self) -> Option<Box<dyn SummaryStore>> {
+        None
+    }
+}
+
+/// Keeps a member's summary where operators can see it: its activations, mailboxes and dead letters, as JSON.
+pub trait SummaryStore: Send + 'static {
+    /// Stores the summary of the member with this id, for as long as that is announced. It is called at most once a
+    /// second, and about every five with the same text if nothing changes. A failure does not affect the member.
+    fn store<'a>(&'a mut self, member: &'a str, json: &'a str) -> Call<'a, ()>;
 }
 
 impl Provider for Box<dyn Provider> {
@@ -96,5 +109,9 @@ impl Provider for Box<dyn Provider> {
 
     fn outage(&self) -> Outage {
         (**self).outage()
+    }
+
+    fn summary_store(&self) -> Option<Box<dyn SummaryStore>> {
+        (**self).summary_store()
     }
 }

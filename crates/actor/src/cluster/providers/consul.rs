@@ -8,7 +8,8 @@ use quorate_api::client::{AddressError, Client, Consistency, PutCondition, Query
 use quorate_api::{CheckUpdate, HealthEntry, ServiceDefinition};
 
 use super::announcements::{TIME_TO_LIVE, host_and_port, node_of};
-use crate::cluster::membership::{Call, Member, Provider, ProviderError, Stored, View};
+use super::summary_key::SummaryKey;
+use crate::cluster::membership::{Call, Member, Provider, ProviderError, Stored, SummaryStore, View};
 use crate::lock;
 use crate::remote::Remote;
 
@@ -36,6 +37,10 @@ const PASSING: &str = "passing";
 /// With ACLs, the token needs `service:write` for the cluster's name, `node:read` for the members' nodes, and
 /// `key:write` for that key.
 ///
+/// For the web UI, each member of a cluster also keeps a summary in `quorate-actor/CLUSTER/members/ID`, unless you
+/// [turn that off](Self::without_summary). This needs `key:write` there, and `session:write` for the agent's node.
+/// A member without them works all the same.
+///
 /// ```
 /// use quorate_actor::cluster::providers::Consul;
 ///
@@ -51,6 +56,7 @@ pub struct Consul {
     registered: Mutex<Option<String>>,
     /// The index of the last answer to the health query.
     index: AtomicU64,
+    has_summary: bool,
 }
 
 impl Consul {
@@ -67,7 +73,14 @@ impl Consul {
             key: format!("quorate-actor/{cluster}/view"),
             registered: Mutex::new(None),
             index: AtomicU64::new(0),
+            has_summary: true,
         }
+    }
+
+    /// Publishes no summary of this member. That saves the servers a session, and up to one write per second.
+    #[must_use]
+    pub fn without_summary(self) -> Self {
+        Self { has_summary: false, ..self }
     }
 
     fn service(&self, me: &Member) -> Result<ServiceDefinition, ProviderError> {
@@ -151,6 +164,10 @@ impl Provider for Consul {
             self.client.kv_put(&self.key, serde_json::to_vec(&view)?, &write).await?;
             Ok(())
         })
+    }
+
+    fn summary_store(&self) -> Option<Box<dyn SummaryStore>> {
+        self.has_summary.then(|| Box::new(SummaryKey::new(self.client.clone(), &self.cluster)) as _)
     }
 }
 

@@ -13,6 +13,8 @@ mod announcements;
 #[cfg(feature = "consul")]
 mod consul;
 mod fixed;
+#[cfg(feature = "consul")]
+mod summary_key;
 mod support;
 mod test;
 

@@ -45,6 +45,8 @@ pub(super) struct Table<A> {
     settling: views::Settling,
     placements: BTreeMap<String, Arc<dyn Placement>>,
     hosted: HashMap<Name, Hosted<A>>,
+    /// How many of those each kind has. Counting them on demand would hold up all messages.
+    hosted_by_kind: BTreeMap<String, usize>,
     /// The activations elsewhere whose home this member is.
     placed: HashMap<Name, Placed>,
     /// The nodes at which actors with a placement were last found.
@@ -110,6 +112,7 @@ impl<A: Clone> Table<A> {
             settling,
             placements,
             hosted,
+            hosted_by_kind: BTreeMap::new(),
             placed,
             cache,
             serial: 0,
@@ -126,6 +129,10 @@ impl<A: Clone> Table<A> {
 
     pub(super) fn hosted(&self) -> &HashMap<Name, Hosted<A>> {
         &self.hosted
+    }
+
+    pub(super) fn hosted_by_kind(&self) -> &BTreeMap<String, usize> {
+        &self.hosted_by_kind
     }
 
     pub(super) fn decide(&mut self, name: &Name, trail: &Trail, now: Instant) -> Decision<A> {
@@ -210,12 +217,19 @@ impl<A: Clone> Table<A> {
     }
 
     pub(super) fn insert(&mut self, name: Name, actor: A, grant: Grant) {
+        match self.hosted_by_kind.get_mut(kind_in(&name)) {
+            Some(count) => *count += 1,
+            None => _ = self.hosted_by_kind.insert(kind_in(&name).to_owned(), 1),
+        }
         self.hosted.insert(name, Hosted { actor, grant, is_going: false });
     }
 
     /// Forgets an activation whose actor has ended.
     pub(super) fn remove(&mut self, name: &Name) -> Option<A> {
         let Hosted { actor, grant, .. } = self.hosted.remove(name)?;
+        if let Some(count) = self.hosted_by_kind.get_mut(kind_in(name)) {
+            *count -= 1;
+        }
         self.give_back(name, grant);
         Some(actor)
     }
