@@ -37,6 +37,7 @@ pub fn agent_sources() -> Option<Sources> {
 }
 
 fn run(agent: &dyn Agent) -> Result<(), Failure> {
+    command::end_with_demo()?;
     let mut arguments = std::env::args_os();
     let program = flags::program(arguments.next().as_deref());
     match flags::parse(arguments).map_err(|misuse| misuse.under(program)) {

@@ -11,7 +11,11 @@ const KEY_BYTES: usize = 32;
 
 /// Prints a new key for gossip encryption, as the setting `encrypt` takes it.
 pub(super) fn keygen() -> Result<(), Failure> {
+    print(new_key())
+}
+
+pub(super) fn new_key() -> String {
     let mut key = [0; KEY_BYTES];
     RealRandom.fill(&mut key);
-    print(STANDARD.encode(key))
+    STANDARD.encode(key)
 }

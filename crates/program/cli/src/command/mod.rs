@@ -8,8 +8,10 @@ mod completion;
 mod connect;
 mod datacenters;
 mod debug;
+mod demo;
 mod event;
 mod exec;
+mod explain;
 mod failover;
 mod grid;
 mod import;
@@ -35,6 +37,7 @@ mod validate;
 mod version;
 mod watch;
 
+pub(crate) use self::demo::end_with_demo;
 pub(crate) use self::output::{Failure, print_block};
 use crate::agent::Agent;
 use crate::flags::{
@@ -68,8 +71,10 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
         Command::Completion(flags) => completion::completion(&flags),
         Command::Debug(flags) => debug::debug(flags).await,
+        Command::Demo(flags) => demo::demo(flags).await,
         Command::Event(flags) => event::event(flags).await,
         Command::Exec(flags) => exec::exec(flags).await,
+        Command::Explain(command) => explain::run(command).await,
         Command::Failover(flags) => failover::run(&flags).await.map_err(Failure::multiline),
         Command::ForceLeave(flags) => agent_control::force_leave(flags).await,
         Command::Grid(command) => grid::run(command).await.map_err(Failure::multiline),

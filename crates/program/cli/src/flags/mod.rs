@@ -9,6 +9,8 @@ mod agent;
 mod commands;
 mod datacenters;
 mod debug;
+mod demo;
+mod explain;
 mod failover;
 mod go_style;
 mod grid;
@@ -27,6 +29,8 @@ use self::agent::StartFlags;
 pub(crate) use self::commands::*;
 pub(crate) use self::datacenters::*;
 pub(crate) use self::debug::DebugFlags;
+pub(crate) use self::demo::DemoFlags;
+pub(crate) use self::explain::*;
 pub(crate) use self::failover::*;
 pub(crate) use self::go_style::{Misuse, names};
 pub(crate) use self::grid::*;
@@ -71,6 +75,9 @@ pub(crate) enum Command {
     /// Records the agent's metrics, log, host, configuration and members in an archive.
     #[command(after_help = debug::DEBUG_HELP)]
     Debug(DebugFlags),
+    /// Runs two datacenters on this machine, for you to explore and break.
+    #[command(after_help = "Example: quorate demo")]
+    Demo(DemoFlags),
     /// Fires a custom event.
     #[command(after_help = "Example: quorate event -name=deploy 1609030")]
     #[command(override_usage = "quorate event [OPTIONS] [PAYLOAD]")]
@@ -79,6 +86,9 @@ pub(crate) enum Command {
     #[command(after_help = "Examples: quorate exec -service=web uptime\n          quorate exec - <script.sh")]
     #[command(override_usage = "quorate exec [OPTIONS] -|COMMAND...")]
     Exec(ExecFlags),
+    /// Says why an instance is not in DNS, or why a token may do something.
+    #[command(subcommand, after_help = "Example: quorate explain dns web")]
+    Explain(ExplainCommand),
     /// Shows and changes MySQL and MariaDB topologies, with the commands of orchestrator-client.
     #[command(after_help = failover_help())]
     #[command(override_usage = "quorate failover COMMAND [OPTIONS]")]

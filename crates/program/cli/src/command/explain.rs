@@ -1,0 +1,137 @@
+//! `explain`: why an instance is not in DNS, and why a token may or may not do something.
+
+use quorate_base::printable;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::connect::{client, get, query};
+use super::output::{Failure, columns, print, print_block, print_raw, require};
+use crate::flags::{ExplainAclFlags, ExplainCommand, ExplainFlags};
+
+const FAILED: &str = "Error getting the explanation";
+
+/// Exit codes. 1 means that there is no answer, as with all commands.
+const DENIED: u8 = 2;
+const SOME_EXCLUDED: u8 = 2;
+const NONE_INCLUDED: u8 = 3;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Dns {
+    name: String,
+    notes: Vec<String>,
+    included: usize,
+    excluded: Vec<Excluded>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Excluded {
+    node: String,
+    #[serde(rename = "ServiceID")]
+    service_id: String,
+    reasons: Vec<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Decision {
+    allowed: bool,
+    reason: String,
+    rules: Vec<Rule>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Rule {
+    rule: String,
+    policy: String,
+    role: String,
+    decides: bool,
+}
+
+pub(super) async fn run(command: ExplainCommand) -> Result<(), Failure> {
+    match command {
+        ExplainCommand::Acl(flags) => acl(&flags).await,
+        ExplainCommand::Dns(flags) => dns(&flags).await,
+    }
+}
+
+async fn dns(flags: &ExplainFlags) -> Result<(), Failure> {
+    let [service] = &flags.arguments[..] else { return Err(Failure::new("Expected one SERVICE, after the flags")) };
+    require(service, "The name of the service is empty")?;
+    let answer = explain(flags, &format!("/v1/explain/dns/{service}"), &[], print_dns).await?;
+    match (answer.included, answer.excluded.len()) {
+        (0, _) => Err(Failure::silent(NONE_INCLUDED)),
+        (_, 0) => Ok(()),
+        _ => Err(Failure::silent(SOME_EXCLUDED)),
+    }
+}
+
+fn print_dns(Dns { name, notes, included, excluded }: &Dns) -> Result<(), Failure> {
+    print(format!("{name}: {included} included, {} left out", excluded.len()))?;
+    notes.iter().try_for_each(print)?;
+    for Excluded { node, service_id, reasons } in excluded {
+        print("")?;
+        print(format!("{service_id} on {node} is left out:"))?;
+        reasons.iter().try_for_each(|reason| print(format!("  {reason}")))?;
+    }
+    Ok(())
+}
+
+async fn acl(ExplainAclFlags { accessor_id, rest }: &ExplainAclFlags) -> Result<(), Failure> {
+    if !matches!(rest.arguments.len(), 2 | 3) {
+        return Err(Failure::new("Expected ACCESS RESOURCE [NAME] after the flags, such as: write key config/limit"));
+    }
+    let mut parameters: Vec<_> =
+        ["access", "resource", "name"].into_iter().zip(rest.arguments.iter().map(String::as_str)).collect();
+    if let Some(id) = accessor_id {
+        // An unset variable in a script must not get the answer for the script's own token.
+        require(id, "The value of -accessor-id is empty")?;
+        parameters.push(("accessor", id));
+    }
+    let decision = explain(rest, "/v1/acl/explain", &parameters, print_decision).await?;
+    if decision.allowed { Ok(()) } else { Err(Failure::silent(DENIED)) }
+}
+
+fn print_decision(Decision { allowed, reason, rules }: &Decision) -> Result<(), Failure> {
+    print(format!("{}. {reason}", if *allowed { "Allowed" } else { "Denied" }))?;
+    if rules.is_empty() {
+        return Ok(());
+    }
+    let rows = rules.iter().map(|Rule { rule, policy, role, decides }| {
+        [if *decides { "yes" } else { "no" }, policy, if role.is_empty() { "-" } else { role }, rule]
+    });
+    let rows = [["Decides", "Policy", "Role", "Rule"]].into_iter().chain(rows);
+    print_block(format!("\n{}", columns(&rows.map(|row| row.map(String::from).to_vec()).collect::<Vec<_>>(), "", 2)))
+}
+
+/// Asks the agent, and prints its answer in the wanted format. JSON keeps the fields that this version doesn't know.
+async fn explain<T: DeserializeOwned>(
+    flags: &ExplainFlags,
+    path: &str,
+    parameters: &[(&str, &str)],
+    print_pretty: fn(&T) -> Result<(), Failure>,
+) -> Result<T, Failure> {
+    if !matches!(&*flags.format, "pretty" | "json") {
+        return Err(Failure::new(format!("Unknown format {:?}: use pretty or json", flags.format)));
+    }
+    let json: Value = get(&client(&flags.http, None).await?, path, parameters, &query(&flags.http), FAILED).await?;
+    let answer = T::deserialize(&json).map_err(Failure::of(FAILED))?;
+    if flags.format == "json" { print_raw(printable_json(&json)) } else { print_pretty(&answer) }?;
+    Ok(answer)
+}
+
+/// JSON itself escapes only the control characters below the space, but terminals obey others too.
+fn printable_json(json: &Value) -> String {
+    let mut text = String::new();
+    for character in format!("{json:#}").chars() {
+        if character != '\n' && printable::needs_escape(character) {
+            text.extend(character.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+        } else {
+            text.push(character);
+        }
+    }
+    text
+}

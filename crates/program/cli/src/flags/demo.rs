@@ -1,0 +1,17 @@
+//! The flags of `demo`.
+
+use std::ffi::OsString;
+
+use clap::Args;
+
+#[derive(Debug, Args)]
+pub(crate) struct DemoFlags {
+    /// The port of the web UI and the HTTP API, or 0 for any free one; default 8500 if that is free.
+    #[arg(long, value_name = "PORT")]
+    pub(crate) http_port: Option<u16>,
+    /// Be the demo's service instance with this name. The demo starts its services that way.
+    #[arg(long, hide = true)]
+    pub(crate) instance: Option<String>,
+    #[arg(hide = true)]
+    pub(crate) arguments: Vec<OsString>,
+}
