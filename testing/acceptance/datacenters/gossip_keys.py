@@ -32,9 +32,9 @@ def keyring_on_upgrade(wan: Wan) -> None:
 
     east.use_binary(QUORATE_BIN)
     east.restart(ports={})
-    becomes(lambda: keys(client), dict.fromkeys(["wan", "east"], {OLD_KEY, NEW_KEY}))
+    becomes(lambda: keys(client), {pool: {OLD_KEY, NEW_KEY} for pool in ["wan", "east"]})
     becomes(lambda: len(east.read("agent/members")), 2)
     east.command(f"keyring -use={NEW_KEY}")
     east.command(f"keyring -remove={OLD_KEY}")
     federate(east, wan.server("west", encrypt=NEW_KEY))
-    becomes(lambda: keys(client), dict.fromkeys(["wan", "east", "west"], {NEW_KEY}))
+    becomes(lambda: keys(client), {pool: {NEW_KEY} for pool in ["wan", "east", "west"]})

@@ -7,7 +7,7 @@ import re
 import select
 import subprocess
 import tempfile
-from typing import Any
+from typing import Any, Self
 
 from lib import dns
 from lib.checks import call, same
@@ -35,7 +35,7 @@ class Demo:
             start_new_session=True,
         )
 
-    def __enter__(self) -> "Demo":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
