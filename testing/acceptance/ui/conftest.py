@@ -4,6 +4,11 @@ from shop import Shop
 from tab import Tab, chromium
 
 
+def pytest_collection_modifyitems(items):
+    """The tests share one system. Those that kill parts of it come last."""
+    items.sort(key=lambda item: item.path.stem in ("test_databases", "test_libraries", "test_servers"))
+
+
 @pytest.fixture(scope="session")
 def browser():
     with chromium() as browser:

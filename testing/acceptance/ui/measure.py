@@ -66,6 +66,9 @@ def main(browser, agent):
     measure(browser, agent, "one service with 10,000 instances", "services/service-0", "i-1", add_instance)
 
 
-with tempfile.TemporaryDirectory(prefix="ui-") as directory, chromium() as browser:
-    with Agent(directory, "large", "-server", "-bootstrap-expect=1") as agent:
-        main(browser, agent)
+with (
+    tempfile.TemporaryDirectory(prefix="ui-") as directory,
+    chromium() as browser,
+    Agent(directory, "large", "-server", "-bootstrap-expect=1") as agent,
+):
+    main(browser, agent)

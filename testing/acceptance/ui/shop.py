@@ -85,8 +85,7 @@ class Shop(contextlib.ExitStack):
 
     def example(self, name, *arguments):
         program = pathlib.Path(os.environ["ACTOR_EXAMPLES"], name)
-        log = self.enter_context(open(f"{self.directory}/{name}.log", "a"))
-        return self.enter_context(process(program, *arguments, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0))
+        return self.enter_context(process(program, *arguments, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0))
 
     def start_libraries(self):
         self.bank = self.example("bank", self.client.address)

@@ -37,7 +37,7 @@ def test_token_for_a_deep_prefix_finds_its_keys(visitor, shop):
     token = shop.agent.token("deep", 'key_prefix "foo/bar" { policy = "write" }')
     for agent in (shop.agent, shop.west):
         agent.api("kv/foo/bar/baz", b"found")
-        eventually(lambda: agent.api(f"acl/token/{token['AccessorID']}?stale"))
+        eventually(lambda agent=agent: agent.api(f"acl/token/{token['AccessorID']}?stale"))
     visitor.log_in(token["SecretID"])
     visitor.open("kv")
     for name in ("foo/", "bar/", "baz"):

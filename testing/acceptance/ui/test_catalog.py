@@ -57,8 +57,10 @@ def test_maintenance_on_a_different_agent(tab, shop, path):
 
 def test_own_agents_instance_is_changed_at_the_agent(tab, shop):
     shop.api("agent/service/register", {"Name": "local"})
-    shop.api("agent/service/maintenance/local?enable=true", b"")
     tab.open("services/local?node=server-1&id=local")
+    tab.click("Start maintenance")
+    tab.confirm("Start maintenance")
+    assert list(shop.api("agent/checks")) == ["_service_maintenance:local"]
     tab.click("End maintenance")
     tab.confirm("End maintenance")
     assert shop.api("agent/checks") == {}
@@ -75,7 +77,7 @@ def test_failed_agent_is_forced_to_leave(tab, shop):
     shop.join("doomed").kill()
     tab.open("nodes/doomed")
     tab.click("Force leave")
-    assert tab.command() == "quorate force-leave doomed"
+    assert tab.command() == f"quorate force-leave -http-addr={shop.address} doomed"
     tab.confirm("Force leave")
     eventually(lambda: shop.api("health/node/doomed") == [])
 

@@ -1,6 +1,9 @@
 """Moves, a takeover and a recovery on real MariaDB servers."""
 
-from cluster import ROOT
+import re
+import time
+
+from cluster import ROOT, eventually
 from playwright.sync_api import expect
 
 
@@ -10,7 +13,15 @@ def test_drag_menu_takeover_and_recovery(tab, shop):
     def card(server):
         return tab.main.get_by_role("group", name=server.key)
 
+    def has_plan():
+        """For a moment after a change, the next one may be refused."""
+        again = tab.dialog.get_by_role("button", name="Check again")
+        again.evaluate_all("buttons => buttons[0]?.click()")
+        return tab.dialog.locator("button.primary").is_enabled()
+
     def run(verb, replica, source):
+        eventually(has_plan)
+        tab.asks(source.key)
         tab.click(verb, tab.dialog)
         expect(tab.dialog.get_by_role("status")).to_have_text("succeeded")
         expect(tab.dialog.locator(".steps li").first).to_be_visible()
@@ -23,7 +34,6 @@ def test_drag_menu_takeover_and_recovery(tab, shop):
     tab.follow("shop")
     expect(card(third)).to_have_attribute("draggable", "true")
     card(third).drag_to(card(second))
-    tab.asks(f"Move {third.key} below {second.key}")
     run("Move", third, second)
     tab.click("Move", card(third))
     tab.field("Replicate from").select_option(first.key)
@@ -45,6 +55,15 @@ def test_drag_menu_takeover_and_recovery(tab, shop):
     tab.confirm("Acknowledge")
     tab.sees("<b>disk</b> replaced")
     assert shop.api("failover/cluster/shop")["Unacknowledged"] == []
+
+
+def test_cached_topology_shows_its_own_age(tab, shop):
+    old = {"X-Consul-KnownLeader": "false", "X-Consul-LastContact": str(int(time.time() - 1e9) * 1000)}
+    cluster = shop.api("failover/cluster/shop")
+    tab.page.route("**/failover/cluster/old?*", lambda route: route.fulfill(json=cluster, headers=old))
+    tab.open("databases/old")
+    tab.sees(re.compile("As of .*2001"))
+    tab.page.unroute_all()
 
 
 def test_tree_draws_rings_and_orphans(tab, shop):

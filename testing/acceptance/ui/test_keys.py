@@ -26,8 +26,16 @@ def tree(shop, prefix):
 
 
 def shell(shop, command):
-    environment = os.environ | {"CONSUL_HTTP_ADDR": shop.agent.address, "CONSUL_HTTP_TOKEN": ROOT}
-    return subprocess.check_output(["bash", "-ec", f'quorate() {{ "{QUORATE_BIN}" "$@"; }}\n{command}'], env=environment)
+    """The shell's own agent is a different one, which a copied command must ignore."""
+    environment = os.environ | {"CONSUL_HTTP_ADDR": f"unix://{shop.directory}/nobody", "CONSUL_HTTP_TOKEN": ROOT}
+    script = f'quorate() {{ "{QUORATE_BIN}" "$@"; }}\n{command}'
+    return subprocess.check_output(["bash"], input=script.encode(), env=environment)
+
+
+def copied(tab):
+    tab.page.context.grant_permissions(["clipboard-read"])
+    tab.click("Copy command", tab.dialog)
+    return tab.page.evaluate("navigator.clipboard.readText()")
 
 
 def edit(tab, key, text, label="Value"):
@@ -38,8 +46,7 @@ def edit(tab, key, text, label="Value"):
 
 
 def test_create_search_and_delete(tab, shop):
-    tab.open("kv/new/")
-    tab.click("New key")
+    tab.open("kv/new/create")
     tab.fill("Key", "new/deep/motto")
     tab.fill("Value", "<b>Grüße</b> aus Köln")
     tab.confirm("Create")
@@ -82,6 +89,20 @@ def test_edit_keeps_flags_and_all_other_bytes(tab, shop, before, label, old, new
     assert tree(shop, key) == {"": (after, ALL_FLAGS)}
 
 
+def test_value_is_uploaded_and_downloaded_as_a_file(tab, shop):
+    put(shop, {"file": b""})
+    tab.open("kv/file/edit")
+    tab.click("Edit")
+    tab.field("Replace with a file").set_input_files({"name": "a", "mimeType": "image/png", "buffer": bytes(range(256))})
+    tab.sees("Value (hex)")
+    tab.click("Review changes")
+    tab.confirm("Save")
+    tab.sees("256 bytes")
+    with tab.page.expect_download() as download:
+        tab.click("Download")
+    assert download.value.path().read_bytes() == bytes(range(256))
+
+
 def test_colleagues_change_is_shown_before_it_is_overwritten(tab, shop):
     put(shop, {"shared": b"first"})
     edit(tab, "shared", "mine")
@@ -118,14 +139,32 @@ def test_awkward_names_never_reach_a_different_key(tab, shop):
 def test_copied_command_does_the_same(tab, shop, key, value):
     put(shop, {key: b""}, ALL_FLAGS)
     edit(tab, key, value)
-    tab.page.context.grant_permissions(["clipboard-read"])
-    tab.click("Copy command", tab.dialog)
-    command = tab.page.evaluate("navigator.clipboard.readText()")
+    command = copied(tab)
     assert ROOT not in command
     shell(shop, command)
     assert tree(shop, "")[key] == (value.encode(), ALL_FLAGS)
     tab.confirm("Cancel")
     tab.click("Discard")
+
+
+def test_move_neither_loses_a_key_nor_brings_one_back(tab, shop):
+    large = (b"x" * 400_000, 0)
+    shop.api("kv/mv/large", large[0])
+    tab.open("kv/mv/large/edit")
+    tab.click("Move")
+    tab.fill("To", "mv/archive/")
+    command = copied(tab)
+    put(shop, {"mv/archive/large": b"taken"})
+    with pytest.raises(subprocess.CalledProcessError):
+        shell(shop, command)
+    assert tree(shop, "mv/") == {"large": large, "archive/large": (b"taken", 0)}
+    shop.api("kv/mv/archive/large", method="DELETE")
+    shell(shop, command)
+    assert tree(shop, "mv/") == {"archive/large": large}
+    shop.api("kv/mv/archive/large", method="DELETE")
+    tab.click("Move", tab.dialog)
+    tab.asks("doesn't exist")
+    assert tree(shop, "mv/") == {}
 
 
 def test_folder_is_copied_moved_exported_deleted_and_imported(tab, shop):

@@ -37,7 +37,10 @@ def test_activations_and_dead_letters_are_counted(tab, shop):
 
 def test_malformed_summaries_break_nothing(tab, shop):
     shop.api("kv/quorate-actor/odd/view", {"members": [None, 7, {"id": "a", "node": {"type": "img"}}], "evicted": 1})
-    shop.api("kv/quorate-actor/odd/members/b", b"\xff")
-    shop.api("kv/quorate-actor/odd/members/c", {"id": "c", "node": "<img src=x>", "activations": {"total": []}})
+    tab.open("")
+    tab.sees("Actor cluster oddNo member is reporting")
+    held = f"acquire={shop.api('session/create', {})['ID']}"
+    shop.api(f"kv/quorate-actor/odd/members/b?{held}", b"\xff")
+    shop.api(f"kv/quorate-actor/odd/members/c?{held}", {"id": "c", "node": "<img src=x>", "activations": {"total": []}})
     tab.open("actors/odd")
     tab.sees("<img src=x>")

@@ -55,7 +55,9 @@ function member({ id, node, status, activations, mailboxes, dead_letters: letter
 function cluster(name, entries) {
   const isView = (/** @type {Entry} */ entry) => entry.Key === `quorate-actor/${name}/view`;
   const [view] = entries.filter(isView).map(contentOf);
-  const known = [...asList(view?.members), ...entries.filter((it) => !isView(it)).map(contentOf)].map(member);
+  const known = [...asList(view?.members), ...entries.filter((it) => !isView(it) && it.Session).map(contentOf)].map(
+    member,
+  );
   const members = worstFirst([...new Map(known.map((it) => [it.id, it])).values()]);
   const evicted = asList(view?.evicted).map((it) => ({
     id: asText(it.id),

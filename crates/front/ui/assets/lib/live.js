@@ -10,6 +10,8 @@ import { useLayoutEffect, useState } from "./view.js";
 const BLOCKING_QUERIES_MAX = 2;
 /** Below the 30 s after which many proxies give up. */
 const WAIT_SECONDS = 20;
+/** Several windows can be visible, but only one has the focus. The others give up their connections sooner. */
+const UNFOCUSED_WAIT_SECONDS = 2;
 /** An agent waits 7 s for a leader, and its error says more than ours. */
 const TIMEOUT_SECONDS = 12;
 /** Leaves time for the request and a redraw within a second. */
@@ -21,12 +23,20 @@ const FORBIDDEN_RETRY_MS = 10_000;
 
 let blockingQueries = 0;
 
+/** Whether an answer was given without a leader.
+ * @param {Live<unknown>} live */
+export const isOutdated = ({ headers }) => headers?.get("X-Consul-KnownLeader") === "false";
+
+/** When an answer was last known to be true.
+ * @param {Live<unknown>} live */
+export const freshAt = ({ headers, answeredAt = Date.now() }) =>
+  answeredAt - Number(headers?.get("X-Consul-LastContact") ?? 0);
+
 /**
  * @typedef {object} Options
  * @property {boolean} [blocking] Wait for changes on the server. For the large answers of a page.
  * @property {number} [everyMs] How often to poll otherwise.
  * @property {unknown} [missing] The data to assume for a 404.
- * @property {unknown} [dependsOn] Asks again at once when this changes.
  * @property {unknown} [transaction] Reads by a transaction with these operations.
  * @property {boolean} [reportsRepeats] Redraws even for the same answer, with its new time and headers.
  */
@@ -49,28 +59,30 @@ async function follow(
     blockingQueries += 1;
     stop.addEventListener("abort", () => (blockingQueries -= 1));
   }
-  let [index, last, answeredAt] = ["", "", 0];
+  let [index, last, answeredAt, headers] = ["", "", 0, new Headers()];
   while (!stop.aborted) {
-    let pauseMs = everyMs;
+    const askedAt = Date.now();
+    let pauseMs;
     try {
-      const wait = index && `${WAIT_SECONDS}s`;
+      const wait = index && `${document.hasFocus() ? WAIT_SECONDS : UNFOCUSED_WAIT_SECONDS}s`;
       const request = call(transaction ? "PUT" : "GET", path, { stale: true, ...query, index, wait }, transaction);
       const timeout = AbortSignal.timeout(1000 * (TIMEOUT_SECONDS + (index ? WAIT_SECONDS : 0)));
       const response = await send(request, { signal: AbortSignal.any([stop, timeout]) });
       const isMissing = response.status === (transaction ? 409 : 404) && missing !== undefined;
       const text = await (isMissing ? response : await checked(response)).text();
-      const { headers } = response;
-      const answer = `${headers.get("X-Quorate-Missing-Datacenters")} ${text}`;
+      headers = response.headers;
+      const answer = `${headers.get("X-Quorate-Missing-Datacenters")} ${isOutdated({ headers })} ${text}`;
       if (stop.aborted) return;
       if (answer !== last || reportsRepeats)
         report({ data: isMissing ? missing : parseJson(text), headers, error: undefined });
       [index, last, answeredAt] = [(blocks && headers.get("X-Consul-Index")) || "", answer, Date.now()];
-      if (index) pauseMs = PAUSE_MS;
+      // A costly answer is polled less often.
+      pauseMs = index ? PAUSE_MS : Math.max(everyMs, 2 * (answeredAt - askedAt));
     } catch (cause) {
       if (stop.aborted) return;
       const error = cause instanceof ApiError ? cause : new ApiError(0, messageOf(cause));
       const isGone = [401, 403, 404].includes(error.status);
-      report(isGone ? { error, data: undefined } : { error, ...(answeredAt ? { answeredAt } : {}) });
+      report(isGone ? { error, data: undefined } : { error, ...(answeredAt ? { answeredAt, headers } : {}) });
       [index, last, pauseMs] = ["", "", error.status === 403 ? FORBIDDEN_RETRY_MS : POLL_MS];
     }
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
@@ -102,7 +114,7 @@ export function useLive(path, query = {}, options = {}) {
       running.abort();
       document.removeEventListener("visibilitychange", restart);
     };
-  }, [id, options.dependsOn]);
+  }, [id]);
   return state.id === id ? state : {};
 }
 

@@ -9,6 +9,7 @@ import { linkTo, route } from "../lib/router.js";
 import { settings } from "../lib/settings.js";
 import { html } from "../lib/view.js";
 import { offer } from "../parts/action.js";
+import { outage } from "../parts/connection.js";
 import { Status } from "../parts/icon.js";
 import { Heading, Section, Tile, code } from "../parts/layout.js";
 import { loaded } from "../parts/states.js";
@@ -116,9 +117,9 @@ export function Servers() {
   /** @type {Live<Member[]>} */
   const pool = useLive("agent/members", { wan: datacenter === settings.Datacenter ? "" : 1 }, { everyMs: 3000 });
   const members = (pool.data ?? []).filter(({ Tags }) => Tags.role === "consul" && Tags.dc === datacenter);
+  const isLeaderless = outage.use() && !pool.error && members.length > 0;
   return html`
     <${Heading} title="Servers">${offer("Download snapshot", ["acl"], snapshot)}<//>
-    ${loaded(live, (cluster) => html`<${Cluster} cluster=${cluster} members=${members} />`)}
-    ${live.error && members.length > 0 && byGossip(members)}
+    ${isLeaderless ? byGossip(members) : loaded(live, (it) => html`<${Cluster} cluster=${it} members=${members} />`)}
   `;
 }

@@ -3,17 +3,17 @@
 // An action is fixed when the dialog opens. Live updates behind the dialog don't change what is being confirmed.
 
 import { messageOf, perform } from "../lib/api.js";
-import { curl } from "../lib/commands.js";
+import { script } from "../lib/commands.js";
 import { useSettled } from "../lib/live.js";
 import { useMayWrite } from "../lib/permissions.js";
 import { Store } from "../lib/store.js";
-import { html, useEffect, useLayoutEffect, useRef, useState } from "../lib/view.js";
+import { html, useEffect, useLayoutEffect, useMemo, useRef, useState } from "../lib/view.js";
 import { Input } from "./field.js";
 import { Copyable, Notice } from "./layout.js";
 
 const TOAST_MS = 4000;
 
-/** @type {Store<Action | undefined>} */
+/** @type {Store<Action & {result?: View} | undefined>} */
 const pending = new Store(undefined);
 const toast = new Store({ text: "" });
 
@@ -65,13 +65,18 @@ function usePlan(action, values) {
   return { ...state, isCurrent: state.values === values };
 }
 
-/** @param {{action: Action, showResult: (result: View) => void}} props */
-function Form({ action, showResult }) {
+/** @param {{action: Action}} props */
+function Form({ action }) {
   const fields = Object.entries(action.fields ?? {});
   const [values, setValues] = useState(Object.fromEntries(fields.map(([name, field]) => [name, field.value ?? ""])));
   const [run, setRun] = useState({ isBusy: false, error: "" });
   const { plan, refusal, isCurrent } = usePlan(action, values);
   const isReady = plan && isCurrent && !run.isBusy;
+  const command = useMemo(() => plan && (plan.command ?? script(plan.calls)), [plan]);
+  const change = (/** @type {Values} */ changes) => {
+    setValues((old) => ({ ...old, ...changes }));
+    setRun({ ...run, error: "" });
+  };
 
   const submit = async (/** @type {Event} */ event) => {
     event.preventDefault();
@@ -81,7 +86,8 @@ function Form({ action, showResult }) {
       const answer = await (plan.run ?? performAll)(plan.calls);
       toast.set({ text: action.success });
       plan.after?.(answer);
-      if (plan.result) showResult(plan.result(answer));
+      // This opens the dialog again if it was closed meanwhile.
+      if (plan.result) pending.set({ ...action, result: plan.result(answer) });
       else if (pending.value === action) close();
     } catch (error) {
       setRun({ isBusy: false, error: messageOf(error) });
@@ -97,17 +103,18 @@ function Form({ action, showResult }) {
           <${Input}
             field=${field}
             value=${values[name]}
-            set=${(value) => setValues((old) => ({ ...old, [name]: value }))}
+            set=${(value) => change({ [name]: value })}
           />
         `,
       )}
       ${plan?.preview}
-      ${plan && html`<${Copyable} text=${plan.command ?? plan.calls.map(curl).join("\n")} />`}
+      ${plan && html`<${Copyable} text=${command} disabled=${!isCurrent} />`}
       <div role="alert">
         ${(refusal || run.error) && html`<${Notice} level="critical">${refusal || run.error}<//>`}
       </div>
       <footer>
         <button type="button" onClick=${close}>${run.isBusy ? "Close" : "Cancel"}</button>
+        ${(refusal || run.error) && html`<button type="button" onClick=${() => change({})}>Check again</button>`}
         <button class="primary ${action.isDestructive ? "danger" : ""}" disabled=${!isReady}>
           ${run.isBusy ? "Working…" : action.verb}
         </button>
@@ -116,10 +123,10 @@ function Form({ action, showResult }) {
   `;
 }
 
-/** @param {{action: Action}} props */
+/** @param {{action: Action & {result?: View}}} props */
 function Dialog({ action }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null));
-  const [result, showResult] = useState(/** @type {View} */ (undefined));
+  const { result } = action;
   useLayoutEffect(() => {
     const element = dialog.current;
     element?.showModal();
@@ -137,7 +144,7 @@ function Dialog({ action }) {
                 <footer><button type="button" onClick=${close}>Close</button></footer>
               </form>
             `
-          : html`<${Form} action=${action} showResult=${showResult} />`
+          : html`<${Form} action=${action} />`
       }
     </dialog>
   `;

@@ -3,7 +3,7 @@
 // A blocking query is silent both when nothing changes and when nothing can, so a small read is repeated beside it.
 
 import { duration } from "../lib/format.js";
-import { useLive } from "../lib/live.js";
+import { freshAt, isOutdated, useLive } from "../lib/live.js";
 import { route } from "../lib/router.js";
 import { Store } from "../lib/store.js";
 import { html, useEffect, useState } from "../lib/view.js";
@@ -17,7 +17,7 @@ export const outage = new Store("");
 
 export function Connection() {
   const { datacenter } = route.value;
-  const { error, headers, answeredAt } = useLive("health/checks/consul", {}, { reportsRepeats: true });
+  const live = useLive("health/checks/consul", {}, { reportsRepeats: true });
   const [visibleAt, setVisibleAt] = useState(0);
   const [, tick] = useState({});
   useEffect(() => {
@@ -29,10 +29,10 @@ export function Connection() {
     };
   }, []);
 
-  const freshAt = (answeredAt ?? Date.now()) - Number(headers?.get("X-Consul-LastContact") ?? 0);
-  const isSilent = !document.hidden && Date.now() - Math.max(freshAt, visibleAt) > SILENCE_MS;
+  const { error, answeredAt } = live;
+  const isSilent = !document.hidden && Date.now() - Math.max(freshAt(live), visibleAt) > SILENCE_MS;
   let trouble = isSilent ? `${datacenter} is slow to answer` : "";
-  if (headers?.get("X-Consul-KnownLeader") === "false") trouble = `${datacenter} has no leader`;
+  if (isOutdated(live)) trouble = `${datacenter} has no leader`;
   if (error)
     trouble = error.status === 403 ? "" : error.status ? `${datacenter} does not answer` : "The agent does not answer";
   useEffect(() => outage.set(trouble), [trouble]);
@@ -43,7 +43,7 @@ export function Connection() {
       <${Notice} level="warning">
         <p>
           <strong role="alert">${trouble}.</strong>
-          ${answeredAt && ` The data is ${duration(Math.max(1000, Date.now() - freshAt))} old.`}
+          ${answeredAt && ` The data is ${duration(Math.max(1000, Date.now() - freshAt(live)))} old.`}
         </p>
       <//>
     `

@@ -95,10 +95,19 @@ export const Notice = ({ level, children }) => html`
  * @param {{text: string}} props */
 export const Output = ({ text }) => html`<pre class="output" tabindex="0">${text}</pre>`;
 
-/** @param {{text: string, label?: string}} props */
-export function Copyable({ text, label = "Copy command" }) {
+/** A field with much more would freeze the page. */
+const SHOWN_CHARACTERS_MAX = 10_000;
+
+/** @param {{text: string, label?: string, disabled?: boolean}} props */
+export function Copyable({ text, label = "Copy command", disabled }) {
   const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
   const [copied, setCopied] = useState("");
+  const shown = text.length > SHOWN_CHARACTERS_MAX ? "# Too long to show, but you can copy it." : text;
+  const copyWhole = (/** @type {ClipboardEvent} */ event) => {
+    if (shown === text) return;
+    event.clipboardData?.setData("text/plain", text);
+    event.preventDefault();
+  };
   const copy = () => {
     field.current?.select();
     // The newer clipboard API does not exist over plain HTTP.
@@ -106,8 +115,8 @@ export function Copyable({ text, label = "Copy command" }) {
   };
   return html`
     <div class="copyable">
-      <textarea ref=${field} readonly aria-label="Text to copy" value=${text} />
-      <button type="button" aria-label=${label} title=${label} onClick=${copy}>
+      <textarea ref=${field} readonly aria-label="Text to copy" value=${shown} disabled=${disabled} onCopy=${copyWhole} />
+      <button type="button" aria-label=${label} title=${label} disabled=${disabled} onClick=${copy}>
         <${Icon} name=${copied === text ? "passing" : "copy"} />
       </button>
     </div>

@@ -1,7 +1,8 @@
 // What a page shows while it is loading, empty, forbidden or failing.
 
 import { token } from "../lib/api.js";
-import { duration } from "../lib/format.js";
+import { time } from "../lib/format.js";
+import { freshAt, isOutdated } from "../lib/live.js";
 import { link } from "../lib/router.js";
 import { settings } from "../lib/settings.js";
 import { html } from "../lib/view.js";
@@ -39,7 +40,6 @@ export const Empty = ({ children, ...rest }) => html`
 /** @param {{error: NonNullable<Live<unknown>["error"]>}} props */
 function Failure({ error: { status, message } }) {
   if (status === 404) return html`<${Message} icon="search" title="Not found">${message}<//>`;
-  if (status === 421) return html`<${Message} icon="servers" title="Open this page on a server">${message}<//>`;
   if (status !== 403)
     return html`
       <${Message} icon="critical" title="Could not load this">
@@ -62,7 +62,8 @@ function Failure({ error: { status, message } }) {
  * @param {Live<T>} live
  * @param {(data: T) => View} view
  * @returns {View} */
-export function loaded({ data, error, answeredAt = 0, headers }, view) {
+export function loaded(live, view) {
+  const { data, error, headers } = live;
   if (data === undefined && error) return html`<${Failure} error=${error} />`;
   if (data === undefined)
     return html`
@@ -73,10 +74,7 @@ export function loaded({ data, error, answeredAt = 0, headers }, view) {
       </div>
     `;
   return html`
-    ${
-      error &&
-      html`<${Notice} level="warning">Last updated ${duration(Date.now() - answeredAt)} ago. ${error.message}<//>`
-    }
+    ${(error || isOutdated(live)) && html`<${Notice} level="warning">As of ${time(freshAt(live))}. ${error?.message}<//>`}
     ${view(data)}
     ${
       headers?.has("X-Consul-Results-Filtered-By-ACLs") &&

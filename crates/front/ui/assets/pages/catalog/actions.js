@@ -2,17 +2,35 @@
 //
 // The page can reach only its own agent. Other nodes are changed through the catalog.
 
-import { call } from "../../lib/api.js";
-import { agentCommand } from "../../lib/commands.js";
+import { call, perform } from "../../lib/api.js";
+import { agentCommand, quote } from "../../lib/commands.js";
 import { levelOfCheck } from "../../lib/health.js";
 import { go, link, linkTo, route } from "../../lib/router.js";
 import { settings } from "../../lib/settings.js";
+import { html } from "../../lib/view.js";
 import { offer } from "../../parts/action.js";
+import { Notice, code } from "../../parts/layout.js";
 
 const isOwnDatacenter = () => route.value.datacenter === settings.Datacenter;
 
 /** @param {NodeDetail} node */
 const isOwn = (node) => isOwnDatacenter() && node.Node === settings.NodeName;
+
+/** Whether the page's own agent has this node or instance, which may also be only in the catalog.
+ * @param {NodeDetail} node
+ * @param {Service} [service] */
+const isLocal = async (node, service) =>
+  isOwn(node) && (!service || Object.hasOwn(await perform(call("GET", "agent/services")), service.ID));
+
+/** @param {string} [serviceId] */
+const maintenancePath = (serviceId) => (serviceId ? `agent/service/maintenance/${serviceId}` : "agent/maintenance");
+
+const UNTIL_RESTART = html`
+  <${Notice} level="warning">
+    <p>This maintenance ends if that node's agent leaves the cluster, as a client agent does when it stops.</p>
+    <p>For a reboot, or if that agent is too old to have this UI, run ${code("quorate maint -enable")} there.</p>
+  <//>
+`;
 
 /** The status of the node's agent, if it has one.
  * @param {NodeDetail} node */
@@ -21,7 +39,8 @@ const agentStatus = (node) => node.Checks?.find((check) => check.CheckID === "se
 /** @param {NodeDetail} node
  * @param {Service} [service]
  * @returns {Action} */
-function startMaintenance({ Node, Address }, service) {
+function startMaintenance(node, service) {
+  const { Node, Address } = node;
   const CheckID = service ? `_operator_maintenance:${service.ID}` : "_operator_maintenance";
   return {
     title: `Put ${service?.ID ?? Node} into maintenance`,
@@ -29,10 +48,16 @@ function startMaintenance({ Node, Address }, service) {
     verb: "Start maintenance",
     success: "Maintenance started",
     isDestructive: true,
-    fields: { reason: { label: "Reason", example: "Kernel upgrade" } },
-    plan({ reason }) {
+    fields: { reason: { label: "Reason" } },
+    async plan({ reason }) {
+      if (await isLocal(node, service)) {
+        return { calls: [call("PUT", maintenancePath(service?.ID), { enable: true, reason })] };
+      }
       const Check = { Node, CheckID, Name: "Maintenance", Status: "critical", Notes: reason, ServiceID: service?.ID };
-      return { calls: [call("PUT", "catalog/register", {}, { Node, Address, SkipNodeUpdate: true, Check })] };
+      return {
+        calls: [call("PUT", "catalog/register", {}, { Node, Address, SkipNodeUpdate: true, Check })],
+        preview: agentStatus(node) && UNTIL_RESTART,
+      };
     },
   };
 }
@@ -48,14 +73,10 @@ const endMaintenance = (node, { Node, CheckID, ServiceID }) => ({
   plan() {
     const belongsToAgent = !CheckID.startsWith("_operator") && agentStatus(node);
     if (!belongsToAgent) return { calls: [call("PUT", "catalog/deregister", {}, { Node, CheckID })] };
-    const command = agentCommand("maint", ["-disable", ...(ServiceID ? [`-service=${ServiceID}`] : [])]);
+    const command = `quorate maint -disable ${ServiceID && quote(`-service=${ServiceID}`)}`;
     if (!isOwn(node))
       throw new Error(`The agent of ${Node} started this maintenance. End it on that host with: ${command}`);
-    return {
-      calls: [
-        call("PUT", ServiceID ? `agent/service/maintenance/${ServiceID}` : "agent/maintenance", { enable: false }),
-      ],
-    };
+    return { calls: [call("PUT", maintenancePath(ServiceID), { enable: false })] };
   },
 });
 
@@ -75,9 +96,9 @@ function deregister(node, service) {
     verb: "Deregister",
     success: "Deregistered",
     isDestructive: true,
-    plan: () => ({
+    plan: async () => ({
       calls: [
-        byAgent
+        service && (await isLocal(node, service))
           ? call("PUT", `agent/service/deregister/${service.ID}`)
           : call("PUT", "catalog/deregister", {}, { Node: node.Node, ServiceID: service?.ID }),
       ],

@@ -49,7 +49,7 @@ function AllNodes() {
       Node: (row) => html`<a href=${linkTo("nodes", row.name)}>${row.name}</a>`,
       Status: (row) => html`<${Status} level=${row.level} />`,
       Address: (row) => code(row.Address),
-      "Not passing": (row) => shorten(row.checks.map((check) => check.Name).join(", "), 120),
+      "Not passing": (row) => shorten(row.checks.map((check) => `${check.ServiceID} ${check.Name}`).join(", "), 120),
       Metadata: (row) => metaTags(row.Meta),
     })}
   `;

@@ -66,19 +66,20 @@ function AllServices() {
   `;
 }
 
-/** A hook: who is in DNS. That follows the instances' health, and otherwise only tokens and settings.
+/** A hook: who is in DNS. An old answer is not kept, since it would contradict the checks beside it.
  * @param {string} name
- * @param {Live<unknown>} health
  * @returns {Live<DnsExplanation>} */
-const useDns = (name, health) =>
-  useLive(health.data ? `explain/dns/${name}` : "", {}, { dependsOn: health.data, everyMs: 5000 });
+function useDns(name) {
+  const live = useLive(`explain/dns/${name}`);
+  return live.error ? { error: live.error } : live;
+}
 
 /** @param {DnsExplanation | undefined} dns
- * @param {string} node
- * @param {string} id */
-function dnsVerdict(dns, node, id) {
-  const reasons = dns?.Excluded.find((it) => it.Node === node && it.ServiceID === id)?.Reasons;
-  return dns && (reasons ? html`<strong>No.</strong> ${reasons.join(" ")}` : "Yes");
+ * @param {{node: string, name: string, level: Level}} instance */
+function dnsVerdict(dns, { node, name, level }) {
+  const reasons = dns?.Excluded.find((it) => it.Node === node && it.ServiceID === name)?.Reasons;
+  if (reasons) return html`<strong>No.</strong> ${reasons.join(" ")}`;
+  return dns && (level === "passing" || level === "warning") ? "Yes" : "Unknown";
 }
 
 /** @param {string} name */
@@ -103,7 +104,7 @@ function instanceRow({ Node, Service, Checks }) {
 function OneService({ name }) {
   /** @type {Live<Instance[]>} */
   const instances = useLive(`health/service/${name}`, {}, { blocking: true });
-  const { data: dns, error } = useDns(name, instances);
+  const { data: dns, error } = useDns(name);
   const rows = useMemo(() => worstFirst((instances.data ?? []).map(instanceRow)), [instances.data]);
   const list = () => html`
     <${Facts}
@@ -125,7 +126,7 @@ function OneService({ name }) {
         Tags: (row) => tags(row.tags, 4),
         "In DNS": (row) => html`
           <div>
-            ${dnsVerdict(dns, row.node, row.name)}
+            ${dnsVerdict(dns, row)}
             <p class="muted">${shorten(row.output, 120)}</p>
           </div>
         `,
@@ -147,7 +148,7 @@ function OneService({ name }) {
 function OneInstance({ name, nodeName, id }) {
   /** @type {Live<NodeDetail | null>} */
   const live = useLive(`internal/ui/node/${nodeName}`, {}, { blocking: true, missing: null });
-  const dns = useDns(name, live);
+  const dns = useDns(name);
   const node = live.data;
   const service = node?.Services?.find((it) => it.ID === id);
   const above = [
@@ -177,7 +178,7 @@ function OneInstance({ name, nodeName, id }) {
           of=${[
             ["Node", html`<a href=${linkTo("nodes", node.Node)}>${node.Node}</a>`],
             ["Address", code(address(service.Address || node.Address, service.Port))],
-            ["In DNS", dnsVerdict(dns.data, node.Node, id)],
+            ["In DNS", dnsVerdict(dns.data, { node: node.Node, name: id, level: levelOfChecks(checks) })],
             ["Tags", tags(service.Tags)],
             ["Metadata", metaTags(service.Meta)],
           ]}

@@ -81,7 +81,7 @@ export function takeover({ Alias, Primary, Servers }) {
   const candidates = ["", ...Servers.map((server) => server.Name).filter((name) => name !== Primary)];
   return {
     title: `Change the primary of ${Alias}`,
-    text: `${Primary} becomes read-only. Writes fail until its successor has caught up.`,
+    text: "The primary becomes read-only. Writes fail until its successor has caught up.",
     verb: "Take over",
     success: "Takeover started",
     isDestructive: true,

@@ -4,7 +4,7 @@ import { useActorClusters } from "../../lib/actors.js";
 import { token } from "../../lib/api.js";
 import { count, number, shorten, sum } from "../../lib/format.js";
 import { rateServices, useFailingChecks, worstFirst } from "../../lib/health.js";
-import { useLive } from "../../lib/live.js";
+import { isOutdated, useLive } from "../../lib/live.js";
 import { link, linkTo, route } from "../../lib/router.js";
 import { settings } from "../../lib/settings.js";
 import { html, useMemo } from "../../lib/view.js";
@@ -41,13 +41,8 @@ function Problems({ parts }) {
   const found = parts.flatMap(({ live, problems }) => (live.data ? problems(live.data) : []));
   const trouble = outage.use();
   if (trouble)
-    found.push({
-      level: "critical",
-      name: trouble,
-      detail: "Writes and consistent reads fail.",
-      href: link("servers"),
-    });
-  const unchecked = parts.filter(({ live }) => live.error);
+    found.push({ level: "critical", name: trouble, detail: "Other problems may not show.", href: link("servers") });
+  const unchecked = parts.filter(({ live }) => live.error || isOutdated(live));
   const isFiltered = parts.some(({ live }) => live.headers?.has("X-Consul-Results-Filtered-By-ACLs"));
   const isPartial = unchecked.length || isFiltered || (settings.ACLsEnabled && !token.value);
   const isLoading = parts.some(({ live }) => !live.data && !live.error);

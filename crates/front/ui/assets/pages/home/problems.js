@@ -96,10 +96,11 @@ export const ofGrids = (grids) =>
 
 /** @param {import("../../lib/actors.js").ActorCluster[]} clusters */
 export const ofActors = (clusters) =>
-  clusters.flatMap(({ name, members }) =>
-    members
-      .filter((member) => member.level === "critical")
-      .map((member) =>
-        problem("critical", `Actor cluster ${name}`, `${member.name}: ${member.state}`, linkTo("actors", name)),
-      ),
-  );
+  clusters.flatMap(({ name, members, level }) => {
+    const [title, href] = [`Actor cluster ${name}`, linkTo("actors", name)];
+    // When the last member dies, nobody is left to update the list.
+    if (members.length && level === "unknown") return problem("warning", title, "No member is reporting.", href);
+    return members
+      .filter((it) => it.level === "critical")
+      .map((it) => problem("critical", title, `${it.name}: ${it.state}`, href));
+  });

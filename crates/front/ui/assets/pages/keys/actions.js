@@ -7,7 +7,7 @@ import { count } from "../../lib/format.js";
 import { fitsInPath, go, linkToFolder, linkToKey } from "../../lib/router.js";
 import { html } from "../../lib/view.js";
 import { Notice, Output } from "../../parts/layout.js";
-import { alone, batched, readTree, remove, write } from "./requests.js";
+import { alone, batched, readKeys, readTree, remove, unchanged, write } from "./requests.js";
 
 const LISTED_MAX = 200;
 const FLAGS_LIMIT = 2n ** 64n;
@@ -19,6 +19,9 @@ const IMPORT_BYTES_MAX = 32 << 20;
 
 /** @param {string} name */
 export const parentOf = (name) => name.slice(0, name.slice(0, -1).lastIndexOf("/") + 1);
+
+/** @param {string} name */
+export const baseName = (name) => name.slice(parentOf(name).length);
 
 /** @param {Selection} selection */
 async function entriesOf({ name, entry }) {
@@ -97,19 +100,22 @@ export const transfer = (verb, { name, entry }) => ({
   isDestructive: verb === "Move",
   fields: { to: { label: "To", value: name } },
   async plan({ to }) {
-    const target = entry || to.endsWith("/") ? to : `${to}/`;
-    if (!to || target === name) return undefined;
+    // As with mv, a key that goes into a folder keeps its name.
+    const target = to + (to.endsWith("/") ? (entry ? baseName(name) : "") : entry ? "" : "/");
+    if (!to || to === name || target === name) return undefined;
     if (to.startsWith("/")) throw new Error("A key must not begin with a slash.");
-    const taken = new Set(entry ? [] : (await readTree(target)).map((it) => it.Key));
     const changes = (await entriesOf({ name, entry })).map((source) => {
-      const key = target + source.Key.slice(name.length);
-      if (taken.has(key)) throw new Error(`"${key}" already exists.`);
       if (verb === "Move" && source.Session) throw new Error(`"${source.Key}" is locked, and a lock can't be moved.`);
+      const key = target + source.Key.slice(name.length);
+      const copy = write(key, source, 0);
       return {
+        key,
         line: `${source.Key} → ${key}`,
-        operations: [write(key, source, 0), ...(verb === "Move" ? [remove(source)] : [])],
+        operations: verb === "Move" ? [unchanged(source), copy, remove(source)] : [copy],
       };
     });
+    const [taken] = (await readKeys(changes.map((change) => change.key))).keys();
+    if (taken) throw new Error(`"${taken}" already exists.`);
     return { ...planMany(changes), after: () => go(entry ? linkToKey(target) : linkToFolder(target)) };
   },
 });
@@ -170,14 +176,6 @@ async function readExport(file) {
   );
 }
 
-/** The deepest folder that contains all these keys.
- * @param {string[]} keys */
-function commonFolder(keys) {
-  let folder = parentOf(keys[0] ?? "");
-  for (const key of keys) while (!key.startsWith(folder)) folder = parentOf(folder);
-  return folder;
-}
-
 /** @returns {Action} */
 export const importKeys = () => ({
   title: "Import keys",
@@ -189,7 +187,7 @@ export const importKeys = () => ({
   async plan({ file }) {
     if (!file) return undefined;
     const wanted = await readExport(file);
-    const existing = new Map((await readTree(commonFolder([...wanted.keys()]))).map((it) => [it.Key, it]));
+    const existing = await readKeys([...wanted.keys()]);
     const changes = [...wanted].flatMap(([key, content]) => {
       const old = existing.get(key);
       if (old && (old.Value ?? "") === content.Value && old.Flags === content.Flags) return [];
@@ -201,6 +199,6 @@ export const importKeys = () => ({
     });
     if (!changes.length) throw new Error("This file would change nothing.");
     changes.sort((a, b) => Number(!a.old) - Number(!b.old));
-    return { ...planMany(changes), command: command("kv import", [], [`@${file.name}`]) };
+    return planMany(changes);
   },
 });

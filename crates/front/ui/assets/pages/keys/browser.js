@@ -3,20 +3,18 @@
 import { count } from "../../lib/format.js";
 import { useLive, useSettled } from "../../lib/live.js";
 import { linkToFolder, linkToKey, parameter, route } from "../../lib/router.js";
-import { html, useMemo, useState } from "../../lib/view.js";
-import { offer } from "../../parts/action.js";
+import { html, useEffect, useMemo, useState } from "../../lib/view.js";
+import { offer, propose } from "../../parts/action.js";
 import { Input } from "../../parts/field.js";
 import { Icon } from "../../parts/icon.js";
 import { Heading, Notice, code } from "../../parts/layout.js";
 import { Empty, loaded } from "../../parts/states.js";
 import { Choice, Search, table } from "../../parts/table.js";
-import { create, erase, exportKeys, importKeys, parentOf, transfer } from "./actions.js";
+import { baseName, create, erase, exportKeys, importKeys, parentOf, transfer } from "./actions.js";
 import { OneKey } from "./editor.js";
 import { reachable } from "./requests.js";
 
 const MATCHES_MAX = 500;
-/** A search reads every value, so it is repeated less often than other queries. */
-const SEARCH_MS = 5000;
 
 export function Keys() {
   const { rest } = route.value;
@@ -91,7 +89,7 @@ function OpenFolder({ start }) {
 /** @param {{folder: string, search: string}} props */
 function Matches({ folder, search }) {
   /** @type {Live<{Matches: {Key: string, Excerpt: string}[], Truncated: boolean}>} */
-  const live = useLive("search/kv", { q: search, prefix: folder, limit: MATCHES_MAX }, { everyMs: SEARCH_MS });
+  const live = useLive("search/kv", { q: search, prefix: folder, limit: MATCHES_MAX });
   return loaded(
     live,
     ({ Matches, Truncated }) => html`
@@ -115,8 +113,9 @@ function Matches({ folder, search }) {
 function Folder({ folder }) {
   const search = useSettled(parameter("filter"));
   const selection = { name: folder };
+  useEffect(() => void (route.value.rest.at(-1) === "create" && propose(create(folder))), []);
   return html`
-    <${Heading} title=${folder.slice(parentOf(folder).length) || "Keys"} above=${breadcrumbs(folder)}>
+    <${Heading} title=${baseName(folder) || "Keys"} above=${breadcrumbs(folder)}>
       ${
         folder && [
           offer("Copy", undefined, () => transfer("Copy", selection)),

@@ -11,7 +11,7 @@ import { Diff } from "../../parts/diff.js";
 import { Input } from "../../parts/field.js";
 import { Facts, Heading, Notice, Output, Section } from "../../parts/layout.js";
 import { Empty, loaded } from "../../parts/states.js";
-import { create, erase, parentOf, planWrite, transfer } from "./actions.js";
+import { baseName, create, erase, planWrite, transfer } from "./actions.js";
 import { useEntry } from "./requests.js";
 
 /** Far above the default limit of a value, and about as much as a text field can take. */
@@ -114,8 +114,7 @@ function Editor({ draft, setDraft, current }) {
 function Value({ entry }) {
   const bytes = useMemo(() => fromBase64(entry.Value), [entry]);
   const { text, isHex } = useMemo(() => editable(bytes), [bytes]);
-  const fileName = entry.Key.slice(parentOf(entry.Key).length);
-  const saveFile = html`<button onClick=${() => download(fileName, bytes)}>Download</button>`;
+  const saveFile = html`<button onClick=${() => download(baseName(entry.Key), bytes)}>Download</button>`;
   return html`
     <${Facts}
       of=${[
@@ -155,7 +154,7 @@ export function OneKey({ name, above }) {
     <//>
   `;
   return html`
-    <${Heading} title=${name.slice(parentOf(name).length)} above=${above}>
+    <${Heading} title=${baseName(name)} above=${above}>
       ${!draft && live.data && actions(live.data)}
       ${!draft && live.data === null && offer("Create", needs, () => create(name), "primary")}
     <//>

@@ -30,10 +30,15 @@ export const write = (Key, { Value, Flags }, Index) => ({ Verb: "cas", Key, Valu
  * @returns {Operation} */
 export const remove = ({ Key, ModifyIndex }) => ({ Verb: "delete-cas", Key, Index: ModifyIndex });
 
-/** @param {Operation} operation A `write` or `remove`. */
+/** Fails if the key has changed or is gone; `remove` accepts the latter.
+ * @param {Entry} entry
+ * @returns {Operation} */
+export const unchanged = ({ Key, ModifyIndex }) => ({ Verb: "check-index", Key, Index: ModifyIndex });
+
+/** @param {Operation} operation */
 export function alone(operation) {
   const { Verb, Key, Index: cas, Value = null, Flags: flags } = operation;
-  if (!fitsInPath(Key)) return transaction([operation]);
+  if (!fitsInPath(Key) || Verb === "check-index") return transaction([operation]);
   return Verb === "cas"
     ? call("PUT", `kv/${Key}`, { cas, flags }, fromBase64(Value))
     : call("DELETE", `kv/${Key}`, { cas });
@@ -77,6 +82,17 @@ export async function readTree(prefix) {
   const found = entries.filter((entry) => entry.Key.startsWith(prefix));
   const garbled = found.find((entry) => entry.Key.includes("\ufffd"));
   if (garbled) throw new Error(`The name "${garbled.Key}" is not valid UTF-8, so it can't be handled here.`);
+  return found;
+}
+
+/** Those of these keys that exist, by name.
+ * @param {string[]} keys */
+export async function readKeys(keys) {
+  /** @type {Map<string, Entry>} */
+  const found = new Map();
+  for (const request of batched(keys.map((Key) => [{ Verb: "get-or-empty", Key }]))) {
+    for (const { KV } of (await perform(request)).Results ?? []) if (KV.ModifyIndex) found.set(KV.Key, KV);
+  }
   return found;
 }
 
