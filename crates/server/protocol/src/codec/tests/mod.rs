@@ -80,10 +80,10 @@ fn damaged_bytes_never_panic() {
 
 #[test]
 fn a_newer_format_is_named_and_staged_records_do_not_nest() {
-    let newer = Malformed::Newer { found: 8 };
-    assert_eq!(decode_command(&[8, 0]), Err(newer));
-    assert_eq!(decode_record(&[1], 8), Err(newer));
-    let sentence = "format 8, and this Quorate reads formats up to 7; start the version of Quorate that wrote it, or a \
+    let newer = Malformed::Newer { found: 9 };
+    assert_eq!(decode_command(&[9, 0]), Err(newer));
+    assert_eq!(decode_record(&[1], 9), Err(newer));
+    let sentence = "format 9, and this Quorate reads formats up to 8; start the version of Quorate that wrote it, or a \
                     later one";
     assert_eq!(newer.to_string(), sentence);
     assert_eq!(decode_record(&[11; 100_000], FORMAT_NEWEST), Err(Malformed::Tag(11)));
