@@ -44,6 +44,9 @@ def checks(world: World) -> Checks:
     server.put("kv/quorate-grid/huge/descriptor", descriptor(1, "h" * 257))
     server.put("kv/quorate-grid/broken/descriptor", b"\xff")
     yield "damaged grids", [it["State"] for it in server.ask("grids")], ["stopped", "unknown", "not in place"]
+    for token, expected in [(ROOT, (3, None)), (world.token('key_prefix "quorate-grid/l" { policy = "read" }'), (1, "true"))]:
+        answer = world.client.send("GET", "/v1/grids", X_Consul_Token=token)
+        yield "filtered", (len(json.loads(answer.body)), answer.header("X-Consul-Results-Filtered-By-ACLs")), expected
 
 
 def stalls(server: Node) -> Checks:

@@ -39,3 +39,15 @@ def checks(world: World) -> Checks:
     world.far.put("kv/s/far", b"")
     tokens = [reader, world.token('key_prefix "s/" { policy = "list" }')]
     yield "enable_key_list_policy", [len(world.far.ask("search/kv?q=far", it)["Matches"]) for it in tokens], [0, 1]
+    yield from blocked(world)
+
+
+def blocked(world: World) -> Checks:
+    config = world.directory / "blocked.hcl"
+    config.write_text("")
+    agent = world.alone("blocking", f"-config-file={config}")
+    paths = ["search/kv?q=a", "search/locks", "grids", "grid/a", "explain/dns/a"]
+    for prefix, refused in [("kv", paths[:4]), ("kv/secret/", paths[:2]), ("health", paths[4:]), ("event", [])]:
+        config.write_text(f'http_config {{ block_endpoints = ["/v1/{prefix}"] }}')
+        agent.put("agent/reload")
+        yield f"with {prefix} blocked", [path for path in paths if agent.ask(path) == 403], refused

@@ -47,7 +47,7 @@ impl Rules {
         }
         // A path with escapes is the same path.
         let path = path::decode(path.as_bytes()).unwrap_or_default();
-        let is_blocked = self.blocked.iter().any(|blocked| path.starts_with(blocked));
+        let is_blocked = self.blocked.iter().any(|blocked| path.starts_with(blocked) || leads_around(&path, blocked));
         is_blocked.then(|| reply::text(StatusCode::FORBIDDEN, "Endpoint is blocked by agent configuration"))
     }
 
@@ -81,4 +81,16 @@ impl Rules {
             reply.headers_mut().entry(name).or_insert_with(|| value.clone());
         }
     }
+}
+
+/// Whether one of our own routes would show or change what is behind a blocked path.
+fn leads_around(path: &[u8], blocked: &[u8]) -> bool {
+    const SAME_DATA: [(&[u8], &[u8]); 3] = [
+        (b"/v1/search/", b"/v1/kv/"),
+        (b"/v1/grid", b"/v1/kv/quorate-grid/"),
+        (b"/v1/explain/dns/", b"/v1/health/service/"),
+    ];
+    SAME_DATA
+        .iter()
+        .any(|(own, other)| path.starts_with(own) && (other.starts_with(blocked) || blocked.starts_with(other)))
 }

@@ -248,7 +248,7 @@ impl Replicator<'_> {
             {
                 // A token that only copies policies may not write.
                 Err(refusal @ Refusal::Denied(_)) if !self.pull.wants_tokens => {
-                    tracing::warn!(%refusal, count = tokens.len(), "the primary still has deleted tokens, and can't be told so");
+                    tracing::warn!(%refusal, count = tokens.len(), "could not report deleted tokens to the primary");
                 }
                 reply => drop(reply?),
             }

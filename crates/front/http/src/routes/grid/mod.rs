@@ -5,34 +5,46 @@ mod store;
 
 use std::collections::BTreeMap;
 
+use futures_util::future::try_join_all;
 use hyper::StatusCode;
 use quorate_grid::deployment::{BuildId, Descriptor, Keys, Plan};
 use quorate_grid::schema::Schema;
 use quorate_protocol::{Access, Resource};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::store::{Grid, TOO_LARGE};
 use super::{Action, HandlerFuture, kv};
 use crate::call::Call;
-use crate::reply::{Outcome, Refused};
+use crate::reply::{Outcome, Refused, show_filtered};
 
 pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
 pub(super) const GET: Action = Action::Do(|call| Box::pin(get(call)) as HandlerFuture);
 pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as HandlerFuture);
 
+/// How many grids of a list are read concurrently. Each takes three round trips, which add up over a WAN.
+const READS_MAX: usize = 16;
+
 async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let ((names, freshness), mut rows) = (store::names(&call).await?, Vec::new());
-    for name in names {
-        rows.push(match store::read(&call, &name).await {
-            Ok(grid) => call.server.node.offload(move || render::summary(&name, &grid)).await?,
-            // One such grid must not hide the others.
-            Err(Refused { status: StatusCode::FORBIDDEN | TOO_LARGE, text }) => render::unknown(&name, &text),
-            Err(refused) => return Err(refused),
-        });
+    let ((names, answered), mut rows) = (store::names(&call).await?, Vec::new());
+    for batch in names.chunks(READS_MAX) {
+        rows.extend(try_join_all(batch.iter().map(|name| row(&call, name.clone()))).await?);
     }
-    call.json_offloaded(freshness, || rows).await
+    let mut outcome = call.json_offloaded(answered.freshness, || rows).await?;
+    if let Outcome::Ready(reply) = &mut outcome {
+        show_filtered(reply, answered.answer.is_filtered);
+    }
+    Ok(outcome)
+}
+
+async fn row(call: &Call, name: String) -> Result<Value, Refused> {
+    match store::read(call, &name).await {
+        Ok(grid) => Ok(call.server.node.offload(move || render::summary(&name, &grid)).await?),
+        // One such grid must not hide the others.
+        Err(Refused { status: StatusCode::FORBIDDEN | TOO_LARGE, text }) => Ok(render::unknown(&name, &text)),
+        Err(refused) => Err(refused),
+    }
 }
 
 async fn get(call: Call) -> Result<Outcome, Refused> {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use hyper::StatusCode;
 use quorate_grid::deployment::{BuildId, Descriptor, Keys, Overview, stored_schema};
 use quorate_grid::schema::Schema;
-use quorate_protocol::{Answer, Freshness, Query, Refusal};
+use quorate_protocol::{Answer, Answered, Freshness, Query, Refusal};
 use quorate_state::KeyEntry;
 
 use crate::call::Call;
@@ -39,14 +39,14 @@ pub(super) struct Grid {
     pub(super) freshness: Freshness,
 }
 
-/// The grids of which the caller may read a key.
-pub(super) async fn names(call: &Call) -> Result<(Vec<String>, Freshness), Refused> {
+/// The grids of which the caller may read a key, and the answer that listed them.
+pub(super) async fn names(call: &Call) -> Result<(Vec<String>, Answered), Refused> {
     let answered = call.read(Query::KeyNames { prefix: Keys::PREFIX.into(), separator: [b'/'].into() }).await?;
     let Answer::Names(folders) = &answered.answer.answer else { return Err(Refusal::wrong_reply().into()) };
     at_most(ENTRIES_MAX, "grids", [folders.len()])?;
     let folders = folders.iter().filter_map(|folder| str::from_utf8(folder.as_bytes()).ok());
     let names = folders.filter_map(|folder| folder.strip_prefix(Keys::PREFIX)?.strip_suffix('/'));
-    Ok((names.map(str::to_owned).collect(), answered.freshness))
+    Ok((names.map(str::to_owned).collect(), answered.clone()))
 }
 
 pub(super) async fn read(call: &Call, name: &str) -> Result<Grid, Refused> {
