@@ -15,7 +15,7 @@ def test_failure_moves_to_the_top_and_home_leads_to_its_reason(tab, shop):
     tab.open("services/auth")
     tab.sees("2 of 2")
     expect(tab.main.get_by_role("link", name="Dashboard")).to_have_attribute("href", "https://grafana.example/?s=auth")
-    shop.agent.register("a-2", "auth", "critical", "disk full")
+    shop.agent.register("a-2", "auth", "critical", "disk \x1b[31mfull")
     expect(tab.row("").first).to_contain_text(re.compile(r"a-2.*No\..*critical.*disk full"))
     tab.open("")
     tab.main.get_by_role("link", name="1 instance of auth is failing").click()
@@ -28,7 +28,7 @@ def test_failure_moves_to_the_top_and_home_leads_to_its_reason(tab, shop):
 def test_hostile_names_stay_text(tab, shop, name):
     shop.agent.register(name, name, "critical", MARKUP, Tags=[MARKUP], Meta={"note": MARKUP})
     tab.open("")
-    tab.sees(f"1 instance of {name} is failing{MARKUP}")
+    tab.sees(f"Every instance of {name} is failing{MARKUP}")
     tab.open("services")
     for text in ("DNS name", f"note={MARKUP}", "Round trips"):
         tab.main.locator("table, dl").get_by_role("link", name=name, exact=True).first.click()

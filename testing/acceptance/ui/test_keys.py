@@ -121,6 +121,14 @@ def test_colleagues_change_is_shown_before_it_is_overwritten(tab, shop):
     assert tree(shop, "shared") == {"": (b"mine", 7)}
 
 
+def test_tree_leads_through_an_empty_name(tab, shop):
+    put(shop, {"x//y/z": b"reached"})
+    tab.open("kv/x/")
+    for name in ("/", "y/", "z"):
+        tab.follow(name)
+    tab.sees("reached")
+
+
 def test_awkward_names_never_reach_a_different_key(tab, shop):
     """hashicorp/consul #1409, #2759, #4070, #4132, #5194, #5866, #11925 and #22822."""
     names = ["x/../a", "/a", "#a@b:c,$!? +%2Fv9%", "edit", "create", "<img src=x>", "tab\tname", "folder/"]
@@ -196,6 +204,7 @@ def test_folder_is_copied_moved_exported_deleted_and_imported(tab, shop):
     bad = b'[{"key": "a", "value": "plain text"}]'
     tab.field("Exported file").set_input_files({"name": "bad.json", "mimeType": "application/json", "buffer": bad})
     tab.asks("is not base64")
+    file.write_text(file.read_text(), "utf-16")
     tab.field("Exported file").set_input_files(file)
     tab.asks("overwrite moved/007")
     tab.confirm("Import")

@@ -120,7 +120,7 @@ def test_hidden_tab_asks_nothing_and_catches_up(visitor, shop):
     assert visitor.page.evaluate("fetches") == 0
     visitor.lacks("unseen")
     visitor.page.evaluate(hide, False)
-    visitor.sees("1 instance of unseen is failing")
+    visitor.sees("Every instance of unseen is failing")
 
 
 def test_phone_menu_has_pages_and_themes(visitor):

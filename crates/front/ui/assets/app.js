@@ -62,9 +62,10 @@ function Guarded({ view }) {
 }
 
 function App() {
-  const { datacenter, section, rest } = route.use();
+  const { datacenter, section, rest, query } = route.use();
   const page = GROUPS.flat().find((it) => it.section === section);
-  const key = JSON.stringify([datacenter, section, rest, token.use()]);
+  const names = ["name", "key", "folder", "node", "id", "recovery"].map((name) => query.get(name));
+  const key = JSON.stringify([datacenter, section, rest, names, token.use()]);
   const shown = useRef(key);
   useLayoutEffect(() => {
     // Keyboards and screen readers go on at the new page.

@@ -21,6 +21,18 @@ export function toText(bytes) {
   }
 }
 
+/** The text of a file: UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it.
+ * @param {File} file */
+export async function readText(file) {
+  const bytes = new Uint8Array(await file.arrayBuffer());
+  const encoding = { "ff fe": "utf-16le", "fe ff": "utf-16be" }[toHex(bytes.subarray(0, 2))];
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch (cause) {
+    throw new Error("The file has an unknown encoding. Save it as UTF-8.", { cause });
+  }
+}
+
 /** Sixteen bytes a line.
  * @param {Uint8Array} bytes */
 export const toHex = (bytes) =>

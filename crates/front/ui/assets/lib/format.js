@@ -35,3 +35,7 @@ export const address = (host, port) => (port ? `${host.includes(":") ? `[${host}
 /** @param {string} text
  * @param {number} length */
 export const shorten = (text, length) => (text.length > length ? `${text.slice(0, length - 1)}…` : text);
+
+/** The output of a script, without a terminal's colours.
+ * @param {string} output */
+export const plain = (output) => output.replace(/(?!\s)\p{Cc}\[[\d;]*[mK]/gu, "");

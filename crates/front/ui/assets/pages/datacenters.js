@@ -5,6 +5,7 @@ import { WORST_FIRST, levelOfChecks } from "../lib/health.js";
 import { useLive, useSettled } from "../lib/live.js";
 import { link, linkTo, parameter, setParameters } from "../lib/router.js";
 import { html } from "../lib/view.js";
+import { outage } from "../parts/connection.js";
 import { Input } from "../parts/field.js";
 import { Status } from "../parts/icon.js";
 import { Heading, Notice, Section } from "../parts/layout.js";
@@ -15,7 +16,7 @@ import { tree } from "../parts/tree.js";
 /** @param {Datacenter} datacenter
  * @returns {Level} */
 export const levelOfLink = ({ Link }) =>
-  Link === "up" || Link === "local" ? "passing" : Link === "connecting" ? "warning" : "critical";
+  Link === "up" || (Link === "local" && !outage.value) ? "passing" : Link === "connecting" ? "warning" : "critical";
 
 /** @param {Replication} copy */
 export const nameOfCopy = ({ Kind, Prefix }) => (Kind === "acls" ? "ACLs" : `keys in ${Prefix}`);
@@ -99,6 +100,7 @@ function Everywhere({ name }) {
 }
 
 export function Datacenters() {
+  outage.use();
   /** @type {Live<Federation>} */
   const live = useLive("operator/datacenters");
   const name = useSettled(parameter("service"));

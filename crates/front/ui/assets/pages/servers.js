@@ -86,8 +86,8 @@ function Cluster({ cluster, members }) {
         html`<${Status} level=${Healthy ? "passing" : "critical"}>${Healthy ? "healthy" : "unhealthy"}<//>`,
       Role: (server) => (server === leader ? html`<span class="tag accent">leader</span>` : server.Status),
       Address: (server) => code(server.Address),
-      Lag: (server) => leader && server !== leader && lag(server),
-      "Last contact": (server) => server !== leader && server.LastContact,
+      Lag: (server) => leader && server !== leader && (server.LastIndex ? lag(server) : "unknown"),
+      "Last contact": (server) => server !== leader && (server.LastIndex ? server.LastContact : "unknown"),
       Version: (server) => members.find((it) => it.Tags.id === server.ID)?.Tags.quorate ?? `API ${server.Version}`,
       Actions: (server) =>
         server.Status === "voter" && server.Healthy && offer("Make leader", ["operator"], () => transfer(server)),
@@ -99,10 +99,11 @@ function Cluster({ cluster, members }) {
  * @param {Member[]} members */
 const byGossip = (members) => html`
   <${Section} title="As this agent sees them">
+    <p class="muted">Gossip can take a minute to notice a failure.</p>
     ${table(members, (member) => member.Name, {
       Server: (member) => member.Name,
       Gossip: (it) => html`
-        <${Status} level=${it.Status === ALIVE ? "passing" : "critical"}>${it.Status === ALIVE ? "alive" : "gone"}<//>
+        <${Status} level=${it.Status === ALIVE ? "unknown" : "critical"}>${it.Status === ALIVE ? "not known to have failed" : "failed or left"}<//>
       `,
       Address: (member) => code(member.Addr),
       Version: (member) => member.Tags.quorate,

@@ -40,11 +40,12 @@ export function Connection() {
   return (
     trouble &&
     html`
-      <${Notice} level="warning">
+      <${Notice} level=${error || isOutdated(live) ? "critical" : "warning"}>
         <p>
           <strong role="alert">${trouble}.</strong>
           ${answeredAt && ` The data is ${duration(Math.max(1000, Date.now() - freshAt(live)))} old.`}
         </p>
+        ${!error && isOutdated(live) && "Writes fail and health is frozen until a majority of its servers is back."}
       <//>
     `
   );

@@ -66,18 +66,19 @@ export function tags(names, shownMax = Infinity) {
   if (!names?.length) return undefined;
   return html`
     <span class="tags">
-      ${names.slice(0, shownMax).map((name) => html`<span class="tag">${name}</span>`)}
+      ${names.slice(0, shownMax).map((name) => html`<span class="tag" title=${name}>${name}</span>`)}
       ${names.length > shownMax && html`<span class="muted">+${names.length - shownMax}</span>`}
     </span>
   `;
 }
 
 /** @param {Record<string, string> | null} meta */
-export const metaTags = (meta) =>
+export const metaTags = (meta, shownMax = Infinity) =>
   tags(
     Object.entries(meta ?? {})
       .filter(([, value]) => value)
       .map((pair) => pair.join("=")),
+    shownMax,
   );
 
 /** @param {string} text */

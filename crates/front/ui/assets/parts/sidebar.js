@@ -51,7 +51,7 @@ export function Sidebar({ groups, current, children }) {
     </li>
   `;
   return html`
-    <header class="sidebar ${isOpen ? "open" : ""}">
+    <header class="sidebar ${isOpen ? "open" : ""}" onKeyDown=${(event) => event.key === "Escape" && setOpen(false)}>
       <a class="skip" href="#main">Skip to content</a>
       <div class="brand">
         <a href=${link("")}>

@@ -64,6 +64,8 @@ function Failure({ error: { status, message } }) {
  * @returns {View} */
 export function loaded(live, view) {
   const { data, error, headers } = live;
+  // Reads of the state have an index, and the banner gives their age. Cached answers can be much older.
+  const isOlderThanBanner = isOutdated(live) && !headers?.has("X-Consul-Index");
   if (data === undefined && error) return html`<${Failure} error=${error} />`;
   if (data === undefined)
     return html`
@@ -74,7 +76,7 @@ export function loaded(live, view) {
       </div>
     `;
   return html`
-    ${(error || isOutdated(live)) && html`<${Notice} level="warning">As of ${time(freshAt(live))}. ${error?.message}<//>`}
+    ${(error || isOlderThanBanner) && html`<${Notice} level="warning">As of ${time(freshAt(live))}. ${error?.message}<//>`}
     ${view(data)}
     ${
       headers?.has("X-Consul-Results-Filtered-By-ACLs") &&

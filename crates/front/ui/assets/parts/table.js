@@ -18,6 +18,10 @@ export function paged(rows, view, name = "page") {
   const pages = Math.ceil(rows.length / PAGE_ROWS);
   const page = Math.max(1, Math.min(parseInt(parameter(name)) || 1, pages));
   const [start, end] = [(page - 1) * PAGE_ROWS, Math.min(page * PAGE_ROWS, rows.length)];
+  const turnTo = (/** @type {number} */ to) => (/** @type {Event} */ event) => {
+    /** @type {Element} */ (event.target).parentElement?.previousElementSibling?.scrollIntoView();
+    setParameters({ [name]: to });
+  };
   return html`
     ${view(rows.slice(start, end))}
     ${
@@ -25,8 +29,8 @@ export function paged(rows, view, name = "page") {
       html`
         <div class="pager">
           <span class="muted">${number(start + 1)}–${number(end)} of ${number(rows.length)}</span>
-          <button disabled=${page === 1} onClick=${() => setParameters({ [name]: page - 1 })}>Previous</button>
-          <button disabled=${page === pages} onClick=${() => setParameters({ [name]: page + 1 })}>Next</button>
+          <button disabled=${page === 1} onClick=${turnTo(page - 1)}>Previous</button>
+          <button disabled=${page === pages} onClick=${turnTo(page + 1)}>Next</button>
         </div>
       `
     }

@@ -1,5 +1,6 @@
 // Health checks with their output, worst first.
 
+import { plain } from "../../lib/format.js";
 import { levelOfCheck, worstFirst } from "../../lib/health.js";
 import { html } from "../../lib/view.js";
 import { Status } from "../../parts/icon.js";
@@ -16,7 +17,7 @@ const item = (check) => html`
       ${tags([check.Type, check.ServiceID ? "" : "node"].filter(Boolean))}
     </div>
     ${check.Notes && html`<p class="muted">${check.Notes}</p>`}
-    ${check.Output && html`<${Output} text=${check.Output} />`}
+    ${check.Output && html`<${Output} text=${plain(check.Output)} />`}
   </li>
 `;
 

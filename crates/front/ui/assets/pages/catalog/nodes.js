@@ -50,7 +50,7 @@ function AllNodes() {
       Status: (row) => html`<${Status} level=${row.level} />`,
       Address: (row) => code(row.Address),
       "Not passing": (row) => shorten(row.checks.map((check) => `${check.ServiceID} ${check.Name}`).join(", "), 120),
-      Metadata: (row) => metaTags(row.Meta),
+      Metadata: (row) => metaTags(row.Meta, 3),
     })}
   `;
   const empty = html`<${Empty} icon="nodes" title="No nodes">Each agent appears here when it joins.<//>`;

@@ -1,7 +1,7 @@
 // All services, one service, and one instance.
 
 import { command } from "../../lib/commands.js";
-import { address, number, shorten } from "../../lib/format.js";
+import { address, number, plain, shorten } from "../../lib/format.js";
 import { levelOfChecks, rateServices, useFailingChecks, worstFirst } from "../../lib/health.js";
 import { useLive } from "../../lib/live.js";
 import { link, linkTo, parameter, route, routeName } from "../../lib/router.js";
@@ -127,7 +127,7 @@ function OneService({ name }) {
         "In DNS": (row) => html`
           <div>
             ${dnsVerdict(dns, row)}
-            <p class="muted">${shorten(row.output, 120)}</p>
+            <p class="muted">${row.output && `Output: ${shorten(plain(row.output), 120)}`}</p>
           </div>
         `,
       },

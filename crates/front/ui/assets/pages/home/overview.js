@@ -2,7 +2,7 @@
 
 import { useActorClusters } from "../../lib/actors.js";
 import { token } from "../../lib/api.js";
-import { count, number, shorten, sum } from "../../lib/format.js";
+import { count, number, plain, shorten, sum } from "../../lib/format.js";
 import { rateServices, useFailingChecks, worstFirst } from "../../lib/health.js";
 import { isOutdated, useLive } from "../../lib/live.js";
 import { link, linkTo, route } from "../../lib/router.js";
@@ -29,7 +29,7 @@ const line = ({ level, name, detail, href }) => html`
       <${Status} level=${level} />
       <span>
         <strong>${name}</strong>
-        <span class="muted">${shorten(detail, 200)}</span>
+        <span class="muted">${shorten(plain(detail), 200)}</span>
       </span>
       <${Icon} name="next" />
     </a>
@@ -38,10 +38,10 @@ const line = ({ level, name, detail, href }) => html`
 
 /** @param {{parts: Part[]}} props */
 function Problems({ parts }) {
-  const found = parts.flatMap(({ live, problems }) => (live.data ? problems(live.data) : []));
+  const found = worstFirst(parts.flatMap(({ live, problems }) => (live.data ? problems(live.data) : [])));
   const trouble = outage.use();
   if (trouble)
-    found.push({ level: "critical", name: trouble, detail: "Other problems may not show.", href: link("servers") });
+    found.unshift({ level: "critical", name: trouble, detail: "Other problems may not show.", href: link("servers") });
   const unchecked = parts.filter(({ live }) => live.error || isOutdated(live));
   const isFiltered = parts.some(({ live }) => live.headers?.has("X-Consul-Results-Filtered-By-ACLs"));
   const isPartial = unchecked.length || isFiltered || (settings.ACLsEnabled && !token.value);
@@ -64,8 +64,7 @@ function Problems({ parts }) {
         unchecked.length > 0 &&
         html`
           <p class="line muted">
-            Could not
-            check:${unchecked.map(({ section }) => html`<a href=${link(section)}>${section}</a>`)}
+            No current data on:${unchecked.map(({ section }) => html`<a href=${link(section)}>${section}</a>`)}
           </p>
         `
       }
@@ -123,7 +122,7 @@ export function Home() {
     [summaries.data, failing.data],
   );
   const parts = [
-    { section: "services", live: failing, problems: ofChecks },
+    { section: "services", live: failing, problems: () => ofChecks(failing.data ?? [], services) },
     { section: "servers", live: servers, problems: ofServers },
     { section: "datacenters", live: federation, problems: ofDatacenters },
     { section: "databases", live: failover, problems: ofDatabases },
@@ -148,7 +147,7 @@ export function Home() {
             "services",
             services.map((it) => it.level),
           )}
-          ${tile("Datacenters", "datacenters", federation.data?.Datacenters.map(levelOfLink) ?? [])}
+          ${!isLeaderless && tile("Datacenters", "datacenters", federation.data?.Datacenters.map(levelOfLink) ?? [])}
           ${tile("Databases", "databases", failover.data?.Clusters.map((it) => it.Status) ?? [])}
         </div>
         <${Problems} parts=${parts} />

@@ -23,8 +23,10 @@ function reason(checks, level) {
 const phrase = (level) => (level === "maintenance" ? "in maintenance" : level === "warning" ? "degraded" : "failing");
 
 /** One line for each node and each service, however many checks fail.
- * @param {Check[]} failing */
-export function ofChecks(failing) {
+ * @param {Check[]} failing
+ * @param {ServiceSummary[]} all */
+export function ofChecks(failing, all) {
+  const sizes = new Map(all.map((it) => [it.Name, it.InstanceCount]));
   const services = Map.groupBy(failing, (check) => check.ServiceName);
   const nodes = Map.groupBy(services.get("") ?? [], (check) => check.Node);
   services.delete("");
@@ -36,11 +38,9 @@ export function ofChecks(failing) {
     const instances = [...Map.groupBy(checks, (check) => `${check.Node}\n${check.ServiceID}`).values()];
     const levels = instances.map((own) => levelOfChecks([...own, ...(nodes.get(own[0].Node) ?? [])]));
     const level = worst(levels);
-    const affected = count(
-      levels.filter((it) => it === level).length,
-      `instance of ${name} is`,
-      `instances of ${name} are`,
-    );
+    const share = levels.filter((it) => it === level).length;
+    const some = count(share, `instance of ${name} is`, `instances of ${name} are`);
+    const affected = share === sizes.get(name) ? `Every instance of ${name} is` : some;
     return problem(level, `${affected} ${phrase(level)}`, reason(checks, level), linkTo("services", name));
   });
   return [...ofNodes, ...ofServices];
@@ -61,7 +61,7 @@ export function ofServers({ Servers, FailureTolerance }) {
 export const ofDatacenters = ({ Datacenters }) =>
   Datacenters.flatMap((it) => {
     const href = link("datacenters");
-    if (levelOfLink(it) !== "passing")
+    if (it.Link !== "local" && levelOfLink(it) !== "passing")
       return problem(levelOfLink(it), `Datacenter ${it.Name}: ${it.Link}`, it.Error, href);
     const failing = (it.Replication ?? []).filter((copy) => copy.Error);
     return failing.map((copy) =>

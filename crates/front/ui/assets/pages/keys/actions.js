@@ -1,7 +1,7 @@
 // Creating, saving, copying, moving, deleting, importing and exporting keys.
 
 import { keysToJson, parseJson } from "../../lib/api.js";
-import { download, fromBase64, fromText, toBase64, toText } from "../../lib/bytes.js";
+import { download, fromBase64, fromText, readText, toBase64, toText } from "../../lib/bytes.js";
 import { command } from "../../lib/commands.js";
 import { count } from "../../lib/format.js";
 import { fitsInPath, go, linkToFolder, linkToKey } from "../../lib/router.js";
@@ -30,10 +30,11 @@ async function entriesOf({ name, entry }) {
   return entries;
 }
 
-/** @param {string} flags */
-function checkedFlags(flags) {
+/** @param {string} key
+ * @param {string} flags */
+function checkedFlags(key, flags) {
   if (/^\d+$/.test(flags) && BigInt(flags) < FLAGS_LIMIT) return BigInt(flags).toString();
-  throw new Error(`Flags must be a whole number from 0 to ${FLAGS_LIMIT - 1n}.`);
+  throw new Error(`The flags of "${key}" must be a whole number from 0 to ${FLAGS_LIMIT - 1n}.`);
 }
 
 /** The plan to write one key.
@@ -43,7 +44,7 @@ function checkedFlags(flags) {
  * @param {number} index
  * @returns {Plan} */
 export function planWrite(key, bytes, flags, index) {
-  const content = { Value: toBase64(bytes), Flags: checkedFlags(flags) };
+  const content = { Value: toBase64(bytes), Flags: checkedFlags(key, flags) };
   const text = toText(bytes);
   // The command reads "@name" and "-" as files.
   const [encoding, value] = text === undefined || /^[@-]/.test(text) ? [["-base64"], content.Value] : [[], text];
@@ -160,7 +161,7 @@ export const exportKeys = (folder) => ({
  * @param {File} file */
 async function readExport(file) {
   if (file.size > IMPORT_BYTES_MAX) throw new Error("The file is larger than 32 MiB. Use quorate kv import.");
-  const list = parseJson(new TextDecoder("utf-8", { fatal: true }).decode(await file.arrayBuffer()));
+  const list = parseJson(await readText(file));
   if (!Array.isArray(list)) throw new Error("The file must be a JSON list, as quorate kv export writes it.");
   return new Map(
     list.map((item, at) => {
@@ -171,7 +172,7 @@ async function readExport(file) {
       const Value = typeof (value ?? "") === "string" ? (value ?? "").replace(/[\r\n]/g, "") : "?";
       if (Value.length % 4 || !/^[A-Za-z0-9+/]*={0,2}$/.test(Value))
         throw new Error(`The value of "${key}" is not base64.`);
-      return [key, { Value: toBase64(fromBase64(Value)), Flags: checkedFlags(String(flags ?? 0)) }];
+      return [key, { Value: toBase64(fromBase64(Value)), Flags: checkedFlags(key, String(flags ?? 0)) }];
     }),
   );
 }

@@ -5,7 +5,7 @@ import { download, fromBase64, fromHex, fromText, toHex, toText } from "../../li
 import { useDraft } from "../../lib/drafts.js";
 import { count } from "../../lib/format.js";
 import { link } from "../../lib/router.js";
-import { html, useMemo, useState } from "../../lib/view.js";
+import { html, useLayoutEffect, useMemo, useState } from "../../lib/view.js";
 import { Button, offer } from "../../parts/action.js";
 import { Diff } from "../../parts/diff.js";
 import { Input } from "../../parts/field.js";
@@ -67,6 +67,7 @@ function save(draft, current, after) {
 /** @param {{draft: Draft, setDraft: (draft?: Draft) => void, current: Entry | null}} props */
 function Editor({ draft, setDraft, current }) {
   const [error, setError] = useState("");
+  useLayoutEffect(() => document.querySelector("textarea")?.focus(), []);
   const theirs = useMemo(() => current && difference(draft.base, fromBase64(current.Value), current.Flags), [current]);
   const load = async (/** @type {File | undefined} */ file) => {
     if (!file) return;
