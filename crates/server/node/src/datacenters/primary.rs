@@ -45,7 +45,7 @@ impl Datacenters {
         Ok(self.local.remote_primary(&self.store.published()).filter(|_| is_global).map(str::to_owned))
     }
 
-    async fn catch_up(&self, consistency: Consistency, wait: LeaderWait) -> Result<(), ReadError> {
+    pub(crate) async fn catch_up(&self, consistency: Consistency, wait: LeaderWait) -> Result<(), ReadError> {
         let deadline = Instant::now() + wait.0;
         loop {
             match self.role.ready(consistency, wait).await {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{
-    Archive, Ask, Body, Caller, Consistency, ReadError, Refusal, Reply, Request, Served, Status, StatusFreshness,
+    AclRequest, Archive, Ask, Body, Caller, Consistency, ReadError, Refusal, Reply, Request, Served, Status,
+    StatusFreshness,
 };
 use tokio::time::Instant;
 
@@ -79,7 +80,7 @@ impl Node {
         loop {
             let served = match self.datacenters.primary_for(&request, wait).await {
                 Ok(Some(primary)) => self.datacenters.forward_to_primary(&primary, request.clone()).await,
-                Ok(None) => self.serve_locally(request.clone(), wait).await,
+                Ok(None) => self.serve_acl_locally(request.clone(), wait).await,
                 Err(refusal) => Served::Now(Err(refusal)),
             };
             if !matches!(served, Served::Now(Err(Refusal::NotPrimary))) || Instant::now() >= deadline {
@@ -87,6 +88,18 @@ impl Node {
             }
             next_try(deadline).await;
         }
+    }
+
+    /// A change that may take permissions away returns when this server has applied it. The leader's reply can arrive
+    /// before the entry, and some decisions go by the local state alone.
+    async fn serve_acl_locally(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
+        let may_revoke = matches!(request.body, Body::Acl(AclRequest::Write(_) | AclRequest::Delete(_)) | Body::Logout);
+        let served = self.serve_locally(request, wait).await;
+        if may_revoke && matches!(served, Served::Now(Ok(_))) {
+            // The change is committed, even if the leader is lost now.
+            _ = self.datacenters.catch_up(Consistency::Default, wait).await;
+        }
+        served
     }
 
     /// Answers a request in this datacenter.

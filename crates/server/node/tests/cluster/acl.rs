@@ -138,6 +138,23 @@ async fn a_deleted_token_is_refused_on_every_node_within_its_ttl() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_server_refuses_at_once_what_was_revoked_through_it() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    world.set_weather(Weather { slow_per_mille: 1000, slow_ms: 50, ..Weather::FAIR });
+    for (round, server) in SERVERS.into_iter().cycle().take(30).enumerate() {
+        let holder = Holder::new(&world, READS_AGENTS).await;
+        assert!(holder.may_read_agent(&world, server).await);
+        let emptied = Policy { rules: "".into(), ..Policy::clone(&holder.policy) };
+        let change = match round % 2 {
+            0 => AclRequest::Delete(AclId::Token(holder.token.accessor)),
+            _ => AclRequest::Write(AclEntry::Policy(emptied.into())),
+        };
+        serve(&world, server, &management(), Body::Acl(change)).await.unwrap();
+        assert!(!holder.may_read_agent(&world, server).await, "round {round} on {server}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_down_policy_decides_while_no_server_answers() {
     use DownPolicy::{Allow, AsyncCache, Deny, ExtendCache};
     for (policy, expected) in
