@@ -50,7 +50,7 @@ function Problems({ parts }) {
     ? html`<${Empty} icon="unknown" title="No problems in what could be checked" />`
     : html`<${Empty} icon="passing" title="All is well">No check fails, and every server is healthy.<//>`;
   const list = paged(
-    worstFirst(found),
+    found,
     (shown) => html`
       <ul class="card list">
         ${shown.map(line)}
