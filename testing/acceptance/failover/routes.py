@@ -64,14 +64,15 @@ class Client:
 
 
 def begin_with_acls(stage: Stage) -> list[Client]:
-    """Returns clients of a follower, whose rule for `operator` is write, read and deny. The stage itself needs no token."""
-    acl = {"enabled": True, "default_policy": "allow", "tokens": {"initial_management": MANAGEMENT}}
+    """Returns clients of a follower, whose rules are write, read and deny. The stage uses the servers' default token."""
+    acl = {"enabled": True, "default_policy": "allow", "tokens": {"initial_management": MANAGEMENT, "default": MANAGEMENT}}
     (stage.directory / "config/acl.json").write_text(json.dumps({"acl": acl}))
     stage.begin()
     leader, clients = stage.leader(), []
     follower = next(node for node in stage.nodes if node is not leader)
     for level in ["write", "read", "deny"]:
-        leader.request("PUT", f"/v1/acl/policy?token={MANAGEMENT}", {"Name": level, "Rules": f'operator = "{level}"'})
+        rules = f'operator = "{level}" acl = "{level}"'
+        leader.request("PUT", f"/v1/acl/policy?token={MANAGEMENT}", {"Name": level, "Rules": rules})
         token = json.loads(leader.request("PUT", f"/v1/acl/token?token={MANAGEMENT}", {"Policies": [{"Name": level}]})[1])
         clients.append(Client(follower, token["SecretID"], token["AccessorID"]))
     return clients
@@ -100,7 +101,9 @@ def planned_changes(stage: Stage, primary: Database, first: Database, second: Da
     confirmed = reader.get("move", **move)["ID"]
     assert "operator:read" in stranger.expect(403, "GET", "clusters")
     assert "operator:write" in reader.expect(403, "POST", "move", plan=confirmed, **move)
-    assert "need an ACL token" in Client(reader.agent).expect(403, "POST", "move", plan=confirmed, **move)
+    without_rules = json.loads(stage.leader().request("PUT", "/v1/acl/token", {})[1])["SecretID"]
+    for untrusted in [Client(agent), Client(agent, without_rules), Client(stage.leader())]:
+        assert "need an ACL token" in untrusted.expect(403, "POST", "move", plan=confirmed, **move)
     operator.expect(400, "POST", "move", **move)
     operator.expect(400, "GET", "move", server="db1:port", below=first)
     operator.expect(404, "GET", "move", server=second, below="db1:1")

@@ -99,7 +99,7 @@ impl Call {
 
     /// The token that the client sent. As in Consul, one in the query comes before one in a header. One that can't be
     /// read is unknown, never absent: that would give the client the agent's default token.
-    fn token(&self) -> Cow<'_, str> {
+    pub(crate) fn token(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(match (self.parameters.first_bytes("token"), self.header(TOKEN)) {
             ([], []) => bearer_token(self.header(AUTHORIZATION)),
             ([], token) | (token, _) => token,

@@ -68,7 +68,8 @@ impl Gateway {
             // Without ACLs, these routes must not open what orchestrator's API keeps closed.
             None if settings.allows_anonymous_mutations && settings.users.is_empty() => Ok(ANONYMOUS.to_owned()),
             None => Err(forbidden(
-                "changes to databases need an ACL token, or failover.api with allow_anonymous_mutations and no users",
+                "changes to databases need an ACL token (with acl:write if the default policy is allow), or \
+                 failover.api with allow_anonymous_mutations and no users",
             )),
         }
     }

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use hyper::StatusCode;
 use quorate_failover_http::v1::{Answered, Change, Read, Request};
-use quorate_protocol::{Access, Reply, Resource};
+use quorate_protocol::{Access, Body, Caller, Reply, Resource, is_write};
 
 use super::table::{Entry, get, post};
 use super::{Action, HandlerFuture, Needs};
@@ -45,7 +45,7 @@ const ACKNOWLEDGE: Action =
 fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFuture {
     Box::pin(async move {
         let request = parse(&call)?;
-        let answered = match call.serve_now(request.to_body()).await.map_err(unavailable)? {
+        let answered = match send(&call, request.to_body()).await.map_err(unavailable)? {
             Reply::Control(answer) => request.outcome(&answer),
             other => return Err(ask::unexpected(&other)),
         };
@@ -56,6 +56,14 @@ fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFut
         reply.headers_mut().insert(reply::LAST_CONTACT, age_ms.unwrap_or(0).into());
         Ok(Outcome::Ready(reply))
     })
+}
+
+/// A change needs the client's own token. The agent's default token would open it to everybody who reaches the port.
+async fn send(call: &Call, body: Body) -> Result<Reply, Refused> {
+    let caller = if is_write(&body) { Caller::with_token(&call.token()) } else { call.caller() };
+    let request =
+        quorate_protocol::Request { datacenter: call.parameters.first("dc").into(), caller, client: call.peer, body };
+    Ok(call.server.node.serve(request).await.reply().await?)
 }
 
 /// Consul's routes answer 500 when no server does. These are our own.

@@ -11,12 +11,12 @@
 use quorate_protocol::Access::{List, Read, Write};
 use quorate_protocol::inspect::Inspect;
 use quorate_protocol::{
-    AclQuery, Amendment, Body, CaRequest, FederationRequest, KeyRequest, Permissions, PoolRequest, Pull, Query,
-    Refusal, Resource, SummaryQuery,
+    AclQuery, Amendment, Body, CaRequest, DefaultPolicy, FederationRequest, KeyRequest, Permissions, PoolRequest, Pull,
+    Query, Refusal, Resource, SummaryQuery,
 };
 use quorate_state::{
-    CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, Node, Operation, OwnedPrefix, PreparedQuery,
-    Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+    ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, Node, Operation,
+    OwnedPrefix, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -59,6 +59,14 @@ impl Acl {
             // No rule grants this.
             Body::Control(_) => Err(Refusal::denied_without_reason()),
         }
+    }
+
+    /// The accessor of a token that somebody has trusted on purpose. Where the default is to allow, every token has
+    /// `operator:write`, so it takes `acl:write`, which no default grants.
+    pub(crate) fn trusted_accessor(&self, permissions: &Permissions) -> Option<Uuid> {
+        let is_trusted =
+            self.config()?.default_policy == DefaultPolicy::Deny || permissions.allows(Resource::Acl, Write, "");
+        permissions.accessor().filter(|accessor| is_trusted && *accessor != ANONYMOUS_TOKEN)
     }
 
     /// Refuses the queries that are refused as a whole. All others are filtered.

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::BoxFuture;
-use quorate_protocol::{Access, Permissions, Refusal};
-use quorate_state::ANONYMOUS_TOKEN;
+use quorate_protocol::{Access, Refusal};
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -28,7 +27,7 @@ pub trait Controller: Send + Sync + 'static {
 /// What answers operators' requests about databases, on any server. The node doesn't look into them either.
 pub trait FailoverGateway: Send + Sync + 'static {
     /// Answers a caller that has this access to `operator`, and must refuse a message that needs more. `accessor` is
-    /// that of the caller's token, unless it is anonymous. The future must not compute for long.
+    /// that of the caller's token, if a rule has granted that access. The future must not compute for long.
     fn answer(&self, accessor: Option<Uuid>, access: Access, message: Bytes) -> BoxFuture<'_, Bytes>;
 }
 
@@ -40,13 +39,12 @@ impl LeaderState {
     /// Hands an admitted request to this server's gateway. Without one, the answer is empty.
     pub(crate) async fn ask_gateway(
         &self,
-        permissions: &Permissions,
+        accessor: Option<Uuid>,
         access: Access,
         message: Bytes,
     ) -> Result<Bytes, Refusal> {
         self.role.require_server()?;
         let Some(gateway) = self.gateway.get() else { return Ok(Bytes::new()) };
-        let accessor = permissions.accessor().filter(|accessor| *accessor != ANONYMOUS_TOKEN);
         Ok(gateway.upgrade().ok_or_else(Refusal::stopping)?.answer(accessor, access, message).await)
     }
 

@@ -195,7 +195,8 @@ impl Node {
             Body::Logout => self.acl_writer.log_out(caller, wait).await?,
             Body::Control(message) => Reply::Control(self.leader.control(message.clone(), wait).await?),
             Body::Failover(access, message) => {
-                Reply::Control(self.leader.ask_gateway(&permissions, *access, message.clone()).await?)
+                let accessor = self.acl.trusted_accessor(&permissions);
+                Reply::Control(self.leader.ask_gateway(accessor, *access, message.clone()).await?)
             }
             Body::Resolve => Reply::Holder(self.acl.holder(caller, wait).await?),
             Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
