@@ -1,4 +1,7 @@
-"""How long large lists take to appear in a new tab with an empty cache, and to show a change. Use a release build."""
+"""How long large lists take to appear in a new tab with an empty cache and in an open one, and to show a change.
+
+Use a release build.
+"""
 
 import statistics
 import tempfile
@@ -34,13 +37,15 @@ def until_shown(tab, text, cause, *arguments):
 
 
 def measure(browser, agent, title, path, text, change):
-    loads, changes = [], []
+    loads, visits, changes = [], [], []
     for _ in range(RUNS):
         with Tab(browser, f"http://{agent.address}", "/ui/dc1/") as tab:
             loads.append(until_shown(tab, text, tab.load, path))
+            until_shown(tab, "no such page", tab.open, "nowhere")
+            visits.append(until_shown(tab, text, tab.open, path))
             name = f"a{time.monotonic_ns()}"
             changes.append(until_shown(tab, name, change, name))
-    print(f"| {title} | {statistics.median(loads):.2f} s | {statistics.median(changes):.2f} s |", flush=True)
+    print(f"| {title} |", *(f"{statistics.median(it):.2f} s |" for it in (loads, visits, changes)), flush=True)
 
 
 def main(browser, agent):
@@ -56,7 +61,7 @@ def main(browser, agent):
     eventually(lambda: agent.api("health/node/large"))
     fill_catalog(agent, 1_000)
     transact(agent, [{"KV": {"Verb": "set", "Key": f"config/app-{n % 100}/key-{n}", "Value": "eHh4" * 30}} for n in range(KEYS)])
-    print("| list | usable after | a change shows after |\n|---|---|---|")
+    print("| list | in a new tab | from a different page | a change shows after |\n|---|---|---|---|")
     measure(browser, agent, "home", "", "service-1", fail)
     measure(browser, agent, "1,000 services with 10,000 instances", "services", "service-1", fail)
     measure(browser, agent, "2,000 nodes", "nodes", "node-1", fail)

@@ -5,6 +5,7 @@ import re
 import pytest
 from cluster import eventually
 from playwright.sync_api import expect
+from tab import Tab
 
 MARKUP = "<img src=x onerror=alert(1)><script>alert(2)</script>"
 
@@ -80,6 +81,13 @@ def test_failed_agent_is_forced_to_leave(tab, shop):
     assert tab.command() == f"quorate force-leave -http-addr={shop.address} doomed"
     tab.confirm("Force leave")
     eventually(lambda: shop.api("health/node/doomed") == [])
+
+
+def test_client_agent_checks_all_parts(browser, shop):
+    with Tab(browser, f"http://{shop.client.address}") as tab:
+        tab.load("")
+        tab.sees("Databases1")
+        tab.lacks("No current data")
 
 
 def test_round_trips(tab, shop):

@@ -39,6 +39,7 @@ def test_malformed_summaries_break_nothing(tab, shop):
     shop.api("kv/quorate-actor/odd/view", {"members": [None, 7, {"id": "a", "node": {"type": "img"}}], "evicted": 1})
     tab.open("")
     tab.sees("Actor cluster oddNo member is reporting")
+    tab.lacks("Actor cluster logs")
     held = f"acquire={shop.api('session/create', {})['ID']}"
     shop.api(f"kv/quorate-actor/odd/members/b?{held}", b"\xff")
     shop.api(f"kv/quorate-actor/odd/members/c?{held}", {"id": "c", "node": "<img src=x>", "activations": {"total": []}})

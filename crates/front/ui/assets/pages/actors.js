@@ -13,7 +13,8 @@ import { table } from "../parts/table.js";
 
 /** @param {ActorCluster} cluster
  * @param {"activations" | "queued" | "deadLetters"} figure */
-const total = ({ members }, figure) => number(sum(members.map((member) => member[figure])));
+const total = ({ members, level }, figure) =>
+  level === "unknown" ? "unknown" : number(sum(members.map((member) => member[figure])));
 
 /** @param {ActorCluster[]} clusters */
 const list = (clusters) =>

@@ -11,7 +11,7 @@ import { html, useMemo } from "../../lib/view.js";
 import { outage } from "../../parts/connection.js";
 import { Icon, Status } from "../../parts/icon.js";
 import { Heading, Section, Tile } from "../../parts/layout.js";
-import { Empty, loaded } from "../../parts/states.js";
+import { Empty, both, loaded } from "../../parts/states.js";
 import { paged } from "../../parts/table.js";
 import { levelOfLink } from "../datacenters.js";
 import { Tolerance } from "../servers.js";
@@ -121,13 +121,14 @@ export function Home() {
     () => (failing.data ? rateServices(summaries.data ?? [], failing.data) : []),
     [summaries.data, failing.data],
   );
+  /** @type {Part[]} */
   const parts = [
     { section: "services", live: failing, problems: () => ofChecks(failing.data ?? [], services) },
     { section: "servers", live: servers, problems: ofServers },
     { section: "datacenters", live: federation, problems: ofDatacenters },
     { section: "databases", live: failover, problems: ofDatabases },
     { section: "grids", live: useLive("grids"), problems: ofGrids },
-    { section: "actors", live: useActorClusters(), problems: ofActors },
+    { section: "actors", live: both(useActorClusters(), summaries), problems: (it) => ofActors(it, summaries.data) },
   ];
   const isLeaderless = outage.use();
   return html`

@@ -94,12 +94,15 @@ export const ofGrids = (grids) =>
       problem(worst(["warning", levelOfState(State)]), `Grid ${Name} is ${State}`, Problem, linkTo("grids", Name)),
     );
 
-/** @param {import("../../lib/actors.js").ActorCluster[]} clusters */
-export const ofActors = (clusters) =>
+/** @param {import("../../lib/actors.js").ActorCluster[]} clusters
+ * @param {ServiceSummary[]} services */
+export const ofActors = (clusters, services) =>
   clusters.flatMap(({ name, members, level }) => {
     const [title, href] = [`Actor cluster ${name}`, linkTo("actors", name)];
-    // When the last member dies, nobody is left to update the list.
-    if (members.length && level === "unknown") return problem("warning", title, "No member is reporting.", href);
+    // When the last member dies, nobody is left to update the list. Registered members have checks for that.
+    const isRegistered = services.some((service) => service.Name === name);
+    if (members.length && level === "unknown" && !isRegistered)
+      return problem("warning", title, "No member is reporting.", href);
     return members
       .filter((it) => it.level === "critical")
       .map((it) => problem("critical", title, `${it.name}: ${it.state}`, href));
