@@ -2,6 +2,7 @@
 
 import re
 
+from cluster import eventually
 from playwright.sync_api import expect
 from shop import DESCRIPTOR
 
@@ -29,9 +30,16 @@ def test_descriptor_is_applied_and_a_lost_host_marked(tab, shop):
 
 
 def test_activations_and_dead_letters_are_counted(tab, shop):
-    tab.open("actors/bank")
-    shop.bank.stdin.write(b"show " + b"x" * 1100 + b"\nshow ada\nshow bob\nshow eve\n")
-    expect(tab.row(re.compile("^account"))).to_have_text("account3")
+    def counts_three():
+        """A member stops its actors if it stalls beyond its lease, so this asks again."""
+        shop.bank.stdin.write(b"show ada\nshow bob\nshow eve\n")
+        return tab.row(re.compile("^account3$")).count()
+
+    tab.open("actors")
+    expect(tab.row("")).to_have_text([re.compile("bank")])
+    tab.follow("bank")
+    eventually(counts_three)
+    shop.bank.stdin.write(b"show " + b"x" * 1100 + b"\n")
     expect(tab.row("too_large")).to_be_visible()
 
 
@@ -39,7 +47,8 @@ def test_malformed_summaries_break_nothing(tab, shop):
     shop.api("kv/quorate-actor/odd/view", {"members": [None, 7, {"id": "a", "node": {"type": "img"}}], "evicted": 1})
     tab.open("")
     tab.sees("Actor cluster oddNo member is reporting")
-    tab.lacks("Actor cluster logs")
+    shop.agent.register("app-7", "odd")
+    tab.lacks("Actor cluster odd")
     held = f"acquire={shop.api('session/create', {})['ID']}"
     shop.api(f"kv/quorate-actor/odd/members/b?{held}", b"\xff")
     shop.api(f"kv/quorate-actor/odd/members/c?{held}", {"id": "c", "node": "<img src=x>", "activations": {"total": []}})

@@ -64,19 +64,22 @@ function cluster(name, entries) {
     name: asText(it.node),
     reason: asText(it.reason),
   }));
-  return { name, members, evicted, level: worst(["unknown", ...members.map((it) => it.level)]) };
+  const kinds = asList(view?.members).flatMap((it) => asList(it.kinds).map(asText));
+  const isGrid = kinds.length > 0 && kinds.every((kind) => kind.startsWith("grid:"));
+  return { name, members, evicted, isGrid, level: worst(["unknown", ...members.map((it) => it.level)]) };
 }
 
 /** @typedef {ReturnType<typeof cluster>} ActorCluster */
 
-/** A hook: all clusters, worst first.
+/** A hook: all clusters, worst first. A grid's hosts form one too, but have their own page.
  * @returns {Live<ActorCluster[]>} */
 export function useActorClusters() {
   /** @type {Live<Entry[]>} */
   const live = useLive("kv/quorate-actor/", { recurse: true }, { blocking: true, missing: [] });
   const data = useMemo(() => {
     const byCluster = Map.groupBy(live.data ?? [], (entry) => KEY.exec(entry.Key)?.[1]);
-    return live.data && worstFirst([...byCluster].flatMap(([name, entries]) => (name ? cluster(name, entries) : [])));
+    const clusters = [...byCluster].flatMap(([name, entries]) => (name ? cluster(name, entries) : []));
+    return live.data && worstFirst(clusters.filter((it) => !it.isGrid));
   }, [live.data]);
   return { ...live, data };
 }
