@@ -306,6 +306,7 @@ mod tests {
               proxy_addresses = ["192.0.2.1"] proxy_header = "B" users = [{ name = "b" proxy = true }]
             } }
             watches = [{ type = "nodes" args = ["cat"] }]
+            ui_config { dashboard_url_templates { service = "https://b.example" } }
             acl { tokens { agent = "b" agent_recovery = "c" config_file_service_registration = "d" default = "e" dns = "f" } }
         "#;
         for key in quorate_config::keys::RELOADED {
