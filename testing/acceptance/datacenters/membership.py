@@ -123,6 +123,18 @@ def two_federations(wan: Wan) -> None:
     becomes(lambda: [south.federation()[field] for field in ("Primary", "Prefixes")], ["east", []])
 
 
+@scenario
+def merge_ahead_of_gossip(wan: Wan) -> None:
+    """`merge` also waits for a server whose first federation id has not arrived yet."""
+    silent = {"gossip_interval": "1m", "probe_interval": "1m"}
+    north, south = (wan.server(name, primary_datacenter="north", gossip_wan=silent) for name in ("north", "south"))
+    federate(north, south)
+    federation_id(north, south)
+    other_id = "5f0c7a52-1b0e-4c1a-9d3e-8a6b2f4d7c90"
+    north.command(f"operator datacenters merge {other_id}")
+    same([member["Tags"].get("federation") for member in north.read("agent/members?wan=1")], [other_id] * 2)
+
+
 @long_scenario
 def same_name(wan: Wan) -> None:
     """A second cluster with the name of a datacenter is refused, by that datacenter and by the others."""

@@ -123,9 +123,9 @@ impl Wan {
         self.remembered.rcu(|all| all.iter().filter(|it| !is_it(it)).cloned().collect::<Vec<_>>()).iter().any(is_it)
     }
 
-    /// The live members that announce a different federation than this.
+    /// The live members that don't announce this federation. One without the tag counts: its old id may be on the way.
     pub(crate) fn not_announcing(&self, id: Uuid) -> Vec<Member> {
-        let differs = |member: &Member| member.tags.get(FEDERATION).is_some_and(|other| *other != id.to_string());
+        let differs = |member: &Member| member.tags.get(FEDERATION).is_none_or(|other| *other != id.to_string());
         self.members().filter(|member| member.presence == Presence::Alive && differs(member)).collect()
     }
 
