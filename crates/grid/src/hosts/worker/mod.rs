@@ -1,5 +1,7 @@
 //! The task of one start of a subsystem: it gets its image, runs its [`Part`], and hands its image on.
 
+mod handover;
+
 use std::future::ready;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -13,15 +15,13 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
+use self::handover::page_of;
 use super::image::Image;
-use super::messages::{Order, Page, Route, ToHost};
+use super::messages::Order;
 use super::part::Part;
-use super::post::{Inbox, LETTERS_MAX, Letter, Post, TICK, ticks};
+use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
 use super::snapshots::Snapshots;
 use crate::engine::TURN;
-
-/// How many bytes of an image one answer carries. It fits the default limit of a message.
-const PAGE_BYTES: usize = 1 << 20;
 
 /// The pause before a subsystem that has failed is started again, and before a journal is tried again.
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
@@ -83,23 +83,6 @@ impl Worker {
 
     fn snapshots(&self) -> Result<Snapshots, String> {
         self.snapshots.clone().ok_or_else(|| "the descriptor asks for snapshots, but this host has no journal".into())
-    }
-
-    /// `None` if the earlier start has ended. If its host is evicted instead, this task is ended.
-    async fn fetch(&self, from: &Route) -> Option<Vec<u8>> {
-        let (host, generation, mut image) = (self.post.host_at(&from.node), from.generation, Vec::new());
-        loop {
-            let (path, offset) = (self.name.clone(), image.len());
-            let Ok(page) = host.ask(|reply| ToHost::Fetch { path, generation, offset, reply }).await else {
-                sleep(TICK).await;
-                continue;
-            };
-            let Page { bytes, is_last } = page?;
-            image.extend_from_slice(&bytes);
-            if is_last {
-                return Some(image);
-            }
-        }
     }
 
     async fn serve(&mut self, mut part: Part) -> Result<(), String> {
@@ -169,21 +152,6 @@ impl Worker {
         let snapshots = self.snapshots()?;
         Ok(Box::pin(async move { patiently(usize::MAX, || snapshots.save(&image)).await }))
     }
-
-    /// Keeps the image until a later start runs. If that one dies first, the next gets it.
-    async fn hand_over(&mut self, image: Bytes) -> Result<(), String> {
-        while let Some(letter) = self.inbox.letters.recv().await {
-            if let Letter::Fetch(offset, reply) = letter {
-                reply.send(Some(page_of(&image, offset)));
-            }
-        }
-        Ok(())
-    }
-}
-
-fn page_of(image: &Bytes, offset: usize) -> Page {
-    let end = image.len().min(offset.saturating_add(PAGE_BYTES));
-    Page { bytes: image.slice(offset.min(end)..end), is_last: end == image.len() }
 }
 
 /// Tries until the journal answers, unless it refuses.

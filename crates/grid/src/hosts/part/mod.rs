@@ -1,0 +1,166 @@
+//! One start of a subsystem: a stage, with a channel to its caller and one to each of its callees. It is pure.
+//!
+//! A subsystem is deterministic, and has one caller. So the same calls lead to the same answers and to the same calls
+//! of its own, with the same numbers. That is all that recovery needs: it starts from an [`Image`], its caller sends
+//! the calls since then again, and both neighbours skip what they have already.
+
+mod moves;
+mod saves;
+mod sessions;
+mod turn;
+
+use std::iter::once;
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use self::saves::Saves;
+use super::callee::Callee;
+use super::caller::Caller;
+use super::channel::{Channel, Ledger, Outbox};
+use super::image::Image;
+use super::items::Items;
+use super::messages::{GATEWAY, Generation, Open, Route, SessionId};
+use super::readings::Reading;
+#[cfg(feature = "sabotage")]
+use super::sabotage::Sabotage;
+use crate::deployment::{Layout, shape};
+use crate::engine::{Machine, Stage};
+use crate::link::AnyState;
+use crate::system::StaticSystem;
+
+pub(super) struct Part {
+    layout: Arc<Layout>,
+    subsystem: usize,
+    generation: Generation,
+    /// The [`shape`] of the subsystem in the build that has made its last calls, and in this build.
+    shape: u64,
+    own_shape: u64,
+    states: Vec<AnyState>,
+    stage: Stage,
+    items: Items,
+    upstream: Channel,
+    /// The highest session that a caller has asked for.
+    newest_session: SessionId,
+    /// That request, until it is answered.
+    opening: Option<(Route, Open)>,
+    callees: Vec<Callee>,
+    /// How many runs may be under way, by the size and the speed of the last ones.
+    runs_max: usize,
+    /// Whether the last turn has ended before its work did.
+    is_cut_short: bool,
+    saves: Saves,
+    /// For how many more ticks no image is taken, because a state could not be encoded.
+    pause_ticks: u32,
+    is_leaving: bool,
+    outbox: Outbox,
+}
+
+impl Part {
+    /// The error is for a state that can't be read.
+    pub(super) fn new(
+        (system, layout): (&StaticSystem, Arc<Layout>),
+        (subsystem, instance): (usize, &str),
+        generation: Generation,
+        image: Option<Image>,
+    ) -> Result<Self, String> {
+        let (schema, own_shape) = (layout.schema(), shape(&layout, subsystem));
+        let mut image = image.unwrap_or_else(|| Image::new(generation, own_shape));
+        let states = image.restore(system, layout.states(subsystem))?;
+        let machine = Machine::new(system, &states);
+        let callee = |callee: usize| {
+            let theirs = layout.path(callee);
+            let ledger = image.downstream.remove(theirs).unwrap_or_else(|| Ledger::new((generation, 0)));
+            let channel =
+                Channel::new(schema, ledger, [instance, theirs], &layout.inputs(callee), &layout.outputs(callee));
+            Callee::new(callee, channel, generation)
+        };
+        let callees = layout.callees(subsystem).map(callee).collect();
+        let ends = [instance, layout.caller(subsystem).map_or(GATEWAY, |caller| layout.path(caller))];
+        Ok(Self {
+            upstream: Channel::new(schema, image.upstream, ends, &layout.outputs(subsystem), &layout.inputs(subsystem)),
+            items: Items::new(&machine),
+            stage: Stage::new(machine, subsystem, &layout.subsystems),
+            layout,
+            subsystem,
+            generation,
+            shape: image.shape,
+            own_shape,
+            states,
+            callees,
+            newest_session: SessionId::default(),
+            opening: None,
+            saves: Saves { is_uncovered: image.needs_storing, is_required: image.needs_storing, ..Saves::default() },
+            runs_max: 1,
+            is_cut_short: false,
+            pause_ticks: 0,
+            is_leaving: false,
+            outbox: Outbox::new(),
+        })
+    }
+
+    /// Whether it has more [`work`](Self::work) even if no frame comes.
+    pub(super) fn has_backlog(&self) -> bool {
+        // After a restore, answers are here before their calls are made again.
+        self.is_cut_short
+            || self.callees.iter().any(Callee::has_answer)
+            || (self.upstream.has_item() && self.room() > 0)
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.stage.len() == 0
+    }
+
+    pub(super) fn reading(&self) -> Reading {
+        let (counts, mean_tick_seconds) = (self.stage.machine.counts().to_vec(), self.stage.mean_tick_seconds());
+        Reading {
+            subsystem: self.subsystem,
+            counts,
+            queue_len: self.stage.len() + self.upstream.items_len(),
+            mean_tick_seconds,
+        }
+    }
+
+    /// Notes how long [`work`](Self::work) has just taken.
+    pub(super) fn charge(&mut self, time: Duration) {
+        self.stage.charge(time);
+    }
+
+    pub(super) fn tick(&mut self) {
+        self.saves.ticks += 1;
+        self.pause_ticks = self.pause_ticks.saturating_sub(1);
+        self.upstream.announce_release();
+        self.callees.iter_mut().flat_map(Callee::callers_mut).for_each(Caller::tick);
+    }
+
+    /// Works until there is nothing to do for the stage, or it is late. Returns the frames to send.
+    pub(super) fn work(&mut self, is_late: impl Fn() -> bool) -> Outbox {
+        self.answer_opening();
+        self.turn(is_late);
+        self.answer_opening();
+        if self.saves.every_ticks.is_none() {
+            self.channels().for_each(|channel| channel.ledger.released = channel.ledger.read);
+            self.saves.bytes = 0;
+            self.saves.require();
+        }
+        #[cfg(feature = "sabotage")]
+        if Sabotage::ReleasesEarly.is_on() {
+            self.channels().for_each(|channel| channel.ledger.released = channel.ledger.read);
+        }
+        self.upstream.flush(self.progress(), &mut self.outbox);
+        for caller in self.callees.iter_mut().flat_map(Callee::callers_mut) {
+            caller.channel.is_closing = self.upstream.is_caller_closing();
+            caller.flush(&mut self.outbox);
+        }
+        mem::take(&mut self.outbox)
+    }
+
+    fn callers(&self) -> impl Iterator<Item = &Caller> {
+        self.callees.iter().flat_map(Callee::callers)
+    }
+
+    /// Those that are part of its image.
+    fn channels(&mut self) -> impl Iterator<Item = &mut Channel> {
+        once(&mut self.upstream).chain(self.callees.iter_mut().filter_map(Callee::lasting_channel))
+    }
+}

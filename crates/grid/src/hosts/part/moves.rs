@@ -1,0 +1,49 @@
+//! Following the descriptor, and making an image to move or to store.
+
+use super::Part;
+use crate::deployment::{Place, Spread};
+use crate::hosts::image::Image;
+use crate::hosts::messages::Routers;
+
+/// For how many ticks no image is taken after a state could not be encoded. Signals may mend the state meanwhile.
+const ENCODING_PAUSE_TICKS: u32 = 10;
+
+impl Part {
+    pub(in crate::hosts) fn configure<'a>(
+        &mut self,
+        routers: &Routers,
+        place_of: impl Fn(&str) -> Option<&'a Place>,
+        snapshot_every_ticks: Option<u64>,
+    ) {
+        for callee in &mut self.callees {
+            // The descriptor may have been checked by a host of a different build.
+            let place = place_of(self.layout.path(callee.subsystem));
+            let place = place.filter(|it| it.hosts.len() > 1 && self.layout.why_single(callee.subsystem).is_none());
+            let (instances, spread) = place.map_or((1, Spread::default()), |it| (it.hosts.len(), it.spread));
+            // The last snapshot lacks this channel, and a later build may give the callee a state.
+            self.saves.is_uncovered |= callee.is_spread() && instances == 1;
+            callee.configure(routers, instances, spread);
+        }
+        self.saves.every_ticks = snapshot_every_ticks;
+    }
+
+    /// It takes no more calls, unless its image can't be encoded at present. Returns whether it leaves.
+    pub(in crate::hosts) fn leave(&mut self) -> bool {
+        self.is_leaving = self.pause_ticks == 0;
+        self.is_leaving
+    }
+
+    /// It must be [idle](Self::is_idle). After an error it is the only copy of its states, and so it stays.
+    pub(in crate::hosts) fn image(&mut self) -> Result<Vec<u8>, String> {
+        self.encode().inspect_err(|_| (self.is_leaving, self.pause_ticks) = (false, ENCODING_PAUSE_TICKS))
+    }
+
+    fn encode(&mut self) -> Result<Vec<u8>, String> {
+        let mut image = Image::new(self.generation, self.shape);
+        image.needs_storing = self.saves.is_required;
+        image.keep(self.stage.machine.system(), self.layout.states(self.subsystem), &self.states)?;
+        image.upstream = self.upstream.sealed();
+        image.downstream = self.channels().skip(1).map(|channel| (channel.theirs.clone(), channel.sealed())).collect();
+        image.encode()
+    }
+}

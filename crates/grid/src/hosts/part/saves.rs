@@ -1,0 +1,71 @@
+//! When a snapshot is due, and what a stored one releases.
+
+use std::collections::BTreeMap;
+use std::mem;
+
+use super::Part;
+use crate::hosts::channel::Ledger;
+use crate::hosts::messages::Lineage;
+
+/// After so many bytes of calls and answers a snapshot is due. At twice as many, no runs are admitted until it is
+/// stored.
+pub(super) const UNSAVED_BYTES_MAX: usize = 8 << 20;
+
+#[derive(Default)]
+pub(super) struct Saves {
+    /// How many ticks lie between snapshots; `None` if there are none.
+    pub(super) every_ticks: Option<u64>,
+    pub(super) ticks: u64,
+    /// The bytes since the last image, and those before it that are not stored yet.
+    pub(super) bytes: usize,
+    pub(super) bytes_under_way: usize,
+    /// What each channel had read in the image that is being stored, by the name of its other end.
+    pub(super) under_way: Option<BTreeMap<String, (Lineage, u64)>>,
+    /// No image has been taken since [`require`](Self::require) was called.
+    pub(super) is_uncovered: bool,
+    /// None has been stored since. No caller is let in meanwhile.
+    pub(super) is_required: bool,
+}
+
+impl Saves {
+    /// Notes that the last snapshot and the calls since then would no longer lead to this state.
+    pub(super) fn require(&mut self) {
+        (self.is_uncovered, self.is_required) = (true, true);
+    }
+}
+
+impl Part {
+    pub(super) fn is_snapshot_due(&self) -> bool {
+        let Saves { every_ticks: Some(every), under_way: None, ticks, bytes, is_uncovered, .. } = self.saves else {
+            return false;
+        };
+        let Ledger { read, released, .. } = self.upstream.ledger;
+        let is_time = read > released && (ticks >= every || self.upstream.is_caller_closing());
+        self.pause_ticks == 0 && (is_uncovered || bytes > UNSAVED_BYTES_MAX || is_time)
+    }
+
+    /// The snapshot to store, if it is time for one.
+    pub(in crate::hosts) fn take_snapshot(&mut self) -> Result<Option<Vec<u8>>, String> {
+        if self.is_leaving || !self.is_idle() || !self.is_snapshot_due() {
+            return Ok(None);
+        }
+        let image = self.image()?;
+        let positions = self.channels().map(|it| (it.theirs.clone(), (it.ledger.lineage, it.ledger.read))).collect();
+        let saves = &mut self.saves;
+        (saves.under_way, saves.ticks, saves.is_uncovered) = (Some(positions), 0, false);
+        saves.bytes_under_way = mem::take(&mut saves.bytes);
+        Ok(Some(image))
+    }
+
+    /// That snapshot is stored, so the neighbours may drop what it covers.
+    pub(in crate::hosts) fn saved(&mut self) {
+        let positions = self.saves.under_way.take().unwrap_or_default();
+        (self.saves.is_required, self.saves.bytes_under_way) = (self.saves.is_uncovered, 0);
+        for channel in self.channels() {
+            let position = positions.get(&channel.theirs).filter(|(lineage, _)| *lineage == channel.ledger.lineage);
+            let Some(&(_, read)) = position else { continue };
+            channel.ledger.released = channel.ledger.released.max(read.min(channel.ledger.read));
+            channel.announce_release();
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Frames from the neighbours, and when a caller is let in.
+
+use super::Part;
+use crate::hosts::callee::Callee;
+use crate::hosts::caller::Caller;
+use crate::hosts::channel::{FIRST_ITEM_MAX, Ledger};
+use crate::hosts::messages::{Body, Frame, Progress, Route};
+#[cfg(feature = "sabotage")]
+use crate::hosts::sabotage::Sabotage;
+
+impl Part {
+    pub(in crate::hosts) fn receive(&mut self, node: String, frame: Frame) {
+        let mut callers = self.callees.iter_mut().flat_map(Callee::callers_mut);
+        if let Some(caller) = callers.find(|it| it.channel.theirs == frame.from) {
+            return caller.receive(frame);
+        }
+        let (caller, session) = (Route { generation: frame.session.caller, node }, frame.session);
+        match frame.body {
+            _ if frame.from != self.upstream.theirs || session < self.newest_session => {}
+            Body::Open(open) if session > self.newest_session && open.oldest <= FIRST_ITEM_MAX => {
+                self.upstream.end_session();
+                (self.newest_session, self.opening) = (session, Some((caller, open)));
+            }
+            Body::Data(data) if self.upstream.is_in(session) && self.upstream.receive(&data) => {
+                self.upstream.drop_before(data.released);
+            }
+            _ => self.outbox.push(self.upstream.frame(&caller, session, Body::Lost)),
+        }
+    }
+
+    pub(super) fn progress(&self) -> Progress {
+        let Ledger { read, released, .. } = self.upstream.ledger;
+        let is_saved = || read == released && !self.saves.is_required && self.callers().all(Caller::is_saved);
+        Progress {
+            read,
+            is_settled: self.is_idle() && self.callers().all(Caller::is_settled),
+            is_replaying: self.callers().any(Caller::is_replaying),
+            is_saved: self.saves.every_ticks.is_some() && is_saved(),
+        }
+    }
+
+    /// A caller is let in only when all callees have been reached. So no signal enters before all subsystems exist.
+    pub(super) fn answer_opening(&mut self) {
+        if self.is_leaving || !self.has_met_all() || !self.reconcile() {
+            return;
+        }
+        let is_ready = self.has_met_all() && (!self.saves.is_required || self.saves.every_ticks.is_none());
+        let Some((caller, open)) = self.opening.take_if(|_| is_ready) else { return };
+        let opened = Body::Opened { progress: self.progress(), contacts: self.upstream.contacts() };
+        self.outbox.push(self.upstream.frame(&caller, self.newest_session, opened));
+        self.upstream.begin_session(self.newest_session, caller, open.read, &open.contacts);
+    }
+
+    fn has_met_all(&self) -> bool {
+        self.callers().all(Caller::has_met)
+    }
+
+    /// Prepares for the caller that wants a session. Returns false if there is none, or it is too early.
+    ///
+    /// If one of the two ends has lost its memory, different calls come from now on. If the build has changed this
+    /// subsystem, they have a different effect. Either way, its own calls won't repeat any earlier ones.
+    fn reconcile(&mut self) -> bool {
+        let (Some((_, open)), ours) = (&self.opening, &self.upstream.ledger) else { return false };
+        let is_sequel = open.lineage == ours.lineage && open.oldest <= ours.read && ours.oldest <= open.read;
+        #[cfg(feature = "sabotage")]
+        let is_sequel =
+            is_sequel || (Sabotage::IgnoresLineage.is_on() && open.lineage != ours.lineage && ours.read > 0);
+        if is_sequel && self.shape == self.own_shape {
+            return true;
+        }
+        // Until then a callee may seem to be ahead, though it only waits for calls that we still have.
+        if !self.progress().is_settled {
+            return false;
+        }
+        if !is_sequel {
+            self.upstream.restart(open.lineage, open.oldest);
+        }
+        self.shape = self.own_shape;
+        self.saves.require();
+        self.callees.iter_mut().for_each(Callee::give_up_replay);
+        true
+    }
+}
