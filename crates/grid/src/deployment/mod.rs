@@ -18,6 +18,7 @@ mod plan;
 mod status;
 mod subsystems;
 mod text;
+mod trouble;
 
 pub use self::builds::{BuildId, NotABuildId};
 #[cfg(feature = "hosts")]
@@ -32,6 +33,7 @@ pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
 pub use self::status::{Load, Phase, Refusal, Status};
 pub use self::subsystems::{Stall, Subsystem};
 pub use self::text::ParseError;
+pub use self::trouble::{Trouble, TroubleKind};
 #[cfg(feature = "hosts")]
 pub(crate) use self::{
     fit::{check, check_marks},

@@ -6,7 +6,8 @@ use super::builds::BuildId;
 use super::descriptor::Descriptor;
 use super::fit::check;
 use super::layout::Layout;
-use super::status::{Phase, Status};
+use super::status::{Phase, Report, Status};
+use super::trouble::{Trouble, TroubleKind};
 use crate::picture::Counters;
 use crate::schema::Schema;
 
@@ -33,6 +34,8 @@ pub struct Overview {
     pub hosts: Vec<Status>,
     /// For each status that can't be read, why not.
     pub unreadable: Vec<String>,
+    /// What those hosts report about their subsystems. Those that are stuck come first.
+    pub troubles: Vec<Trouble>,
 }
 
 impl Overview {
@@ -41,19 +44,21 @@ impl Overview {
     pub fn new<'a>(descriptor: Option<(u64, &[u8])>, statuses: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let (mut by_node, mut unreadable) = (BTreeMap::new(), Vec::new());
         for status in statuses {
-            match serde_json::from_slice::<Status>(status) {
-                Ok(status) => drop(by_node.insert(status.node.clone(), status)),
+            match serde_json::from_slice::<Report<Status>>(status) {
+                Ok(report) => drop(by_node.insert(report.status.node.clone(), report)),
                 Err(error) => unreadable.push(error.to_string()),
             }
         }
-        let mut hosts = Vec::from_iter(by_node.into_values());
+        let mut troubles = Vec::from_iter(by_node.values_mut().flat_map(|report| report.troubles.drain(..)));
+        troubles.sort_by_key(|it| (!it.is_stuck, it.kind));
+        let mut hosts = Vec::from_iter(by_node.into_values().map(|report| report.status));
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
         let parse = |text| {
             let text = str::from_utf8(text).map_err(|_| "it is not UTF-8")?;
             Descriptor::parse(text).map_err(|error| error.to_string())
         };
         let (index, text) = descriptor.unzip();
-        Self { index: index.unwrap_or(0), written: text.map(parse), hosts, unreadable }
+        Self { index: index.unwrap_or(0), written: text.map(parse), hosts, unreadable, troubles }
     }
 
     /// Whether the store has neither a descriptor nor a status.
@@ -90,9 +95,11 @@ impl Overview {
     }
 
     /// A line for each way in which the hosts differ from the key. There is none when all have its descriptor, and each
-    /// subsystem of this schema runs in its place and nowhere else.
+    /// subsystem of this schema runs in its place and nowhere else, without trouble. Signals that were set aside don't
+    /// count.
     pub fn pending(&self, schema: Option<&Schema>) -> Vec<String> {
         let mut lines = Vec::from_iter(self.unreadable.iter().map(|why| format!("a status can't be read: {why}")));
+        lines.extend(self.troubles.iter().filter(|it| it.kind != TroubleKind::SetAside).map(Trouble::to_string));
         match &self.written {
             None => lines.push("there is no descriptor in the store".into()),
             Some(Err(why)) => lines.push(format!("the descriptor in the store is invalid: {why}")),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::builds::BuildId;
+use super::trouble::Trouble;
 use crate::picture::Counters;
 use crate::schema::{Role, Schema};
 
@@ -38,6 +39,15 @@ pub struct Status {
     pub subsystems: BTreeMap<String, Phase>,
     /// Of these subsystems, with the rates of about the last second.
     pub counters: Counters,
+}
+
+/// The value of a host's key.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Report<S> {
+    #[serde(flatten)]
+    pub(super) status: S,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) troubles: Vec<Trouble>,
 }
 
 /// Why a host has not applied the descriptor in the key.
@@ -114,8 +124,15 @@ impl Status {
 
     /// The value of its key. While that has more than 128 KiB, it leaves out first the counters of contacts, then those
     /// of systems, and then the descriptor.
-    pub fn into_json(mut self) -> Vec<u8> {
-        let json = |status: &Self| serde_json::to_vec(status).expect("a status is plain data");
+    pub fn into_json(self) -> Vec<u8> {
+        self.into_json_with(&[])
+    }
+
+    /// Like [`into_json`](Self::into_json), with the [troubles](super::Overview::troubles) of its subsystems.
+    pub fn into_json_with(mut self, troubles: &[Trouble]) -> Vec<u8> {
+        let json = |status: &Self| {
+            serde_json::to_vec(&Report { status, troubles: troubles.to_vec() }).expect("a status is plain data")
+        };
         let cuts: [fn(&mut Self); 3] =
             [|it| it.counters.contacts.clear(), |it| it.counters.systems.clear(), |it| it.descriptor = None];
         for cut in cuts {

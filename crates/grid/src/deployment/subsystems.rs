@@ -9,6 +9,7 @@ use super::descriptor::subsystem_of;
 use super::layout::Layout;
 use super::overview::Overview;
 use super::status::{Load, Phase};
+use super::trouble::{Trouble, TroubleKind};
 use crate::schema::Schema;
 
 /// An instance of a subsystem that runs, or should.
@@ -29,12 +30,14 @@ pub struct Subsystem {
     pub load: Load,
     /// Its part in a stall, if any.
     pub stall: Option<Stall>,
+    /// The worst that is reported about it.
+    pub trouble: Option<Trouble>,
 }
 
 /// The part of a subsystem in a stall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stall {
-    /// It is not running, or its queue has more than a second's work.
+    /// It is not running, is stuck or hung, or its queue has more than a second's work.
     Cause,
     /// It waits for such a subsystem.
     Blocked,
@@ -44,7 +47,9 @@ impl Subsystem {
     fn is_stuck(&self) -> bool {
         // One signal may just be passing through.
         let is_behind = |(queue_len, per_second): (u64, f64)| queue_len as f64 > per_second.max(1.0);
-        self.phase != Some(Phase::Running) || self.load.queue_len.zip(self.load.per_second).is_some_and(is_behind)
+        self.trouble.as_ref().is_some_and(|it| it.is_stuck || it.kind == TroubleKind::Hung)
+            || self.phase != Some(Phase::Running)
+            || self.load.queue_len.zip(self.load.per_second).is_some_and(is_behind)
     }
 }
 
@@ -60,6 +65,9 @@ impl Overview {
                     it.load = host.load(subsystem_of(name), schema);
                 }
             }
+        }
+        for (name, it) in &mut all {
+            it.trouble = self.troubles.iter().find(|trouble| trouble.subsystem == *name).cloned();
         }
         let blocked =
             BTreeSet::from_iter(all.iter().filter(|(_, it)| it.is_stuck()).flat_map(|(name, _)| around(name)));
