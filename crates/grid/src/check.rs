@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::schema::{Contact, Link, LinkKind, Role, Schema, UNHANDLED, find_cycle};
+use crate::schema::{Contact, GROUPS_MAX, KeyGroup, Link, LinkKind, Role, Schema, UNHANDLED, find_cycle};
 
 /// All that is wrong with a system. It prints one fault per line.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
@@ -58,14 +58,21 @@ pub enum Problem {
     Foreign,
     #[error("limits hold for all systems, so only the outermost may set them")]
     LimitsInside,
+    #[error("it has {0} key groups, and must have 1 to {GROUPS_MAX}")]
+    GroupCount(usize),
+    #[error("{0}")]
+    BadSetting(String),
 }
 
 /// Finds all faults, except those that only the builder sees.
 pub(crate) fn check(schema: &Schema) -> Vec<Fault> {
     let mut findings = Findings { schema, faults: Vec::new() };
-    findings.names(schema.systems.iter().map(|it| &it.path));
-    findings.names(schema.contacts.iter().map(|it| &it.path));
-    findings.names(schema.states.iter().map(|it| &it.path));
+    findings.names(schema.systems.iter().filter_map(|it| match KeyGroup::at(&it.path) {
+        Some(group) => (group.number == 0).then_some(group.whole),
+        None => Some(&it.path),
+    }));
+    findings.names(schema.contacts.iter().map(|it| &*it.path));
+    findings.names(schema.states.iter().map(|it| &*it.path));
     schema.links.iter().for_each(|link| findings.link(link));
     findings.sharing();
     findings.marks();
@@ -91,7 +98,7 @@ impl Findings<'_> {
         self.add(&self.schema.contacts[contact].path, problem);
     }
 
-    fn names<'a>(&mut self, paths: impl Iterator<Item = &'a String>) {
+    fn names<'a>(&mut self, paths: impl Iterator<Item = &'a str>) {
         let mut seen = BTreeSet::new();
         paths.filter(|path| !seen.insert(*path)).for_each(|path| self.add(path, Problem::NamedTwice));
     }

@@ -12,6 +12,7 @@
 //! | to | see | feature |
 //! |---|---|---|
 //! | use all cores | [`ParallelRunner`] | |
+//! | divide states by key | [`Contact::partition`] | |
 //! | run inner systems as actors, with streams and async links | `actors`, `flow` | `actors` |
 //! | spread a system over hosts | `hosts` | `hosts` |
 //! | run the hosts in a Quorate cluster | `hosts::Host::follow_kv` | `consul` |
@@ -31,6 +32,7 @@ pub mod flow;
 pub mod guide;
 #[cfg(feature = "hosts")]
 pub mod hosts;
+mod key;
 mod link;
 mod parallel;
 pub mod picture;
@@ -41,8 +43,9 @@ mod slots;
 mod system;
 mod value;
 
-pub use build::{Builder, Contact, Fused, State, Stop, Switch};
+pub use build::{Builder, Contact, Fused, Partitioned, State, Stop, Switch};
 pub use check::{Fault, Faults, Problem};
+pub use key::KeyHash;
 pub use parallel::ParallelRunner;
 pub use runner::{Runner, Step, Trace};
 pub use signals::{Port, Signals};

@@ -192,12 +192,16 @@ pub(crate) fn attempt<T: Value, U: Value, E: Display>(
 
 /// Passes each signal on to the target of the first condition that holds, or to the last.
 pub(crate) fn switch<T: Value>(conditions: Vec<Condition<T>>) -> Blueprint {
-    let conditions: Arc<[_]> = conditions.into();
+    route(move |value| (conditions.iter().position(|holds| holds(&value)).unwrap_or(conditions.len()), value))
+}
+
+/// Makes one signal of each, on the target whose position `pick` returns.
+pub(crate) fn route<T: Value, U: Value>(pick: impl Fn(T) -> (usize, U) + Send + Sync + 'static) -> Blueprint {
+    let pick = Arc::new(pick);
     Box::new(move |wiring| {
-        let (from, sides, conditions) = (wiring.source::<T>(), Vec::from_iter(wiring.targets()), conditions.clone());
+        let (from, sides, pick) = (wiring.source::<T>(), Vec::from_iter(wiring.targets()), pick.clone());
         Box::new(move |owner: &mut Owner, slot, turn: Turn, next: &mut Vec<Signal>| {
-            let value = turn.value(&from, owner, slot);
-            let side = conditions.iter().position(|holds| holds(&value)).unwrap_or(conditions.len());
+            let (side, value) = pick(turn.value(&from, owner, slot));
             next.push(sides[side].put(owner, value));
         })
     })

@@ -5,6 +5,7 @@ mod fused;
 mod join;
 #[cfg(feature = "hosts")]
 mod marks;
+mod partition;
 mod plain;
 mod stateful;
 mod stop;
@@ -18,6 +19,7 @@ use std::sync::{Arc, Mutex};
 
 pub use self::contact::Contact;
 pub use self::fused::Fused;
+pub use self::partition::Partitioned;
 pub use self::stop::Stop;
 pub use self::switch::Switch;
 use crate::check::{Fault, Faults, Problem, check};
@@ -123,7 +125,11 @@ impl Builder {
     ///
     /// It runs each signal to completion within one tick of this system.
     pub fn inner<'b, R>(&'b self, name: &str, wire: impl FnOnce(&'b Self) -> R) -> R {
-        let (path, mut draft) = (self.path_of(name), self.0.borrow_mut());
+        self.inner_at(self.path_of(name), wire)
+    }
+
+    fn inner_at<'b, R>(&'b self, path: String, wire: impl FnOnce(&'b Self) -> R) -> R {
+        let mut draft = self.0.borrow_mut();
         let parent = draft.current;
         draft.current = draft.schema.systems.len();
         draft.schema.systems.push(schema::System { path, parent: Some(parent) });

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::layout::Layout;
-use crate::schema::{Contact, Role, Schema};
+use crate::schema::{Contact, KeyGroup, Role, Schema};
 
 /// A hash of the contacts, states and links of a system, written as 16 hexadecimal digits.
 ///
@@ -105,6 +105,10 @@ pub(crate) fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
     let mut obstacles = Vec::new();
     if old.schema().name != new.schema().name {
         obstacles.push(format!("the name of the system changes from {} to {}", old.schema().name, new.schema().name));
+    }
+    for KeyGroup { whole, count, .. } in old.partitioned() {
+        let changed = new.partitioned().find(|it| it.whole == whole && it.count != count);
+        obstacles.extend(changed.map(|it| format!("{whole}: its key groups change from {count} to {}", it.count)));
     }
     for (before, after) in old.subsystems.iter().filter_map(|it| Some((*it, new.subsystem(old.path(*it))?))) {
         let path = old.path(before);

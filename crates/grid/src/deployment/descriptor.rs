@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::builds::BuildId;
+use crate::schema::KeyGroup;
 
 /// How many instances a subsystem may have. Its caller keeps a session with each.
 pub const INSTANCES_MAX: usize = 64;
@@ -50,7 +51,7 @@ pub struct Descriptor {
 #[serde(deny_unknown_fields)]
 pub struct Place {
     /// The name of a host for each [instance](Descriptor::instances). If two hosts have one name, the one that started
-    /// later replaces the other.
+    /// later replaces the other. For a partitioned system, the hosts that [share](Descriptor::partition) its groups.
     pub hosts: Vec<String>,
     /// Which instance gets a signal.
     #[serde(default)]
@@ -114,6 +115,16 @@ impl Descriptor {
         self
     }
 
+    /// Divides the key groups of a [partitioned](crate::Contact::partition) system evenly among these hosts. Name a
+    /// host twice to give it two shares.
+    ///
+    /// To repartition while it runs, apply a descriptor with a different list: groups then move with their states.
+    /// The fewest move if you add and remove hosts at the end of the list, or replace one in its position. A busy
+    /// group can have a [place](Self::place) of its own, under a path such as `/count@2of8`.
+    pub fn partition(self, path: &str, hosts: impl IntoIterator<Item = impl Into<String>>, on_death: OnDeath) -> Self {
+        self.instances(path, hosts, Spread::Key, on_death)
+    }
+
     /// Sets the [builds](Self::builds) that may run side by side.
     pub fn allow_builds(self, oldest_first: impl IntoIterator<Item = BuildId>) -> Self {
         Self { builds: oldest_first.into_iter().collect(), ..self }
@@ -132,13 +143,24 @@ impl Descriptor {
 
     /// The place of a system: its own, or that of the nearest one around it.
     pub fn place_of(&self, path: &str) -> Option<&Place> {
-        let mut outwards = std::iter::successors(Some(path), |path| Some(path.rsplit_once('/')?.0));
-        outwards.find_map(|path| self.places.get(path)).or_else(|| self.places.get("/"))
+        self.find_place(path).map(|(place, _)| place)
+    }
+
+    /// If that is the place of a partitioned system, it comes with the key group that the path lies in.
+    pub(super) fn find_place<'a>(&self, path: &'a str) -> Option<(&Place, Option<KeyGroup<'a>>)> {
+        let outwards = std::iter::successors(Some(path), |path| Some(path.rsplit_once('/')?.0));
+        outwards.chain(["/"]).find_map(|path| match self.places.get(path) {
+            Some(place) => Some((place, None)),
+            None => KeyGroup::at(path).and_then(|group| Some((self.places.get(group.whole)?, Some(group)))),
+        })
     }
 
     /// The name and the host of each instance of a subsystem.
     pub fn instances_of<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (String, &'a str)> {
-        let hosts = self.place_of(path).into_iter().flat_map(|place| place.hosts.iter().take(INSTANCES_MAX));
+        let hosts = self.find_place(path).into_iter().flat_map(|(Place { hosts, .. }, group)| {
+            let (first, count) = group.map_or((0, INSTANCES_MAX), |group| (group.host(hosts.len()), 1));
+            hosts.iter().skip(first).take(count)
+        });
         hosts.enumerate().map(|(number, host)| (instance_name(path, number), host.as_str()))
     }
 

@@ -3,7 +3,7 @@
 use super::builds::BuildId;
 use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread};
 use super::layout::Layout;
-use crate::schema::{ROOT, Role};
+use crate::schema::{KeyGroup, ROOT, Role};
 
 /// The error has a line for each reason why the system can't be deployed.
 pub(crate) fn check_marks(layout: &Layout) -> Result<(), String> {
@@ -39,29 +39,47 @@ pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), Stri
     }
     // A path that this build lacks may be for one of the others.
     if descriptor.builds.iter().all(|it| *it == build) {
-        let unknown = descriptor.places.keys().filter(|path| layout.subsystem(path).is_none());
-        problems.extend(unknown.map(|path| match layout.schema().system(path) {
-            Some(_) => format!("{path}: to have a place, its inputs and outputs must be marked with `crosses`"),
-            None => format!("{path}: there is no such system; there are {}", Vec::from_iter(layout.paths()).join(", ")),
-        }));
+        let unknown = descriptor.places.keys().filter(|path| !layout.can_place(path));
+        problems.extend(unknown.map(|path| format!("{path}: {}", why_no_place(layout, path))));
     }
     for (path, place) in descriptor.places.iter().filter(|(_, it)| !(1..=INSTANCES_MAX).contains(&it.hosts.len())) {
         problems.push(format!("{path}: it has {} hosts, and must have 1 to {INSTANCES_MAX}", place.hosts.len()));
     }
+    for KeyGroup { whole, count, .. } in layout.partitioned() {
+        let hosts = descriptor.places.get(whole).map_or(0, |place| place.hosts.len());
+        problems.extend((hosts > count).then(|| format!("{whole}: it has {hosts} hosts, but only {count} key groups")));
+    }
     for &subsystem in &layout.subsystems {
         let problem = problem_with(layout, subsystem, descriptor);
-        problems.extend(problem.map(|problem| format!("{}: {problem}", layout.path(subsystem))));
+        problems.extend(problem.map(|problem| format!("{}: {problem}", whole(layout.path(subsystem)))));
     }
+    problems.dedup();
     if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 
+/// The key groups of a system are alike, so messages name the system once.
+fn whole(path: &str) -> &str {
+    KeyGroup::at(path).map_or(path, |group| group.whole)
+}
+
+fn why_no_place(layout: &Layout, path: &str) -> String {
+    if layout.schema().systems.iter().any(|it| it.path == path || whole(&it.path) == path) {
+        return "to have a place, its inputs and outputs must be marked with `crosses`".into();
+    }
+    let mut paths = Vec::from_iter(layout.paths().map(whole));
+    paths.dedup();
+    format!("there is no such system; there are {}", paths.join(", "))
+}
+
 fn problem_with(layout: &Layout, subsystem: usize, descriptor: &Descriptor) -> Option<String> {
-    let Some(place) = descriptor.place_of(layout.path(subsystem)) else { return Some("it has no place".into()) };
-    if let Some(reason) = layout.why_single(subsystem).filter(|_| place.hosts.len() > 1) {
+    let Some((place, group)) = descriptor.find_place(layout.path(subsystem)) else {
+        return Some("it has no place".into());
+    };
+    if let Some(reason) = layout.why_single(subsystem).filter(|_| group.is_none() && place.hosts.len() > 1) {
         return Some(format!("it can't have several instances, because {reason}"));
     }
     let mut inputs = layout.schema().contacts.iter().filter(|it| it.system == subsystem && it.role == Role::Input);
-    if let Some(input) = inputs.find(|it| place.spread == Spread::Key && !it.is_keyed) {
+    if let Some(input) = inputs.find(|it| group.is_none() && place.spread == Spread::Key && !it.is_keyed) {
         return Some(format!("to be spread by key, its input {} must be marked with `keyed_by`", input.path));
     }
     match (place.on_death, descriptor.snapshot_every_ms) {

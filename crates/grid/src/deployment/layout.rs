@@ -1,6 +1,6 @@
 //! How a system divides into subsystems.
 
-use crate::schema::{ROOT, Role, Schema, UNHANDLED};
+use crate::schema::{KeyGroup, ROOT, Role, Schema, UNHANDLED};
 
 pub(crate) struct Layout {
     schema: Schema,
@@ -31,6 +31,16 @@ impl Layout {
         self.subsystems.iter().copied().find(|it| self.path(*it) == path)
     }
 
+    /// The first key group of each partitioned system whose groups are subsystems.
+    pub(crate) fn partitioned(&self) -> impl Iterator<Item = KeyGroup<'_>> {
+        self.paths().filter_map(KeyGroup::at).filter(|group| group.number == 0)
+    }
+
+    /// Whether a descriptor can give this path a place.
+    pub(crate) fn can_place(&self, path: &str) -> bool {
+        self.subsystem(path).is_some() || self.partitioned().any(|group| group.whole == path)
+    }
+
     /// The subsystem that a system runs in.
     pub(crate) fn around(&self, system: usize) -> usize {
         self.schema.outwards(system).find(|it| self.subsystems.contains(it)).unwrap_or(ROOT)
@@ -51,6 +61,9 @@ impl Layout {
 
     /// Why a subsystem can't have several instances. Those of a subsystem in it would have several callers.
     pub(crate) fn why_single(&self, subsystem: usize) -> Option<String> {
+        if let Some(group) = self.schema.outwards(subsystem).find_map(|it| KeyGroup::at(self.path(it))) {
+            return Some(format!("it is part of the partitioned system {}", group.whole));
+        }
         let state = self.states(subsystem).map(|it| format!("it has the state {}", self.schema.states[it].path));
         let callee = self.callees(subsystem).map(|it| format!("it has the subsystem {} in it", self.path(it)));
         (subsystem == ROOT).then(|| "it is the outermost".to_owned()).or_else(|| state.chain(callee).next())

@@ -146,7 +146,7 @@ fn rollout(current: Deployment<'_>, new: Deployment<'_>) -> Result<(Rollout, Vec
     if builds[0] != builds[1] && obstacles.is_empty() {
         if builds.iter().all(|build| new.1.builds.contains(build)) {
             // Each host has to assume that a path which it lacks is for the other build.
-            let is_unknown = |path: &&String| [current.0, new.0].iter().all(|it| it.subsystem(path).is_none());
+            let is_unknown = |path: &&String| [current.0, new.0].iter().all(|it| !it.can_place(path));
             if let Some(path) = new.1.places.keys().find(is_unknown).filter(|_| new.1.builds.len() == 2) {
                 return Err(PlanError(format!("{path}: neither build has such a subsystem")));
             }

@@ -7,10 +7,12 @@
 //! `/parser/lines` a contact or a state of that. A contact without a name is numbered within its system: `/parser/#2`.
 
 mod analysis;
+mod groups;
 mod validate;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::groups::{GROUPS_MAX, KeyGroup};
 pub use self::validate::Invalid;
 
 /// The position of the outermost system.

@@ -10,6 +10,7 @@ mod machines;
 mod model;
 mod operating;
 mod parallel;
+mod partitions;
 mod pictures;
 mod random;
 mod random_hosts;
