@@ -1,6 +1,7 @@
 """Grids, from keys as their hosts write them: `/` calls `/a` and `/b`."""
 
 import json
+import subprocess
 
 from lib.tools import run
 from server import QUORATE_BIN
@@ -24,13 +25,13 @@ def descriptor(version: int, host: str = "two", path: str = "/b") -> bytes:
     return f"# A comment.\nversion = {version}\n{places}".encode()
 
 
-def report(server: Node, session: str, host: str, queues: dict[str, int]) -> None:
+def report(server: Node, session: str, host: str, queues: dict[str, int], *troubles: object) -> None:
     counters = {
         "contacts": {INPUTS[path]: {"total": 900, "per_second": 10.0} for path in queues},
         "systems": {path: {"queue_len": length} for path, length in queues.items()},
     }
     status = {"name": host, "node": host, "build": BUILD, "version": 1, "subsystems": dict.fromkeys(queues, "running")}
-    server.put(f"{KEYS}/hosts/{host}/{session}?acquire={session}", status | {"counters": counters})
+    server.put(f"{KEYS}/hosts/{host}/{session}?acquire={session}", status | {"counters": counters, "troubles": troubles})
 
 
 def checks(world: World) -> Checks:
@@ -66,6 +67,28 @@ def stalls(server: Node) -> Checks:
     grid = server.ask("grid/logs")
     yield "edges", grid["Edges"], [{"From": "/", "To": "/a"}, {"From": "/", "To": "/b"}]
     yield "counters", [grid["Subsystems"][2][it] for it in ["Host", "Signals", "PerSecond", "Queue"]], ["two", 900, 10, 3]
+    yield from poison(server, session)
+
+
+def poison(server: Node, session: str) -> Checks:
+    def command(verb: str, *names: str) -> tuple[int, list[str]]:
+        line = [QUORATE_BIN, "grid", verb, f"-http-addr={server.address}", f"-token={ROOT}", *names]
+        done = subprocess.run(line, capture_output=True, text=True, timeout=60, check=False)
+        return done.returncode, done.stdout.splitlines()
+
+    trouble = {"subsystem": "/b", "kind": "poison", "message": "a\n\x1b", "signal": "/b/in = 0", "is_stuck": True}
+    report(server, session, "two", {"/b": 0}, trouble)
+    code, lines = command("status", "logs")
+    said = ["Stuck:", r"  subsystem /b is stuck: a\u000a\u001b; the signal is /b/in = 0"]
+    yield "stuck: status", (code, lines[-4].split()[:3], lines[-2:]), (2, ["/b", "two", "stuck"], said)
+    yield "stuck: list", command("list")[1][-1].split()[-1], "stuck"
+    grid = server.ask("grid/logs")
+    yield "stuck: API", [grid["State"], len(grid["Problems"]), grid["Subsystems"][2]["State"]], ["stuck", 1, "stuck"]
+    yield "stuck: signal", grid["Subsystems"][2]["Trouble"], {"Kind": "poison", "Message": "a\n\x1b", "Signal": "/b/in = 0"}
+    report(server, session, "two", {"/b": 0}, {"subsystem": "/b", "kind": "set_aside", "message": "one"})
+    code, lines = command("status", "logs")
+    yield "set aside: status", (code, lines[-4:]), (0, ["Notices:", "  subsystem /b: one", "", "Version 1 is in place."])
+    yield "set aside: API", [server.ask("grid/logs")[it] for it in ["State", "Notices"]], ["in place", ["subsystem /b: one"]]
 
 
 def changes(world: World) -> Checks:

@@ -29,6 +29,23 @@ def test_descriptor_is_applied_and_a_lost_host_marked(tab, shop):
     tab.sees("Grid logs is")
 
 
+def test_a_stuck_grid_shows_its_signal(tab, shop):
+    session = shop.api("session/create", {"Behavior": "delete"})["ID"]
+    troubles = [
+        {"subsystem": "/", "kind": "poison", "message": "a panic", "signal": "<img src=x>", "is_stuck": True},
+        {"subsystem": "/", "kind": "set_aside", "message": "2 were set aside"},
+    ]
+    status = {"name": "a", "node": "a", "build": "0" * 16, "subsystems": {"/": "running"}, "troubles": troubles}
+    shop.api(f"kv/quorate-grid/odd/hosts/a/{session}?acquire={session}", status)
+    tab.open("")
+    tab.sees("Grid odd is stuck")
+    tab.open("grids/odd")
+    tab.sees("a panic; the signal is <img src=x>")
+    tab.sees("2 were set aside")
+    expect(tab.main.locator(".vertex.critical")).to_contain_text("stuck")
+    shop.api(f"session/destroy/{session}", {})
+
+
 def test_activations_and_dead_letters_are_counted(tab, shop):
     def counts_three():
         """A member stops its actors if it stalls beyond its lease, so this asks again."""

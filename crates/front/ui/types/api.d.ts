@@ -179,6 +179,7 @@ interface Grid {
   Descriptor: string;
   Index: number;
   Hosts: { Name: string; Node: string; Build: string; Version: number | null; State: string }[];
+  Notices: string[];
   Subsystems: Subsystem[];
   Edges: { From: string; To: string }[];
 }

@@ -94,6 +94,16 @@ impl Overview {
         Counters::join(self.hosts.iter().map(|host| &host.counters))
     }
 
+    /// Whether signals wait until somebody steps in.
+    pub fn is_stuck(&self) -> bool {
+        self.troubles.iter().any(|it| it.is_stuck)
+    }
+
+    /// A line for each trouble that holds nothing up, and so is not [pending](Self::pending).
+    pub fn notices(&self) -> Vec<String> {
+        self.troubles.iter().filter(|it| it.kind == TroubleKind::SetAside).map(Trouble::to_string).collect()
+    }
+
     /// A line for each way in which the hosts differ from the key. There is none when all have its descriptor, and each
     /// subsystem of this schema runs in its place and nowhere else, without trouble. Signals that were set aside don't
     /// count.

@@ -21,6 +21,7 @@ import { tree } from "../parts/tree.js";
 const LEVELS = {
   "in place": "passing",
   stalled: "critical",
+  stuck: "critical",
   stopped: "unknown",
   unknown: "unknown",
   alive: "passing",
@@ -148,7 +149,7 @@ function Descriptor({ grid }) {
 function details(grid) {
   const callers = new Map(grid.Edges.map((edge) => [edge.To, edge.From]));
   return html`
-    ${grid.Problems.map((problem) => html`<${Notice} level="warning">${problem}<//>`)}
+    ${[...grid.Problems, ...grid.Notices].map((text) => html`<${Notice} level="warning">${text}<//>`)}
     ${
       grid.Subsystems.length > 0 &&
       tree(

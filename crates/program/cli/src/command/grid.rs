@@ -17,7 +17,7 @@ use super::output::{Failure, note};
 use crate::flags::{GridCommand, GridFlags, GridShowFlags, GridWatchFlags};
 use quorate_scripts::child::Shutdown;
 
-/// The exit code when the hosts are not as the descriptor says.
+/// The exit code when a grid is stuck, or its hosts are not as the descriptor says.
 const NOT_IN_PLACE: u8 = 2;
 
 /// The pause after a read that has failed, while waiting or watching.

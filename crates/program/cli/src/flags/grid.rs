@@ -31,7 +31,7 @@ pub(crate) enum GridCommand {
     )]
     #[command(override_usage = "quorate grid apply [OPTIONS] NAME FILE")]
     Apply(GridApplyFlags),
-    /// Prints the hosts and the subsystems of a grid. Exits with 2 if they are not as its descriptor says.
+    /// Prints the hosts and the subsystems of a grid. Exits with 2 if it is stuck, or not as its descriptor says.
     #[command(after_help = "Example: quorate grid status logs")]
     #[command(override_usage = "quorate grid status [OPTIONS] NAME")]
     Status(GridFlags),

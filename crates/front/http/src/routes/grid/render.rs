@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_grid::deployment::{Phase, Stall, Status, Subsystem, subsystem_of};
+use quorate_grid::deployment::{Phase, Stall, Status, Subsystem, TroubleKind, subsystem_of};
 use serde_json::{Value, json};
 
 use super::store::Grid;
@@ -36,6 +36,7 @@ pub(super) fn detail(name: &str, grid: &Grid) -> Value {
         "Version": grid.overview.descriptor().map(|it| it.version),
         "State": state,
         "Problems": problems,
+        "Notices": grid.overview.notices(),
         "Descriptor": grid.written.as_ref().map(|entry| text_of(&entry.value)).unwrap_or_default(),
         "Index": grid.overview.index,
         "Hosts": Value::from_iter(hosts.iter().map(host).chain(missing.map(missing_host))),
@@ -48,9 +49,11 @@ pub(super) fn detail(name: &str, grid: &Grid) -> Value {
 fn condition(grid: &Grid, subsystems: &[Subsystem]) -> (&'static str, Vec<String>) {
     let pending = grid.overview.pending(grid.schema.as_ref());
     let slow = subsystems.iter().filter(|it| it.stall == Some(Stall::Cause) && it.phase == Some(Phase::Running));
+    let slow = slow.filter(|it| !it.trouble.as_ref().is_some_and(|it| it.is_stuck || it.kind == TroubleKind::Hung));
     let slow = Vec::from_iter(slow.map(|it| format!("subsystem {} can't keep up with its signals", it.name)));
     let state = match (pending.is_empty(), slow.is_empty()) {
         _ if grid.overview.hosts.is_empty() => "stopped",
+        _ if grid.overview.is_stuck() => "stuck",
         (false, _) => "not in place",
         (true, false) => "stalled",
         (true, true) => "in place",
@@ -73,12 +76,15 @@ fn subsystem(it: &Subsystem) -> Value {
         Some(Stall::Blocked) => "blocked",
         None => "none",
     };
+    let is_stuck = it.trouble.as_ref().is_some_and(|it| it.is_stuck);
+    let trouble = it.trouble.as_ref().map(|it| json!({ "Kind": it.kind, "Message": it.message, "Signal": it.signal }));
     json!({
         "Name": it.name,
         "Path": subsystem_of(&it.name),
         "Host": it.host.as_deref().unwrap_or_default(),
         "Place": it.place.as_deref().unwrap_or_default(),
-        "State": it.phase.map_or("missing", Phase::word),
+        "State": if is_stuck { "stuck" } else { it.phase.map_or("missing", Phase::word) },
+        "Trouble": trouble,
         "Stall": stall,
         "Signals": it.load.signals,
         "PerSecond": it.load.per_second,

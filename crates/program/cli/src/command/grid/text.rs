@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 
 use quorate_grid::deployment::{Phase, Status, subsystem_of};
-use quorate_grid::schema::Schema;
 
 use super::store::Grid;
 use crate::command::output::{Failure, columns, print_block};
@@ -57,6 +56,7 @@ pub(super) fn summary(grid: &Grid) -> Vec<String> {
     let state = match grid.pending().is_empty() {
         true => "in place",
         false if grid.overview.hosts.is_empty() => "stopped",
+        false if grid.overview.is_stuck() => "stuck",
         false => "not in place",
     };
     vec![or_dash(grid.overview.descriptor().map(|it| it.version)), grid.overview.hosts.len().to_string(), state.into()]
@@ -69,7 +69,7 @@ pub(super) fn status(grid: &Grid, detail: Detail) -> String {
         let heading = words(&["Host", "Node", "Build", "Version", "State"]);
         parts.push(table([heading].into_iter().chain(hosts.iter().map(host_row)).collect()));
     }
-    let mut rows = Vec::from_iter(hosts.iter().flat_map(|host| subsystem_rows(host, grid.schema.as_ref())));
+    let mut rows = Vec::from_iter(hosts.iter().flat_map(|host| subsystem_rows(host, grid)));
     if !rows.is_empty() {
         rows.sort();
         rows.insert(0, words(&["Subsystem", "Host", "Phase", "Signals", "Per second", "Queue", "Tick", "Errors"]));
@@ -78,8 +78,13 @@ pub(super) fn status(grid: &Grid, detail: Detail) -> String {
         }
         parts.push(table(rows));
     }
+    let notices = grid.overview.notices();
+    if !notices.is_empty() {
+        parts.push(format!("Notices:\n{}", indented(&notices)));
+    }
     parts.push(match grid.overview.descriptor() {
         Some(descriptor) if pending.is_empty() => format!("Version {} is in place.", descriptor.version),
+        _ if grid.overview.is_stuck() => format!("Stuck:\n{}", indented(&pending)),
         _ => format!("Not in place:\n{}", indented(&pending)),
     });
     parts.join("\n\n")
@@ -90,14 +95,15 @@ fn host_row(host: &Status) -> Vec<String> {
     words(&[&host.name, &host.node, &host.build.to_string(), &or_dash(host.version), state])
 }
 
-fn subsystem_rows(host: &Status, schema: Option<&Schema>) -> Vec<Vec<String>> {
+fn subsystem_rows(host: &Status, grid: &Grid) -> Vec<Vec<String>> {
     let row = |(name, phase): (&String, &Phase)| {
-        let load = host.load(subsystem_of(name), schema);
+        let is_stuck = grid.overview.troubles.iter().any(|it| it.is_stuck && it.subsystem == *name);
+        let load = host.load(subsystem_of(name), grid.schema.as_ref());
         let tick = load.mean_tick_seconds.map(|seconds| format!("{:.1}µs", seconds * 1e6));
         let rate = load.per_second.map(f64::round);
         let counters =
             [or_dash(load.signals), or_dash(rate), or_dash(load.queue_len), or_dash(tick), or_dash(load.errors)];
-        [words(&[name, &host.name, phase.word()]), counters.into()].concat()
+        [words(&[name, &host.name, if is_stuck { "stuck" } else { phase.word() }]), counters.into()].concat()
     };
     host.subsystems.iter().map(row).collect()
 }
