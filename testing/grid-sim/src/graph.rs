@@ -1,7 +1,9 @@
 //! The system that is deployed. Each of its states depends on the order of all that it has seen, so a signal that is
 //! lost, doubled or overtaken anywhere changes the outputs. All its builds give the same outputs.
 
-use quorate_grid::{Builder, Contact, Port, StaticSystem};
+use quorate_grid::{Builder, Contact, KeyHash, Port, StaticSystem};
+
+use crate::picky::Picky;
 
 /// How a build differs from the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +26,9 @@ impl Build {
 
 /// The subsystems that may have several instances.
 pub(crate) const STATELESS: [&str; 3] = ["/split", "/halve", "/shift"];
+
+/// How many key groups `/keyed` has.
+pub(crate) const GROUPS: usize = 3;
 
 pub(crate) struct Graph {
     pub(crate) system: StaticSystem,
@@ -71,9 +76,17 @@ fn hash(system: &Builder, build: Build) -> Boundary<'_> {
 /// It uses its state before and after a call.
 fn count(system: &Builder, build: Build) -> Boundary<'_> {
     let ((input, output), state) = (boundary(system), system.state("seen", 0).portable());
+    // With this much, it is copied while it runs.
+    input.update(system.state("ballast", ("x".repeat(64 << 10), Picky(0))).portable(), |_, _| ());
     let aside = if build == Build::Callers { "audit" } else { "tally" };
     input.filter(|number| number % 9 == 0).through(system.inner(aside, |it| hash(it, Build::First))).discard();
     input.map_with(state, mix).through(system.inner("hash", |it| hash(it, build))).map_with(state, mix).to(output);
+    (input, output)
+}
+
+fn key_group(system: &Builder) -> Boundary<'_> {
+    let (input, output) = boundary(system);
+    input.map_with(system.state("hash", Picky(0)).portable(), |state, number| mix(&mut state.0, number)).to(output);
     (input, output)
 }
 
@@ -92,6 +105,9 @@ pub(crate) fn graph(build: Build) -> Graph {
     let (split, copy) = system.inner("split", |it| split(it, build));
     copy.into_iter().for_each(Contact::discard);
     numbers.through(split).through(system.inner("count", |it| count(it, build))).to(merged);
+    let groups = system.partitioned("keyed", GROUPS, key_group);
+    groups.route_or_broadcast(numbers, |group| group.0, |number| (number % 20 > 0).then(|| KeyHash::of(number)));
+    groups.merge(|group| group.1).to(merged);
     // A cycle through a different host.
     let (round, halved) = system.inner(if build == Build::Callers { "shift" } else { "halve" }, halve);
     numbers.filter(|number| number % 50 == 0).map(|number| number % 7).to(round);

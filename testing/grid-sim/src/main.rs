@@ -6,6 +6,7 @@
 
 mod graph;
 mod journal;
+mod picky;
 mod world;
 
 use std::cell::Cell;
@@ -55,6 +56,10 @@ enum Variant {
     ReleasesEarly,
     /// A caller that has lost its memory is taken for the one that it was.
     IgnoresLineage,
+    /// The copy of a moving subsystem does not catch up with the original.
+    SkipsReplay,
+    /// After a failed move, a subsystem goes on with initial states.
+    StaysWithoutStates,
 }
 
 impl Variant {
@@ -64,6 +69,8 @@ impl Variant {
             Self::ResendsAll => Some(Sabotage::ResendsAll),
             Self::ResendsNothing => Some(Sabotage::ResendsNothing),
             Self::ReleasesEarly => Some(Sabotage::ReleasesEarly),
+            Self::SkipsReplay => Some(Sabotage::SkipsReplay),
+            Self::StaysWithoutStates => Some(Sabotage::StaysWithoutStates),
             Self::IgnoresLineage => Some(Sabotage::IgnoresLineage),
         }
     }
@@ -139,7 +146,9 @@ async fn simulate(plan: Plan) -> Result<(), String> {
     let Graph { system, numbers, echo } = graph(Build::First);
     let mut world = World::start(plan, &system).await?;
     let ((inlet, mut outlet), is_raging) = (world.client().open(), Cell::new(true));
+    let probe = inlet.clone();
     let rage = async {
+        world.fail_moves(probe).await?;
         for _ in 0..ROUNDS {
             world.rage().await?;
         }

@@ -11,13 +11,15 @@ use quorate_actor::remote::Remote;
 use quorate_actor_sim::network::{Damage, Wires, node_of};
 use quorate_actor_sim::scheduler::Scheduler;
 use quorate_grid::StaticSystem;
+use quorate_grid::flow::Inlet;
 use quorate_grid::hosts::{BuildId, Descriptor, Host, OnDeath, Spread};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::{Instrument as _, info, info_span};
 
-use crate::graph::{Build, STATELESS, graph};
+use crate::graph::{Build, GROUPS, STATELESS, graph};
 use crate::journal::Flaky;
+use crate::picky::{self, REFUSING};
 use crate::{Plan, Scenario, Variant};
 
 /// The machine that sends the signals. It can be cut off or frozen, but does not die.
@@ -83,7 +85,9 @@ impl World {
     async fn try_to_boot(&mut self, machine: usize, build: usize) -> Result<Process, String> {
         let (scheduler, span) = (Scheduler::new(self.random.u64(..)), info_span!(parent: None, "machine", machine));
         let owner = scheduler.clone();
-        let wrap = move |task: BoxFuture<'static, ()>| owner.clone().adopt(task.instrument(span.clone()).boxed());
+        let wrap = move |task: BoxFuture<'static, ()>| {
+            owner.clone().adopt(picky::on(machine, task).instrument(span.clone()).boxed())
+        };
         let system = System::builder().seed(self.random.u64(..)).wrap_tasks(wrap).build();
         let node = Remote::builder(&system).network(self.wires.reset(machine)).listen(node_of(machine));
         let host = Host::builder(&name_of(machine), &self.builds[build]).journal(self.journal.clone());
@@ -100,7 +104,7 @@ impl World {
     async fn rearrange(&mut self) -> Result<(), String> {
         self.version += 1;
         let mut descriptor = Descriptor::new(self.version, "", OnDeath::Wait);
-        for &path in self.plan.next_build().subsystems() {
+        for &path in self.plan.next_build().subsystems().iter().chain(&["/keyed"]) {
             let on_death = match self.plan.scenario() {
                 Scenario::Snapshots if self.random.u8(..4) > 0 => OnDeath::Restore,
                 Scenario::Crashes | Scenario::Moves if self.random.bool() => OnDeath::Move,
@@ -118,6 +122,9 @@ impl World {
                 let hosts = Vec::from_iter((0..self.random.u8(counts)).map(|_| name_of(self.any_host())));
                 let spread = if self.random.bool() { Spread::Key } else { Spread::RoundRobin };
                 descriptor = descriptor.instances(path, hosts, spread, on_death);
+            } else if path == "/keyed" {
+                let hosts = Vec::from_iter((0..self.random.usize(1..=GROUPS)).map(|_| name_of(self.any_host())));
+                descriptor = descriptor.partition(path, hosts, on_death);
             } else if path == "/" || self.random.u8(..4) > 0 {
                 descriptor = descriptor.place(path, &name_of(self.any_host()), on_death);
             }
@@ -131,6 +138,20 @@ impl World {
         }
         info!(?descriptor, "the operator applies");
         self.client().apply(descriptor).await.map_err(|error| error.to_string())
+    }
+
+    /// Rearranges while one host can't decode some states. Signals must flow all the same.
+    pub(crate) async fn fail_moves(&mut self, inlet: Inlet) -> Result<(), String> {
+        let flows = async || {
+            sleep(Duration::from_millis(500)).await;
+            inlet.quiescent().await.map_err(|error| error.to_string())
+        };
+        flows().await?;
+        REFUSING.set(Some(self.any_host()));
+        self.rearrange().await?;
+        flows().await?;
+        REFUSING.set(None);
+        Ok(())
     }
 
     fn is_rolling(&self) -> bool {

@@ -4,6 +4,8 @@
 //! Each end has a [`Ledger`], which lasts through moves and is part of snapshots, and at most one session. Any loss
 //! ends the session. The caller then opens a new one, in which both ends go on from the item that the other wants.
 
+mod track;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::iter::successors;
 use std::mem;
@@ -11,6 +13,7 @@ use std::mem;
 use bytes::{Buf as _, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::track::Track;
 use super::items::{ITEM_BYTES_MAX, Items, LENGTH_BYTES, first_len};
 use super::messages::{Body, Data, Frame, Generation, Lineage, Progress, Route, SessionId};
 #[cfg(feature = "sabotage")]
@@ -81,6 +84,8 @@ pub(super) struct Channel {
     /// What a caller says as [`Data::is_closing`].
     pub(super) is_closing: bool,
     session: Option<Session>,
+    /// Only while its subsystem is being copied.
+    pub(super) track: Option<Track>,
 }
 
 #[derive(Default)]
@@ -176,6 +181,7 @@ impl Channel {
         let mut session =
             Session { id, node, to, contacts, wanted, credit: window, granted: window, ..Session::default() };
         self.ledger.kept.iter().for_each(|chunk| session.queue(chunk));
+        self.track.take_if(|track| track.contacts != session.contacts);
         self.session = Some(session);
     }
 
@@ -268,6 +274,7 @@ impl Channel {
         let Some(item) = first_len(&session.unread).and_then(|len| session.unread.get(..len)) else { return 0 };
         let len = item.len();
         items.read(machine, &session.contacts, &item[LENGTH_BYTES..], made);
+        self.track.iter_mut().for_each(|track| track.read.extend_from_slice(item));
         session.unread.advance(len);
         session.bytes_read += len as u64;
         self.ledger.read += 1;
@@ -278,6 +285,7 @@ impl Channel {
         if self.draft_count > 0 {
             let (end, count) = (self.ledger.written, mem::take(&mut self.draft_count));
             let chunk = Chunk { first: end - count, end, bytes: Bytes::copy_from_slice(&self.draft) };
+            self.track.iter_mut().for_each(|track| track.written.extend_from_slice(&self.draft));
             self.draft.clear();
             self.session.iter_mut().for_each(|session| session.queue(&chunk));
             self.ledger.kept.push_back(chunk);

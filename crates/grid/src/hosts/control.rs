@@ -10,11 +10,13 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tracing::{Instrument as _, info_span};
 
+use super::failed_moves::FailedMoves;
 use super::handshake::hosts_in;
-use super::messages::{Held, Introduction, Order, Orders, Phase, Registration, ToHost};
+use super::messages::{Generation, Held, Introduction, Order, Orders, Phase, Registration, ToHost, WIRE};
 use super::orders::Situation;
 use super::post::{Letter, Post, ticks};
-use super::worker::Worker;
+use super::transfer::Response;
+use super::worker::{Demand, Fate, Worker};
 use crate::deployment::{BuildId, Descriptor, subsystem_of};
 
 /// How often a registration is repeated when nothing changes.
@@ -41,12 +43,16 @@ pub(super) struct Control {
     /// The build with which each instance was last seen to run.
     last_builds: BTreeMap<String, BuildId>,
     starts: Vec<Start>,
+    failed_moves: FailedMoves,
     started: Instant,
 }
 
 struct Start {
     held: Held,
     order: Order,
+    /// That of the descriptor when it was ordered.
+    version: Option<u64>,
+    fate: Arc<Fate>,
     task: Task,
 }
 
@@ -57,10 +63,10 @@ impl Control {
         let callees = post.layout.subsystems.iter().map(|it| (path(*it), post.layout.callees(*it).map(path).collect()));
         let (build, callees) = (post.build, callees.collect());
         post.guidance.send_modify(|guidance| guidance.descriptor.clone_from(&descriptor));
-        let me = Registration { node, name, build, callees, since, descriptor, ..Registration::default() };
+        let me = Registration { node, name, build, callees, since, descriptor, wire: WIRE, ..Registration::default() };
         let published = (watch::Sender::new(me.clone()), now);
-        let (nodes, others, last_builds, starts) = Default::default();
-        Self { post, membership, me, published, nodes, others, last_builds, starts, started: now }
+        let (nodes, others, last_builds, starts, failed_moves) = Default::default();
+        Self { post, membership, me, published, nodes, others, last_builds, starts, failed_moves, started: now }
     }
 
     pub(super) fn registration(&self) -> watch::Receiver<Registration> {
@@ -74,6 +80,7 @@ impl Control {
             let view = standing.borrow_and_update().view.clone();
             self.enter(&view);
             self.me.routers.clone_from(&guidance.borrow_and_update().routers);
+            self.review_moves();
             self.review_starts();
             self.note_builds();
             self.coordinate();
@@ -108,18 +115,23 @@ impl Control {
                 });
             }
             Command::Message(ToHost::Fetch { path, generation, offset, reply }) => {
-                match self.starts.iter_mut().find(|it| it.held.path == path && it.held.generation == generation) {
-                    Some(start) => {
-                        start.held.phase = Phase::Leaving;
-                        self.post.deliver(&(path, generation), Letter::Fetch(offset, reply));
-                    }
-                    None => reply.send(None),
-                }
+                self.demand((path, generation), Demand::fetch(offset, reply));
+            }
+            Command::Message(ToHost::Transfer { path, generation, request, reply }) => {
+                self.demand((path, generation), Demand::Page(request, reply));
             }
             Command::Apply(descriptor)
                 if self.me.descriptor.as_ref().is_some_and(|it| it.version >= descriptor.version) => {}
             Command::Apply(descriptor) => self.adopt(&descriptor),
             Command::Leave => self.me.is_leaving = true,
+        }
+    }
+
+    fn demand(&self, of: (String, Generation), demand: Demand) {
+        let is_here = self.starts.iter().any(|it| it.held.path == of.0 && it.held.generation == of.1);
+        match demand {
+            Demand::Page(_, reply) if !is_here => reply.send(Response::Gone),
+            demand => self.post.deliver(&of, Letter::Demand(demand)),
         }
     }
 
@@ -147,8 +159,31 @@ impl Control {
         let rank = |it: &Descriptor| (it.version, it.to_string());
         if self.me.descriptor.as_ref().is_none_or(|ours| ours != descriptor && rank(ours) < rank(descriptor)) {
             self.me.descriptor = Some(descriptor.clone());
+            self.failed_moves = FailedMoves::default();
             self.post.guidance.send_modify(|guidance| guidance.descriptor = Some(descriptor.clone()));
         }
+    }
+
+    /// Ends the starts whose moves have failed. The coordinator then leaves their subsystems where they were.
+    fn review_moves(&mut self) {
+        let (now, version) = (Instant::now(), self.version());
+        self.starts.retain(|start| {
+            let Some((from, problem)) = start.order.from.as_ref().zip(start.fate.failed_move.get()) else {
+                return true;
+            };
+            if start.version == version {
+                let message = format!("it can't move to {}: {problem}", self.me.name);
+                self.failed_moves.add(now, &start.held.path, &from.node, &message);
+            }
+            false
+        });
+        self.failed_moves.follow(&self.me.routers);
+        self.me.declined = self.failed_moves.declined(now);
+        self.me.troubles = self.failed_moves.troubles().collect();
+    }
+
+    fn version(&self) -> Option<u64> {
+        self.me.descriptor.as_ref().map(|descriptor| descriptor.version)
     }
 
     /// Ends the starts that have failed, were replaced, are not needed, or wait for a host that is gone.
@@ -156,10 +191,13 @@ impl Control {
         let is_needless = |held: &Held| self.coordinator().is_some_and(|it| it.orders.ends(held));
         let needless = Vec::from_iter(self.me.held.iter().filter(|held| is_needless(held)).cloned());
         self.starts.retain(|start| !needless.contains(&start.held));
-        self.starts.retain_mut(|Start { held, order, task }| {
+        self.starts.retain_mut(|Start { held, order, fate, task, .. }| {
             let newest = self.me.routers.get(&held.path).map(|route| route.generation);
             if held.phase == Phase::Starting && newest == Some(held.generation) {
                 held.phase = Phase::Running;
+            }
+            if fate.stopped.get().is_some() {
+                held.phase = Phase::Leaving;
             }
             let has_lost_source = order.from.as_ref().is_some_and(|from| !self.nodes.contains(&from.node));
             !(task.is_finished()
@@ -203,13 +241,14 @@ impl Control {
             coordinator.orders.starts.iter().filter(|(path, it)| it.to.node == self.me.node && is_new(path, it));
         for (path, order) in Vec::from_iter(orders.map(|(path, order)| (path.clone(), order.clone()))) {
             let Some(subsystem) = self.post.layout.subsystem(subsystem_of(&path)) else { continue };
-            let (worker, span) =
-                (Worker::new(&self.post, subsystem, &path, order.clone()), info_span!("subsystem", path));
+            let source = order.from.as_ref().and_then(|from| self.current(&from.node));
+            let worker = Worker::new(&self.post, subsystem, &path, order.clone(), source.map_or(0, |it| it.wire));
+            let (fate, span) = (worker.fate.clone(), info_span!("subsystem", path));
             let task = self.post.remote.system().spawn_task(worker.run().instrument(span)).into();
             let held = Held { path: path.clone(), generation: order.to.generation, phase: Phase::Starting };
             self.me.obeyed.insert(path, held.generation);
             self.me.held.push(held.clone());
-            self.starts.push(Start { held, order, task });
+            self.starts.push(Start { held, order, version: self.version(), fate, task });
         }
     }
 

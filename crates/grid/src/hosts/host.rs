@@ -17,7 +17,7 @@ use super::handshake::{Refusal, hosts_in, kind, meet_other_builds};
 use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route};
 use super::post::{FRAMES, Guidance, HOST, Letter, Post};
 use super::{gateway, readings};
-use crate::deployment::{Descriptor, Plan, check, check_marks};
+use crate::deployment::{Descriptor, Plan, Trouble, check, check_marks};
 use crate::flow::{Inlet, Outlet};
 use crate::picture::Counters;
 use crate::system::StaticSystem;
@@ -191,6 +191,11 @@ impl Host {
     pub fn counters(&self) -> Counters {
         let name = self.registration.borrow().name.clone();
         readings::counters(&self.post.layout, &name, &self.post.readings())
+    }
+
+    /// What is wrong with its subsystems, such as why one can't move to this host.
+    pub fn troubles(&self) -> Vec<Trouble> {
+        self.registration.borrow().troubles.clone()
     }
 
     /// The newest descriptor that it has.

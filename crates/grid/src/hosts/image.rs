@@ -26,6 +26,9 @@ pub(super) struct Image {
     pub(super) needs_storing: bool,
     /// By path, each with its type.
     states: BTreeMap<String, (String, Bytes)>,
+    /// In place of those, all states of a start in this process.
+    #[serde(skip)]
+    pub(super) live_states: Option<Vec<AnyState>>,
     pub(super) upstream: Ledger,
     /// By the callee's path.
     pub(super) downstream: BTreeMap<String, Ledger>,
@@ -59,6 +62,9 @@ impl Image {
         system: &StaticSystem,
         positions: impl Iterator<Item = usize>,
     ) -> Result<Vec<AnyState>, String> {
+        if let Some(states) = self.live_states.take() {
+            return Ok(states);
+        }
         let mut states = system.initial_states();
         for position in positions {
             let state = &system.schema().states[position];
@@ -73,6 +79,10 @@ impl Image {
             warn!(state, type_name, "a state is dropped, because this build has none of its path and type");
         }
         Ok(states)
+    }
+
+    pub(super) fn states_bytes(&self) -> usize {
+        self.states.values().map(|(_, bytes)| bytes.len()).sum()
     }
 
     pub(super) fn encode(&self) -> Result<Vec<u8>, String> {

@@ -1,17 +1,21 @@
 //! What hosts send each other. Fields travel with their names, so later releases can add some.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate_actor::Reply;
 use quorate_actor::remote::Protocol;
 use serde::{Deserialize, Serialize};
 
-use crate::deployment::{BuildId, Descriptor};
+use super::transfer::{Request, Response};
+use crate::deployment::{BuildId, Descriptor, Trouble};
 use crate::schema::Schema;
 
 /// In place of a subsystem's path: the process that has opened the deployment.
 pub(super) const GATEWAY: &str = "$gateway";
+
+/// The version of these messages. A host is never sent a variant that its version lacks.
+pub(super) const WIRE: u32 = 1;
 
 /// Orders the starts of one subsystem. A higher one replaces all lower ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -122,6 +126,13 @@ pub(super) enum ToHost {
         offset: usize,
         reply: Reply<Option<Page>>,
     },
+    /// Replaces `Fetch` from [version](WIRE) 1 on.
+    Transfer {
+        path: String,
+        generation: Generation,
+        request: Request,
+        reply: Reply<Response>,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -158,6 +169,14 @@ pub(super) struct Registration {
     pub(super) routers: Routers,
     /// Empty unless it is the coordinator of its view.
     pub(super) orders: Orders,
+    /// Its [`WIRE`].
+    #[serde(default)]
+    pub(super) wire: u32,
+    /// The instances that must not move to it for now, because that has just failed.
+    #[serde(default)]
+    pub(super) declined: BTreeSet<String>,
+    #[serde(default)]
+    pub(super) troubles: Vec<Trouble>,
 }
 
 /// What a coordinator has ordered in its view, by the name of the instance.
@@ -189,7 +208,7 @@ pub(super) enum Phase {
     /// It is fetching its image or its snapshot.
     Starting,
     Running,
-    /// It was asked for its image, and takes no more calls.
+    /// It has given its image away, and takes no more calls.
     Leaving,
 }
 

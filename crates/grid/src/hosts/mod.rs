@@ -48,6 +48,7 @@
 //! With the feature `consul`, hosts run in a Quorate cluster: `Host::follow_kv` takes the descriptor from a key, and
 //! reports to `quorate grid`. `docs/operating/grid.md` describes that, and which journal is for what.
 //!
+//! A subsystem with states can be [partitioned by key](crate::Contact::partition) over [hosts](Descriptor::partition).
 //! A subsystem without states can have [several instances](Descriptor::instances). Hosts of different builds refuse
 //! each other, except in a [rolling change](crate::deployment::Rollout::Rolling).
 //!
@@ -56,6 +57,7 @@
 //! | what happens | with snapshots | without |
 //! |---|---|---|
 //! | a subsystem is moved, or a host [leaves](Host::leave) | the same outputs | the same outputs |
+//! | a move fails | the same outputs. The subsystem runs where it was, and the new host [says why](Host::troubles) and tries again | the same |
 //! | a connection breaks, or a host is cut off or frozen and is waited for | the same outputs | the same outputs |
 //! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states start anew, and subsystems inside those that it ran can get a signal twice |
 //! | a host dies or is evicted while a subsystem moves from it or to it | the same outputs | as if it had died with that subsystem |
@@ -68,12 +70,16 @@
 //! the same results again: it must not depend on the time, on chance, or on the order of a `HashMap`. A value that can't
 //! be encoded or decoded becomes an [`Error`](crate::Error) among the outputs.
 //!
+//! States of 64 KiB or more are copied while their subsystem runs, and the new host then runs the signals since the
+//! copy again. If a subsystem has a `for_each` link or one labelled `inspect`, it pauses for the whole move instead.
+//!
 //! `docs/internals/grid-hosts.md` in the repository describes the protocols.
 
 mod callee;
 mod caller;
 mod channel;
 mod control;
+mod failed_moves;
 mod follow;
 mod fuzzing;
 mod gateway;
@@ -91,6 +97,7 @@ mod readings;
 #[cfg(feature = "sabotage")]
 mod sabotage;
 mod snapshots;
+mod transfer;
 mod worker;
 
 #[doc(hidden)]

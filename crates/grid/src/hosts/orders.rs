@@ -95,7 +95,9 @@ impl Situation<'_> {
         let youngest = self.hosts.iter().max_by_key(|host| host.since).map(|host| host.build);
         let is_allowed = move |build| Some(build) == youngest || self.descriptor.builds.contains(&build);
         let has_it = move |host: &Registration| host.callees.contains_key(subsystem_of(name));
-        self.hosts.iter().copied().filter(move |host| !host.is_leaving && is_allowed(host.build) && has_it(host))
+        let declines = move |host: &Registration| host.declined.contains(name) && self.holder(name).is_some();
+        let willing = self.hosts.iter().copied().filter(move |host| !host.is_leaving && !declines(host));
+        willing.filter(move |host| is_allowed(host.build) && has_it(host))
     }
 
     /// A host of the same build if there is one. Never one of an earlier build, which would drop the new states.

@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use quorate_actor::Address;
 use quorate_actor::persistence::Journal;
 use quorate_actor::remote::{Name, Remote};
-use quorate_actor::{Address, Reply};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::channel::Outbox;
-use super::messages::{Frame, Generation, Page, Route, Routers, ToHost};
+use super::messages::{Frame, Generation, Route, Routers, ToHost};
 use super::readings::Reading;
+use super::worker::Demand;
 use crate::deployment::{BuildId, Descriptor, Layout};
 use crate::lock;
 use crate::system::StaticSystem;
@@ -56,8 +57,7 @@ impl Guidance {
 pub(super) enum Letter {
     /// With the node that it comes from.
     Frame(String, Frame),
-    /// For the page of the image at this offset.
-    Fetch(usize, Reply<Option<Page>>),
+    Demand(Demand),
 }
 
 /// The letters for one start. It gets no more once this is dropped.

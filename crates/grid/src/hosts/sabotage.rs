@@ -15,6 +15,10 @@ pub enum Sabotage {
     ReleasesEarly,
     /// A caller that has lost its memory is taken for the one that it was.
     IgnoresLineage,
+    /// The copy of a moving subsystem does not catch up with the original.
+    SkipsReplay,
+    /// After a failed move, a subsystem goes on with initial states.
+    StaysWithoutStates,
     /// Each turn ends after one run. That must do no harm, and would never happen on a simulated clock.
     Hurries,
 }

@@ -22,9 +22,22 @@ impl Snapshots {
         Self { journal, stream, epoch: Epoch { view, serial } }
     }
 
-    /// Raises the fence, and reads the last image.
-    pub(super) async fn load(&self) -> Result<Option<Vec<u8>>, PersistenceError> {
+    /// Looks at the stream as this earlier start would, and so lets that one go on storing. Returns where the last
+    /// image ends, or `None` if a later start has raised the fence.
+    pub(super) async fn peek(&self, Generation { view, serial }: Generation) -> Result<Option<u64>, PersistenceError> {
+        match self.journal.open(&self.stream, Epoch { view, serial }).await {
+            Err(PersistenceError::Fenced { .. }) => Ok(None),
+            opened => Ok(Some(opened?.head.snapshot)),
+        }
+    }
+
+    /// Raises the fence, and reads the last image. It skips one that can't be from a later start than `known`.
+    pub(super) async fn load_after(&self, known: Option<Generation>) -> Result<Option<Vec<u8>>, PersistenceError> {
+        let outdated = if let Some(known) = known { self.peek(known).await? } else { None };
         let opened = self.journal.open(&self.stream, self.epoch).await?;
+        if outdated == Some(opened.head.snapshot) {
+            return Ok(None);
+        }
         let (Some(start), last) = (opened.snapshot, opened.head.snapshot) else { return Ok(None) };
         let damaged = |_| PersistenceError::Decode { number: last, problem: "it is not the snapshot of a grid".into() };
         let (mut after, mut image) = (u64::from_le_bytes(start.try_into().map_err(damaged)?), Vec::new());

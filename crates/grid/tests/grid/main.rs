@@ -8,6 +8,7 @@ mod flow;
 mod hosts;
 mod machines;
 mod model;
+mod moves;
 mod operating;
 mod parallel;
 mod partitions;

@@ -1,11 +1,12 @@
 //! Random systems on hosts, with random descriptors. While the signals flow, subsystems move, their
-//! instances change in number, and hosts die.
+//! instances change in number, key groups get other hosts, moves fail, and hosts die.
 
 use std::time::Duration;
 
 use fastrand::Rng;
+use quorate_grid::flow::Inlet;
 use quorate_grid::hosts::{Descriptor, OnDeath, Spread};
-use quorate_grid::schema::Schema;
+use quorate_grid::schema::{KeyGroup, Schema};
 use quorate_grid::{Runner, Signals};
 
 use crate::machines::{Machines, NAMES, in_time, pass};
@@ -32,7 +33,10 @@ impl Operator {
         let schema = self.machines.system.schema();
         for path in subsystems(schema) {
             let elsewhere = if self.has_snapshots { OnDeath::Restore } else { OnDeath::Move };
-            if path == "/" || self.rng.u8(..4) > 0 {
+            if let Some(group) = KeyGroup::at(&path) {
+                let hosts = (0..self.rng.usize(1..=group.count)).map(|_| NAMES[self.rng.usize(..NAMES.len())]);
+                descriptor = descriptor.partition(group.whole, hosts, elsewhere);
+            } else if path == "/" || self.rng.u8(..4) > 0 {
                 let on_death = if self.rng.u8(..4) > 0 { elsewhere } else { OnDeath::Wait };
                 let (mut count, mut spread) = (1, Spread::RoundRobin);
                 if self.has_instances && may_be_many(schema, &path) {
@@ -70,6 +74,22 @@ impl Operator {
         pass(self.rng.u64(..ms_max)).await;
     }
 
+    /// Orders all subsystems to a host that can't take them, because it has no journal. Signals must flow all the same.
+    async fn fail_moves(&mut self, inlet: &Inlet, signals: Signals) {
+        self.version += 2;
+        let on = |version, host| Descriptor::new(version, host, OnDeath::Wait).snapshots(Duration::ZERO);
+        self.machines.leave("d").await;
+        self.machines.boot_with("d", None).await;
+        self.machines.apply(on(self.version - 1, "b")).await;
+        pass(500).await;
+        self.machines.apply(on(self.version, "d")).await;
+        pass(500).await;
+        inlet.send_all(signals).await.unwrap();
+        inlet.quiescent().await.unwrap();
+        assert_eq!(self.machines.host("d").troubles().len(), subsystems(self.machines.system.schema()).len());
+        self.machines.kill("d");
+    }
+
     async fn mend(&mut self) {
         for name in NAMES {
             if !self.machines.is_up(name) {
@@ -89,7 +109,10 @@ fn may_be_many(schema: &Schema, path: &str) -> bool {
     let top = schema.system(path).unwrap();
     let has_subsystems =
         schema.contacts.iter().any(|it| it.crosses && it.system != top && schema.is_within(it.system, top));
-    path != "/" && !has_subsystems && !schema.states.iter().any(|it| schema.is_within(it.system, top))
+    path != "/"
+        && !path.contains('@')
+        && !has_subsystems
+        && !schema.states.iter().any(|it| schema.is_within(it.system, top))
 }
 
 fn has_instances(seed: u64) -> bool {
@@ -114,10 +137,14 @@ async fn outputs_on_hosts(case: &Case, seed: u64) -> Signals {
     let (machines, mut rng) = (Machines::start(&case.system, seed, &NAMES).await, Rng::with_seed(!seed));
     let (has_snapshots, has_instances) = (!seed.is_multiple_of(3), has_instances(seed));
     let mut operator = Operator { machines, rng: rng.fork(), has_snapshots, has_instances, version: 0 };
-    operator.rearrange().await;
     let (inlet, outlet) = operator.machines.host("a").open();
     let send = async {
-        for _ in 0..ROUNDS {
+        let begins_badly = seed % 6 == 2;
+        if begins_badly {
+            operator.fail_moves(&inlet, case.inputs()).await;
+        }
+        operator.rearrange().await;
+        for _ in usize::from(begins_badly)..ROUNDS {
             let (before, after) = case.signals.split_at(rng.usize(..=case.signals.len()));
             for signals in [before, after] {
                 inlet.send_all(list(signals)).await.unwrap();

@@ -5,6 +5,7 @@
 //! the calls since then again, and both neighbours skip what they have already.
 
 mod moves;
+mod replay;
 mod saves;
 mod sessions;
 mod turn;
@@ -152,6 +153,7 @@ impl Part {
             caller.channel.is_closing = self.upstream.is_caller_closing();
             caller.flush(&mut self.outbox);
         }
+        self.bound_recording();
         mem::take(&mut self.outbox)
     }
 

@@ -27,23 +27,40 @@ impl Part {
         self.saves.every_ticks = snapshot_every_ticks;
     }
 
-    /// It takes no more calls, unless its image can't be encoded at present. Returns whether it leaves.
-    pub(in crate::hosts) fn leave(&mut self) -> bool {
-        self.is_leaving = self.pause_ticks == 0;
-        self.is_leaving
+    /// It takes no more calls, and so becomes idle.
+    pub(in crate::hosts) fn hold(&mut self) {
+        self.is_leaving = true;
     }
 
-    /// It must be [idle](Self::is_idle). After an error it is the only copy of its states, and so it stays.
+    pub(in crate::hosts) fn resume(&mut self) {
+        // A caller may have asked for a session meanwhile.
+        self.is_cut_short |= std::mem::take(&mut self.is_leaving);
+    }
+
+    /// Its [image](Self::capture) as bytes.
     pub(in crate::hosts) fn image(&mut self) -> Result<Vec<u8>, String> {
-        self.encode().inspect_err(|_| (self.is_leaving, self.pause_ticks) = (false, ENCODING_PAUSE_TICKS))
+        self.capture()?.encode()
     }
 
-    fn encode(&mut self) -> Result<Vec<u8>, String> {
+    /// It must be [idle](Self::is_idle).
+    pub(in crate::hosts) fn capture(&mut self) -> Result<Image, String> {
+        let mut image = self.positions();
+        let kept = image.keep(self.stage.machine.system(), self.layout.states(self.subsystem), &self.states);
+        kept.map(|()| image).inspect_err(|_| self.pause_ticks = ENCODING_PAUSE_TICKS)
+    }
+
+    /// Its image without the states.
+    pub(in crate::hosts) fn positions(&mut self) -> Image {
         let mut image = Image::new(self.generation, self.shape);
         image.needs_storing = self.saves.is_required;
-        image.keep(self.stage.machine.system(), self.layout.states(self.subsystem), &self.states)?;
         image.upstream = self.upstream.sealed();
         image.downstream = self.channels().skip(1).map(|channel| (channel.theirs.clone(), channel.sealed())).collect();
-        image.encode()
+        image
+    }
+
+    /// Shares its states with the part that is made from this image. It must not work afterwards.
+    pub(in crate::hosts) fn lend_states(&self, mut positions: Image) -> Image {
+        positions.live_states = Some(self.states.clone());
+        positions
     }
 }

@@ -1,22 +1,23 @@
 //! The task of one start of a subsystem: it gets its image, runs its [`Part`], and hands its image on.
 
+mod blocking;
 mod handover;
+mod takeover;
 
 use std::future::ready;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, OptionFuture};
 use quorate_actor::persistence::PersistenceError;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
-use tracing::{error, info, warn};
+use tracing::{error, warn};
 
-use self::handover::page_of;
-use super::image::Image;
+pub(super) use self::handover::Demand;
+use self::handover::Handover;
 use super::messages::Order;
 use super::part::Part;
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
@@ -39,10 +40,23 @@ pub(super) struct Worker {
     order: Order,
     inbox: Inbox,
     snapshots: Option<Snapshots>,
+    /// The version of the messages of the host that the subsystem comes from.
+    source_wire: u32,
+    handover: Handover,
+    pub(super) fate: Arc<Fate>,
+}
+
+/// What a start lets its host know.
+#[derive(Default)]
+pub(super) struct Fate {
+    /// It has stopped for a successor.
+    pub(super) stopped: OnceLock<()>,
+    /// Why it could not take over from a different host.
+    pub(super) failed_move: OnceLock<String>,
 }
 
 impl Worker {
-    pub(super) fn new(post: &Arc<Post>, subsystem: usize, name: &str, order: Order) -> Self {
+    pub(super) fn new(post: &Arc<Post>, subsystem: usize, name: &str, order: Order, source_wire: u32) -> Self {
         let (stream, generation) = (format!("$grid/{}{name}", post.layout.schema().name), order.to.generation);
         let snapshots = post.journal.clone().map(|journal| Snapshots::new(journal, stream, generation));
         Self {
@@ -52,13 +66,17 @@ impl Worker {
             order,
             inbox: post.inbox(name, generation),
             snapshots,
+            source_wire,
+            handover: Handover::default(),
+            fate: Arc::default(),
         }
     }
 
     /// Ends only after a failure. The host then starts the subsystem again.
     pub(super) async fn run(self) {
         let problem = match AssertUnwindSafe(self.start_and_serve()).catch_unwind().await {
-            Ok(outcome) => outcome.err().unwrap_or_else(|| "the host has stopped".into()),
+            Ok(Ok(())) => return sleep(FAILURE_PAUSE).await,
+            Ok(Err(problem)) => problem,
             Err(_) => "a link has panicked".into(),
         };
         error!("the subsystem has failed, and will be started again: {problem}");
@@ -66,18 +84,15 @@ impl Worker {
     }
 
     async fn start_and_serve(mut self) -> Result<(), String> {
-        let moved = OptionFuture::from(self.order.from.as_ref().map(|from| self.fetch(from))).await.flatten();
-        let mut stored = None;
-        if self.post.guidance.borrow().snapshot_every_ticks().is_some() {
-            let snapshots = self.snapshots()?;
-            stored = patiently(LOAD_TRIES_MAX, || snapshots.load()).await?;
-        }
-        let [moved, stored] = [moved, stored].map(|bytes| bytes.as_deref().map(Image::decode).transpose());
-        let image = Image::newest(moved?, stored.map_err(|problem| format!("can't read its snapshot: {problem}"))?);
-        let (layout, generation) = (self.post.layout.clone(), self.order.to.generation);
-        info!(has_image = image.is_some(), "the subsystem starts");
-        let part = Part::new((&self.post.system, layout), (self.subsystem, &self.name), generation, image)?;
-        self.post.register_here(&self.name, generation);
+        let part = match self.start().await {
+            Err(problem) if self.order.from.as_ref().is_some_and(|from| from.node != self.order.to.node) => {
+                error!("the subsystem can't move here, and stays where it was: {problem}");
+                self.fate.failed_move.get_or_init(|| problem);
+                return Ok(());
+            }
+            part => part?,
+        };
+        self.post.register_here(&self.name, self.order.to.generation);
         self.serve(part).await
     }
 
@@ -87,9 +102,9 @@ impl Worker {
 
     async fn serve(&mut self, mut part: Part) -> Result<(), String> {
         let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
-        let (mut saving, mut fetch) = (None::<Saving>, None);
+        let mut saving = None::<Saving>;
         guidance.mark_changed();
-        loop {
+        while !self.handover.has_stopped {
             tokio::select! {
                 biased;
                 changed = guidance.changed() => {
@@ -112,12 +127,11 @@ impl Worker {
             for letter in letters.drain(..) {
                 match letter {
                     Letter::Frame(node, frame) => part.receive(node, frame),
-                    // One that gets no answer asks again.
-                    Letter::Fetch(offset, reply) => fetch = part.leave().then_some((offset, reply)),
+                    Letter::Demand(demand) => self.handover.demand = Some(demand),
                 }
             }
             self.work(&mut part).await;
-            // If either of these fails, the part is the only copy of its states, and so it must not end.
+            // If this fails, the part is the only copy of its states, and so it must not end.
             match part.take_snapshot().and_then(|image| image.map(|image| self.store(image)).transpose()) {
                 Ok(None) => {}
                 Ok(started) => {
@@ -126,16 +140,10 @@ impl Worker {
                 }
                 Err(problem) => error!("can't take a snapshot; if that lasts, signals will wait: {problem}"),
             }
-            if let Some((offset, reply)) = fetch.take_if(|_| part.is_idle()) {
-                match part.image().map(Bytes::from) {
-                    Ok(image) => {
-                        reply.send(Some(page_of(&image, offset)));
-                        return self.hand_over(image).await;
-                    }
-                    Err(problem) => error!("the subsystem can't move yet: {problem}"),
-                }
-            }
+            self.meet_demand(&mut part);
         }
+        self.hand_over(part).await;
+        Ok(())
     }
 
     async fn work(&self, part: &mut Part) {

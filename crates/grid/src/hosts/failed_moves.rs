@@ -1,0 +1,55 @@
+//! The moves to this host that have failed, and when each may be tried again. It is pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::messages::Routers;
+use crate::deployment::{Trouble, TroubleKind};
+
+/// The wait after a failure grows by half between these, because each attempt pauses the subsystem.
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
+
+/// What a [`Trouble`] promises.
+const MESSAGE_CHARS_MAX: usize = 1_000;
+
+/// By the name of the instance.
+#[derive(Default)]
+pub(super) struct FailedMoves(BTreeMap<String, FailedMove>);
+
+struct FailedMove {
+    /// The node on which the subsystem stays.
+    from: String,
+    message: String,
+    at: Instant,
+    backoff: Duration,
+}
+
+impl FailedMoves {
+    pub(super) fn add(&mut self, now: Instant, name: &str, from: &str, message: &str) {
+        let backoff = self.0.get(name).map_or(BACKOFF_MIN, |last| BACKOFF_MAX.min(last.backoff * 3 / 2));
+        let message = message.chars().take(MESSAGE_CHARS_MAX).collect();
+        self.0.insert(name.to_owned(), FailedMove { from: from.to_owned(), message, at: now, backoff });
+    }
+
+    /// Forgets the subsystems that have left their host since.
+    pub(super) fn follow(&mut self, routers: &Routers) {
+        self.0.retain(|name, failed| routers.get(name).is_none_or(|route| route.node == failed.from));
+    }
+
+    /// Those that must not be tried yet.
+    pub(super) fn declined(&self, now: Instant) -> BTreeSet<String> {
+        self.0.iter().filter(|(_, it)| now < it.at + it.backoff).map(|(name, _)| name.clone()).collect()
+    }
+
+    pub(super) fn troubles(&self) -> impl Iterator<Item = Trouble> {
+        self.0.iter().map(|(name, failed)| Trouble {
+            subsystem: name.clone(),
+            kind: TroubleKind::Move,
+            message: failed.message.clone(),
+            ..Trouble::default()
+        })
+    }
+}

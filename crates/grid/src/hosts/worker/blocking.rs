@@ -1,0 +1,23 @@
+//! Long computations, which must not hold up the subsystems and connections that share a thread with them.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+/// Runs `work` on a thread of its own. A runtime with a single thread may be a simulation, so there it runs in place.
+pub(super) async fn unblock<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> Result<T, String> {
+    match Handle::current() {
+        runtime if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread => guarded(work),
+        runtime => runtime.spawn_blocking(|| guarded(work)).await.map_err(|error| error.to_string())?,
+    }
+}
+
+/// Turns a panic into an error.
+pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
+        Err(format!("encoding or decoding a state has panicked: {}", text.unwrap_or("no message")))
+    })
+}

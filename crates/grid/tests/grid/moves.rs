@@ -1,0 +1,188 @@
+//! Moves that fail, and moves of large states, on simulated machines.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use quorate_grid::deployment::{Trouble, TroubleKind};
+use quorate_grid::flow::{Inlet, Outlet};
+use quorate_grid::hosts::{Descriptor, OnDeath};
+use quorate_grid::{Contact, Runner, Signals, StaticSystem};
+use serde::{Deserialize, Serialize};
+
+use crate::hosts::{add, around};
+use crate::machines::{Machines, NAMES, in_time, pass};
+
+/// One each millisecond outlasts a move.
+const BUSY_SIGNALS: u64 = 300;
+
+/// The outermost system on `a`, and `/inner` on this host.
+fn on(version: u64, host: &str) -> Descriptor {
+    Descriptor::new(version, "a", OnDeath::Wait).place("/inner", host, OnDeath::Wait)
+}
+
+/// A deployment that is open on `a`, with `/inner` on `b`.
+struct Flow {
+    machines: Machines,
+    inlet: Inlet,
+    outlet: Outlet,
+}
+
+impl Flow {
+    async fn start(system: &StaticSystem, descriptor: Descriptor) -> Self {
+        let machines = Machines::start(system, 0, &["a", "b"]).await;
+        machines.apply(descriptor).await;
+        let (inlet, outlet) = machines.host("a").open();
+        Self { machines, inlet, outlet }
+    }
+
+    async fn ask(&mut self, number: u64) -> u64 {
+        let system = &self.machines.system;
+        self.inlet.send(system.port("/in").unwrap(), number).await.unwrap();
+        let outputs = in_time(self.outlet.recv()).await.unwrap().unwrap();
+        assert_eq!(outputs.len(), 1, "{outputs:?}");
+        outputs.on(system.port::<u64>("/out").unwrap())[0]
+    }
+
+    /// Orders a move that fails for this reason.
+    async fn fail_to_move(&self, descriptor: Descriptor, reason: &str) {
+        self.machines.apply(descriptor).await;
+        pass(2_000).await;
+        assert!(self.machines.runs_on("/inner", "b"));
+        let [trouble] = &self.troubles()[..] else { panic!("{:?}", self.troubles()) };
+        assert_eq!((&*trouble.subsystem, trouble.kind, trouble.is_stuck), ("/inner", TroubleKind::Move, false));
+        assert!(trouble.message.contains(reason), "{trouble}");
+    }
+
+    fn troubles(&self) -> Vec<Trouble> {
+        NAMES.iter().filter(|it| self.machines.is_up(it)).flat_map(|it| self.machines.host(it).troubles()).collect()
+    }
+
+    /// Sends 1, 2, 3 and so on, from before a move until after it. Returns the outputs.
+    async fn move_busily(system: &StaticSystem) -> Vec<u64> {
+        let mut flow = Self::start(system, on(1, "b")).await;
+        let mut outputs = vec![flow.ask(1).await];
+        flow.machines.apply(on(2, "a")).await;
+        for number in 2..=BUSY_SIGNALS {
+            flow.inlet.send(system.port("/in").unwrap(), number).await.unwrap();
+            pass(1).await;
+        }
+        assert!(flow.machines.runs_on("/inner", "a"));
+        drop(flow.inlet);
+        outputs.extend(in_time(flow.outlet.collect()).await.unwrap().on(system.port::<u64>("/out").unwrap()));
+        outputs
+    }
+}
+
+/// A sum that can't be decoded while it is 13, and whose decoding panics while it is 14.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(try_from = "u64")]
+struct Touchy(u64);
+
+impl TryFrom<u64> for Touchy {
+    type Error = &'static str;
+
+    fn try_from(sum: u64) -> Result<Self, Self::Error> {
+        assert!(sum != 14, "on purpose");
+        if sum == 13 { Err("13 is unlucky") } else { Ok(Self(sum)) }
+    }
+}
+
+fn add_touchily(numbers: Contact<'_, u64>) -> Contact<'_, u64> {
+    numbers.map_with(numbers.builder().state("sum", Touchy(0)).portable(), |Touchy(sum), number| {
+        *sum += number;
+        *sum
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_state_that_cannot_be_decoded_stays_and_moves_once_it_can() {
+    let mut flow = Flow::start(&around(add_touchily), on(1, "b")).await;
+    assert_eq!(flow.ask(13).await, 13);
+    flow.fail_to_move(on(2, "a"), "13 is unlucky").await;
+    assert_eq!(flow.ask(1).await, 14);
+    flow.fail_to_move(on(3, "a"), "panicked").await;
+    assert_eq!(flow.ask(1).await, 15);
+    pass(5_000).await;
+    assert!(flow.machines.runs_on("/inner", "a"));
+    assert_eq!(flow.troubles(), []);
+    assert_eq!(flow.ask(1).await, 16);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subsystem_stays_and_stores_snapshots_if_its_new_host_has_no_journal() {
+    let saved = |version, host| on(version, host).snapshots(Duration::ZERO);
+    let mut flow = Flow::start(&around(add), saved(1, "b")).await;
+    flow.machines.boot_with("c", None).await;
+    assert_eq!(flow.ask(1).await, 1);
+    flow.fail_to_move(saved(2, "c"), "this host has no journal").await;
+    assert_eq!(flow.ask(10).await, 11);
+
+    flow.machines.apply(saved(3, "b")).await;
+    pass(1_000).await;
+    assert_eq!(flow.troubles(), []);
+    flow.machines.kill("b");
+    flow.machines.boot("b").await;
+    assert_eq!(flow.ask(100).await, 111);
+}
+
+/// Gives its subsystem a state that takes two pages.
+fn enlarge(numbers: Contact<'_, u64>) -> Contact<'_, u64> {
+    numbers.filter_with(numbers.builder().state("ballast", "x".repeat(300_000)).portable(), |_, _| true)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_state_is_encoded_once_and_its_copy_catches_up() {
+    static ENCODED: Mutex<Vec<u64>> = Mutex::new(Vec::new());
+    static RUNS: AtomicU64 = AtomicU64::new(0);
+    #[derive(Clone, Deserialize)]
+    struct Sum(u64);
+    impl Serialize for Sum {
+        fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            ENCODED.lock().unwrap().push(self.0);
+            serializer.serialize_newtype_struct("Sum", &self.0)
+        }
+    }
+    let system = around(|numbers| {
+        let callee = numbers.builder().inner("callee", |system| {
+            let (input, output) = (system.input("in").crosses(), system.output("out").crosses());
+            add(input).to(output);
+            (input, output)
+        });
+        enlarge(numbers).through(callee).map_with(numbers.builder().state("sum", Sum(0)).portable(), |sum, number| {
+            RUNS.fetch_add(1, Relaxed);
+            sum.0 += number;
+            sum.0
+        })
+    });
+    let outputs = Flow::move_busily(&system).await;
+    assert!(RUNS.load(Relaxed) > BUSY_SIGNALS, "the old start has run nothing after the copy");
+    let encoded = ENCODED.lock().unwrap();
+    assert_eq!(encoded.first(), encoded.last(), "the copy was thrown away");
+    let expected = Runner::new(&system).run(Signals::of(system.port("/in").unwrap(), 1..=BUSY_SIGNALS));
+    assert_eq!(outputs, expected.on(system.port::<u64>("/out").unwrap()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_gives_different_results_is_thrown_away() {
+    static TICKETS: AtomicU64 = AtomicU64::new(1);
+    // Each output has the last ticket and a new one, so the outputs form a chain unless the state is replaced.
+    let system = around(|numbers| {
+        enlarge(numbers).map_with(numbers.builder().state("tickets", 0_u64).portable(), |tickets, _| {
+            *tickets = *tickets << 32 | TICKETS.fetch_add(1, Relaxed);
+            *tickets
+        })
+    });
+    let outputs = Flow::move_busily(&system).await;
+    assert!(TICKETS.load(Relaxed) > BUSY_SIGNALS + 1, "no copy has run");
+    assert_eq!(outputs.len() as u64, BUSY_SIGNALS);
+    assert!(outputs.windows(2).all(|pair| pair[0] & 0xffff_ffff == pair[1] >> 32), "{outputs:x?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_move_repeats_no_side_effect() {
+    let seen = Arc::new(Mutex::new(Vec::new()));
+    let log = seen.clone();
+    Flow::move_busily(&around(|numbers| enlarge(numbers).inspect(move |it| log.lock().unwrap().push(*it)))).await;
+    assert_eq!(*seen.lock().unwrap(), Vec::from_iter(1..=BUSY_SIGNALS));
+}
