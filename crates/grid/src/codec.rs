@@ -2,11 +2,14 @@
 
 #![cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts encode values"))]
 
+use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use crate::link::AnyState;
-use crate::slots::{AnySlots, Owner, Signal};
+use crate::lock;
+use crate::slots::{AnySlots, Owner, Signal, Slots};
+use crate::value::Value;
 
 /// Those of a system, by the position of their contact or state.
 #[derive(Default)]
@@ -14,6 +17,26 @@ pub(crate) struct Codecs {
     pub(crate) contacts: BTreeMap<usize, NewCoder>,
     pub(crate) states: BTreeMap<usize, StateCodec>,
     pub(crate) keys: BTreeMap<usize, Key>,
+    pub(crate) weights: BTreeMap<usize, Weight>,
+    /// These two are there for all contacts and states, to undo a link that panics.
+    pub(crate) signal_cloners: Vec<SignalCloner>,
+    pub(crate) state_copiers: Vec<fn(&AnyState, &AnyState)>,
+}
+
+/// About how many bytes a value has, or a `Vec` of them.
+pub(crate) type Weight = Box<dyn Fn(&dyn Any) -> usize + Send + Sync>;
+
+type SignalCloner = fn(&Arc<dyn AnySlots>, &mut Owner, u32) -> Signal;
+
+pub(crate) fn clone_signal<T: Value>(slots: &Arc<dyn AnySlots>, owner: &mut Owner, slot: u32) -> Signal {
+    let slots = Slots::<T>::of(slots);
+    let value = slots.get(owner, slot).clone();
+    slots.put(owner, value)
+}
+
+pub(crate) fn copy_state<S: Clone + 'static>(from: &AnyState, to: &AnyState) {
+    let [from, to] = [from, to].map(|state| state.downcast_ref::<Mutex<S>>().expect("a state has one type"));
+    *lock(to) = lock(from).clone();
 }
 
 /// The hash of the key of the value in a slot.

@@ -4,6 +4,7 @@
 use quorate_grid::{Builder, Contact, KeyHash, Port, StaticSystem};
 
 use crate::picky::Picky;
+use crate::poison::Poison;
 
 /// How a build differs from the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +36,8 @@ pub(crate) struct Graph {
     pub(crate) numbers: Port<u64>,
     /// Each number comes out here once, whatever the states are.
     pub(crate) echo: Port<u64>,
+    /// And here, with its position among all inputs.
+    pub(crate) ranked: Port<(u64, u64)>,
 }
 
 type Boundary<'b> = (Contact<'b, u64>, Contact<'b, u64>);
@@ -43,7 +46,7 @@ fn boundary(system: &Builder) -> Boundary<'_> {
     (system.input("in").crosses(), system.output("out").crosses())
 }
 
-fn mix(state: &mut u64, number: u64) -> u64 {
+pub(crate) fn mix(state: &mut u64, number: u64) -> u64 {
     *state = state.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(7) ^ number;
     *state
 }
@@ -74,13 +77,14 @@ fn hash(system: &Builder, build: Build) -> Boundary<'_> {
 }
 
 /// It uses its state before and after a call.
-fn count(system: &Builder, build: Build) -> Boundary<'_> {
+fn count(system: &Builder, build: Build, poison: Poison) -> Boundary<'_> {
     let ((input, output), state) = (boundary(system), system.state("seen", 0).portable());
     // With this much, it is copied while it runs.
     input.update(system.state("ballast", ("x".repeat(64 << 10), Picky(0))).portable(), |_, _| ());
     let aside = if build == Build::Callers { "audit" } else { "tally" };
     input.filter(|number| number % 9 == 0).through(system.inner(aside, |it| hash(it, Build::First))).discard();
-    input.map_with(state, mix).through(system.inner("hash", |it| hash(it, build))).map_with(state, mix).to(output);
+    let hashed = input.map_with(state, mix).through(system.inner("hash", |it| hash(it, build)));
+    poison.mix(hashed, state).to(output);
     (input, output)
 }
 
@@ -96,15 +100,19 @@ fn halve(system: &Builder) -> Boundary<'_> {
     (input, output)
 }
 
-pub(crate) fn graph(build: Build) -> Graph {
+pub(crate) fn graph(build: Build, poison: Poison) -> Graph {
     let system = Builder::new("simulated");
     let numbers = system.input::<u64>("numbers").crosses();
     let [echo, mixed] = ["echo", "mixed"].map(|name| system.output::<u64>(name).crosses());
     let (total, merged) = (system.state("total", 0).portable(), system.contact("merged"));
     numbers.to(echo);
+    let ranked = system.output("ranked").crosses();
+    numbers
+        .map_with(system.state("rank", 0_u64).portable(), |rank, it| (std::mem::replace(rank, *rank + 1), it))
+        .to(ranked);
     let (split, copy) = system.inner("split", |it| split(it, build));
     copy.into_iter().for_each(Contact::discard);
-    numbers.through(split).through(system.inner("count", |it| count(it, build))).to(merged);
+    numbers.through(split).through(system.inner("count", |it| count(it, build, poison))).to(merged);
     let groups = system.partitioned("keyed", GROUPS, key_group);
     groups.route_or_broadcast(numbers, |group| group.0, |number| (number % 20 > 0).then(|| KeyHash::of(number)));
     groups.merge(|group| group.1).to(merged);
@@ -114,6 +122,6 @@ pub(crate) fn graph(build: Build) -> Graph {
     halved.filter(|number| *number > 0).feed_back(round);
     halved.to(merged);
     merged.map_with(total, mix).to(mixed);
-    let (numbers, echo) = (numbers.port(), echo.port());
-    Graph { system: system.build().expect("the graph has no faults"), numbers, echo }
+    let (numbers, echo, ranked) = (numbers.port(), echo.port(), ranked.port());
+    Graph { system: system.build().expect("the graph has no faults"), numbers, echo, ranked }
 }

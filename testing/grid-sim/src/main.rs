@@ -4,9 +4,11 @@
 //! simulation. Signals flow while faults happen, and the outputs must be those of the reference runner.
 //! `docs/internals/grid-hosts.md` has the scenarios.
 
+mod feeding;
 mod graph;
 mod journal;
 mod picky;
+mod poison;
 mod world;
 
 use std::cell::Cell;
@@ -14,12 +16,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
-use quorate_grid::hosts::Sabotage;
+use quorate_grid::hosts::{OnPoison, Sabotage};
 use quorate_grid::{Runner, Signals};
 use quorate_harness::{Run, Seeds, Simulator, option, paused_runtime};
 use tokio::time::{sleep, timeout};
 
 use crate::graph::{Build, Graph, graph};
+use crate::poison::Poison;
 use crate::world::World;
 
 /// How many times faults happen and are mended.
@@ -60,12 +63,27 @@ enum Variant {
     SkipsReplay,
     /// After a failed move, a subsystem goes on with initial states.
     StaysWithoutStates,
+    /// Any build repeats the signals since a snapshot.
+    IgnoresAuthor,
+    /// The intake confirms batches without logging them.
+    SkipsLog,
+    /// A feeder goes on after the last batch that was confirmed to it, and not at its stored position.
+    IgnoresPosition,
+    /// A feeder acknowledges outputs before it stores them.
+    AcknowledgesEarly,
+    /// What a poison signal has done to a state stays.
+    HalfChanged,
+    /// A link gives different results when it is run again.
+    Fickle,
 }
 
 impl Variant {
     fn sabotage(self) -> Option<Sabotage> {
         match self {
             Self::Intact | Self::ForgetfulJournal | Self::AbruptLeave => None,
+            Self::IgnoresPosition | Self::AcknowledgesEarly | Self::HalfChanged | Self::Fickle => None,
+            Self::IgnoresAuthor => Some(Sabotage::IgnoresAuthor),
+            Self::SkipsLog => Some(Sabotage::SkipsLog),
             Self::ResendsAll => Some(Sabotage::ResendsAll),
             Self::ResendsNothing => Some(Sabotage::ResendsNothing),
             Self::ReleasesEarly => Some(Sabotage::ReleasesEarly),
@@ -103,12 +121,31 @@ impl Plan {
             .unwrap_or(Scenario::Snapshots)
     }
 
-    /// The build that replaces the first, in a third of the seeds. A caller whose links have changed can't repeat the
-    /// calls from before a death.
+    /// Whether the signals come from feeders: in a third of the seeds with snapshots.
+    fn is_fed(self) -> bool {
+        self.seed % 6 == 5
+    }
+
+    /// Half of the seeds have poison signals, unless a panic would abort the simulator.
+    fn poison(self) -> Poison {
+        match self.variant {
+            Variant::Fickle => Poison::Fickle,
+            Variant::HalfChanged => Poison::PanicsLater,
+            _ if cfg!(panic = "unwind") && self.seed / 6 % 2 == 1 => Poison::Panics,
+            _ => Poison::None,
+        }
+    }
+
+    /// Feeders stop at the first poison signal, until the operator has them set aside.
+    fn first_policy(self) -> OnPoison {
+        if self.poison().panics() && !self.is_fed() { OnPoison::SetAside } else { OnPoison::Stop }
+    }
+
+    /// The build that replaces the first, in a third of the seeds.
     fn next_build(self) -> Build {
         match self.scenario() {
             _ if !(self.seed / 6).is_multiple_of(3) => Build::First,
-            Scenario::Snapshots => Build::Leaves,
+            Scenario::Snapshots if self.seed / 18 % 3 == 2 => Build::Leaves,
             _ => Build::Callers,
         }
     }
@@ -143,17 +180,25 @@ fn run_here(run: &Run, plan: Plan) -> ExitCode {
 }
 
 async fn simulate(plan: Plan) -> Result<(), String> {
-    let Graph { system, numbers, echo } = graph(Build::First);
+    if plan.is_fed() {
+        return feeding::simulate(plan).await;
+    }
+    let Graph { system, numbers, echo, .. } = graph(Build::First, plan.poison());
     let mut world = World::start(plan, &system).await?;
     let ((inlet, mut outlet), is_raging) = (world.client().open(), Cell::new(true));
-    let probe = inlet.clone();
+    let (probe, is_open) = (inlet.clone(), Cell::new(true));
     let rage = async {
         world.fail_moves(probe).await?;
         for _ in 0..ROUNDS {
             world.rage().await?;
+            world.tend().await?;
         }
         world.finish_rolling().await?;
         is_raging.set(false);
+        while is_open.get() {
+            world.tend().await?;
+            sleep(Duration::from_millis(200)).await;
+        }
         Ok(())
     };
     let send = async {
@@ -168,13 +213,19 @@ async fn simulate(plan: Plan) -> Result<(), String> {
     };
     let receive = async {
         let mut outputs = Signals::new();
-        while let Some(more) = outlet.recv().await.map_err(|error| error.to_string())? {
-            outputs.append(more);
+        while is_open.get() {
+            match outlet.recv().await {
+                Ok(Some(more)) => outputs.append(more),
+                Ok(None) => is_open.set(false),
+                // The operator sees that too.
+                Err(_) if outlet.is_stuck() => {}
+                Err(error) => return Err(error.to_string()),
+            }
         }
         Ok::<_, String>(outputs)
     };
     let ((), sent, mut outputs) = futures_util::future::try_join3(rage, send, receive).await?;
-    let mut reference = Runner::new(&system);
+    let mut reference = Runner::new(&graph(Build::First, plan.poison().reference()).system);
     let mut expected = reference.run(Signals::of(numbers, 0..sent));
     if plan.scenario() == Scenario::Snapshots {
         // The flow has ended, so all that it has sent must outlast this.
@@ -192,7 +243,8 @@ async fn simulate(plan: Plan) -> Result<(), String> {
 }
 
 fn compare(outputs: &Signals, expected: &Signals) -> Result<(), String> {
-    let [ours, theirs] = [outputs, expected].map(|all| Vec::from_iter(all.iter().map(|it| format!("{it:?}"))));
+    let [ours, theirs] =
+        [outputs, expected].map(|all| Vec::from_iter(all.iter().map(|it| poison::plain(format!("{it:?}")))));
     let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours == theirs).count();
     let differs = || format!("output {same} is {:?}, and the reference has {:?}", ours.get(same), theirs.get(same));
     if ours == theirs { Ok(()) } else { Err(differs()) }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_actor::System;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::remote::Remote;
+use quorate_actor::{System, Task};
 use quorate_actor_sim::network::{Damage, Wires, node_of};
 use quorate_actor_sim::scheduler::Scheduler;
 use quorate_grid::StaticSystem;
 use quorate_grid::flow::Inlet;
-use quorate_grid::hosts::{BuildId, Descriptor, Host, OnDeath, Spread};
+use quorate_grid::hosts::{BuildId, Descriptor, Host, OnDeath, OnPoison, Spread, TroubleKind};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::{Instrument as _, info, info_span};
@@ -36,6 +36,7 @@ pub(crate) struct World {
     /// One for each machine.
     processes: Vec<Process>,
     version: u64,
+    on_poison: OnPoison,
 }
 
 struct Process {
@@ -59,8 +60,18 @@ impl World {
         let journal = Arc::new(Flaky::new(random.u64(..), plan.variant == Variant::ForgetfulJournal));
         let (wires, hosts) = (Wires::new(random.u64(..)), random.usize(3..=5));
         let (builds, provider, processes) =
-            ([system.clone(), graph(plan.next_build()).system], Test::new(), Vec::new());
-        let mut world = Self { plan, random, builds, wires, provider, journal, processes, version: 0 };
+            ([system.clone(), graph(plan.next_build(), plan.poison()).system], Test::new(), Vec::new());
+        let mut world = Self {
+            plan,
+            random,
+            builds,
+            wires,
+            provider,
+            journal,
+            processes,
+            version: 0,
+            on_poison: plan.first_policy(),
+        };
         for machine in 0..=hosts {
             let process = world.boot(machine, 0).await?;
             world.processes.push(process);
@@ -123,7 +134,8 @@ impl World {
                 let spread = if self.random.bool() { Spread::Key } else { Spread::RoundRobin };
                 descriptor = descriptor.instances(path, hosts, spread, on_death);
             } else if path == "/keyed" {
-                let hosts = Vec::from_iter((0..self.random.usize(1..=GROUPS)).map(|_| name_of(self.any_host())));
+                let fewest = if self.is_rolling() { 2 } else { 1 };
+                let hosts = Vec::from_iter((0..self.random.usize(fewest..=GROUPS)).map(|_| name_of(self.any_host())));
                 descriptor = descriptor.partition(path, hosts, on_death);
             } else if path == "/" || self.random.u8(..4) > 0 {
                 descriptor = descriptor.place(path, &name_of(self.any_host()), on_death);
@@ -136,6 +148,7 @@ impl World {
         if self.plan.scenario() == Scenario::Snapshots {
             descriptor = descriptor.snapshots(Duration::from_millis(self.random.u64(0..1_500)));
         }
+        descriptor = descriptor.on_poison(self.on_poison);
         info!(?descriptor, "the operator applies");
         self.client().apply(descriptor).await.map_err(|error| error.to_string())
     }
@@ -150,8 +163,50 @@ impl World {
         REFUSING.set(Some(self.any_host()));
         self.rearrange().await?;
         flows().await?;
-        REFUSING.set(None);
+        // An outage must not cost the states of a subsystem that has stayed where it was.
+        if self.plan.scenario() != Scenario::Outages {
+            REFUSING.set(None);
+        }
         Ok(())
+    }
+
+    /// Waits until the first poison signal has stopped the deployment, and then has all set aside.
+    pub(crate) async fn meet_poison(&mut self) -> Result<(), String> {
+        if self.plan.poison().panics() && self.on_poison == OnPoison::Stop {
+            let is_named = |signal: &String| signal.starts_with("/count/in = ");
+            while !self.client().troubles().iter().any(|it| it.is_stuck && it.signal.iter().any(is_named)) {
+                sleep(Duration::from_millis(100)).await;
+            }
+            self.on_poison = OnPoison::SetAside;
+            self.rearrange().await?;
+        }
+        Ok(())
+    }
+
+    /// Does what the troubles ask for: it brings back a build whose last host has died. Any other stall is an error.
+    pub(crate) async fn tend(&mut self) -> Result<(), String> {
+        match self.client().troubles().into_iter().find(|it| it.is_stuck) {
+            Some(trouble) if trouble.kind == TroubleKind::NeedsBuild => {
+                let is_absent = |build: &usize| self.processes[1..].iter().all(|process| process.build != *build);
+                if let Some(build) = (0..2).find(is_absent) {
+                    let machine = self.any_host();
+                    self.kill(machine);
+                    self.processes[machine] = self.boot(machine, build).await?;
+                }
+                Ok(())
+            }
+            Some(trouble) => Err(trouble.to_string()),
+            None => Ok(()),
+        }
+    }
+
+    /// Runs a task in a random process, with which it dies.
+    pub(crate) fn spawn<F>(&mut self, task: impl FnOnce(Arc<Host>) -> F) -> Task
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let Process { system, host, .. } = &self.processes[self.random.usize(..self.processes.len())];
+        system.spawn_task(task(host.clone())).into()
     }
 
     fn is_rolling(&self) -> bool {

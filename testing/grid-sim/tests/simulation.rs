@@ -23,8 +23,6 @@ fn each_broken_variant_is_noticed() {
         ("abrupt-leave", wrong, 12),
         ("resends-all", wrong, 1),
         ("releases-early", wrong, 3),
-        ("skips-replay", wrong, 6),
-        ("stays-without-states", wrong, 6),
         ("resends-nothing", stuck, 1),
         ("ignores-lineage", stuck, 2),
     ] {

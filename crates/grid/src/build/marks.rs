@@ -5,6 +5,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::weights::encoded_len;
 use super::{Contact, State};
 use crate::codec::{Key, NewCoder, StateCodec, protobuf_coder, serde_coder};
 use crate::slots::Slots;
@@ -23,7 +24,7 @@ impl<T: Value> Contact<'_, T> {
     where
         T: Serialize + DeserializeOwned,
     {
-        self.crosses_with(serde_coder::<T>, false)
+        self.crosses_with(serde_coder::<T>, false).weighed_by_default(encoded_len)
     }
 
     /// Like [`crosses`](Self::crosses), as Protocol Buffers.
@@ -32,7 +33,7 @@ impl<T: Value> Contact<'_, T> {
     where
         T: prost::Message + Default,
     {
-        self.crosses_with(protobuf_coder::<T>, true)
+        self.crosses_with(protobuf_coder::<T>, true).weighed_by_default(T::encoded_len)
     }
 
     /// Gives the signals on this input a key. If its subsystem has several instances, a descriptor can then
@@ -66,7 +67,8 @@ impl<S: Serialize + DeserializeOwned + Send + 'static> State<'_, S> {
     /// about options holds here too.
     ///
     /// **A link must not depend on the order of a `HashMap` or `HashSet`.** That is different after a death, when the
-    /// link has to repeat its signals exactly; some would be lost and others doubled. Sort them, or use a `BTreeMap`.
+    /// link has to repeat its signals exactly; the subsystem would [stop](crate::deployment::OnDivergence). Sort them,
+    /// or use a `BTreeMap`.
     #[must_use]
     pub fn portable(self) -> Self {
         let draft = &mut *self.builder.0.borrow_mut();

@@ -10,6 +10,8 @@ mod plain;
 mod stateful;
 mod stop;
 mod switch;
+#[cfg(feature = "actors")]
+mod weights;
 
 use std::any::TypeId;
 use std::cell::RefCell;
@@ -23,6 +25,7 @@ pub use self::partition::Partitioned;
 pub use self::stop::Stop;
 pub use self::switch::Switch;
 use crate::check::{Fault, Faults, Problem, check};
+use crate::codec::{clone_signal, copy_state};
 use crate::schema::{self, LinkKind, ROOT, Role, Schema, path_in, type_name};
 use crate::slots::Slots;
 use crate::system::{Code, Limits, StaticSystem};
@@ -116,6 +119,7 @@ impl Builder {
             is_portable: false,
         };
         draft.schema.states.push(state);
+        draft.code.codecs.state_copiers.push(copy_state::<S>);
         draft.code.states.push(Box::new(move || Arc::new(Mutex::new(initial.clone()))));
         State { builder: self, position: draft.schema.states.len() - 1, value: PhantomData }
     }
@@ -190,6 +194,7 @@ impl Builder {
             is_protobuf: false,
             is_keyed: false,
         });
+        draft.code.codecs.signal_cloners.push(clone_signal::<T>);
         draft.code.contacts.push((TypeId::of::<T>(), |owner, contact| Arc::new(Slots::<T>::new(owner, contact))));
         Contact::new(self, draft.schema.contacts.len() - 1)
     }

@@ -32,6 +32,9 @@ pub struct Descriptor {
     /// By the path of a subsystem. One that is not listed has the place of the subsystem around it.
     pub places: BTreeMap<String, Place>,
     /// Hosts that have no place, but may stand in for one that is gone.
+    ///
+    /// Names that begin with `$on_` hold the choices of [`on_poison`](Self::on_poison) and
+    /// [`on_divergence`](Self::on_divergence), so replacing this set resets those.
     #[serde(default)]
     pub spares: BTreeSet<String>,
     /// How often a busy subsystem stores a snapshot, in milliseconds; `None` for never. It also stores one after each

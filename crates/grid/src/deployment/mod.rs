@@ -15,6 +15,7 @@ mod keys;
 mod layout;
 mod overview;
 mod plan;
+mod policy;
 mod status;
 mod subsystems;
 mod text;
@@ -30,6 +31,7 @@ pub use self::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Place, Spread, su
 pub use self::keys::Keys;
 pub use self::overview::Overview;
 pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
+pub use self::policy::{OnDivergence, OnPoison};
 pub use self::status::{Load, Phase, Refusal, Status};
 pub use self::subsystems::{Stall, Subsystem};
 pub use self::text::ParseError;

@@ -61,8 +61,8 @@ pub enum Rollout {
     /// keep its inputs, the types on its boundary, the subsystem around it, and the handlers of errors outside it.
     /// Signals on a new output are dropped until its reader has the new build too.
     ///
-    /// If a host dies meanwhile, signals since the last snapshots may be run again by different code. The module
-    /// `hosts` says what that can do.
+    /// If a host dies meanwhile, its subsystems catch up on a host of the same build. So keep one of the old build
+    /// until the end.
     Rolling,
     /// Hosts of the two builds can't work together. Close the deployment, which stores all snapshots. Then stop all
     /// hosts, start the new build, and apply the descriptor.

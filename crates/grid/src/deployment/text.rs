@@ -8,12 +8,15 @@ use quorate_hcl::syntax::{Item, Key, Node, Shape};
 
 use super::builds::BuildId;
 use super::descriptor::{Descriptor, OnDeath, Place, Spread};
+use super::policy::{OnDivergence, OnPoison};
 
 /// The units of a duration in milliseconds, the largest first.
 const UNITS: [(&str, u64); 4] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
 const ON_DEATH: [(&str, OnDeath); 3] =
     [("wait", OnDeath::Wait), ("move", OnDeath::Move), ("restore", OnDeath::Restore)];
+const ON_POISON: [(&str, OnPoison); 2] = [("stop", OnPoison::Stop), ("set_aside", OnPoison::SetAside)];
+const ON_DIVERGENCE: [(&str, OnDivergence); 2] = [("stop", OnDivergence::Stop), ("continue", OnDivergence::Continue)];
 const SPREAD: [(&str, Spread); 2] = [("round_robin", Spread::RoundRobin), ("key", Spread::Key)];
 
 /// The first mistake in the text of a [`Descriptor`].
@@ -36,6 +39,8 @@ impl Descriptor {
     ///     version        = 2
     ///     snapshot_every = "1s"        # Optional. A whole number of ms, s, m or h.
     ///     spares         = ["reserve"] # Optional.
+    ///     on_poison      = "set_aside" # Optional. The default is "stop".
+    ///     on_divergence  = "stop"      # Optional. Or "continue".
     ///     builds         = ["07c3f9a1d2e4b586", "e1b0c44298fc1c14"] # Only for a rolling change.
     ///
     ///     place "/"        { host = "front" on_death = "wait" }
@@ -59,15 +64,26 @@ impl Descriptor {
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         let items = quorate_hcl::parse_syntax(text).map_err(|error| mistake(error.line, error.problem))?;
         let (blocks, others): (Vec<_>, Vec<_>) = items.iter().partition(|item| item.key.name == "place");
-        let [version, every, spares, builds, _] =
-            attributes(others, ["version", "snapshot_every", "spares", "builds", "place"])?;
-        Ok(Self {
+        let [version, every, spares, builds, on_poison, on_divergence, _] = attributes(
+            others,
+            ["version", "snapshot_every", "spares", "builds", "on_poison", "on_divergence", "place"],
+        )?;
+        let mut descriptor = Self {
             version: read_version(version.ok_or_else(|| mistake(1, "`version` is missing"))?)?,
             snapshot_every_ms: every.map(read_milliseconds).transpose()?,
             spares: spares.map(|it| read_list(it, "spares", read_host)).transpose()?.unwrap_or_default(),
             builds: builds.map(|it| read_list(it, "builds", read_build)).transpose()?.unwrap_or_default(),
             places: read_places(&blocks)?,
-        })
+        };
+        if let Some(node) = on_poison {
+            let rule = "`on_poison` must be \"stop\" or \"set_aside\"";
+            descriptor = descriptor.on_poison(read_word(node, &ON_POISON, rule)?);
+        }
+        if let Some(node) = on_divergence {
+            let rule = "`on_divergence` must be \"stop\" or \"continue\"";
+            descriptor = descriptor.on_divergence(read_word(node, &ON_DIVERGENCE, rule)?);
+        }
+        Ok(descriptor)
     }
 }
 
@@ -203,8 +219,14 @@ impl fmt::Display for Descriptor {
             let (unit, ms) = UNITS.into_iter().find(|(_, ms)| every >= *ms && every % ms == 0).unwrap_or(("ms", 1));
             writeln!(f, "snapshot_every = \"{}{unit}\"", every / ms)?;
         }
-        if !self.spares.is_empty() {
-            writeln!(f, "spares = {}", list(&self.spares))?;
+        if self.spare_hosts().next().is_some() {
+            writeln!(f, "spares = {}", list(self.spare_hosts()))?;
+        }
+        if self.poison_policy() != OnPoison::default() {
+            writeln!(f, "on_poison = \"{}\"", word_for(self.poison_policy(), &ON_POISON))?;
+        }
+        if self.divergence_policy() != OnDivergence::default() {
+            writeln!(f, "on_divergence = \"{}\"", word_for(self.divergence_policy(), &ON_DIVERGENCE))?;
         }
         if !self.builds.is_empty() {
             writeln!(f, "builds = {}", list(&self.builds))?;

@@ -5,6 +5,9 @@
 //! state and each detached system gets its signals in the order of the reference runner, and outputs leave in that
 //! order too.
 
+#[cfg(feature = "hosts")]
+mod guard;
+
 use std::collections::VecDeque;
 use std::mem;
 use std::time::Duration;
@@ -32,6 +35,10 @@ pub(crate) struct Stage {
     effort: Effort,
     /// How many signals the answers since the last [`trim`](Self::trim) have had.
     untrimmed: usize,
+    /// The position of the run whose links are firing. A panic leaves it set.
+    advancing: Option<usize>,
+    #[cfg(feature = "hosts")]
+    guard: Option<std::sync::Arc<std::sync::Mutex<guard::Guard>>>,
 }
 
 #[derive(Default)]
@@ -89,7 +96,19 @@ impl Stage {
         let detached: Vec<_> = detached.iter().copied().filter(|system| *system != top).collect();
         let reach = Reach::new(machine.system().schema(), top, &detached);
         let (runs, spare, calls, effort) = Default::default();
-        Self { machine, top, reach, runs, spare, calls, effort, untrimmed: 0 }
+        Self {
+            machine,
+            top,
+            reach,
+            runs,
+            spare,
+            calls,
+            effort,
+            untrimmed: 0,
+            advancing: None,
+            #[cfg(feature = "hosts")]
+            guard: None,
+        }
     }
 
     /// How many runs have been admitted, and not taken by [`take_finished`](Self::take_finished).
@@ -108,7 +127,7 @@ impl Stage {
     /// must be called again.
     pub(crate) fn work(&mut self, is_late: impl Fn() -> bool) -> Option<usize> {
         let (mut blocked, mut gone_on, mut is_oldest) = (0, 0_usize, true);
-        for admitted in &mut self.runs {
+        for (position, admitted) in self.runs.iter_mut().enumerate() {
             if self.calls.unanswered >= UNANSWERED_MAX && !is_oldest {
                 break;
             }
@@ -118,12 +137,13 @@ impl Stage {
                 None => continue,
             };
             if may_go_on {
-                self.effort.has_worked = true;
+                (self.effort.has_worked, self.advancing) = (true, Some(position));
                 let mut order = InOrder { reach: &self.reach, blocked, calls: &mut self.calls, awaits: None };
                 (admitted.awaits, admitted.reach) = match admitted.run.advance(&mut self.machine, &mut order) {
                     Progress::Paused => (order.awaits, admitted.run.reach(&self.machine, &self.reach)),
                     Progress::Finished => (None, 0),
                 };
+                self.advancing = None;
                 gone_on += 1;
                 // Reading a clock costs as much as a short run.
                 if (gone_on.is_power_of_two() || gone_on.is_multiple_of(8)) && is_late() {

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 use super::queues::Failed;
 use super::shared::Shared;
+use super::weights::{BATCH_BYTES, weigh, weigh_on};
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::value::Value;
 
@@ -20,7 +21,8 @@ use crate::value::Value;
 /// The signals of one sender are run in the order in which they were sent. Senders that wait for room take turns.
 ///
 /// # Errors
-/// Each method returns [`Failed`] once the flow has failed, even if it is waiting at that time.
+/// Each method returns [`Failed`] once the flow has failed, even if it is waiting at that time. It also does if it would
+/// have to wait for a flow that is [stuck](super#stalls); then it has sent as much as if it had been cancelled.
 ///
 /// # Panics
 /// Each method panics if its port is not an input of this system.
@@ -45,24 +47,49 @@ impl Inlet {
     /// parts may have been sent.
     pub async fn send_all(&self, signals: Signals) -> Result<(), Failed> {
         assert!(self.0.system.takes(&signals), "{FOREIGN_PORT}");
-        for mut part in signals.into_parts(self.0.batch_max) {
-            let _turn = self.0.turn.lock().await;
-            self.0.when(|queues| queues.may_send().then(|| queues.send(std::mem::take(&mut part)))).await?;
+        for part in signals.into_parts(self.0.batch_max) {
+            match weigh(&self.0.system, &part) {
+                bytes @ ..=BATCH_BYTES => self.send_batch(part, bytes).await?,
+                // The queue joins the small ones again.
+                _ => {
+                    for one in part.into_parts(1) {
+                        let bytes = weigh(&self.0.system, &one);
+                        self.send_batch(one, bytes).await?;
+                    }
+                }
+            }
         }
         Ok(())
     }
 
+    async fn send_batch(&self, mut batch: Signals, bytes: usize) -> Result<(), Failed> {
+        let _turn = self.0.turn.lock().await;
+        self.0.unless_stuck(|queues| queues.may_send().then(|| queues.send(std::mem::take(&mut batch), bytes))).await
+    }
+
     /// Sends each value of a stream, until that ends. Values that are ready together are sent together.
     pub async fn send_stream<T: Value>(&self, input: Port<T>, values: impl Stream<Item = T>) -> Result<(), Failed> {
-        let mut parts = pin!(values.ready_chunks(self.0.batch_max));
+        let mut values = pin!(values.fuse());
         loop {
-            let part = tokio::select! {
+            let mut next = tokio::select! {
                 biased;
                 failed = self.0.failure() => return Err(failed),
-                part = parts.next() => part,
+                next = values.next() => next,
             };
-            let Some(part) = part else { return Ok(()) };
-            self.send_all(Signals::of(input, part)).await?;
+            let (mut batch, mut bytes) = (Vec::new(), 0);
+            while let Some(value) = next.take() {
+                bytes += weigh_on(&self.0.system, input.contact, &value);
+                batch.push(value);
+                if batch.len() < self.0.batch_max && bytes < BATCH_BYTES {
+                    next = values.next().now_or_never().flatten();
+                }
+            }
+            if batch.is_empty() {
+                return Ok(());
+            }
+            let batch = Signals::of(input, batch);
+            assert!(self.0.system.takes(&batch), "{FOREIGN_PORT}");
+            self.send_batch(batch, bytes).await?;
         }
     }
 
@@ -101,7 +128,7 @@ impl Inlet {
     /// meanwhile.
     pub async fn quiescent(&self) -> Result<(), Failed> {
         let epoch = self.0.change(|queues| queues.close_epoch());
-        self.0.when(|queues| queues.has_finished(epoch).then_some(())).await
+        self.0.unless_stuck(|queues| queues.has_finished(epoch).then_some(())).await
     }
 }
 

@@ -150,10 +150,7 @@ impl<T: Value, U: Value> AsyncLink<'_, T, U> {
         };
         (shared.spawn)(Box::pin(async move {
             let outcome = AssertUnwindSafe(task.pass_on(results, target, port)).catch_unwind().await;
-            task.failure = outcome.err().map(|panic| {
-                let text = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
-                format!("has panicked: {}", text.unwrap_or("no message"))
-            });
+            task.failure = outcome.err().map(|panic| format!("has panicked: {}", super::panic_text(&*panic)));
             drop(task);
         }));
     }
@@ -178,6 +175,7 @@ fn values<T: Value>(
             if taken.len() == 0 {
                 // Its values count as backlog until their calls begin.
                 let mut batch = queue.batches.pop_front()?;
+                queue.bytes -= batch.bytes;
                 (epoch, taken) = (batch.epoch, batch.signals.take(output).into_iter());
             }
             queue.len -= 1;

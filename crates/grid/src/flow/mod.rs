@@ -16,6 +16,14 @@
 //! Therefore read the outputs while you send, in a different task or with `join!`, or drop the outlet. For the same
 //! reason, a reader that sends what it reads to an inlet can wait for itself; [`AsyncLink::back_to`] can't.
 //!
+//! A queue is also full at 16 MiB, as far as the [size](crate::Contact::weighed_by) of its signals is known.
+//!
+//! # Stalls
+//!
+//! When a deployment on hosts is stuck, each reader gets one [error](Failed) that says why, and so does each sender that
+//! would have to wait. The flow stays open and keeps its signals: receive again to wait until it is mended.
+//! [`Outlet::is_stuck`] tells that from a failure.
+//!
 //! # The end
 //!
 //! A flow ends when all its inlets are dropped and all that they have sent has been run. If it [fails](Failed) before
@@ -26,7 +34,9 @@ mod link;
 mod outlet;
 mod queues;
 mod shared;
+mod weights;
 
+use std::any::Any;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -37,6 +47,9 @@ pub use self::outlet::{Outlet, Output};
 pub(crate) use self::queues::batch_max;
 pub use self::queues::{Failed, Queued};
 use self::shared::Shared;
+pub(crate) use self::weights::weigh_as;
+#[cfg(feature = "hosts")]
+pub(crate) use self::weights::weigh_plain;
 use crate::signals::Signals;
 use crate::system::StaticSystem;
 
@@ -65,6 +78,29 @@ impl Feed {
         self.0.change(|queues| queues.finish(runs, outputs));
     }
 
+    /// Whether the readers can take more outputs.
+    #[cfg(feature = "hosts")]
+    pub(crate) fn has_room(&self) -> bool {
+        self.0.look(queues::Queues::readers_have_room)
+    }
+
+    /// Waits until they can.
+    #[cfg(feature = "hosts")]
+    pub(crate) async fn room(&self) {
+        self.0.until(|queues| queues.readers_have_room().then_some(())).await;
+    }
+
+    /// Says why the runner is stuck, or that it no longer is.
+    #[cfg(feature = "hosts")]
+    pub(crate) fn set_stall(&self, stall: Option<Failed>) {
+        self.0.change(|queues| {
+            if queues.stall != stall {
+                queues.lanes.iter_mut().for_each(|lane| lane.knows_stall = false);
+                queues.stall = stall;
+            }
+        });
+    }
+
     /// Says that the runner has stopped because the flow has drained.
     pub(crate) fn end(&self) {
         self.0.change(|queues| queues.has_ended = true);
@@ -76,6 +112,10 @@ impl Feed {
     }
 
     pub(crate) fn queued(&self) -> Queued {
-        self.0.queued()
+        self.0.look(queues::Queues::queued)
     }
+}
+
+pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> &str {
+    panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message")
 }

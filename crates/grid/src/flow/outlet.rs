@@ -31,6 +31,10 @@ impl Reader {
         let next = self.shared.until(|queues| match (queues.lanes[self.lane].queue.pop(), &queues.failed) {
             (Some(batch), _) => Some(Ok(Some(batch.signals))),
             (None, Some(failed)) => Some(Err(failed.clone())),
+            (None, None) if queues.stall.is_some() && !queues.has_ended && !queues.lanes[self.lane].knows_stall => {
+                queues.lanes[self.lane].knows_stall = true;
+                queues.stall.clone().map(Err)
+            }
             // An async link that was added after the end may still have work.
             (None, None) => (queues.has_ended && queues.is_drained()).then_some(Ok(None)),
         });
@@ -58,9 +62,14 @@ impl Outlet {
     /// `None` is the end: all inlets are dropped, all outputs have been received, and the runner has stopped.
     ///
     /// # Errors
-    /// The flow has failed. The outputs that had arrived before that come first.
+    /// The flow has failed, or is [stuck](super#stalls). The outputs that had arrived before that come first.
     pub async fn recv(&mut self) -> Result<Option<Signals>, Failed> {
         self.0.recv().await
+    }
+
+    /// Whether the flow is [stuck](super#stalls) now, and has not failed.
+    pub fn is_stuck(&self) -> bool {
+        self.0.shared.look(|queues| queues.stall.is_some() && queues.failed.is_none())
     }
 
     /// The next outputs if there are any now. Only [`recv`](Self::recv) reports the end or a failure.
@@ -121,9 +130,11 @@ pub struct Output<T>(BoxStream<'static, Result<T, Failed>>);
 
 impl<T: Value> Output<T> {
     pub(super) fn new(reader: Reader, port: Port<T>) -> Self {
-        let batches = stream::try_unfold(reader, move |reader| async move {
-            let signals = reader.recv().await?;
-            Ok(signals.map(|mut signals| (stream::iter(signals.take(port)).map(Ok), reader)))
+        let batches = stream::unfold(Some(reader), move |reader| async move {
+            let next = reader.as_ref()?.recv().await.transpose()?;
+            let is_last = |it: &Reader, error| it.shared.look(|queues| queues.failed.as_ref() == Some(error));
+            let reader = reader.filter(|it| !next.as_ref().is_err_and(|error| is_last(it, error)));
+            Some((next.map(|mut signals| stream::iter(signals.take(port)).map(Ok)), reader))
         });
         Self(batches.try_flatten().fuse().boxed())
     }

@@ -7,9 +7,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use super::weights::{BATCH_BYTES, WINDOW_BYTES, weigh};
 use crate::signals::Signals;
+use crate::system::StaticSystem;
 
 /// Why a flow has ended early. Signals that were under way are lost, and so are the states.
+///
+/// On hosts it can also say why a flow is [stuck](super#stalls), which loses nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the flow has failed in {path}: {message}")]
 pub struct Failed {
@@ -44,7 +48,22 @@ pub(super) const OUTLET: usize = 0;
 pub(super) struct Batch {
     pub(super) epoch: u64,
     pub(super) len: usize,
+    pub(super) bytes: usize,
     pub(super) signals: Signals,
+}
+
+impl Batch {
+    fn new(system: &StaticSystem, epoch: u64, signals: Signals) -> Self {
+        Self { epoch, len: signals.len(), bytes: weigh(system, &signals), signals }
+    }
+}
+
+/// A batch that the runner has.
+struct Running {
+    epoch: u64,
+    /// How many of its signals have not finished.
+    left: usize,
+    bytes: usize,
 }
 
 #[derive(Default)]
@@ -52,25 +71,31 @@ pub(super) struct Queue {
     pub(super) batches: VecDeque<Batch>,
     /// How many signals it has.
     pub(super) len: usize,
+    pub(super) bytes: usize,
 }
 
 impl Queue {
-    /// Adds signals: to the last batch, if that has their epoch and stays within `batch_max`.
-    fn push(&mut self, epoch: u64, signals: Signals, batch_max: usize) {
-        let len = signals.len();
-        self.len += len;
+    /// Adds signals: to the last batch, if that has their epoch and stays small enough.
+    fn push(&mut self, batch: Batch, window: usize) {
+        let Batch { epoch, len, bytes, .. } = batch;
+        (self.len, self.bytes) = (self.len + len, self.bytes + bytes);
+        let fits = |last: &Batch| last.len + len <= batch_max(window) && last.bytes + bytes <= BATCH_BYTES;
         match self.batches.back_mut() {
             _ if len == 0 => {}
-            Some(last) if last.epoch == epoch && last.len + len <= batch_max => {
-                last.len += len;
-                last.signals.append(signals);
+            Some(last) if last.epoch == epoch && fits(last) => {
+                (last.len, last.bytes) = (last.len + len, last.bytes + bytes);
+                last.signals.append(batch.signals);
             }
-            _ => self.batches.push_back(Batch { epoch, len, signals }),
+            _ => self.batches.push_back(batch),
         }
     }
 
     pub(super) fn pop(&mut self) -> Option<Batch> {
-        self.batches.pop_front().inspect(|batch| self.len -= batch.len)
+        self.batches.pop_front().inspect(|it| (self.len, self.bytes) = (self.len - it.len, self.bytes - it.bytes))
+    }
+
+    fn is_full(&self, window: usize) -> bool {
+        self.len >= window || self.bytes >= WINDOW_BYTES
     }
 }
 
@@ -79,6 +104,8 @@ pub(super) struct Lane {
     pub(super) queue: Queue,
     pub(super) taker: Taker,
     pub(super) tap: Option<Tap>,
+    /// Whether its reader has had the error of the current stall.
+    pub(super) knows_stall: bool,
 }
 
 pub(super) enum Taker {
@@ -99,15 +126,14 @@ pub(super) struct Tap {
     pub(super) take: fn(&mut Signals, u32) -> Signals,
 }
 
-#[derive(Default)]
 pub(super) struct Queues {
+    system: StaticSystem,
     window: usize,
     /// From inlets.
     sent: Queue,
     /// From async links.
     returned: Queue,
-    /// For each batch that the runner has, its epoch and how many of its signals have not finished.
-    running: VecDeque<(u64, usize)>,
+    running: VecDeque<Running>,
     pub(super) lanes: Vec<Lane>,
     epoch: u64,
     /// For each epoch that has any, how many signals are still to be run or to be answered by an async link.
@@ -115,54 +141,64 @@ pub(super) struct Queues {
     pub(super) inlets: usize,
     pub(super) has_ended: bool,
     pub(super) failed: Option<Failed>,
+    /// Why the runner is stuck at present.
+    pub(super) stall: Option<Failed>,
 }
 
 impl Queues {
-    pub(super) fn new(window: usize) -> Self {
-        let outlet = Lane { queue: Queue::default(), taker: Taker::Reader, tap: None };
-        Self { window, lanes: vec![outlet], ..Self::default() }
+    pub(super) fn new(system: &StaticSystem, window: usize) -> Self {
+        let lanes = vec![Lane { queue: Queue::default(), taker: Taker::Reader, tap: None, knows_stall: false }];
+        let (sent, returned, running, epoch, unfinished, inlets, has_ended, failed, stall) = Default::default();
+        let system = system.clone();
+        Self { system, window, sent, returned, running, lanes, epoch, unfinished, inlets, has_ended, failed, stall }
+    }
+
+    /// Small inputs can have large outputs, so it is not enough to start no more.
+    #[cfg(feature = "hosts")]
+    pub(super) fn readers_have_room(&self) -> bool {
+        self.lanes.iter().all(|lane| !matches!(lane.taker, Taker::Reader) || lane.queue.bytes < WINDOW_BYTES)
     }
 
     /// Whether an inlet may add a batch.
     pub(super) fn may_send(&self) -> bool {
-        self.sent.len < self.window
+        !self.sent.is_full(self.window)
     }
 
-    pub(super) fn send(&mut self, signals: Signals) {
+    pub(super) fn send(&mut self, signals: Signals, bytes: usize) {
         self.owe(self.epoch, signals.len());
-        self.sent.push(self.epoch, signals, batch_max(self.window));
+        self.sent.push(Batch { epoch: self.epoch, len: signals.len(), bytes, signals }, self.window);
     }
 
     /// Takes a batch for the runner, if one may be run now.
     pub(super) fn start(&mut self) -> Option<Signals> {
-        let mut full = self.lanes.iter().filter(|lane| lane.queue.len >= self.window);
+        let mut full = self.lanes.iter().filter(|lane| lane.queue.is_full(self.window));
         let queue = match self.returned.len {
             0 if full.clone().next().is_none() => &mut self.sent,
             1.. if full.all(|lane| matches!(lane.taker, Taker::Link { .. })) => &mut self.returned,
             _ => return None,
         };
-        let running: usize = self.running.iter().map(|(_, len)| len).sum();
-        if running + queue.batches.front()?.len > self.window {
+        let (running, bytes) = self.running.iter().fold((0, 0), |(len, bytes), it| (len + it.left, bytes + it.bytes));
+        if running + queue.batches.front()?.len > self.window || bytes >= WINDOW_BYTES {
             return None;
         }
-        let Batch { epoch, len, signals } = queue.pop()?;
-        self.running.push_back((epoch, len));
+        let Batch { epoch, len, bytes, signals } = queue.pop()?;
+        self.running.push_back(Running { epoch, left: len, bytes });
         Some(signals)
     }
 
     /// Takes the outputs of the first `runs` signals of the oldest batch that the runner has.
     pub(super) fn finish(&mut self, runs: usize, outputs: Signals) {
-        let (epoch, left) = self.running.front_mut().expect("only what was started can finish");
+        let Running { epoch, left, .. } = self.running.front_mut().expect("only what was started can finish");
         let epoch = *epoch;
         *left -= runs;
-        self.running.pop_front_if(|(_, left)| *left == 0);
+        self.running.pop_front_if(|it| it.left == 0);
         self.route(epoch, outputs);
         self.settle(epoch, runs);
     }
 
     /// Adds a lane. Its tap also gets what already waits in the outlet.
     pub(super) fn add_lane(&mut self, taker: Taker, tap: Option<Tap>) -> usize {
-        self.lanes.push(Lane { queue: Queue::default(), taker, tap });
+        self.lanes.push(Lane { queue: Queue::default(), taker, tap, knows_stall: false });
         for batch in std::mem::take(&mut self.lanes[OUTLET].queue).batches {
             self.route(batch.epoch, batch.signals);
         }
@@ -182,14 +218,14 @@ impl Queues {
         let (Lane { queue, taker, .. }, len) = (&mut self.lanes[lane], signals.len());
         match taker {
             Taker::Nobody => {}
-            Taker::Reader => queue.push(epoch, signals, batch_max(self.window)),
+            Taker::Reader => queue.push(Batch::new(&self.system, epoch, signals), self.window),
             Taker::Link { path, backlog_max } if queue.len + len > *backlog_max => {
                 let message = format!("more than {backlog_max} signals wait for its async link");
                 let path = path.clone();
                 self.fail(Failed { path, message });
             }
             Taker::Link { .. } => {
-                queue.push(epoch, signals, batch_max(self.window));
+                queue.push(Batch::new(&self.system, epoch, signals), self.window);
                 self.owe(epoch, len);
             }
         }
@@ -197,7 +233,7 @@ impl Queues {
 
     /// Whether there is room for results of an async link: in a lane, or with `None` in the system.
     pub(super) fn may_answer(&self, lane: Option<usize>) -> bool {
-        lane.map_or(&self.returned, |lane| &self.lanes[lane].queue).len < self.window
+        !lane.map_or(&self.returned, |lane| &self.lanes[lane].queue).is_full(self.window)
     }
 
     /// Takes one result of an async link.
@@ -208,7 +244,7 @@ impl Queues {
                 self.settle(epoch, 1);
             }
             // It stays unfinished until it has been run.
-            None => self.returned.push(epoch, result, batch_max(self.window)),
+            None => self.returned.push(Batch::new(&self.system, epoch, result), self.window),
         }
     }
 
@@ -247,7 +283,7 @@ impl Queues {
     }
 
     pub(super) fn queued(&self) -> Queued {
-        let running = self.running.iter().map(|(_, len)| len).sum();
+        let running = self.running.iter().map(|it| it.left).sum();
         let mut queued = Queued { inputs: self.sent.len + self.returned.len, running, ..Queued::default() };
         for lane in &self.lanes {
             match lane.taker {

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use futures_util::future::BoxFuture;
 use tokio::sync::Notify;
 
-use super::queues::{Failed, Queued, Queues, Taker, Tap, batch_max};
+use super::queues::{Failed, Queues, Taker, Tap, batch_max};
 use crate::lock;
 use crate::signals::{Port, Signals};
 use crate::system::StaticSystem;
@@ -26,7 +26,7 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn new(system: &StaticSystem, window: usize, spawn: Spawn) -> Self {
-        let (queues, turn, changed) = (Mutex::new(Queues::new(window)), Default::default(), Notify::new());
+        let (queues, turn, changed) = (Mutex::new(Queues::new(system, window)), Default::default(), Notify::new());
         Self { system: system.clone(), batch_max: batch_max(window), spawn, turn, queues, changed }
     }
 
@@ -61,8 +61,13 @@ impl Shared {
         self.until(|queues| queues.failed.clone()).await
     }
 
-    pub(super) fn queued(&self) -> Queued {
-        lock(&self.queues).queued()
+    /// Like [`when`](Self::when), but does not wait for a runner that is stuck.
+    pub(super) async fn unless_stuck(&self, mut attempt: impl FnMut(&mut Queues) -> Option<()>) -> Result<(), Failed> {
+        self.when(|queues| attempt(queues).map(Ok).or_else(|| queues.stall.clone().map(Err))).await?
+    }
+
+    pub(super) fn look<R>(&self, look: impl FnOnce(&Queues) -> R) -> R {
+        look(&lock(&self.queues))
     }
 
     /// The path of an output. Panics if the system has no such output.

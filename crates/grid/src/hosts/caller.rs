@@ -86,8 +86,9 @@ impl Caller {
         };
         self.silent_ticks = 0;
         match frame.body {
-            Body::Opened { progress, contacts } if !self.channel.is_in(self.id) => {
+            Body::Opened { progress, contacts, digest } if !self.channel.is_in(self.id) => {
                 self.channel.begin_session(self.id, route, progress.read, &contacts);
+                self.channel.expect(digest);
                 self.callee = Some(progress);
             }
             Body::Data(data) if self.channel.receive(&data) => {
@@ -113,8 +114,9 @@ impl Caller {
         if let Some(route) = self.route.as_ref().filter(|_| self.needs_session) {
             self.id = SessionId { attempt: self.id.attempt + 1, callee: route.generation, ..self.id };
             (self.needs_session, self.silent_ticks) = (false, 0);
-            let Ledger { lineage, oldest, read, .. } = self.channel.ledger;
-            let open = Open { lineage, oldest, read, contacts: self.channel.contacts() };
+            let Ledger { lineage, oldest, read, read_digest: digest, .. } = self.channel.ledger;
+            let (contacts, is_recovering) = (self.channel.contacts(), self.channel.is_caller_recovering);
+            let open = Open { lineage, oldest, read, contacts, digest, is_recovering };
             outbox.push(self.channel.frame(route, self.id, Body::Open(open)));
         }
         self.channel.flush(Progress::default(), outbox);

@@ -4,6 +4,7 @@
 //! Each end has a [`Ledger`], which lasts through moves and is part of snapshots, and at most one session. Any loss
 //! ends the session. The caller then opens a new one, in which both ends go on from the item that the other wants.
 
+mod replay;
 mod track;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -14,6 +15,7 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::track::Track;
+use super::digest::{Digest, hash_paths};
 use super::items::{ITEM_BYTES_MAX, Items, LENGTH_BYTES, first_len};
 use super::messages::{Body, Data, Frame, Generation, Lineage, Progress, Route, SessionId};
 #[cfg(feature = "sabotage")]
@@ -44,6 +46,11 @@ pub(super) struct Ledger {
     pub(super) read: u64,
     /// How many of those we will never need again.
     pub(super) released: u64,
+    /// Of our items in chunks, and of theirs that we have taken. There are none without snapshots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) written_digest: Option<Digest>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) read_digest: Option<Digest>,
 }
 
 impl Ledger {
@@ -76,6 +83,8 @@ pub(super) struct Channel {
     pub(super) theirs: String,
     /// Our number for each contact that we write.
     numbers: BTreeMap<u32, u16>,
+    /// For each of those numbers.
+    path_hashes: Vec<u64>,
     /// The contacts that we read, by path.
     readable: BTreeMap<String, u32>,
     /// The items since the last chunk.
@@ -83,6 +92,8 @@ pub(super) struct Channel {
     draft_count: u64,
     /// What a caller says as [`Data::is_closing`].
     pub(super) is_closing: bool,
+    /// What a caller says as [`Data::is_recovering`], or what a callee has heard last.
+    pub(super) is_caller_recovering: bool,
     session: Option<Session>,
     /// Only while its subsystem is being copied.
     pub(super) track: Option<Track>,
@@ -95,6 +106,10 @@ struct Session {
     to: Generation,
     /// Our contact for each of their numbers.
     contacts: Vec<Option<u32>>,
+    paths: Vec<String>,
+    path_hashes: Vec<u64>,
+    /// Their digest of our items before `wanted`, until it is compared.
+    expected: Option<Digest>,
     /// The first item that they want. After we were restored, we have yet to write it.
     wanted: u64,
     unsent: VecDeque<Bytes>,
@@ -110,6 +125,7 @@ struct Session {
     released: u64,
     progress: Progress,
     is_closing: bool,
+    is_recovering: bool,
     /// What their last frame has said.
     is_caller_closing: bool,
     is_due: bool,
@@ -147,20 +163,20 @@ impl Channel {
         let numbers = writes.iter().map(|it| (*it as u32, number(&schema.contacts[*it].path))).collect();
         let readable = reads.iter().map(|it| (schema.contacts[*it].path.clone(), *it as u32)).collect();
         let [ours, theirs] = ends.map(str::to_owned);
-        Self { ledger, ours, theirs, numbers, readable, ..Self::default() }
+        Self { path_hashes: hash_paths(&ledger.contacts), ledger, ours, theirs, numbers, readable, ..Self::default() }
     }
 
     /// An empty one to a different instance of the same subsystem. It has the same numbers of contacts.
     pub(super) fn sibling(&self, theirs: String, lineage: Lineage) -> Self {
         let ledger = Ledger { contacts: self.contacts(), ..Ledger::new(lineage) };
         let (ours, numbers, readable) = (self.ours.clone(), self.numbers.clone(), self.readable.clone());
-        Self { ledger, ours, theirs, numbers, readable, ..Self::default() }
+        Self { path_hashes: hash_paths(&ledger.contacts), ledger, ours, theirs, numbers, readable, ..Self::default() }
     }
 
     /// Forgets all items, and counts both directions from `first` on.
     pub(super) fn restart(&mut self, lineage: Lineage, first: u64) {
-        let (contacts, kept) = (mem::take(&mut self.ledger.contacts), VecDeque::new());
-        self.ledger = Ledger { lineage, contacts, kept, oldest: first, written: first, read: first, released: first };
+        let empty = Ledger { contacts: mem::take(&mut self.ledger.contacts), ..Ledger::new(lineage) };
+        self.ledger = Ledger { oldest: first, written: first, read: first, released: first, ..empty };
         (self.draft, self.draft_count, self.session) = (Vec::new(), 0, None);
     }
 
@@ -176,10 +192,14 @@ impl Channel {
             () => wanted,
         };
         self.seal();
+        let (paths, path_hashes) = (contacts.to_vec(), hash_paths(contacts));
         let contacts = contacts.iter().map(|path| self.readable.get(path).copied()).collect();
         let (Route { node, generation: to }, window) = (to, WINDOW_BYTES as u64);
         let mut session =
             Session { id, node, to, contacts, wanted, credit: window, granted: window, ..Session::default() };
+        (session.paths, session.path_hashes) = (paths, path_hashes);
+        // The flag may have changed since the session was asked for.
+        session.is_recovering = true;
         self.ledger.kept.iter().for_each(|chunk| session.queue(chunk));
         self.track.take_if(|track| track.contacts != session.contacts);
         self.session = Some(session);
@@ -215,6 +235,7 @@ impl Channel {
         session.credit = session.credit.max(data.credit);
         session.is_due |= data.is_ping || (data.is_closing && !session.is_caller_closing);
         session.is_caller_closing = data.is_closing;
+        self.follow_digest(data.digest_since);
         true
     }
 
@@ -270,11 +291,29 @@ impl Channel {
 
     /// Makes the signals of the next item, if there [is one](Self::has_item). Returns its size.
     pub(super) fn read(&mut self, items: &Items, machine: &mut Machine, made: &mut Vec<Signal>) -> usize {
+        self.read_with(|item, contacts| items.read(machine, contacts, &item[LENGTH_BYTES..], made))
+    }
+
+    /// The paths that their numbers of contacts stand for in this session.
+    pub(super) fn their_paths(&self) -> &[String] {
+        self.session.as_ref().map_or(&[], |session| &session.paths)
+    }
+
+    /// Our contact for each of those numbers.
+    pub(super) fn their_contacts(&self) -> &[Option<u32>] {
+        self.session.as_ref().map_or(&[], |session| &session.contacts)
+    }
+
+    /// Passes the next item with its length to `take`, with [their contacts](Self::their_contacts). Returns its size.
+    pub(super) fn read_with(&mut self, take: impl FnOnce(&[u8], &[Option<u32>])) -> usize {
         let Some(session) = &mut self.session else { return 0 };
         let Some(item) = first_len(&session.unread).and_then(|len| session.unread.get(..len)) else { return 0 };
         let len = item.len();
-        items.read(machine, &session.contacts, &item[LENGTH_BYTES..], made);
+        take(item, &session.contacts);
         self.track.iter_mut().for_each(|track| track.read.extend_from_slice(item));
+        if let Some(digest) = &mut self.ledger.read_digest {
+            digest.add(&session.path_hashes, self.ledger.read, item);
+        }
         session.unread.advance(len);
         session.bytes_read += len as u64;
         self.ledger.read += 1;
@@ -287,6 +326,7 @@ impl Channel {
             let chunk = Chunk { first: end - count, end, bytes: Bytes::copy_from_slice(&self.draft) };
             self.track.iter_mut().for_each(|track| track.written.extend_from_slice(&self.draft));
             self.draft.clear();
+            self.ledger.written_digest.iter_mut().for_each(|it| it.add(&self.path_hashes, chunk.first, &chunk.bytes));
             self.session.iter_mut().for_each(|session| session.queue(&chunk));
             self.ledger.kept.push_back(chunk);
         }
@@ -307,7 +347,9 @@ impl Channel {
         let is_starved =
             awaited > WINDOW_BYTES / 2 && session.bytes_read + session.unread.len() as u64 == session.granted;
         session.is_due |= credit > session.granted + if is_starved { 0 } else { WINDOW_BYTES as u64 / 2 };
-        let is_closing = self.is_closing;
+        let (is_closing, is_recovering) = (self.is_closing, self.is_caller_recovering);
+        let digest_since = self.ledger.written_digest.map(|it| it.since);
+        session.is_due |= mem::replace(&mut session.is_recovering, is_recovering) != is_recovering;
         session.is_due |=
             session.is_closing != is_closing || (session.is_caller_closing && session.progress != progress);
         loop {
@@ -316,7 +358,17 @@ impl Channel {
                 return;
             }
             let number = session.frames_sent;
-            let body = Body::Data(Data { number, bytes, credit, released, progress, is_closing, is_ping });
+            let body = Body::Data(Data {
+                number,
+                bytes,
+                credit,
+                released,
+                progress,
+                is_closing,
+                is_ping,
+                is_recovering,
+                digest_since,
+            });
             (session.progress, session.is_closing) = (progress, is_closing);
             (session.frames_sent, session.granted, session.released) = (session.frames_sent + 1, credit, released);
             let (from, to) = (self.ours.clone(), (self.theirs.clone(), session.to));

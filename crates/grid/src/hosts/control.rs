@@ -1,5 +1,7 @@
 //! The task that runs a host: it registers with the others, coordinates when it is the first, and obeys orders.
 
+mod health;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,6 +47,8 @@ pub(super) struct Control {
     starts: Vec<Start>,
     failed_moves: FailedMoves,
     started: Instant,
+    /// When it last added up the troubles of all hosts.
+    surveyed: Instant,
 }
 
 struct Start {
@@ -66,7 +70,19 @@ impl Control {
         let me = Registration { node, name, build, callees, since, descriptor, wire: WIRE, ..Registration::default() };
         let published = (watch::Sender::new(me.clone()), now);
         let (nodes, others, last_builds, starts, failed_moves) = Default::default();
-        Self { post, membership, me, published, nodes, others, last_builds, starts, failed_moves, started: now }
+        Self {
+            post,
+            membership,
+            me,
+            published,
+            nodes,
+            others,
+            last_builds,
+            starts,
+            failed_moves,
+            started: now,
+            surveyed: now,
+        }
     }
 
     pub(super) fn registration(&self) -> watch::Receiver<Registration> {
@@ -83,6 +99,7 @@ impl Control {
             self.review_moves();
             self.review_starts();
             self.note_builds();
+            self.review_health();
             self.coordinate();
             self.obey();
             self.publish();
@@ -159,6 +176,7 @@ impl Control {
         let rank = |it: &Descriptor| (it.version, it.to_string());
         if self.me.descriptor.as_ref().is_none_or(|ours| ours != descriptor && rank(ours) < rank(descriptor)) {
             self.me.descriptor = Some(descriptor.clone());
+            self.post.troubles.reset();
             self.failed_moves = FailedMoves::default();
             self.post.guidance.send_modify(|guidance| guidance.descriptor = Some(descriptor.clone()));
         }
@@ -178,8 +196,7 @@ impl Control {
             false
         });
         self.failed_moves.follow(&self.me.routers);
-        self.me.declined = self.failed_moves.declined(now);
-        self.me.troubles = self.failed_moves.troubles().collect();
+        self.me.declined = self.failed_moves.declined(now, &self.nodes);
     }
 
     fn version(&self) -> Option<u64> {

@@ -39,9 +39,10 @@ impl FailedMoves {
         self.0.retain(|name, failed| routers.get(name).is_none_or(|route| route.node == failed.from));
     }
 
-    /// Those that must not be tried yet.
-    pub(super) fn declined(&self, now: Instant) -> BTreeSet<String> {
-        self.0.iter().filter(|(_, it)| now < it.at + it.backoff).map(|(name, _)| name.clone()).collect()
+    /// Those that must not be tried yet, also because the node that has their states [is gone](super::OnDeath::Wait).
+    pub(super) fn declined(&self, now: Instant, nodes: &[String]) -> BTreeSet<String> {
+        let declined = self.0.iter().filter(|(_, it)| now < it.at + it.backoff || !nodes.contains(&it.from));
+        declined.map(|(name, _)| name.clone()).collect()
     }
 
     pub(super) fn troubles(&self) -> impl Iterator<Item = Trouble> {

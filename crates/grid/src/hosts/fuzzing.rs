@@ -109,6 +109,8 @@ impl<'a> Script<'a> {
             progress,
             is_closing: flags & 1 > 0,
             is_ping: flags & 2 > 0,
+            is_recovering: flags & 4 > 0,
+            digest_since: (flags & 8 > 0).then_some(released),
         })
     }
 
@@ -178,9 +180,15 @@ impl Subject {
                 self.caller.attempt += 1;
                 let (lineage, oldest, read) =
                     ((Generation::default(), script.number()), script.number(), script.number());
-                Body::Open(Open { lineage, oldest, read, contacts: contacts(format!("{MIDDLE}/in")) })
+                Body::Open(Open {
+                    lineage,
+                    oldest,
+                    read,
+                    contacts: contacts(format!("{MIDDLE}/in")),
+                    ..Open::default()
+                })
             }
-            2 => Body::Opened { progress: script.progress(), contacts: contacts(format!("{LEAF}/out")) },
+            2 => Body::Opened { progress: script.progress(), contacts: contacts(format!("{LEAF}/out")), digest: None },
             _ => script.data(),
         };
         let (from, session) =

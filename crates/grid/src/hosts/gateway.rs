@@ -7,8 +7,9 @@ use std::sync::Arc;
 use super::caller::Caller;
 use super::channel::{Channel, Ledger, Outbox};
 use super::items::Items;
-use super::messages::{GATEWAY, Generation};
+use super::messages::{FEEDERS, GATEWAY, Generation};
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
+use super::troubles::stall;
 use crate::engine::Machine;
 use crate::flow::{Failed, Feed, Inlet, Outlet, boundary};
 use crate::schema::ROOT;
@@ -44,7 +45,8 @@ struct Gateway {
 impl Gateway {
     async fn run(mut self, mut inbox: Inbox) {
         let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
-        let mut has_drained = false;
+        let (mut troubles, mut has_drained) = (self.post.troubles.all.subscribe(), false);
+        troubles.mark_changed();
         guidance.mark_changed();
         while !self.is_closed() {
             tokio::select! {
@@ -57,10 +59,15 @@ impl Gateway {
                     if guidance.routers.get(GATEWAY).is_some_and(|newest| newest.generation > self.generation) {
                         return self.fail("the deployment was opened again");
                     }
+                    if guidance.routers.contains_key(FEEDERS) {
+                        return self.fail("the deployment has feeders, so it takes signals only through `Host::feeder`");
+                    }
                     self.caller.route(guidance.routers.get(self.post.layout.path(ROOT)));
                 }
+                _ = troubles.changed() => self.feed.set_stall(stall(&troubles.borrow())),
                 _ = ticks.tick() => self.caller.tick(),
                 _ = inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
+                () = self.feed.room(), if self.caller.channel.has_item() && !self.batches.is_empty() => {}
                 batch = self.feed.next(), if !has_drained && self.caller.channel.has_room() => match batch {
                     Some(batch) => self.call(batch),
                     None => has_drained = true,
@@ -98,7 +105,7 @@ impl Gateway {
 
     fn deliver(&mut self) {
         let (channel, mut signals) = (&mut self.caller.channel, Vec::new());
-        while let Some(unanswered) = self.batches.front_mut().filter(|_| channel.has_item()) {
+        while let Some(unanswered) = self.batches.front_mut().filter(|_| channel.has_item() && self.feed.has_room()) {
             let (mut outputs, mut runs) = (Signals::new(), 0);
             while runs < *unanswered && channel.has_item() {
                 channel.read(&self.items, &mut self.machine, &mut signals);

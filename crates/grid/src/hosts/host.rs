@@ -14,10 +14,10 @@ use tokio::time::timeout;
 
 use super::control::{Command, Control};
 use super::handshake::{Refusal, hosts_in, kind, meet_other_builds};
-use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route};
+use super::messages::{Body, FEEDERS, Frame, GATEWAY, Generation, Registration, Route};
 use super::post::{FRAMES, Guidance, HOST, Letter, Post};
-use super::{gateway, readings};
-use crate::deployment::{Descriptor, Plan, Trouble, check, check_marks};
+use super::{feeders, gateway, readings};
+use crate::deployment::{Descriptor, OnPoison, Plan, Trouble, check, check_marks};
 use crate::flow::{Inlet, Outlet};
 use crate::picture::Counters;
 use crate::system::StaticSystem;
@@ -37,6 +37,7 @@ pub struct Host {
     commands: mpsc::Sender<Command>,
     pub(super) registration: watch::Receiver<Registration>,
     _running: (Task, [Serving; 2]),
+    _intake: (Task, Serving),
 }
 
 /// The settings of a [`Host`].
@@ -98,6 +99,7 @@ impl HostBuilder {
         check_marks(&post.layout).map_err(HostError::System)?;
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let serving = serve(&post, commands.clone()).ok_or(HostError::Twice)?;
+        let intake = feeders::serve(&post).ok_or(HostError::Twice)?;
         let membership = Membership::start(remote.clone(), provider, self.settings, vec![kind(&post.layout)]).await?;
         let descriptor = match meet_other_builds(&post, &membership, self.settings.join_timeout).await {
             Ok(descriptor) => descriptor,
@@ -110,7 +112,7 @@ impl HostBuilder {
         let control = Control::new(post.clone(), membership.clone(), self.name, descriptor);
         let registration = control.registration();
         let task = remote.system().spawn_task(control.run(received)).into();
-        Ok(Host { post, membership, commands, registration, _running: (task, serving) })
+        Ok(Host { post, membership, commands, registration, _running: (task, serving), _intake: intake })
     }
 }
 
@@ -171,6 +173,9 @@ impl Host {
         if descriptor.snapshot_every_ms.is_some() && self.post.journal.is_none() {
             return Err(HostError::Descriptor("it asks for snapshots, but this host has no journal".into()));
         }
+        if descriptor.poison_policy() == OnPoison::SetAside && cfg!(panic = "abort") {
+            return Err(HostError::Descriptor("it sets signals aside, but this program aborts on a panic".into()));
+        }
         let view = self.membership.view();
         let is_mixed = hosts_in(&view, &self.post.layout.schema().name).any(|(_, build)| build != self.post.build);
         if let Some(path) = self.descriptor().filter(|_| is_mixed).and_then(|it| descriptor.newly_spread(&it)) {
@@ -193,9 +198,10 @@ impl Host {
         readings::counters(&self.post.layout, &name, &self.post.readings())
     }
 
-    /// What is wrong with its subsystems, such as why one can't move to this host.
+    /// What is wrong with the subsystems of all hosts, as far as this one has heard. Only those that are
+    /// [stuck](Trouble::is_stuck) reach outlets and feeders as errors.
     pub fn troubles(&self) -> Vec<Trouble> {
-        self.registration.borrow().troubles.clone()
+        self.post.troubles.all.borrow().clone()
     }
 
     /// The newest descriptor that it has.
@@ -206,7 +212,7 @@ impl Host {
     /// Its routers: for each instance of a subsystem that has been started, the node on which it last was.
     pub fn routers(&self) -> BTreeMap<String, String> {
         let routers = self.registration.borrow().routers.clone().into_iter();
-        routers.filter(|(path, _)| path != GATEWAY).map(|(path, route)| (path, route.node)).collect()
+        routers.filter(|(path, _)| path != GATEWAY && path != FEEDERS).map(|(path, route)| (path, route.node)).collect()
     }
 
     /// Opens the deployment for signals. They wait until all subsystems run.
@@ -215,6 +221,7 @@ impl Host {
     /// subsystem has stored one that covers all signals.
     ///
     /// Signals need one order, so a deployment has one inlet at a time. Opening it again, on any host, fails the last.
+    /// For several senders, or one that may die, use [feeders](Self::feeder) instead.
     pub fn open(&self) -> (Inlet, Outlet) {
         let (view, me) = (self.membership.view(), self.membership.me());
         // Two hosts that open it at the same moment still differ by their positions.

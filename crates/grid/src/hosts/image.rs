@@ -10,10 +10,11 @@ use tracing::warn;
 use super::channel::Ledger;
 use super::messages::Generation;
 use crate::codec::from_message_pack;
+use crate::deployment::BuildId;
 use crate::link::AnyState;
 use crate::system::StaticSystem;
 
-/// The format of images.
+/// The format of images. A field with a default needs no new one, so images can move to hosts of earlier releases.
 const FORMAT: u32 = 1;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -24,6 +25,12 @@ pub(super) struct Image {
     pub(super) shape: u64,
     /// Whether a start that is handed this image has to store it before it takes calls.
     pub(super) needs_storing: bool,
+    /// The build that has made its last calls, unless an earlier release has made the image.
+    #[serde(default)]
+    pub(super) author: Option<BuildId>,
+    /// Whether neighbours may have seen more of the subsystem than the image has.
+    #[serde(default)]
+    pub(super) is_recovering: bool,
     /// By path, each with its type.
     states: BTreeMap<String, (String, Bytes)>,
     /// In place of those, all states of a start in this process.
@@ -101,7 +108,7 @@ impl Image {
     /// The image that a start goes on from. That of a move is the newer, unless a later start has stored a snapshot.
     pub(super) fn newest(moved: Option<Self>, stored: Option<Self>) -> Option<Self> {
         let Some(mut stored) = stored else { return moved };
-        stored.needs_storing = false;
+        (stored.needs_storing, stored.is_recovering) = (false, true);
         once(&mut stored.upstream).chain(stored.downstream.values_mut()).for_each(|it| it.released = it.read);
         moved.filter(|moved| moved.generation >= stored.generation).or(Some(stored))
     }

@@ -126,7 +126,13 @@ pub(super) fn first_len(bytes: &[u8]) -> Option<usize> {
     bytes.first_chunk().map(|length| LENGTH_BYTES + u32::from_le_bytes(*length) as usize)
 }
 
-fn split_signal(item: &[u8]) -> Option<(usize, &[u8], &[u8])> {
+/// The whole items at the start of these bytes, each with its length.
+pub(super) fn each_item(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || bytes.split_off(..first_len(bytes)?))
+}
+
+/// The number of the first signal's contact, its value, and the other signals.
+pub(super) fn split_signal(item: &[u8]) -> Option<(usize, &[u8], &[u8])> {
     let (number, rest) = item.split_first_chunk()?;
     let (value, rest) = rest.split_at_checked(first_len(rest)?)?;
     Some((u16::from_le_bytes(*number).into(), &value[LENGTH_BYTES..], rest))

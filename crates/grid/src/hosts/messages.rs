@@ -7,6 +7,7 @@ use quorate_actor::Reply;
 use quorate_actor::remote::Protocol;
 use serde::{Deserialize, Serialize};
 
+use super::digest::Digest;
 use super::transfer::{Request, Response};
 use crate::deployment::{BuildId, Descriptor, Trouble};
 use crate::schema::Schema;
@@ -16,6 +17,12 @@ pub(super) const GATEWAY: &str = "$gateway";
 
 /// The version of these messages. A host is never sent a variant that its version lacks.
 pub(super) const WIRE: u32 = 1;
+
+/// In place of a subsystem's path: the intake, which calls the outermost system for all feeders.
+pub(super) const FEEDERS: &str = "$feeders";
+
+/// The second half of the intake's [`Lineage`], and of no other.
+pub(super) const FEEDERS_SERIES: u64 = u64::MAX;
 
 /// Orders the starts of one subsystem. A higher one replaces all lower ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -63,6 +70,9 @@ pub(super) enum Body {
     Opened {
         progress: Progress,
         contacts: Vec<String>,
+        /// Of the calls that it has read.
+        #[serde(default)]
+        digest: Option<Digest>,
     },
     Data(Data),
     /// The callee has no such session.
@@ -83,7 +93,7 @@ pub(super) struct Progress {
 }
 
 /// The caller begins a session.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Open {
     pub(super) lineage: Lineage,
     /// The first call that it still has.
@@ -92,9 +102,15 @@ pub(super) struct Open {
     pub(super) read: u64,
     /// The paths that its numbers of contacts stand for.
     pub(super) contacts: Vec<String>,
+    /// Of the answers that it has read.
+    #[serde(default)]
+    pub(super) digest: Option<Digest>,
+    /// As in [`Data`].
+    #[serde(default)]
+    pub(super) is_recovering: bool,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Data {
     /// Counts the frames of one direction of a session.
     pub(super) number: u64,
@@ -110,6 +126,12 @@ pub(super) struct Data {
     pub(super) is_closing: bool,
     /// Whether the receiver must answer, even with nothing.
     pub(super) is_ping: bool,
+    /// From a caller: it was restored and has not caught up, so it may need answers as they were before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_recovering: bool,
+    /// Where the sender's [`Digest`] of its items begins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) digest_since: Option<u64>,
 }
 
 /// From one host to another.
@@ -169,6 +191,9 @@ pub(super) struct Registration {
     pub(super) routers: Routers,
     /// Empty unless it is the coordinator of its view.
     pub(super) orders: Orders,
+    /// For each instance that it has restored and that has not caught up, the build that has stored the snapshot.
+    #[serde(default)]
+    pub(super) authors: BTreeMap<String, BuildId>,
     /// Its [`WIRE`].
     #[serde(default)]
     pub(super) wire: u32,

@@ -3,7 +3,8 @@
 //! Every host holds the whole [`StaticSystem`](crate::StaticSystem). A system whose inputs and outputs are marked with
 //! [`crosses`](crate::Contact::crosses) is a *subsystem*: it runs on its own, with all systems in it that are not. The
 //! outermost system must be one. A [`Descriptor`] says which host runs which, and one process [opens](Host::open) the
-//! deployment to send signals. The outputs are those of the [reference runner](crate::Runner), in the same order.
+//! deployment to send signals. The outputs are those of the [reference runner](crate::Runner), in the same order. For
+//! several senders, or one that may die, use [feeders](Host::feeder).
 //!
 //! ```
 //! use quorate_actor::cluster::providers::Test;
@@ -62,12 +63,14 @@
 //! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states start anew, and subsystems inside those that it ran can get a signal twice |
 //! | a host dies or is evicted while a subsystem moves from it or to it | the same outputs | as if it had died with that subsystem |
 //! | hosts leave, and return with a new build | Each signal is run once in each subsystem, by one of the two builds | the same |
-//! | a host dies during such a change | Each input is answered once, in order. Signals since the last snapshots may be run again by the other build. Subsystems that a changed one calls can get those twice. If the two builds give different results, subsystems further on can also miss as many signals, or get them twice | as any death |
-//! | a link panics | like a death of that subsystem, which is started again after a second and gets the same signal. With `panic = "abort"`, the host dies | the same |
+//! | a host dies during such a change | The same: a host of its build repeats the signals since the last snapshot. If none is left and the other build differs, the subsystem is stuck until you start one | as any death |
+//! | a link panics | The outputs before that signal come. Then the subsystem is stuck, or [sets the signal aside](OnPoison) | the same |
+//! | a [feeder](Host::feeder) dies, with any hosts | the same outputs, each kept until it is acknowledged | feeders need snapshots |
 //! | the process that has opened the deployment dies | Its last inputs may or may not have been run, and their outputs are lost. If a host dies too, some subsystems may have run one that others have not | the same |
 //!
 //! Signals are run again after a death. So what a closure does outside its states can happen twice, and it has to give
-//! the same results again: it must not depend on the time, on chance, or on the order of a `HashMap`. A value that can't
+//! the same results again: it must not depend on the time, on chance, or on the order of a `HashMap`. If the results
+//! differ, the subsystem is [stuck](OnDivergence). The outlet and [`Host::troubles`] say why one is. A value that can't
 //! be encoded or decoded becomes an [`Error`](crate::Error) among the outputs.
 //!
 //! States of 64 KiB or more are copied while their subsystem runs, and the new host then runs the signals since the
@@ -79,7 +82,9 @@ mod callee;
 mod caller;
 mod channel;
 mod control;
+mod digest;
 mod failed_moves;
+mod feeders;
 mod follow;
 mod fuzzing;
 mod gateway;
@@ -94,16 +99,19 @@ mod orders;
 mod part;
 mod post;
 mod readings;
+mod retry;
 #[cfg(feature = "sabotage")]
 mod sabotage;
 mod snapshots;
 mod transfer;
+mod troubles;
 mod worker;
 
+pub use self::feeders::{Deliveries, Delivery, Feeder};
 #[doc(hidden)]
 pub use self::fuzzing::check_bytes;
 pub use self::host::{Host, HostBuilder, HostError};
 #[cfg(feature = "sabotage")]
 #[doc(hidden)]
 pub use self::sabotage::Sabotage;
-pub use crate::deployment::{BuildId, Descriptor, OnDeath, Plan, Spread};
+pub use crate::deployment::{BuildId, Descriptor, OnDeath, OnDivergence, OnPoison, Plan, Spread, Trouble, TroubleKind};

@@ -62,7 +62,12 @@ impl Situation<'_> {
         // A host that is there is not waited for, even if it is leaving, or its build lacks this subsystem.
         let is_there = self.hosts.iter().any(|host| host.name == place);
         let is_given_up = self.is_overdue || self.coordinator.routers.contains_key(name);
+        // After a failed move, the host to wait for is the one that has the only copy of the states.
+        let has_stayed = placed.is_some_and(|host| host.declined.contains(name));
         let to = match holder {
+            None if has_stayed && on_death == OnDeath::Wait && self.descriptor.snapshot_every_ms.is_none() => {
+                return None;
+            }
             None if is_there || (on_death != OnDeath::Wait && is_given_up) => {
                 placed.or_else(|| self.substitute(name))?
             }
@@ -70,6 +75,7 @@ impl Situation<'_> {
             Some((_, Held { phase: Phase::Starting, .. })) => return None,
             Some((host, held)) => {
                 let to = placed.or_else(|| self.substitute(name).filter(|_| host.is_leaving)).unwrap_or(host);
+                let to = self.author_host(name, host, to).unwrap_or(to);
                 // One that is leaving has lost its successor, and needs a new start even to stay.
                 (to.node != host.node || held.phase == Phase::Leaving).then_some(to)?
             }
@@ -79,6 +85,13 @@ impl Situation<'_> {
             to: Route { generation: Generation { view: self.coordinator.view, serial }, node: to.node.clone() },
             from: holder.map(|(host, held)| Route { generation: held.generation, node: host.node.clone() }),
         })
+    }
+
+    /// Where an instance has to catch up after a death: on a host of the build that has stored its snapshot.
+    fn author_host(&self, name: &str, holder: &Registration, wanted: &Registration) -> Option<&Registration> {
+        let author = holder.authors.get(name).filter(|author| self.descriptor.builds.contains(author))?;
+        let hosts = self.able(name).filter(|host| host.build == *author && self.descriptor.names(&host.name));
+        hosts.min_by_key(|host| (host.node != wanted.node, host.node != holder.node, host.held.len()))
     }
 
     /// The newest start of an instance, unless it has to end, or a later one has run on a host that is gone.

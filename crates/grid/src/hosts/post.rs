@@ -1,6 +1,6 @@
 //! What the tasks of one host share: the way of frames between them and the other hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -8,11 +8,12 @@ use quorate_actor::Address;
 use quorate_actor::persistence::Journal;
 use quorate_actor::remote::{Name, Remote};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 
 use super::channel::Outbox;
-use super::messages::{Frame, Generation, Route, Routers, ToHost};
+use super::messages::{Frame, Generation, Held, Route, Routers, ToHost};
 use super::readings::Reading;
+use super::troubles::Troubles;
 use super::worker::Demand;
 use crate::deployment::{BuildId, Descriptor, Layout};
 use crate::lock;
@@ -35,9 +36,10 @@ pub(super) struct Post {
     pub(super) remote: Remote,
     pub(super) journal: Option<Arc<dyn Journal>>,
     pub(super) guidance: watch::Sender<Guidance>,
+    pub(super) troubles: Troubles,
     inboxes: Mutex<BTreeMap<(String, Generation), mpsc::Sender<Letter>>>,
-    /// One for each inbox at most.
-    readings: Mutex<BTreeMap<(String, Generation), Reading>>,
+    /// One for each inbox at most, with its time.
+    readings: Mutex<BTreeMap<(String, Generation), (Reading, Instant)>>,
 }
 
 /// What the subsystems of a host follow.
@@ -46,6 +48,10 @@ pub(super) struct Guidance {
     pub(super) routers: Routers,
     pub(super) descriptor: Option<Descriptor>,
     pub(super) has_stopped: bool,
+    /// The builds of the hosts that can take subsystems, once all hosts have registered.
+    pub(super) builds: Option<BTreeSet<BuildId>>,
+    /// The last start of the outermost system in this process.
+    pub(super) root_start: Option<Generation>,
 }
 
 impl Guidance {
@@ -70,8 +76,8 @@ pub(super) struct Inbox {
 impl Post {
     pub(super) fn new(system: StaticSystem, remote: &Remote, journal: Option<Arc<dyn Journal>>) -> Arc<Self> {
         let (layout, build) = (Arc::new(Layout::new(system.schema())), BuildId::of(system.schema()));
-        let (guidance, inboxes, readings) = Default::default();
-        Arc::new(Self { system, layout, build, remote: remote.clone(), journal, guidance, inboxes, readings })
+        let (guidance, troubles, inboxes, readings) = Default::default();
+        Arc::new(Self { system, layout, build, remote: remote.clone(), journal, guidance, troubles, inboxes, readings })
     }
 
     pub(super) fn inbox(self: &Arc<Self>, path: &str, generation: Generation) -> Inbox {
@@ -83,10 +89,16 @@ impl Post {
     /// For each instance, that of its latest start.
     pub(super) fn readings(&self) -> Vec<Reading> {
         let readings = lock(&self.readings);
-        BTreeMap::from_iter(readings.iter().map(|((name, _), reading)| (name, reading)))
+        BTreeMap::from_iter(readings.iter().map(|((name, _), (reading, _))| (name, reading)))
             .into_values()
             .cloned()
             .collect()
+    }
+
+    /// The age of a start's last reading, and the build that it has asked for.
+    pub(super) fn last_heard(&self, held: &Held) -> Option<(Duration, Option<BuildId>)> {
+        let readings = lock(&self.readings);
+        readings.get(&(held.path.clone(), held.generation)).map(|(reading, at)| (at.elapsed(), reading.needed_build))
     }
 
     /// A letter for a start that is not here, or has no room, is dropped. Its sender tries again.
@@ -109,6 +121,9 @@ impl Post {
     /// Registers a start on this host.
     pub(super) fn register_here(&self, path: &str, generation: Generation) {
         self.register(path, &Route { generation, node: self.remote.node().to_string() });
+        if path == "/" {
+            self.guidance.send_modify(|it| it.root_start = it.root_start.max(Some(generation)));
+        }
     }
 
     /// Waits for room in the connections. A frame that is lost ends its session.
@@ -126,7 +141,7 @@ impl Post {
 impl Inbox {
     /// Publishes the numbers of its start, until this is dropped.
     pub(super) fn report(&self, reading: Reading) {
-        lock(&self.post.readings).insert(self.key.clone(), reading);
+        lock(&self.post.readings).insert(self.key.clone(), (reading, Instant::now()));
     }
 }
 

@@ -21,6 +21,10 @@ pub enum Sabotage {
     StaysWithoutStates,
     /// Each turn ends after one run. That must do no harm, and would never happen on a simulated clock.
     Hurries,
+    /// Any build repeats the signals since a snapshot, and nothing compares the results.
+    IgnoresAuthor,
+    /// The intake confirms batches without logging them.
+    SkipsLog,
 }
 
 impl Sabotage {

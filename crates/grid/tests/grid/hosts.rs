@@ -351,3 +351,18 @@ async fn all_hosts_restart_from_the_journal_with_a_state_that_has_gained_a_field
     // The new build runs 1 and 2 again unless the snapshot of `/inner` covers them. These results are right either way.
     assert_eq!(deployment.transduce::<u64, (u64, u64)>([3, 4]).await, [(6, 3), (10, 4)]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 3)]
+#[ignore = "it takes 70 s of real time"]
+async fn a_link_that_hangs_is_reported() {
+    static GATE: std::sync::Barrier = std::sync::Barrier::new(2);
+    let system = around(|input| input.inspect(|_: &u64| _ = tokio::task::block_in_place(|| GATE.wait())));
+    let host = host("a", &system).start(&node().await, Test::new()).await.unwrap();
+    host.apply(Descriptor::new(1, "a", OnDeath::Wait)).await.unwrap();
+    let (inlet, mut outlet) = host.open();
+    inlet.send(system.port("/in").unwrap(), 1_u64).await.unwrap();
+    let stall = outlet.recv().await.unwrap_err();
+    GATE.wait();
+    assert!(stall.path == "/inner" && stall.message.contains("has held it up"), "{stall}");
+    assert_eq!(outlet.recv().await.unwrap().unwrap().len(), 1);
+}

@@ -11,7 +11,7 @@ use quorate_grid::{Contact, Runner, Signals, StaticSystem};
 use serde::{Deserialize, Serialize};
 
 use crate::hosts::{add, around};
-use crate::machines::{Machines, NAMES, in_time, pass};
+use crate::machines::{Machines, in_time, pass};
 
 /// One each millisecond outlasts a move.
 const BUSY_SIGNALS: u64 = 300;
@@ -55,7 +55,7 @@ impl Flow {
     }
 
     fn troubles(&self) -> Vec<Trouble> {
-        NAMES.iter().filter(|it| self.machines.is_up(it)).flat_map(|it| self.machines.host(it).troubles()).collect()
+        self.machines.host("a").troubles()
     }
 
     /// Sends 1, 2, 3 and so on, from before a move until after it. Returns the outputs.

@@ -109,7 +109,7 @@ async fn only_the_calls_without_an_answer_are_dealt_to_new_instances() {
 }
 
 /// A journal that never answers.
-struct Silent;
+pub(crate) struct Silent;
 
 impl Journal for Silent {
     fn open<'a>(&'a self, _: &'a str, _: Epoch) -> JournalFuture<'a, Opened> {

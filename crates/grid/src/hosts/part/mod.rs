@@ -5,6 +5,8 @@
 //! the calls since then again, and both neighbours skip what they have already.
 
 mod moves;
+mod poison;
+mod recovery;
 mod replay;
 mod saves;
 mod sessions;
@@ -15,17 +17,19 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::poison::Poison;
+use self::recovery::Recovery;
 use self::saves::Saves;
 use super::callee::Callee;
 use super::caller::Caller;
 use super::channel::{Channel, Ledger, Outbox};
 use super::image::Image;
 use super::items::Items;
-use super::messages::{GATEWAY, Generation, Open, Route, SessionId};
+use super::messages::{FEEDERS, FEEDERS_SERIES, GATEWAY, Generation, Open, Route, SessionId};
 use super::readings::Reading;
 #[cfg(feature = "sabotage")]
 use super::sabotage::Sabotage;
-use crate::deployment::{Layout, shape};
+use crate::deployment::{BuildId, Layout, shape};
 use crate::engine::{Machine, Stage};
 use crate::link::AnyState;
 use crate::system::StaticSystem;
@@ -51,6 +55,10 @@ pub(super) struct Part {
     /// Whether the last turn has ended before its work did.
     is_cut_short: bool,
     saves: Saves,
+    poison: Poison,
+    recovery: Recovery,
+    /// It has no states and no callees.
+    is_plain_function: bool,
     /// For how many more ticks no image is taken, because a state could not be encoded.
     pause_ticks: u32,
     is_leaving: bool,
@@ -77,11 +85,16 @@ impl Part {
             Callee::new(callee, channel, generation)
         };
         let callees = layout.callees(subsystem).map(callee).collect();
-        let ends = [instance, layout.caller(subsystem).map_or(GATEWAY, |caller| layout.path(caller))];
+        let outside = if image.upstream.lineage.1 == FEEDERS_SERIES { FEEDERS } else { GATEWAY };
+        let ends = [instance, layout.caller(subsystem).map_or(outside, |caller| layout.path(caller))];
+        let is_plain_function = layout.states(subsystem).chain(layout.callees(subsystem)).next().is_none();
         Ok(Self {
             upstream: Channel::new(schema, image.upstream, ends, &layout.outputs(subsystem), &layout.inputs(subsystem)),
             items: Items::new(&machine),
             stage: Stage::new(machine, subsystem, &layout.subsystems),
+            poison: Poison::default(),
+            recovery: Recovery::new(image.author, BuildId::of(schema), image.is_recovering),
+            is_plain_function,
             layout,
             subsystem,
             generation,
@@ -102,6 +115,9 @@ impl Part {
 
     /// Whether it has more [`work`](Self::work) even if no frame comes.
     pub(super) fn has_backlog(&self) -> bool {
+        if self.is_halted() {
+            return false;
+        }
         // After a restore, answers are here before their calls are made again.
         self.is_cut_short
             || self.callees.iter().any(Callee::has_answer)
@@ -119,6 +135,7 @@ impl Part {
             counts,
             queue_len: self.stage.len() + self.upstream.items_len(),
             mean_tick_seconds,
+            needed_build: self.needed_build(),
         }
     }
 
@@ -129,6 +146,8 @@ impl Part {
 
     pub(super) fn tick(&mut self) {
         self.saves.ticks += 1;
+        self.recovery.ticks = self.recovery.ticks.saturating_add(1);
+        self.poison.panic.iter_mut().for_each(|panic| panic.ticks = panic.ticks.saturating_add(1));
         self.pause_ticks = self.pause_ticks.saturating_sub(1);
         self.upstream.announce_release();
         self.callees.iter_mut().flat_map(Callee::callers_mut).for_each(Caller::tick);
@@ -136,9 +155,17 @@ impl Part {
 
     /// Works until there is nothing to do for the stage, or it is late. Returns the frames to send.
     pub(super) fn work(&mut self, is_late: impl Fn() -> bool) -> Outbox {
-        self.answer_opening();
-        self.turn(is_late);
-        self.answer_opening();
+        if !self.is_halted() {
+            self.keep_digests();
+            self.answer_opening();
+            self.careful_turn(is_late);
+            self.answer_opening();
+        }
+        self.review_replay();
+        if self.is_halted() {
+            self.outbox.clear();
+            return Outbox::new();
+        }
         if self.saves.every_ticks.is_none() {
             self.channels().for_each(|channel| channel.ledger.released = channel.ledger.read);
             self.saves.bytes = 0;
@@ -151,6 +178,7 @@ impl Part {
         self.upstream.flush(self.progress(), &mut self.outbox);
         for caller in self.callees.iter_mut().flat_map(Callee::callers_mut) {
             caller.channel.is_closing = self.upstream.is_caller_closing();
+            caller.channel.is_caller_recovering = self.recovery.is_recovering;
             caller.flush(&mut self.outbox);
         }
         self.bound_recording();

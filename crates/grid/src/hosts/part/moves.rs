@@ -45,14 +45,19 @@ impl Part {
     /// It must be [idle](Self::is_idle).
     pub(in crate::hosts) fn capture(&mut self) -> Result<Image, String> {
         let mut image = self.positions();
-        let kept = image.keep(self.stage.machine.system(), self.layout.states(self.subsystem), &self.states);
-        kept.map(|()| image).inspect_err(|_| self.pause_ticks = ENCODING_PAUSE_TICKS)
+        // The pause also follows a panic.
+        self.pause_ticks = ENCODING_PAUSE_TICKS;
+        image.keep(self.stage.machine.system(), self.layout.states(self.subsystem), &self.states)?;
+        self.pause_ticks = 0;
+        Ok(image)
     }
 
     /// Its image without the states.
     pub(in crate::hosts) fn positions(&mut self) -> Image {
         let mut image = Image::new(self.generation, self.shape);
         image.needs_storing = self.saves.is_required;
+        image.author = self.recovery.author.or((self.shape == self.own_shape).then_some(self.recovery.own_build));
+        image.is_recovering = self.recovery.is_recovering;
         image.upstream = self.upstream.sealed();
         image.downstream = self.channels().skip(1).map(|channel| (channel.theirs.clone(), channel.sealed())).collect();
         image

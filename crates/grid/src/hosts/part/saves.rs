@@ -9,7 +9,7 @@ use crate::hosts::messages::Lineage;
 
 /// After so many bytes of calls and answers a snapshot is due. At twice as many, no runs are admitted until it is
 /// stored.
-pub(super) const UNSAVED_BYTES_MAX: usize = 8 << 20;
+const UNSAVED_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Default)]
 pub(super) struct Saves {
@@ -41,7 +41,18 @@ impl Part {
         };
         let Ledger { read, released, .. } = self.upstream.ledger;
         let is_time = read > released && (ticks >= every || self.upstream.is_caller_closing());
-        self.pause_ticks == 0 && (is_uncovered || bytes > UNSAVED_BYTES_MAX || is_time)
+        self.pause_ticks == 0 && !self.is_spoiled() && (is_uncovered || bytes > UNSAVED_BYTES_MAX || is_time)
+    }
+
+    /// A build on trial can't store a snapshot. What it has to repeat was bounded the first time.
+    pub(super) fn is_far_ahead(&self) -> bool {
+        self.saves.bytes + self.saves.bytes_under_way > 2 * UNSAVED_BYTES_MAX && !self.recovery.is_on_trial()
+    }
+
+    /// Whether its caller waits until a snapshot is stored.
+    pub(in crate::hosts) fn waits_for_snapshot(&self) -> bool {
+        let keeps_out = self.saves.is_required && self.opening.is_some();
+        self.saves.every_ticks.is_some() && (keeps_out || self.is_far_ahead() || self.upstream.is_caller_closing())
     }
 
     /// The snapshot to store, if it is time for one.

@@ -4,7 +4,7 @@ use super::Part;
 use crate::hosts::callee::Callee;
 use crate::hosts::caller::Caller;
 use crate::hosts::channel::{FIRST_ITEM_MAX, Ledger};
-use crate::hosts::messages::{Body, Frame, Progress, Route};
+use crate::hosts::messages::{Body, FEEDERS, Frame, GATEWAY, Progress, Route, SessionId};
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
 
@@ -15,6 +15,11 @@ impl Part {
             return caller.receive(frame);
         }
         let (caller, session) = (Route { generation: frame.session.caller, node }, frame.session);
+        // There is no way back: a gateway would cut off the calls that the intake has promised to make.
+        if frame.from == FEEDERS && self.upstream.theirs == GATEWAY {
+            self.upstream.end_session();
+            (self.upstream.theirs, self.newest_session, self.opening) = (FEEDERS.into(), SessionId::default(), None);
+        }
         match frame.body {
             _ if frame.from != self.upstream.theirs || session < self.newest_session => {}
             Body::Open(open) if session > self.newest_session && open.oldest <= FIRST_ITEM_MAX => {
@@ -23,6 +28,7 @@ impl Part {
             }
             Body::Data(data) if self.upstream.is_in(session) && self.upstream.receive(&data) => {
                 self.upstream.drop_before(data.released);
+                self.upstream.is_caller_recovering = data.is_recovering;
             }
             _ => self.outbox.push(self.upstream.frame(&caller, session, Body::Lost)),
         }
@@ -33,7 +39,7 @@ impl Part {
         let is_saved = || read == released && !self.saves.is_required && self.callers().all(Caller::is_saved);
         Progress {
             read,
-            is_settled: self.is_idle() && self.callers().all(Caller::is_settled),
+            is_settled: self.is_idle() && self.poison.panic.is_none() && self.callers().all(Caller::is_settled),
             is_replaying: self.callers().any(Caller::is_replaying),
             is_saved: self.saves.every_ticks.is_some() && is_saved(),
         }
@@ -46,9 +52,12 @@ impl Part {
         }
         let is_ready = self.has_met_all() && (!self.saves.is_required || self.saves.every_ticks.is_none());
         let Some((caller, open)) = self.opening.take_if(|_| is_ready) else { return };
-        let opened = Body::Opened { progress: self.progress(), contacts: self.upstream.contacts() };
+        let (contacts, digest) = (self.upstream.contacts(), self.upstream.ledger.read_digest);
+        let opened = Body::Opened { progress: self.progress(), contacts, digest };
         self.outbox.push(self.upstream.frame(&caller, self.newest_session, opened));
         self.upstream.begin_session(self.newest_session, caller, open.read, &open.contacts);
+        self.upstream.expect(open.digest);
+        self.upstream.is_caller_recovering = open.is_recovering;
     }
 
     fn has_met_all(&self) -> bool {
@@ -65,7 +74,8 @@ impl Part {
         #[cfg(feature = "sabotage")]
         let is_sequel =
             is_sequel || (Sabotage::IgnoresLineage.is_on() && open.lineage != ours.lineage && ours.read > 0);
-        if is_sequel && self.shape == self.own_shape {
+        let is_same_build = self.shape == self.own_shape && !self.recovery.is_foreign();
+        if is_sequel && (is_same_build || self.recovery.is_recovering) {
             return true;
         }
         // Until then a callee may seem to be ahead, though it only waits for calls that we still have.
@@ -74,10 +84,13 @@ impl Part {
         }
         if !is_sequel {
             self.upstream.restart(open.lineage, open.oldest);
+            self.upstream.digest_from(open.read);
         }
         self.shape = self.own_shape;
+        (self.recovery.author, self.recovery.is_recovering) = (Some(self.recovery.own_build), false);
         self.saves.require();
         self.callees.iter_mut().for_each(Callee::give_up_replay);
+        self.keep_digests();
         true
     }
 }

@@ -1,8 +1,7 @@
 //! One turn of work, and how many runs it admits.
 
 use super::Part;
-use super::saves::UNSAVED_BYTES_MAX;
-use crate::hosts::items::error_at;
+use crate::hosts::items::{LENGTH_BYTES, error_at};
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
 use crate::schema::UNHANDLED;
@@ -25,7 +24,10 @@ impl Part {
             if !self.upstream.has_item() {
                 break;
             }
-            bytes += self.upstream.read(&self.items, &mut self.stage.machine, &mut signals);
+            bytes += self.upstream.read_with(|call, contacts| {
+                self.poison.calls.extend_from_slice(call);
+                self.items.read(&mut self.stage.machine, contacts, &call[LENGTH_BYTES..], &mut signals);
+            });
             let problem = "a signal has come for an input that this build does not have";
             let unknown = || error_at(&mut self.stage.machine, UNHANDLED as u32, problem.into());
             let signal = signals.drain(..).next().unwrap_or_else(unknown);
@@ -44,6 +46,7 @@ impl Part {
         }
         let before = self.stage.len();
         self.stage.take_finished(|machine, outputs| bytes += self.upstream.write(&self.items, machine, outputs));
+        self.forget_finished(before - self.stage.len(), bytes);
         if let finished @ 1.. = before - self.stage.len() {
             // It grows only while it is used, or the first burst after a quiet time would be let in at once.
             let grown = (self.runs_max + finished).min(2 * before).max(self.runs_max);
@@ -58,9 +61,8 @@ impl Part {
 
     /// How many more runs it admits now.
     pub(super) fn room(&self) -> usize {
-        let is_far_ahead = self.saves.bytes + self.saves.bytes_under_way > 2 * UNSAVED_BYTES_MAX;
-        let is_held = self.is_leaving || self.is_snapshot_due() || is_far_ahead;
+        let is_held = self.is_leaving || self.is_snapshot_due() || self.is_far_ahead() || self.poison.panic.is_some();
         let has_room = self.upstream.has_room() && self.callers().all(|caller| caller.channel.has_room());
-        if has_room && !is_held { self.runs_max.saturating_sub(self.stage.len()) } else { 0 }
+        if has_room && !is_held { self.runs_max.saturating_sub(self.stage.len()).min(self.replay_room()) } else { 0 }
     }
 }

@@ -4,6 +4,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+use crate::flow::panic_text;
+
 /// Runs `work` on a thread of its own. A runtime with a single thread may be a simulation, so there it runs in place.
 pub(super) async fn unblock<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, String> + Send + 'static,
@@ -16,8 +18,6 @@ pub(super) async fn unblock<T: Send + 'static>(
 
 /// Turns a panic into an error.
 pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
-    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
-        Err(format!("encoding or decoding a state has panicked: {}", text.unwrap_or("no message")))
-    })
+    catch_unwind(AssertUnwindSafe(work))
+        .unwrap_or_else(|panic| Err(format!("encoding or decoding a state has panicked: {}", panic_text(&*panic))))
 }

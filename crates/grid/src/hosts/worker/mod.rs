@@ -2,35 +2,36 @@
 
 mod blocking;
 mod handover;
+mod health;
 mod takeover;
 
 use std::future::ready;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, OptionFuture};
-use quorate_actor::persistence::PersistenceError;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
-use tracing::{error, warn};
+use tracing::{error, info};
 
+use self::blocking::guarded;
 pub(super) use self::handover::Demand;
 use self::handover::Handover;
 use super::messages::Order;
 use super::part::Part;
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
+use super::retry::{FAILURE_PAUSE, Retry};
 use super::snapshots::Snapshots;
+use super::troubles::Problem;
+use crate::deployment::TroubleKind;
 use crate::engine::TURN;
-
-/// The pause before a subsystem that has failed is started again, and before a journal is tried again.
-const FAILURE_PAUSE: Duration = Duration::from_secs(1);
+use crate::flow::panic_text;
 
 /// How often a start tries to read its snapshot. The coordinator can't place its subsystem anew until it gives up.
 const LOAD_TRIES_MAX: usize = 5;
 
-type Saving = BoxFuture<'static, Result<(), String>>;
+type Saving = BoxFuture<'static, Result<(), Problem>>;
 
 pub(super) struct Worker {
     post: Arc<Post>,
@@ -40,6 +41,8 @@ pub(super) struct Worker {
     order: Order,
     inbox: Inbox,
     snapshots: Option<Snapshots>,
+    /// For how many ticks in a row its part has been sound.
+    sound_ticks: u32,
     /// The version of the messages of the host that the subsystem comes from.
     source_wire: u32,
     handover: Handover,
@@ -66,6 +69,7 @@ impl Worker {
             order,
             inbox: post.inbox(name, generation),
             snapshots,
+            sound_ticks: 0,
             source_wire,
             handover: Handover::default(),
             fate: Arc::default(),
@@ -73,25 +77,32 @@ impl Worker {
     }
 
     /// Ends only after a failure. The host then starts the subsystem again.
-    pub(super) async fn run(self) {
+    pub(super) async fn run(mut self) {
         let problem = match AssertUnwindSafe(self.start_and_serve()).catch_unwind().await {
-            Ok(Ok(())) => return sleep(FAILURE_PAUSE).await,
+            // The host has to see why a move has failed before it sees this task end.
+            Ok(Ok(())) if self.fate.failed_move.get().is_some() => return sleep(FAILURE_PAUSE).await,
+            Ok(Ok(())) => return,
             Ok(Err(problem)) => problem,
-            Err(_) => "a link has panicked".into(),
+            Err(panic) => Problem::new(TroubleKind::Poison, format!("it has panicked: {}", panic_text(&*panic))),
         };
-        error!("the subsystem has failed, and will be started again: {problem}");
+        error!(problem = ?problem.message, "the subsystem has failed, and will be started again");
+        self.report_failure(&problem);
+        drop(self);
         sleep(FAILURE_PAUSE).await;
     }
 
-    async fn start_and_serve(mut self) -> Result<(), String> {
+    async fn start_and_serve(&mut self) -> Result<(), Problem> {
         let part = match self.start().await {
-            Err(problem) if self.order.from.as_ref().is_some_and(|from| from.node != self.order.to.node) => {
+            Err(Problem { message: problem, .. }) if self.is_moving() => {
                 error!("the subsystem can't move here, and stays where it was: {problem}");
                 self.fate.failed_move.get_or_init(|| problem);
                 return Ok(());
             }
             part => part?,
         };
+        self.post.troubles.clear(&self.name, TroubleKind::State);
+        // The coordinator must know which build it needs before it may move it.
+        self.inbox.report(part.reading());
         self.post.register_here(&self.name, self.order.to.generation);
         self.serve(part).await
     }
@@ -100,18 +111,18 @@ impl Worker {
         self.snapshots.clone().ok_or_else(|| "the descriptor asks for snapshots, but this host has no journal".into())
     }
 
-    async fn serve(&mut self, mut part: Part) -> Result<(), String> {
+    async fn serve(&mut self, mut part: Part) -> Result<(), Problem> {
         let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
         let mut saving = None::<Saving>;
         guidance.mark_changed();
         while !self.handover.has_stopped {
             tokio::select! {
                 biased;
-                changed = guidance.changed() => {
-                    changed.map_err(|error| error.to_string())?;
+                Ok(()) = guidance.changed() => {
                     let guidance = guidance.borrow();
                     let place_of = |path: &str| guidance.descriptor.as_ref()?.place_of(path);
                     part.configure(&guidance.routers, place_of, guidance.snapshot_every_ticks());
+                    part.follow(&guidance);
                 }
                 Some(outcome) = OptionFuture::from(saving.as_mut()) => {
                     saving = None;
@@ -119,7 +130,7 @@ impl Worker {
                 }
                 _ = ticks.tick() => {
                     part.tick();
-                    self.inbox.report(part.reading());
+                    self.check_health(&part)?;
                 }
                 _ = self.inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
                 () = ready(()), if part.has_backlog() => {}
@@ -132,15 +143,16 @@ impl Worker {
             }
             self.work(&mut part).await;
             // If this fails, the part is the only copy of its states, and so it must not end.
-            match part.take_snapshot().and_then(|image| image.map(|image| self.store(image)).transpose()) {
-                Ok(None) => {}
-                Ok(started) => {
-                    saving = started;
-                    self.work(&mut part).await;
-                }
-                Err(problem) => error!("can't take a snapshot; if that lasts, signals will wait: {problem}"),
+            if let Some(image) = guarded(|| part.take_snapshot()).transpose() {
+                saving = self.encoded(image.and_then(|image| self.store(image)));
+                self.work(&mut part).await;
             }
-            self.meet_demand(&mut part);
+            if self.handover.demand.is_some() && part.is_spoiled() {
+                info!("the subsystem moves without its image");
+                return Ok(());
+            } else if !part.should_stay() {
+                self.meet_demand(&mut part);
+            }
         }
         self.hand_over(part).await;
         Ok(())
@@ -157,23 +169,10 @@ impl Worker {
     }
 
     fn store(&self, image: Vec<u8>) -> Result<Saving, String> {
-        let snapshots = self.snapshots()?;
-        Ok(Box::pin(async move { patiently(usize::MAX, || snapshots.save(&image)).await }))
+        let (snapshots, post, name) = (self.snapshots()?, self.post.clone(), self.name.clone());
+        Ok(Box::pin(async move {
+            let retry = Retry { troubles: &post.troubles, name: &name, tries_max: usize::MAX, holds_up: false };
+            retry.call(|| snapshots.save(&image)).await
+        }))
     }
-}
-
-/// Tries until the journal answers, unless it refuses.
-async fn patiently<T, F>(tries_max: usize, call: impl Fn() -> F) -> Result<T, String>
-where
-    F: Future<Output = Result<T, PersistenceError>>,
-{
-    for _ in 1..tries_max {
-        match call().await {
-            // A write whose answer was lost can arrive late, and then the next one is in conflict.
-            Err(error @ (PersistenceError::Storage(_) | PersistenceError::Conflict { .. })) => warn!("{error}"),
-            outcome => return outcome.map_err(|error| error.to_string()),
-        }
-        sleep(FAILURE_PAUSE).await;
-    }
-    call().await.map_err(|error| error.to_string())
 }

@@ -11,22 +11,24 @@ use tracing::info;
 
 use super::blocking::unblock;
 use super::handover::Demand;
-use super::{LOAD_TRIES_MAX, Worker, patiently};
+use super::{LOAD_TRIES_MAX, Worker};
 use crate::codec::from_message_pack;
 use crate::hosts::image::Image;
 use crate::hosts::messages::{Page, Route, ToHost};
 use crate::hosts::part::Part;
 use crate::hosts::post::{Letter, TICK};
+use crate::hosts::retry::Retry;
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
 use crate::hosts::transfer::{Content, Recording, Request, Response, Want};
+use crate::hosts::troubles::Problem;
 
 /// A move fails if the old host or the journal is silent for this long. A dead host is usually evicted sooner.
 const SILENCE_MAX: Duration = Duration::from_secs(15);
 
 impl Worker {
     /// Makes its part from the start before it or from a snapshot, whichever is newer.
-    pub(super) async fn start(&self) -> Result<Part, String> {
+    pub(super) async fn start(&self) -> Result<Part, Problem> {
         let (mut moved, mut stored) = (None, None);
         if let Some(from) = &self.order.from {
             self.check_journal(from).await?;
@@ -34,12 +36,26 @@ impl Worker {
         }
         if self.has_snapshots() {
             let (snapshots, known) = (self.snapshots()?, moved.as_ref().map(|image| image.generation));
-            stored = patiently(LOAD_TRIES_MAX, || snapshots.load_after(known)).await?;
+            stored = self.retry().call(|| snapshots.load_after(known)).await?;
         }
         let stored = stored.as_deref().map(Image::decode).transpose();
         let image = Image::newest(moved, stored.map_err(|problem| format!("can't read its snapshot: {problem}"))?);
         info!(has_image = image.is_some(), "the subsystem starts");
-        self.part(|| Ok(image)).await
+        Ok(self.part(|| Ok(image)).await?)
+    }
+
+    fn retry(&self) -> Retry<'_> {
+        Retry {
+            troubles: &self.post.troubles,
+            name: &self.name,
+            tries_max: LOAD_TRIES_MAX,
+            holds_up: !self.is_moving(),
+        }
+    }
+
+    /// Whether it takes over from a different host, where the subsystem goes on if that fails.
+    pub(super) fn is_moving(&self) -> bool {
+        self.order.from.as_ref().is_some_and(|from| from.node != self.order.to.node)
     }
 
     fn has_snapshots(&self) -> bool {
@@ -47,11 +63,11 @@ impl Worker {
     }
 
     /// The old start must not stop for one that can't reach the journal.
-    async fn check_journal(&self, from: &Route) -> Result<(), String> {
+    async fn check_journal(&self, from: &Route) -> Result<(), Problem> {
         if self.has_snapshots() {
             let snapshots = self.snapshots()?;
-            let peek = patiently(LOAD_TRIES_MAX, || snapshots.peek(from.generation));
-            timeout(SILENCE_MAX, peek).await.map_err(|_| "the journal does not answer")??;
+            let peek = self.retry().call(|| snapshots.peek(from.generation));
+            timeout(SILENCE_MAX, peek).await.map_err(|_| "the journal does not answer".to_owned())??;
         }
         Ok(())
     }

@@ -1,0 +1,158 @@
+//! Links that survive a panic: the signal becomes an error, and the link's state is as it was.
+//!
+//! Copying a state for each signal would be too slow. So there is an older copy, and a log of the signals since then.
+//! After a panic the state is set to the copy, and the log is run again. A clone of a `HashMap` keeps its order.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Mutex};
+
+use tokio::time::Instant;
+
+use super::Stage;
+use crate::engine::Machine;
+use crate::flow::panic_text;
+use crate::link::{AnyState, Link, Turn};
+use crate::lock;
+use crate::schema::UNHANDLED;
+use crate::slots::{AnySlots, Owner, Signal, Slots};
+use crate::system::StaticSystem;
+use crate::value::Error;
+
+/// How much time for copying a state each signal may cost. It sets the length of the log, within the two bounds.
+const COPY_NANOS_PER_SIGNAL: u128 = 50;
+const LOG_LEN_MIN: u128 = 16;
+const LOG_LEN_MAX: u128 = 1 << 20;
+
+/// How much of a signal its error quotes.
+const QUOTE_BYTES_MAX: usize = 1 << 20;
+
+/// What the guarded links of one machine share.
+pub(super) struct Guard {
+    system: StaticSystem,
+    slots: Vec<Arc<dyn AnySlots>>,
+    /// The plain ones.
+    links: Vec<Box<dyn Link>>,
+    /// By state.
+    undos: Vec<Undo>,
+    /// How many signals were set aside, and the error of the last until it is taken.
+    count: u64,
+    last: Option<Error>,
+}
+
+struct Undo {
+    state: AnyState,
+    /// The state before the log. It is stale while the log is empty.
+    copy: Option<AnyState>,
+    /// Each link that has fired, with a clone of its signal.
+    log: Vec<(usize, Signal)>,
+    log_len_max: usize,
+}
+
+struct Guarded(Arc<Mutex<Guard>>, usize);
+
+impl Link for Guarded {
+    fn fire(&self, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>) {
+        lock(&self.0).fire(self.1, owner, slot, turn, next);
+    }
+}
+
+impl Guard {
+    fn fire(&mut self, link: usize, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>) {
+        let crate::schema::Link { from, state, .. } = self.system.schema().links[link];
+        if let Some(state) = state {
+            self.prepare(state, owner);
+        }
+        let (kept, before) =
+            (self.system.0.code.codecs.signal_cloners[from](&self.slots[from], owner, slot), next.len());
+        match (catch_unwind(AssertUnwindSafe(|| self.links[link].fire(owner, slot, turn, next))), state) {
+            (Ok(()), Some(state)) => return self.undos[state].log.push((link, kept)),
+            (Ok(()), None) => {}
+            (Err(panic), _) => {
+                discard(&self.slots, owner, next.drain(before..));
+                if let Some(state) = state {
+                    self.undo(state, owner);
+                }
+                next.push(self.set_aside(owner, kept, panic_text(&*panic)));
+            }
+        }
+        discard(&self.slots, owner, [kept]);
+    }
+
+    /// Makes sure that the copy and the log lead to the state as it is now.
+    fn prepare(&mut self, state: usize, owner: &mut Owner) {
+        let (undo, code) = (&mut self.undos[state], &self.system.0.code);
+        if !(1..undo.log_len_max).contains(&undo.log.len()) {
+            discard(&self.slots, owner, undo.log.drain(..).map(|(_, signal)| signal));
+            let start = Instant::now();
+            code.codecs.state_copiers[state](&undo.state, undo.copy.get_or_insert_with(&code.states[state]));
+            let affordable = start.elapsed().as_nanos() / COPY_NANOS_PER_SIGNAL;
+            undo.log_len_max = affordable.clamp(LOG_LEN_MIN, LOG_LEN_MAX) as usize;
+        }
+    }
+
+    fn undo(&mut self, state: usize, owner: &mut Owner) {
+        let (undo, built, mut made) = (&mut self.undos[state], &self.system.0, Vec::new());
+        built.code.codecs.state_copiers[state](undo.copy.as_ref().expect("it was prepared"), &undo.state);
+        for (link, signal) in undo.log.drain(..) {
+            // What it makes can't borrow the state, so that need not be taken.
+            self.links[link].fire(owner, signal.slot, Turn { is_last: true, signals_max: 0 }, &mut made);
+            discard(&self.slots, owner, made.drain(..));
+        }
+    }
+
+    fn set_aside(&mut self, owner: &mut Owner, Signal { contact, slot }: Signal, panic: &str) -> Signal {
+        let value = self.slots[contact as usize].show(owner, slot);
+        let value = &value[..value.floor_char_boundary(QUOTE_BYTES_MAX)];
+        let path = self.system.schema().contacts[contact as usize].path.clone();
+        let error = Error { path, message: format!("set aside after a panic: {panic}; the signal is {value}") };
+        (self.count, self.last) = (self.count + 1, Some(error.clone()));
+        Slots::of(&self.slots[UNHANDLED]).put(owner, error)
+    }
+}
+
+fn discard(slots: &[Arc<dyn AnySlots>], owner: &mut Owner, signals: impl IntoIterator<Item = Signal>) {
+    signals.into_iter().for_each(|signal| slots[signal.contact as usize].discard(owner, signal.slot));
+}
+
+impl Stage {
+    /// From now on, a signal that panics is set aside. `states` are those of its machine.
+    pub(crate) fn guard(&mut self, states: &[AnyState]) {
+        if self.guard.is_none() {
+            let Machine { system, slots, links, .. } = &mut self.machine;
+            let undo = |state| Undo { state, copy: None, log: Vec::new(), log_len_max: 0 };
+            let (undos, len) = (states.iter().cloned().map(undo).collect(), links.len());
+            let (system, slots, plain) = (system.clone(), slots.clone(), std::mem::take(links));
+            let guard = Arc::new(Mutex::new(Guard { system, slots, links: plain, undos, count: 0, last: None }));
+            links.extend((0..len).map(|link| Box::new(Guarded(guard.clone(), link)) as Box<dyn Link>));
+            self.guard = Some(guard);
+        }
+    }
+
+    /// From now on, a panic unwinds out of [`work`](Self::work).
+    pub(crate) fn unguard(&mut self) {
+        self.forget_undo();
+        if let Some(guard) = self.guard.take() {
+            self.machine.links = std::mem::take(&mut lock(&guard).links);
+        }
+    }
+
+    /// Frees the logs. Each state is copied anew before its next signal.
+    pub(crate) fn forget_undo(&mut self) {
+        if let Some(Guard { slots, undos, .. }) = self.guard.as_deref().map(lock).as_deref_mut() {
+            let logged = undos.iter_mut().flat_map(|undo| undo.log.drain(..));
+            discard(slots, &mut self.machine.owner, logged.map(|(_, signal)| signal));
+        }
+    }
+
+    /// How many signals were set aside, and the error of the last. `None` if none was since the last call.
+    pub(crate) fn take_set_aside(&self) -> Option<(u64, Error)> {
+        let mut guard = lock(self.guard.as_ref()?);
+        Some((guard.count, guard.last.take()?))
+    }
+
+    /// After a panic in [`work`](Self::work), drops the run that has panicked and all after it. Those before it can
+    /// still finish: it has touched nothing that they need. Returns false if no run has panicked.
+    pub(crate) fn cut_at_panic(&mut self) -> bool {
+        self.advancing.take().map(|position| self.runs.truncate(position)).is_some()
+    }
+}

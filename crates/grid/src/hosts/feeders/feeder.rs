@@ -1,0 +1,251 @@
+//! The two ends of a feeder, as a program uses them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::iter::once;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use bytes::Bytes;
+use tokio::sync::watch;
+
+use super::requests::{Action, BATCH_BYTES_MAX, Holder, POSITION_BYTES_MAX, Parcel, Response};
+use super::session::Session;
+use crate::engine::Machine;
+use crate::flow::Failed;
+use crate::hosts::Host;
+use crate::hosts::items::Items;
+use crate::schema::ROOT;
+use crate::signals::{FOREIGN_PORT, Signals};
+
+/// The longest name. It is logged with each batch.
+const NAME_BYTES_MAX: usize = 256;
+
+/// How many feeders this process has opened.
+static OPENED: AtomicU64 = AtomicU64::new(0);
+
+/// Sends batches of signals, each with the position that its source has reached. See [`Host::feeder`].
+pub struct Feeder {
+    end: End,
+    /// The number of the last batch that is stored.
+    batches: watch::Sender<u64>,
+    position: Option<Bytes>,
+    /// Whether the next batch may or may not be stored.
+    is_in_doubt: bool,
+}
+
+/// Receives the outputs that the signals of one [`Feeder`] have caused, in order.
+pub struct Deliveries {
+    end: End,
+    batches: watch::Receiver<u64>,
+    next: u64,
+}
+
+/// Some outputs. Until they are [acknowledged](Deliveries::acknowledge), the next feeder of that name gets them again,
+/// under the same number.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Delivery {
+    /// Counts the deliveries to this name from 1, through all restarts.
+    pub number: u64,
+    /// The outputs, and the errors that no system has handled.
+    pub signals: Signals,
+}
+
+struct End {
+    session: Session,
+    /// It runs no link, and only holds values.
+    machine: Machine,
+    items: Items,
+}
+
+impl Host {
+    /// Opens the feeder with this name. Each signal that it has sent is handled exactly once, and each output is kept
+    /// until it is acknowledged, whichever processes die. The descriptor must have snapshots.
+    ///
+    /// Up to 1,024 names can feed one deployment, from any hosts. Their batches are run in the order in which they arrive.
+    /// Opening a name again fails its last holder. Once a deployment has had a feeder, it can't be [opened](Self::open).
+    ///
+    /// ```no_run
+    /// # use quorate_grid::{Port, Signals, flow::Failed, hosts::Host};
+    /// # async fn feed(host: Host, orders: Vec<u64>, input: Port<u64>) -> Result<(), Box<dyn std::error::Error>> {
+    /// let (mut feeder, mut deliveries) = host.feeder("orders").await?;
+    /// let mut done: usize = str::from_utf8(feeder.position().unwrap_or(b"0"))?.parse()?;
+    /// let send = async move {
+    ///     for batch in orders[done..].chunks(1_000) {
+    ///         done += batch.len();
+    ///         feeder.send(Signals::of(input, batch.to_vec()), done.to_string()).await?;
+    ///     }
+    ///     Ok::<_, Failed>(())
+    /// };
+    /// let receive = async {
+    ///     while let Some(delivery) = deliveries.recv().await? {
+    ///         println!("{}: {:?}", delivery.number, delivery.signals);
+    ///         deliveries.acknowledge(delivery.number).await?;
+    ///     }
+    ///     Ok(())
+    /// };
+    /// tokio::try_join!(send, receive)?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// To write each output exactly once, store the delivery's number in the same transaction, and acknowledge the
+    /// stored number after opening.
+    ///
+    /// # Errors
+    /// If the name does not have 1 to 256 bytes. Like all methods of a feeder, it also fails if the descriptor has no
+    /// snapshots, this host has stopped, or it has to wait while a subsystem is [stuck](Self::troubles).
+    pub async fn feeder(&self, name: &str) -> Result<(Feeder, Deliveries), Failed> {
+        let holder = Holder { term: 1, id: format!("{}/{}", self.membership.me().id, OPENED.fetch_add(1, Relaxed)) };
+        let mut session = Session { post: self.post.clone(), name: name.to_owned(), holder };
+        if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
+            return Err(session.failed(&format!("a name must have 1 to {NAME_BYTES_MAX} bytes")));
+        }
+        let (batches, position) = loop {
+            match session.ask(Action::Join).await? {
+                Response::Joined { batches, position } => break (watch::Sender::new(batches), position),
+                Response::Replaced(term) => session.holder.term = term + 1,
+                other => return Err(session.refusal(other)),
+            }
+        };
+        let deliveries = Deliveries { end: End::new(session.clone()), batches: batches.subscribe(), next: 1 };
+        Ok((Feeder { end: End::new(session), batches, position, is_in_doubt: false }, deliveries))
+    }
+}
+
+impl Feeder {
+    /// The position of the last batch that is stored under this name. Resume the source there.
+    pub fn position(&self) -> Option<&[u8]> {
+        self.position.as_deref()
+    }
+
+    /// Stores a batch and the position after it in the journal: both or neither. The batch may be empty.
+    ///
+    /// Each call waits for a write, so send many signals at a time. It also waits while 16 MiB of this feeder's inputs
+    /// and outputs are under way or unacknowledged, so receive meanwhile.
+    ///
+    /// # Errors
+    /// If the signals have more than 16 MiB or the position more than 64 KiB; then nothing has changed. After any other
+    /// error, or if it is cancelled, the batch may be stored. Further calls then fail: open the feeder again, and go on
+    /// from its [position](Self::position).
+    ///
+    /// # Panics
+    /// If a port is not an input of this system.
+    pub async fn send(&mut self, signals: Signals, position: impl Into<Vec<u8>>) -> Result<(), Failed> {
+        let (calls, position, session) = (self.end.encode(signals), Bytes::from(position.into()), &self.end.session);
+        if self.is_in_doubt {
+            return Err(session.failed("its last batch may or may not be stored; open it again"));
+        }
+        for (what, bytes, max) in
+            [("batch", &calls.bytes, BATCH_BYTES_MAX), ("position", &position, POSITION_BYTES_MAX)]
+        {
+            if bytes.len() > max {
+                return Err(session.failed(&format!("the {what} has {} bytes, and the limit is {max}", bytes.len())));
+            }
+        }
+        self.is_in_doubt = true;
+        let (number, mut offset) = (*self.batches.borrow() + 1, 0);
+        loop {
+            let piece = calls.piece(number, offset);
+            offset += piece.part.bytes.len();
+            match session.ask(Action::Send { piece, position: position.clone() }).await? {
+                Response::Done if offset == calls.bytes.len() => break,
+                Response::Done => {}
+                Response::StartOver => offset = 0,
+                other => return Err(session.refusal(other)),
+            }
+        }
+        self.batches.send_replace(number);
+        (self.position, self.is_in_doubt) = (Some(position), false);
+        Ok(())
+    }
+}
+
+impl Deliveries {
+    /// The next outputs. `None` once the [`Feeder`] is dropped and all have come. If it is cancelled, none is lost.
+    ///
+    /// # Errors
+    /// If the name was opened again, and as for [`Host::feeder`]. While a subsystem is stuck, call it again to wait on.
+    pub async fn recv(&mut self) -> Result<Option<Delivery>, Failed> {
+        let mut bytes = Vec::new();
+        loop {
+            let last_batch = self.batches.has_changed().is_err().then(|| *self.batches.borrow());
+            let response = tokio::select! {
+                biased;
+                it = self.end.session.ask(Action::Receive { number: self.next, offset: bytes.len(), last_batch }) => it?,
+                _ = self.batches.wait_for(|_| false), if last_batch.is_none() => continue,
+            };
+            match response {
+                // Those before it were acknowledged.
+                Response::Piece(piece) if piece.number != self.next => (self.next, bytes) = (piece.number, Vec::new()),
+                Response::Piece(piece) => {
+                    bytes.extend_from_slice(&piece.part.bytes);
+                    if piece.is_last {
+                        self.next += 1;
+                        return Ok(Some(Delivery {
+                            number: piece.number,
+                            signals: self.end.decode(&piece.part.paths, &bytes),
+                        }));
+                    }
+                }
+                Response::Drained => return Ok(None),
+                other => return Err(self.end.session.refusal(other)),
+            }
+        }
+    }
+
+    /// Stores that the deliveries up to this number are no longer needed. None of them comes again.
+    ///
+    /// # Errors
+    /// If there has been no such delivery yet, and as for [`recv`](Self::recv).
+    pub async fn acknowledge(&mut self, number: u64) -> Result<(), Failed> {
+        match self.end.session.ask(Action::Acknowledge(number)).await? {
+            Response::Done => self.next = self.next.max(number + 1),
+            other => return Err(self.end.session.refusal(other)),
+        }
+        Ok(())
+    }
+}
+
+impl End {
+    fn new(session: Session) -> Self {
+        let machine = Machine::new(&session.post.system, &session.post.system.initial_states());
+        Self { items: Items::new(&machine), machine, session }
+    }
+
+    fn encode(&mut self, signals: Signals) -> Parcel {
+        assert!(self.machine.system().takes(&signals), "{FOREIGN_PORT}");
+        let (layout, mut bytes) = (&self.session.post.layout, Vec::new());
+        let inputs = layout.inputs(ROOT);
+        let numbers = BTreeMap::from_iter(inputs.iter().map(|input| *input as u32).zip(0..));
+        for (contact, count) in self.machine.load(signals) {
+            for _ in 0..count {
+                let signal = self.machine.admit(contact);
+                self.items.write(&mut self.machine, &numbers, once(signal), &mut bytes);
+            }
+        }
+        Parcel {
+            paths: inputs.iter().map(|it| layout.schema().contacts[*it].path.clone()).collect(),
+            bytes: bytes.into(),
+        }
+    }
+
+    fn decode(&mut self, paths: &[String], bytes: &[u8]) -> Signals {
+        let (schema, mut made, mut outputs) = (self.session.post.layout.schema(), Vec::new(), Signals::new());
+        let contacts = Vec::from_iter(paths.iter().map(|path| schema.contact(path).map(|it| it as u32)));
+        self.items.read(&mut self.machine, &contacts, bytes, &mut made);
+        made.into_iter().for_each(|signal| self.machine.gather(signal, &mut outputs));
+        self.machine.unload(outputs)
+    }
+}
+
+impl fmt::Debug for Feeder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Feeder").field(&self.end.session.name).finish()
+    }
+}
+
+impl fmt::Debug for Deliveries {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Deliveries").field(&self.end.session.name).finish()
+    }
+}

@@ -1,0 +1,246 @@
+//! One start of the intake. It works in rounds: it takes answers and requests, logs what has come of them, and only
+//! then replies and calls.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::mem;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_actor::persistence::Journal;
+use quorate_actor::{Epoch, Reply};
+use tokio::sync::mpsc;
+
+use super::REQUESTS_MAX;
+use super::accounts::{Account, Accounts, Event};
+use super::log::Log;
+use super::requests::{Action, BATCH_BYTES_MAX, Holder, Parcel, Piece, Request, Response, ToIntake};
+use crate::deployment::TroubleKind;
+use crate::hosts::caller::Caller;
+use crate::hosts::channel::{Channel, Ledger, Outbox};
+use crate::hosts::items::{LENGTH_BYTES, each_item};
+use crate::hosts::messages::{FEEDERS, FEEDERS_SERIES, Generation};
+use crate::hosts::post::{LETTERS_MAX, Letter, Post, ticks};
+use crate::hosts::retry::{OUTAGE_MAX, Retry};
+#[cfg(feature = "sabotage")]
+use crate::hosts::sabotage::Sabotage;
+use crate::hosts::troubles::Problem;
+use crate::schema::ROOT;
+
+/// How many names a deployment may ever have. Each is part of every checkpoint.
+const FEEDERS_MAX: usize = 1_024;
+
+/// A feeder's next batch waits while so many of its bytes are unanswered or unacknowledged.
+const FEEDER_BYTES_MAX: usize = 16 << 20;
+
+/// No answers are taken while so many bytes are unacknowledged in all. Small inputs can have large outputs.
+const UNACKNOWLEDGED_BYTES_MAX: usize = 128 << 20;
+
+pub(super) struct Intake<'a> {
+    post: &'a Post,
+    generation: Generation,
+    accounts: Accounts,
+    caller: Caller,
+    /// Those that the accounts have, and the log does not.
+    events: Vec<Event>,
+    /// The requests that can't be answered yet: for each feeder, one that sends and one that receives.
+    waiting: Vec<(Request, Reply<Response>)>,
+    /// By feeder, the first pieces of its next batch.
+    partial: BTreeMap<String, Vec<u8>>,
+    /// Whether this round takes batches. It takes those of all feeders or none, so that none is starved.
+    has_room: bool,
+}
+
+impl<'a> Intake<'a> {
+    pub(super) async fn run(
+        post: &'a Arc<Post>,
+        journal: &Arc<dyn Journal>,
+        generation: Generation,
+        requests: &mut mpsc::Receiver<ToIntake>,
+    ) -> Result<Infallible, Problem> {
+        let retry = Retry { troubles: &post.troubles, name: FEEDERS, tries_max: usize::MAX, holds_up: true };
+        let (stream, Generation { view, serial }) =
+            (format!("$grid/{}/{FEEDERS}", post.layout.schema().name), generation);
+        let mut log = Log::new(&**journal, stream, Epoch { view, serial }, retry);
+        let (mut intake, mut inbox) = (Self::new(post, generation, log.load().await?), post.inbox(FEEDERS, generation));
+        let (mut ticks, mut letters, mut asked) = (ticks(), Vec::new(), Vec::new());
+        loop {
+            tokio::select! {
+                biased;
+                _ = ticks.tick(), if intake.accounts.lineage.is_some() => intake.caller.tick(),
+                1.. = requests.recv_many(&mut asked, REQUESTS_MAX) => {}
+                _ = inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
+            }
+            letters.extend((0..LETTERS_MAX).map_while(|_| inbox.letters.try_recv().ok()));
+            for letter in letters.drain(..) {
+                if let Letter::Frame(_, frame) = letter {
+                    intake.caller.receive(frame);
+                }
+            }
+            post.send(intake.flush()).await;
+            let (responses, events) = (intake.round(asked.drain(..)), mem::take(&mut intake.events));
+            #[cfg(feature = "sabotage")]
+            let events = Vec::from_iter(
+                events.into_iter().filter(|it| !Sabotage::SkipsLog.is_on() || matches!(it, Event::Joined { .. })),
+            );
+            if !events.is_empty() {
+                log.store(&events, &intake.accounts).await?;
+            }
+            responses.into_iter().for_each(|(reply, response)| reply.send(response));
+            post.send(intake.flush()).await;
+        }
+    }
+
+    fn new(post: &'a Post, generation: Generation, accounts: Accounts) -> Self {
+        let mut ledger = Ledger::new(accounts.lineage.unwrap_or((generation, FEEDERS_SERIES)));
+        ledger.oldest = accounts.batches.front().map_or(accounts.calls, |batch| batch.first);
+        (ledger.written, ledger.read, ledger.read_digest) = (ledger.oldest, accounts.answers, accounts.digest);
+        let (layout, ends) = (&post.layout, [FEEDERS, post.layout.path(ROOT)]);
+        let mut channel = Channel::new(layout.schema(), ledger, ends, &layout.inputs(ROOT), &layout.outputs(ROOT));
+        accounts.batches.iter().for_each(|batch| write_calls(&mut channel, &batch.calls));
+        let (caller, (events, waiting, partial)) = (Caller::new(channel, generation), Default::default());
+        Self { post, generation, accounts, caller, events, waiting, partial, has_room: false }
+    }
+
+    /// All events must be logged. Until a feeder has joined, it leaves the outermost system to gateways.
+    fn flush(&mut self) -> Outbox {
+        let mut outbox = Outbox::new();
+        if self.accounts.lineage.is_some() {
+            self.post.register_here(FEEDERS, self.generation);
+            self.caller.route(self.post.guidance.borrow().routers.get(&self.caller.channel.theirs));
+            let is_closing = |(it, _): &(Request, _)| matches!(it.action, Action::Receive { last_batch: Some(_), .. });
+            self.caller.channel.is_closing = self.accounts.awaited().is_none() && self.waiting.iter().any(is_closing);
+            self.caller.channel.ledger.released = self.accounts.answers;
+            self.caller.flush(&mut outbox);
+        }
+        outbox
+    }
+
+    fn round(&mut self, asked: impl Iterator<Item = ToIntake>) -> Vec<(Reply<Response>, Response)> {
+        self.accounts.release(self.caller.channel.ledger.oldest);
+        self.take_answers();
+        self.has_room = self.caller.channel.has_room();
+        let (mut responses, asked) = (Vec::new(), asked.map(|ToIntake::Ask(request, reply)| (request, reply)));
+        for (request, reply) in mem::take(&mut self.waiting).into_iter().chain(asked) {
+            if let Some(response) = self.respond(&request) {
+                responses.push((reply, response));
+            } else if self.accounts.feeders.contains_key(&request.name) {
+                let action = mem::discriminant(&request.action);
+                self.waiting.retain(|(it, _)| mem::discriminant(&it.action) != action || it.name != request.name);
+                self.waiting.push((request, reply));
+            }
+        }
+        responses
+    }
+
+    fn record(&mut self, event: Event) {
+        self.accounts.apply(event.clone()).expect("it was made to fit");
+        self.events.push(event);
+    }
+
+    fn take_answers(&mut self) {
+        let unacknowledged = self.accounts.feeders.iter().map(|(name, account)| (account.unacknowledged_bytes, name));
+        let total: usize = unacknowledged.clone().map(|(bytes, _)| bytes).sum();
+        if let Some((_, name)) = unacknowledged.max().filter(|_| total > UNACKNOWLEDGED_BYTES_MAX) {
+            let message = format!("all feeders wait until {name:?} acknowledges its outputs");
+            self.post.troubles.note(FEEDERS, &Problem::new(TroubleKind::Hung, message));
+            return self.post.troubles.escalate(FEEDERS, TroubleKind::Hung, OUTAGE_MAX);
+        }
+        self.post.troubles.clear(FEEDERS, TroubleKind::Hung);
+        while let Some(awaited) = self.accounts.awaited().filter(|_| self.caller.channel.has_item()) {
+            let (channel, mut bytes, mut count) = (&mut self.caller.channel, Vec::new(), 0);
+            while count < awaited && channel.read_with(|answer, _| bytes.extend(&answer[LENGTH_BYTES..])) > 0 {
+                count += 1;
+            }
+            let outputs = Parcel { paths: channel.their_paths().to_vec(), bytes: bytes.into() };
+            self.record(Event::Answered { count, outputs, digest: self.caller.channel.ledger.read_digest });
+        }
+    }
+
+    /// `None` if the request has to wait.
+    fn respond(&mut self, Request { name, holder, action }: &Request) -> Option<Response> {
+        let account = self.accounts.feeders.get(name);
+        if let Some(other) = account.map(|it| &it.holder).filter(|it| it.term >= holder.term && *it != holder) {
+            return Some(Response::Replaced(other.term));
+        }
+        match (action, account.filter(|it| it.holder == *holder)) {
+            (Action::Join, _) => Some(self.join(name, holder)),
+            // It has joined a later start, which has replaced this one.
+            (_, None) => None,
+            (Action::Send { piece, .. }, Some(account)) if piece.number <= account.batches => Some(Response::Done),
+            (Action::Send { piece, position }, Some(account)) => {
+                let has_room =
+                    self.has_room && account.unanswered_bytes + account.unacknowledged_bytes < FEEDER_BYTES_MAX;
+                (has_room && piece.number == account.batches + 1).then(|| self.take_piece(name, piece, position))
+            }
+            (&Action::Receive { number, offset, last_batch }, Some(account)) => {
+                let number = number.max(account.acknowledged + 1);
+                match account.deliveries.get((number - account.acknowledged - 1) as usize) {
+                    Some(outputs) => Some(Response::Piece(outputs.piece(number, offset))),
+                    None => (last_batch? <= account.batches && self.is_drained(account)).then_some(Response::Drained),
+                }
+            }
+            (&Action::Acknowledge(number), Some(account)) => {
+                let last = account.acknowledged + account.deliveries.len() as u64;
+                if number > last {
+                    return Some(Response::Refused(format!("can't acknowledge delivery {number}: the last is {last}")));
+                }
+                self.record(Event::Acknowledged { name: name.clone(), number });
+                Some(Response::Done)
+            }
+        }
+    }
+
+    /// The last feeder to finish also waits for all snapshots, so that a new build has nothing to repeat.
+    fn is_drained(&self, account: &Account) -> bool {
+        account.unanswered_bytes == 0 && (self.accounts.awaited().is_some() || self.caller.is_saved())
+    }
+
+    fn join(&mut self, name: &str, holder: &Holder) -> Response {
+        if self.accounts.feeders.len() >= FEEDERS_MAX && !self.accounts.feeders.contains_key(name) {
+            return Response::Refused(format!("the deployment has had {FEEDERS_MAX} feeders; use one of their names"));
+        }
+        self.partial.remove(name);
+        self.record(Event::Joined {
+            name: name.into(),
+            holder: holder.clone(),
+            lineage: self.caller.channel.ledger.lineage,
+        });
+        let Account { batches, position, .. } = &self.accounts.feeders[name];
+        Response::Joined { batches: *batches, position: position.clone() }
+    }
+
+    fn take_piece(&mut self, name: &str, piece: &Piece, position: &Bytes) -> Response {
+        let mut bytes = self.partial.remove(name).unwrap_or_default();
+        if piece.offset > bytes.len() {
+            return Response::StartOver;
+        }
+        bytes.truncate(piece.offset);
+        bytes.extend_from_slice(&piece.part.bytes);
+        if bytes.len() > BATCH_BYTES_MAX {
+            return Response::Refused(format!("a batch has more than {BATCH_BYTES_MAX} bytes"));
+        }
+        if piece.is_last {
+            let calls = Parcel { paths: piece.part.paths.clone(), bytes: bytes.into() };
+            write_calls(&mut self.caller.channel, &calls);
+            self.record(Event::Sent { name: name.into(), calls, position: position.clone() });
+        } else {
+            self.partial.insert(name.into(), bytes);
+        }
+        Response::Done
+    }
+}
+
+/// Writes them with the channel's numbers of contacts. One for an input that this build lacks is answered by an error.
+fn write_calls(channel: &mut Channel, calls: &Parcel) {
+    let (ours, mut item) = (channel.contacts(), Vec::new());
+    let numbers = Vec::from_iter(calls.paths.iter().map(|path| ours.iter().position(|it| it == path)));
+    for call in each_item(&calls.bytes) {
+        call.clone_into(&mut item);
+        if let Some(number) = item[LENGTH_BYTES..].first_chunk_mut() {
+            let known = numbers.get(usize::from(u16::from_le_bytes(*number))).copied().flatten();
+            *number = known.map_or(u16::MAX, |it| it as u16).to_le_bytes();
+        }
+        channel.write_again(&item);
+    }
+}

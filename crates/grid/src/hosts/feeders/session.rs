@@ -1,0 +1,84 @@
+//! A feeder's way to the intake, wherever that runs at present.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_actor::remote::Name;
+use tokio::time::sleep;
+
+use super::requests::{Action, Holder, INTAKE, Request, Response, ToIntake};
+use crate::flow::Failed;
+use crate::hosts::post::{Guidance, Post, TICK};
+use crate::hosts::troubles::stall;
+
+/// How long a request is given even if a subsystem is stuck. The intake may not need that one.
+const STUCK_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Clone)]
+pub(super) struct Session {
+    pub(super) post: Arc<Post>,
+    pub(super) name: String,
+    pub(super) holder: Holder,
+}
+
+impl Session {
+    /// Asks until there is a response, or a subsystem is stuck.
+    pub(super) async fn ask(&self, action: Action) -> Result<Response, Failed> {
+        let stuck = async {
+            loop {
+                sleep(STUCK_TIMEOUT).await;
+                if let Some(stall) = stall(&self.post.troubles.all.borrow()) {
+                    return stall;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            response = self.repeat(Request { name: self.name.clone(), holder: self.holder.clone(), action }) => response,
+            stall = stuck => Err(stall),
+        }
+    }
+
+    async fn repeat(&self, request: Request) -> Result<Response, Failed> {
+        let mut guidance = self.post.guidance.subscribe();
+        loop {
+            let place = self.place(&guidance.borrow());
+            if let Some(node) = place.clone()? {
+                let intake = self.post.remote.address(node, Name::from_static(INTAKE));
+                let outcome = tokio::select! {
+                    biased;
+                    outcome = intake.ask(|reply| ToIntake::Ask(request.clone(), reply)) => outcome,
+                    _ = guidance.wait_for(|it| self.place(it) != place) => continue,
+                };
+                if let Ok(response) = outcome {
+                    return Ok(response);
+                }
+            }
+            sleep(TICK).await;
+        }
+    }
+
+    /// The node of the intake, once the outermost system has been started.
+    fn place(&self, guidance: &Guidance) -> Result<Option<String>, Failed> {
+        if guidance.has_stopped {
+            return Err(self.failed("its host has stopped"));
+        }
+        if guidance.descriptor.is_some() && guidance.snapshot_every_ticks().is_none() {
+            return Err(self.failed("it needs a descriptor with snapshots"));
+        }
+        Ok(guidance.routers.get("/").map(|route| route.node.clone()))
+    }
+
+    /// The error for a response other than the one that was hoped for.
+    pub(super) fn refusal(&self, response: Response) -> Failed {
+        match response {
+            Response::Replaced(_) => self.failed("it was opened again"),
+            Response::Refused(reason) => self.failed(&reason),
+            _ => self.failed("the response does not fit the request"),
+        }
+    }
+
+    pub(super) fn failed(&self, problem: &str) -> Failed {
+        Failed { path: "/".into(), message: format!("feeder {:?}: {problem}", self.name) }
+    }
+}

@@ -1,0 +1,116 @@
+//! Feeders on simulated machines. Deaths at random moments are left to `quorate-grid-sim`.
+
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use quorate_grid::hosts::{Deliveries, Descriptor, Feeder, OnDeath};
+use quorate_grid::{Signals, StaticSystem, Value};
+
+use crate::hosts::{add, around};
+use crate::machines::{Machines, in_time};
+
+fn saved(version: u64) -> Descriptor {
+    Descriptor::new(version, "b", OnDeath::Wait).snapshots(Duration::from_secs(3_600))
+}
+
+async fn start(system: StaticSystem) -> Machines {
+    let machines = Machines::start(&system, 0, &["a", "b"]).await;
+    machines.apply(saved(1)).await;
+    machines
+}
+
+struct Ends(Feeder, Deliveries, StaticSystem);
+
+impl Ends {
+    async fn open(machines: &Machines, host: &str, name: &str) -> Self {
+        let (feeder, deliveries) = in_time(machines.host(host).feeder(name)).await.unwrap();
+        Self(feeder, deliveries, machines.system.clone())
+    }
+
+    async fn send(&mut self, value: impl Value, position: &str) -> Result<(), String> {
+        in_time(self.0.send(Signals::of(self.2.port("/in").unwrap(), [value]), position)).await.map_err(|it| it.message)
+    }
+
+    async fn next<T: Value>(&mut self) -> (u64, T) {
+        let mut delivery = in_time(self.1.recv()).await.unwrap().unwrap();
+        (delivery.number, delivery.signals.take(self.2.port("/out").unwrap()).remove(0))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn positions_outputs_and_the_merged_order_outlast_all_processes() {
+    let mut machines = start(around(add)).await;
+    let (mut odd, mut even) = (Ends::open(&machines, "a", "odd").await, Ends::open(&machines, "b", "even").await);
+    assert_eq!(odd.0.position(), None);
+    odd.send(1_u64, "first").await.unwrap();
+    even.send(10_u64, "second").await.unwrap();
+    assert_eq!([odd.next().await, even.next().await], [(1, 1_u64), (1, 11)]);
+    odd.1.acknowledge(1).await.unwrap();
+    odd.send(100_u64, "third").await.unwrap();
+
+    ["a", "b"].into_iter().for_each(|name| machines.kill(name));
+    machines.boot("a").await;
+    machines.boot("b").await;
+    machines.apply(saved(1)).await;
+    let refusal = in_time(machines.host("a").open().1.recv()).await.unwrap_err();
+    assert!(refusal.message.contains("has feeders"), "{refusal}");
+    let (mut odd, mut even) = (Ends::open(&machines, "b", "odd").await, Ends::open(&machines, "a", "even").await);
+    assert_eq!([odd.0.position().unwrap(), even.0.position().unwrap()], ["third", "second"].map(str::as_bytes));
+    even.send(1_000_u64, "fourth").await.unwrap();
+    assert_eq!([odd.next().await, even.next().await, even.next().await], [(2, 111_u64), (1, 11), (2, 1_111)]);
+    drop(odd.0);
+    assert!(in_time(odd.1.recv()).await.unwrap().is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_batches_go_in_pieces_and_outlast_a_checkpoint() {
+    let mut machines = start(around::<String, _>(|it| it)).await;
+    let (mut ends, text) =
+        (Ends::open(&machines, "a", "large").await, |number: u64| format!("{number}ab").repeat(200_000));
+    for number in 1..=3 {
+        ends.send(text(number), "").await.unwrap();
+    }
+    machines.kill("b");
+    machines.boot("b").await;
+    for number in 1..=3 {
+        assert!(ends.next().await == (number, text(number)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_feeder_that_acknowledges_nothing_holds_up_only_itself() {
+    let machines = start(around(|it| it.map(|len: usize| "x".repeat(len)))).await;
+    let (mut lazy, mut other) = (Ends::open(&machines, "b", "lazy").await, Ends::open(&machines, "b", "other").await);
+    lazy.send(16_usize << 20, "").await.unwrap();
+    other.send(1_usize, "").await.unwrap();
+    assert_eq!(other.next().await, (1, "x".to_owned()));
+    let mut held = std::pin::pin!(lazy.0.send(Signals::new(), ""));
+    assert!(tokio::time::timeout(Duration::from_secs(6), &mut held).await.is_err());
+    other.send(2_usize, "").await.unwrap();
+    lazy.1.acknowledge(1).await.unwrap();
+    in_time(held).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_could_lose_or_double_signals_is_refused() {
+    let machines = start(around(add)).await;
+    let (mut old, mut new) = (Ends::open(&machines, "b", "one").await, Ends::open(&machines, "a", "one").await);
+    assert!(old.send(1_u64, "").await.unwrap_err().ends_with("it was opened again"));
+    assert!(new.1.acknowledge(1).await.unwrap_err().message.ends_with("the last is 0"));
+    assert!(new.send(1_u64, &"x".repeat(65_537)).await.unwrap_err().ends_with("the limit is 65536"));
+    new.send(2_u64, "").await.unwrap();
+    assert_eq!(new.next().await, (1, 2_u64));
+    assert_eq!(new.send(3_u64, "").now_or_never(), None);
+    assert!(new.send(3_u64, "").await.unwrap_err().ends_with("open it again"));
+    assert!(machines.host("a").feeder("").await.unwrap_err().message.ends_with("1 to 256 bytes"));
+    machines.apply(Descriptor::new(2, "b", OnDeath::Wait)).await;
+    assert!(machines.host("a").feeder("one").await.unwrap_err().message.ends_with("with snapshots"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_feeder_hears_of_a_poison_signal() {
+    let machines = start(around(|it| it.map(|n: u64| 100 / n))).await;
+    let mut ends = Ends::open(&machines, "a", "one").await;
+    ends.send(0_u64, "").await.unwrap();
+    assert!(in_time(ends.1.recv()).await.unwrap_err().message.ends_with("/inner/in = 0"));
+}
