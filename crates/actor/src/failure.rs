@@ -12,7 +12,8 @@ use futures_util::future::Either;
 
 /// An error that a handler returned, or a panic in it. The actor's [`Strategy`](crate::Strategy) decides what follows.
 ///
-/// Every error converts into it, so handlers can use `?`. It is cheap to clone.
+/// Handlers can use `?` on every error, also on `Box<dyn Error + Send + Sync>`, `anyhow::Error` and strings. A failure
+/// is cheap to clone.
 ///
 /// ```
 /// use quorate_actor::Failure;
@@ -69,7 +70,7 @@ impl Failure {
     }
 }
 
-impl<E: Error + Send + Sync + 'static> From<E> for Failure {
+impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for Failure {
     fn from(error: E) -> Self {
         Self::new(error)
     }

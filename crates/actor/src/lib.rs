@@ -27,6 +27,9 @@
 //! No feature is on by default, and `full` turns on all. The [`guide`] says [what each path promises](guide::delivery),
 //! and has a page for those who [know another actor system](guide::coming_from).
 //!
+//! The crates whose types appear in this one's functions are re-exported, so you need not match their versions. The
+//! client for Quorate and Consul is `quorate_actor::Client`, and the rest of its crate is `quorate_actor::api`.
+//!
 //! # Runtime
 //!
 //! Each actor is a task on a tokio runtime, with one thread or many. A handler must not block its thread; use
@@ -47,6 +50,7 @@ mod cell;
 #[cfg(feature = "cluster")]
 pub mod cluster;
 mod delivery;
+mod detail;
 mod envelope;
 mod epoch;
 mod events;
@@ -71,6 +75,7 @@ pub use actor::{Actor, Context, Props, StashFull};
 pub use address::{ASK_TIMEOUT, Address, Ask, Route};
 pub use behavior::Behavior;
 pub use delivery::{Delivery, SendError};
+pub use detail::Detail;
 pub use envelope::{Envelope, Headers};
 pub use epoch::Epoch;
 pub use events::{EventStream, Subscription};
@@ -81,6 +86,17 @@ pub use reply::{AskError, Reply};
 pub use schedule::Timer;
 pub use supervision::{Directive, Strategy, SupervisionEvent};
 pub use system::{DeadLetter, Metrics, PrometheusText, SpawnError, Spawning, System, SystemBuilder, Task, Throttle};
+
+#[cfg(feature = "consul")]
+#[doc(no_inline)]
+pub use quorate_api::{self as api, client::Client};
+#[cfg(feature = "tls")]
+pub use rustls;
+#[cfg(any(feature = "persistence", feature = "remote"))]
+pub use serde;
+pub use tokio;
+#[cfg(feature = "remote")]
+pub use {bytes, prost};
 
 /// Locks a mutex even after a panic. No lock of this crate is held while its data is half changed and foreign code
 /// runs.

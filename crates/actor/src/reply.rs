@@ -5,6 +5,7 @@ use std::fmt;
 use tokio::sync::oneshot;
 
 use crate::delivery::SendError;
+use crate::detail::Detail;
 
 /// Why a request got no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -19,6 +20,12 @@ pub enum AskError {
     /// The time ran out. The request may still be handled.
     #[error("no answer came in time")]
     TimedOut,
+    /// The time ran out while these actors were waiting for each other's answers. The request may still be handled.
+    #[error("no answer came in time, because of a cycle of asks: {0}")]
+    Cycle(Detail),
+    /// The virtual actor failed to start, for this reason. The request was not handled.
+    #[error("the actor could not be activated: {0}")]
+    Activation(Detail),
 }
 
 /// Where the answer to a request goes. A message that is a request carries one.

@@ -47,7 +47,7 @@ impl Fields<'_> {
             kind::MESSAGE => Frame::Message(self.packet(headers_max)?),
             kind::URGENT => Frame::Urgent(self.packet(headers_max)?),
             kind::ANSWER => Frame::Answer(self.ask()?, Ok(self.payload()?)),
-            kind::FAILURE => Frame::Answer(self.ask()?, Err(reasons::ask_error(self.number()?))),
+            kind::FAILURE => Frame::Answer(self.ask()?, Err(reasons::ask_error(self.number()?, || self.reason())?)),
             kind::MOVED => Frame::Moved(self.ask()?, self.name()?),
             kind::SIGNAL => Frame::Signal { number: self.number()?, signal: self.signal()? },
             kind::PAUSE => Frame::Pause(self.name()?),

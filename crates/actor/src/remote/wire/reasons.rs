@@ -1,7 +1,8 @@
 //! The numbers that stand for failed asks and for the ends of actors. A later release may add some, so an unknown
 //! number is read as the reason that promises least.
 
-use crate::{AskError, Failure, Reason, SendError};
+use super::WireError;
+use crate::{AskError, Detail, Failure, Reason, SendError};
 
 /// The number of each is its place here. Never reorder them.
 const ASK_ERRORS: [AskError; 12] = [
@@ -19,12 +20,24 @@ const ASK_ERRORS: [AskError; 12] = [
     AskError::Undelivered(SendError::TooLarge),
 ];
 
-pub(super) fn of_ask_error(error: AskError) -> u64 {
-    ASK_ERRORS.iter().position(|known| *known == error).unwrap_or(0) as u64
+/// A text follows these.
+const CYCLE: u64 = 12;
+const ACTIVATION: u64 = 13;
+
+pub(super) fn of_ask_error(error: AskError) -> (u64, Option<Detail>) {
+    match error {
+        AskError::Cycle(detail) => (CYCLE, Some(detail)),
+        AskError::Activation(detail) => (ACTIVATION, Some(detail)),
+        _ => (ASK_ERRORS.iter().position(|known| *known == error).unwrap_or(0) as u64, None),
+    }
 }
 
-pub(super) fn ask_error(code: u64) -> AskError {
-    usize::try_from(code).ok().and_then(|code| ASK_ERRORS.get(code)).copied().unwrap_or(AskError::Unanswered)
+pub(super) fn ask_error(code: u64, text: impl FnOnce() -> Result<String, WireError>) -> Result<AskError, WireError> {
+    Ok(match code {
+        CYCLE => AskError::Cycle(Detail::new(text()?)),
+        ACTIVATION => AskError::Activation(Detail::new(text()?)),
+        _ => usize::try_from(code).ok().and_then(|code| ASK_ERRORS.get(code)).copied().unwrap_or(AskError::Unanswered),
+    })
 }
 
 /// The number, and the text of a failure.

@@ -35,7 +35,11 @@ impl Encoder {
                 self.put_payload(out, payload);
             }
             Frame::Answer(Ask { incarnation, request }, Err(error)) => {
-                put_head(out, kind::FAILURE, [*incarnation, *request, reasons::of_ask_error(*error)]);
+                let (code, detail) = reasons::of_ask_error(*error);
+                put_head(out, kind::FAILURE, [*incarnation, *request, code]);
+                if let Some(detail) = detail {
+                    put_reason(out, &detail.to_string());
+                }
             }
             Frame::Moved(Ask { incarnation, request }, node) => {
                 put_head(out, kind::MOVED, [*incarnation, *request]);
