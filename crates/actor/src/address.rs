@@ -1,27 +1,20 @@
 //! Where messages of one type go.
 
-use std::any::Any;
+use std::any::{Any, type_name};
 use std::fmt;
-use std::pin::Pin;
+use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
-use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
-use tokio::sync::oneshot;
-use tokio::time::{Sleep, sleep};
-
+use crate::ask::Ask;
 use crate::cell::Cell;
 use crate::delivery::{Delivery, SendError};
 use crate::envelope::Envelope;
 use crate::events::Subscription;
 use crate::mailbox::inbox::Offer;
 use crate::pid::Pid;
-use crate::reply::{AskError, Reply};
+use crate::recipient::Recipient;
+use crate::reply::Reply;
 use crate::system::System;
-
-/// How long [`Address::ask`] waits, unless it is given [a different time](Ask::timeout).
-pub const ASK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Takes messages of type `M` to an actor: a local one, a remote one, a virtual one, or one behind a router.
 ///
@@ -30,7 +23,7 @@ pub struct Address<M>(Target<M>);
 
 enum Target<M> {
     Local(Arc<Cell<M>>),
-    Routed(Arc<dyn Route<M>>),
+    Routed(Arc<dyn AnyRoute<M>>),
 }
 
 /// What is behind an [`Address`] that does not lead straight to a local mailbox.
@@ -58,15 +51,35 @@ impl<M: Send + 'static> Address<M> {
 
     /// The address of a custom route.
     pub fn from_route(route: impl Route<M>) -> Self {
-        Self(Target::Routed(Arc::new(route)))
+        Self(Target::Routed(Arc::new(Routed { route, is_named: false, message: PhantomData })))
+    }
+
+    /// The address of a route that other nodes can make again from its pid.
+    #[cfg(feature = "remote")]
+    pub(crate) fn from_named_route(route: impl Route<M>) -> Self {
+        Self(Target::Routed(Arc::new(Routed { route, is_named: true, message: PhantomData })))
+    }
+
+    /// Whether its pid is all that another node needs to send the same way.
+    #[cfg_attr(not(feature = "remote"), allow(dead_code, reason = "there are no other nodes"))]
+    pub(crate) fn is_named(&self) -> bool {
+        match &self.0 {
+            Target::Local(_) => true,
+            Target::Routed(route) => route.is_named(),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn recipient(&self) -> Arc<dyn Recipient> {
+        match &self.0 {
+            Target::Local(cell) => cell.clone(),
+            Target::Routed(route) => route.clone(),
+        }
     }
 
     /// The actor's pid, to stop or watch it.
     pub fn pid(&self) -> Pid {
-        match &self.0 {
-            Target::Local(cell) => cell.pid(),
-            Target::Routed(route) => route.pid(),
-        }
+        self.recipient().into_pid()
     }
 
     /// The system that this address belongs to.
@@ -92,15 +105,19 @@ impl<M: Send + 'static> Address<M> {
     /// Like [`tell`](Self::tell), with a sender or headers.
     #[inline]
     pub fn send(&self, envelope: Envelope<M>) -> Delivery {
-        match &self.0 {
+        let delivery = match &self.0 {
             Target::Local(cell) => cell.send(envelope),
             Target::Routed(route) => route.send(envelope),
-        }
+        };
+        if delivery.is_accepted() { delivery } else { delivery.addressed_to(self.recipient()) }
     }
 
     /// Like [`send`](Self::send), but gives the envelope back if it is for a local actor that takes no more messages.
     pub(crate) fn send_unless_closed(&self, envelope: Envelope<M>) -> Result<Delivery, Envelope<M>> {
-        let Some(cell) = self.cell() else { return Ok(self.send(envelope)) };
+        // In a shutdown, an actor that refuses this sender still takes the messages of others.
+        let Some(cell) = self.cell().filter(|cell| !cell.system.refuses_caller()) else {
+            return Ok(self.send(envelope));
+        };
         match cell.offer(envelope) {
             Offer::Closed(envelope) => Err(envelope),
             offer => Ok(cell.settle(offer)),
@@ -108,7 +125,7 @@ impl<M: Send + 'static> Address<M> {
     }
 
     /// Sends the request that `request` makes from a [`Reply`]. Awaiting the result waits for the answer, for
-    /// [5 seconds](ASK_TIMEOUT) at most.
+    /// [5 seconds](crate::ASK_TIMEOUT) at most.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -134,7 +151,8 @@ impl<M: Send + 'static> Address<M> {
     /// Like [`ask`](Self::ask), with a sender or headers.
     #[inline]
     pub fn ask_with<T>(&self, request: impl FnOnce(Reply<T>) -> Envelope<M>) -> Ask<T> {
-        Ask::new(self.system(), |reply| self.send(request(reply)))
+        let (reply, answer) = Reply::channel();
+        Ask::new(self.recipient(), self.send(request(reply)), answer)
     }
 
     /// An address for a different type of message, which `convert` turns into this one. So an actor can be given to
@@ -197,63 +215,60 @@ impl<M: Send + 'static, N, F: Fn(N) -> M + Send + Sync + 'static> Route<N> for A
     }
 }
 
-pin_project_lite::pin_project! {
-    /// The answer to a request that was [sent](Address::ask). The time runs from when it is first awaited, and includes
-    /// the wait for room in the mailbox.
-    #[must_use = "await it to get the answer"]
-    pub struct Ask<T> {
-        // `None` once the request is in.
-        delivery: Option<Delivery>,
-        answer: oneshot::Receiver<Result<T, AskError>>,
-        timeout: Duration,
-        #[pin]
-        timer: Option<Sleep>,
-        system: System,
+/// A [`Route`] that can also be held without its message type.
+trait AnyRoute<M>: Recipient {
+    fn send(&self, envelope: Envelope<M>) -> Delivery;
+    fn is_named(&self) -> bool;
+}
+
+struct Routed<R, M> {
+    route: R,
+    is_named: bool,
+    message: PhantomData<fn(M)>,
+}
+
+impl<M, R: Route<M>> AnyRoute<M> for Routed<R, M> {
+    fn send(&self, envelope: Envelope<M>) -> Delivery {
+        self.route.send(envelope)
+    }
+
+    fn is_named(&self) -> bool {
+        self.is_named
     }
 }
 
-impl<T> Ask<T> {
-    #[inline]
-    pub(crate) fn new(system: &System, send: impl FnOnce(Reply<T>) -> Delivery) -> Self {
-        let (reply, answer) = Reply::channel();
-        let delivery = Some(send(reply)).filter(|delivery| delivery.outcome() != Some(Ok(())));
-        Self { delivery, answer, timeout: ASK_TIMEOUT, timer: None, system: system.clone() }
+impl<M, R: Route<M>> Recipient for Routed<R, M> {
+    fn system(&self) -> &System {
+        self.route.system()
     }
 
-    /// Waits for this long instead of [5 seconds](ASK_TIMEOUT).
-    pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
-        self
+    fn into_pid(self: Arc<Self>) -> Pid {
+        self.route.pid()
     }
-}
 
-impl<T> Future for Ask<T> {
-    type Output = Result<T, AskError>;
+    fn message_type_name(&self) -> &'static str {
+        type_name::<M>()
+    }
 
-    fn poll(self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
-        let mut this = self.project();
-        if let Some(delivery) = this.delivery
-            && let Poll::Ready(outcome) = Pin::new(delivery).poll(task)
-        {
-            *this.delivery = None;
-            outcome?;
-        }
-        if this.delivery.is_none()
-            && let Poll::Ready(answer) = Pin::new(this.answer).poll(task)
-        {
-            return Poll::Ready(answer.unwrap_or(Err(AskError::Unanswered)));
-        }
-        if this.timer.is_none() {
-            this.timer.set(Some(sleep(*this.timeout)));
-        }
-        ready!(this.timer.as_pin_mut().map_or(Poll::Pending, |timer| timer.poll(task)));
-        this.system.0.counters.asks_timed_out.fetch_add(1, Relaxed);
-        Poll::Ready(Err(AskError::TimedOut))
+    fn is_on_only_thread(&self) -> bool {
+        false
     }
 }
 
-impl<T> fmt::Debug for Ask<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Ask").field("timeout", &self.timeout).finish_non_exhaustive()
+impl<M: Send + 'static> Recipient for Cell<M> {
+    fn system(&self) -> &System {
+        &self.system
+    }
+
+    fn into_pid(self: Arc<Self>) -> Pid {
+        Pid(self)
+    }
+
+    fn message_type_name(&self) -> &'static str {
+        type_name::<M>()
+    }
+
+    fn is_on_only_thread(&self) -> bool {
+        self.system.has_one_thread()
     }
 }

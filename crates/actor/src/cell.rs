@@ -59,6 +59,9 @@ impl<M: Send + 'static> Cell<M> {
         mailbox: Mailbox<M>,
         is_traced: bool,
     ) -> Result<Arc<Self>, SpawnError> {
+        if parent.is_none() && system.refuses_caller() {
+            return Err(SpawnError::ShuttingDown);
+        }
         system.0.directory.insert(name, parent, |id, name| {
             let life = Mutex::new(Life { stage: Stage::Spawning, watchers: None });
             let (system, parent) = (system.clone(), parent.cloned());
@@ -80,6 +83,9 @@ impl<M: Send + 'static> Cell<M> {
 
     #[inline]
     pub(crate) fn offer(&self, mut envelope: Envelope<M>) -> Offer<M> {
+        if self.system.refuses_caller() {
+            return Offer::Closed(envelope);
+        }
         if self.is_traced {
             envelope.label.note_current_span();
         }
@@ -221,6 +227,10 @@ impl<M: Send + 'static> LocalActor for Cell<M> {
 
     fn parent(&self) -> Option<&Pid> {
         self.parent.as_ref()
+    }
+
+    fn task(&self) -> Option<tokio::task::Id> {
+        if let Stage::Running(task) = &lock(&self.life).stage { Some(task.id()) } else { None }
     }
 
     fn is_outliving(&self) -> bool {

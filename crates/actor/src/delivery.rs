@@ -2,9 +2,12 @@
 
 use std::fmt;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
 use tokio::task::coop;
+
+use crate::recipient::{Explained, Recipient};
 
 /// Why a message was not delivered. Each is counted, and published as a [`DeadLetter`](crate::DeadLetter).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
@@ -77,6 +80,35 @@ pub(crate) trait Wait: Future<Output = Result<(), SendError>> + Send {
     /// Ends the wait. The outcome must be true even if room comes up at this very moment: a sender that hears of an
     /// error may send the message again.
     fn give_up(self: Pin<&mut Self>) -> Result<(), SendError>;
+
+    fn as_addressed(&self) -> Option<&Addressed> {
+        None
+    }
+}
+
+/// A delivery that has failed or still may, and whom it is for. It passes for a wait, so that a [`Delivery`] stays two
+/// words long.
+pub(crate) struct Addressed {
+    delivery: Delivery,
+    recipient: Arc<dyn Recipient>,
+}
+
+impl Future for Addressed {
+    type Output = Result<(), SendError>;
+
+    fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
+        Pin::new(&mut self.delivery).poll(task)
+    }
+}
+
+impl Wait for Addressed {
+    fn give_up(mut self: Pin<&mut Self>) -> Result<(), SendError> {
+        std::mem::replace(&mut self.delivery, Delivery::done(Ok(()))).now()
+    }
+
+    fn as_addressed(&self) -> Option<&Addressed> {
+        Some(self)
+    }
 }
 
 pin_project_lite::pin_project! {
@@ -155,12 +187,34 @@ impl Delivery {
         if deliveries.is_empty() { Self::done(outcome) } else { Self::waiting(All { waiting: deliveries, outcome }) }
     }
 
+    #[inline]
+    pub(crate) fn is_accepted(&self) -> bool {
+        matches!(self.0, Progress::Done(Ok(())))
+    }
+
+    #[cold]
+    pub(crate) fn addressed_to(self, recipient: Arc<dyn Recipient>) -> Self {
+        Self::waiting(Addressed { delivery: self, recipient })
+    }
+
+    /// Makes an error name the type of the message, the actor, its kind and its node.
+    pub async fn explained(self) -> Result<(), Explained<SendError>> {
+        let recipient = match &self.0 {
+            Progress::Done(_) => None,
+            Progress::Pending(waiting) => waiting.as_addressed().map(|it| it.recipient.clone()),
+        };
+        self.await.map_err(|error| match recipient {
+            Some(recipient) => Explained::new(error, recipient),
+            None => Explained::without_recipient(error),
+        })
+    }
+
     /// The outcome, unless it has to wait.
     #[inline]
     pub fn outcome(&self) -> Option<Result<(), SendError>> {
-        match self.0 {
-            Progress::Done(outcome) => Some(outcome),
-            Progress::Pending(_) => None,
+        match &self.0 {
+            Progress::Done(outcome) => Some(*outcome),
+            Progress::Pending(waiting) => waiting.as_addressed()?.delivery.outcome(),
         }
     }
 

@@ -36,6 +36,8 @@ struct Fields {
     headers: Headers,
     /// The span in which it was sent, if the receiver is traced.
     span: Option<Span>,
+    /// If the receiver's own timer has sent it: how many of its states had ended when the timer was set.
+    generation: Option<u64>,
 }
 
 impl Label {
@@ -56,6 +58,21 @@ impl Label {
         if !span.is_none() {
             self.fields().span = Some(span);
         }
+    }
+
+    /// For a message that an actor has scheduled for itself.
+    pub(crate) fn of_tick(generation: u64) -> Self {
+        Self(Some(Box::new(Fields { generation: Some(generation), ..Fields::default() })))
+    }
+
+    /// `None` unless it is a [tick](Self::of_tick).
+    pub(crate) fn generation(&self) -> Option<u64> {
+        self.0.as_ref()?.generation
+    }
+
+    /// The label for a different message, which follows from this one.
+    pub(crate) fn passed_on(&self) -> Self {
+        Self(self.0.as_deref().map(|fields| Box::new(Fields { generation: None, ..fields.clone() })))
     }
 
     fn fields(&mut self) -> &mut Fields {

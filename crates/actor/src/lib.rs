@@ -13,6 +13,8 @@
 //! |---|---|---|
 //! | send and ask | [`Address`], [`Reply`] | |
 //! | spawn children, watch, stash, set timers, wait without blocking | [`Context`] | |
+//! | have errors name the actor, its kind and its node | [`Explained`] | |
+//! | end the program without losing messages | [`System::try_shutdown`] | |
 //! | decide what follows a failure | [`Strategy`] | |
 //! | limit and order what waits | [`Mailbox`] | |
 //! | repeat a request until it is answered, and handle it once | [`at_least_once`] | |
@@ -44,6 +46,7 @@ mod actor;
 mod address;
 #[cfg(feature = "admin")]
 pub mod admin;
+mod ask;
 pub mod at_least_once;
 mod behavior;
 mod cell;
@@ -60,6 +63,7 @@ mod mailbox;
 #[cfg(feature = "persistence")]
 pub mod persistence;
 mod pid;
+mod recipient;
 #[cfg(feature = "remote")]
 pub mod remote;
 mod reply;
@@ -72,7 +76,8 @@ pub mod testkit;
 
 pub use actor::middleware;
 pub use actor::{Actor, Context, Props, StashFull};
-pub use address::{ASK_TIMEOUT, Address, Ask, Route};
+pub use address::{Address, Route};
+pub use ask::{ASK_TIMEOUT, Ask};
 pub use behavior::Behavior;
 pub use delivery::{Delivery, SendError};
 pub use detail::Detail;
@@ -82,10 +87,13 @@ pub use events::{EventStream, Subscription};
 pub use failure::Failure;
 pub use mailbox::{Mailbox, Overflow};
 pub use pid::{ActorStatus, Key, Pid, Process, Reason, Terminated, Watch, Watcher};
+pub use recipient::Explained;
 pub use reply::{AskError, Reply};
 pub use schedule::Timer;
 pub use supervision::{Directive, Strategy, SupervisionEvent};
-pub use system::{DeadLetter, Metrics, PrometheusText, SpawnError, Spawning, System, SystemBuilder, Task, Throttle};
+pub use system::{
+    DeadLetter, Metrics, PrometheusText, ShutdownError, SpawnError, Spawning, System, SystemBuilder, Task, Throttle,
+};
 
 #[cfg(feature = "consul")]
 #[doc(no_inline)]

@@ -7,6 +7,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use crate::address::Address;
 use crate::delivery::SendError;
+use crate::envelope::{Envelope, Label};
 
 /// A message that was scheduled. Dropping this does not cancel it.
 #[derive(Clone, Debug)]
@@ -20,25 +21,38 @@ impl Timer {
 }
 
 /// A moment that is far enough away to stand for a delay that overflows the clock.
-const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 3_600);
+pub(crate) const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 3_600);
 
 impl<M: Send + 'static> Address<M> {
     /// Sends a message after `delay`. An actor's own timers are better set with
     /// [`Context::schedule_once`](crate::Context::schedule_once), since those end with it.
     pub fn tell_after(&self, delay: Duration, message: M) -> Timer {
+        self.send_after(delay, Envelope::new(message))
+    }
+
+    pub(crate) fn send_after(&self, delay: Duration, envelope: Envelope<M>) -> Timer {
         let (target, due) = (self.clone(), Instant::now() + delay.min(NEVER));
         Timer(self.system().spawn_task(async move {
             sleep_until(due).await;
-            let _ = target.tell(message).await;
+            let _ = target.send(envelope).await;
         }))
     }
 
-    /// Sends what `message` returns once in each `period`, first after one period, until the actor stops. While its
-    /// mailbox is full, no messages pile up.
+    /// Sends what `message` returns once in each `period`, first after one period, until the actor stops or the
+    /// system begins to shut down. While the mailbox is full, no messages pile up.
     ///
     /// # Panics
     /// If `period` is zero.
-    pub fn tell_every(&self, period: Duration, mut message: impl FnMut() -> M + Send + 'static) -> Timer {
+    pub fn tell_every(&self, period: Duration, message: impl FnMut() -> M + Send + 'static) -> Timer {
+        self.send_every(period, Label::default(), message)
+    }
+
+    pub(crate) fn send_every(
+        &self,
+        period: Duration,
+        label: Label,
+        mut message: impl FnMut() -> M + Send + 'static,
+    ) -> Timer {
         assert!(!period.is_zero(), "the period of a timer must not be zero");
         let (target, period) = (self.clone(), period.min(NEVER));
         let first = Instant::now() + period;
@@ -47,7 +61,10 @@ impl<M: Send + 'static> Address<M> {
             ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
             loop {
                 ticks.tick().await;
-                if target.tell(message()).await == Err(SendError::Stopped) {
+                if target.system().is_shutting_down()
+                    || target.send(Envelope { message: message(), label: label.clone() }).await
+                        == Err(SendError::Stopped)
+                {
                     return;
                 }
             }

@@ -7,7 +7,8 @@ use super::extras::Silence;
 use super::middleware::Outgoing;
 use super::props::STASH_DEFAULT;
 use super::{Actor, Context};
-use crate::address::{Address, Ask};
+use crate::address::Address;
+use crate::ask::Ask;
 use crate::delivery::{Delivery, SendError};
 use crate::envelope::{Envelope, Headers};
 use crate::epoch::Epoch;
@@ -73,12 +74,13 @@ impl<A: Actor> Context<A> {
     /// Passes a message on with the sender and the headers of the one being handled. A [`Reply`] in it still answers
     /// the original asker.
     pub fn forward<M: Send + 'static>(&self, target: &Address<M>, message: M) -> Delivery {
-        self.send(target, Envelope { message, label: self.label.clone() })
+        self.send(target, Envelope { message, label: self.label.passed_on() })
     }
 
     /// Like [`Address::ask`], through the actor's send middleware, and with the actor as the sender.
     pub fn ask<M: Send + 'static, T>(&self, target: &Address<M>, request: impl FnOnce(Reply<T>) -> M) -> Ask<T> {
-        Ask::new(self.system(), |reply| self.send(target, Envelope::new(request(reply)).with_sender(self.pid())))
+        let (reply, answer) = Reply::channel();
+        Ask::new(target.recipient(), self.send(target, Envelope::new(request(reply)).with_sender(self.pid())), answer)
     }
 
     /// Like [`Address::send`], through the actor's send middleware. A message to the actor itself does not wait for
@@ -92,14 +94,14 @@ impl<A: Actor> Context<A> {
                 middleware(&mut outgoing);
                 if outgoing.is_refused {
                     let letter = DeadLetter::of(target.pid(), envelope, SendError::Refused);
-                    return Delivery::done(Err(self.system().dead_letter(letter)));
+                    return Delivery::done(Err(self.system().dead_letter(letter))).addressed_to(target.recipient());
                 }
             }
             *envelope.headers_mut() = outgoing.headers;
         }
         let delivery = target.send(envelope);
         let is_stuck = delivery.outcome().is_none() && target.pid().0.key() == self.cell.key();
-        if is_stuck { Delivery::done(delivery.now()) } else { delivery }
+        if is_stuck { Delivery::done(delivery.now()).addressed_to(target.recipient()) } else { delivery }
     }
 
     /// Has [`Actor::terminated`] called once when that actor has ended, even if it already has. Watching it twice is
@@ -109,7 +111,8 @@ impl<A: Actor> Context<A> {
         let extras = self.extras();
         // The end of a child is reported anyway.
         if !extras.watches.contains_key(pid) && !extras.children.contains(pid) {
-            extras.watches.insert(pid.clone(), Some(pid.watch(move |terminated| cell.inbox.notify(terminated))));
+            let watch = pid.watch_as(&cell.pid(), move |terminated| cell.inbox.notify(terminated));
+            extras.watches.insert(pid.clone(), Some(watch));
         }
     }
 
@@ -137,6 +140,9 @@ impl<A: Actor> Context<A> {
 
     /// Puts a message aside, with the sender and the headers of the one being handled. A restart unstashes; when the
     /// actor stops, what is left becomes dead letters.
+    ///
+    /// What is stashed while a [scheduled](Self::schedule_once) message is being handled is taken for that message, so a
+    /// restart cancels it.
     pub fn stash(&mut self, message: A::Message) -> Result<(), StashFull> {
         let capacity = self.options().map_or(STASH_DEFAULT, |options| options.stash_capacity);
         let envelope = Envelope { message, label: self.label.clone() };

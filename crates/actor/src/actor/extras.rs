@@ -15,7 +15,7 @@ use crate::cell::Cell;
 use crate::delivery::SendError;
 use crate::envelope::{Envelope, Label};
 use crate::failure::{Failure, caught};
-use crate::pid::{Pid, Reason, Watch};
+use crate::pid::{IdleToken, Pid, Reason, Watch};
 use crate::supervision::Restarts;
 use crate::system::Task;
 
@@ -27,6 +27,10 @@ pub(super) struct Extras<A: Actor> {
     /// The futures that it waits to re-enter from.
     pub(super) awaited: Option<FuturesUnordered<BoxFuture<'static, Sequel<A>>>>,
     pub(super) timers: Vec<Task>,
+    /// How many of its states have ended. A tick is only for the state that has scheduled it.
+    pub(super) generation: u64,
+    /// The shutdowns that wait for it to be idle.
+    pub(super) idle_tokens: Vec<IdleToken>,
     pub(super) receive_timeout: Option<Silence>,
     pub(super) passivation: Option<Silence>,
     pub(super) restarts: Option<Box<Restarts>>,
@@ -36,15 +40,39 @@ pub(super) struct Extras<A: Actor> {
 
 impl<A: Actor> Default for Extras<A> {
     fn default() -> Self {
-        let (children, watches, stash, awaited, timers) = Default::default();
+        let (children, watches, stash, awaited, timers, generation, idle_tokens) = Default::default();
         let (receive_timeout, passivation, restarts, reason) = Default::default();
-        Self { children, watches, stash, awaited, timers, receive_timeout, passivation, restarts, reason }
+        Self {
+            children,
+            watches,
+            stash,
+            awaited,
+            timers,
+            generation,
+            idle_tokens,
+            receive_timeout,
+            passivation,
+            restarts,
+            reason,
+        }
     }
 }
 
 impl<A: Actor> Extras<A> {
     pub(super) fn awaited_len(&self) -> usize {
         self.awaited.as_ref().map_or(0, FuturesUnordered::len)
+    }
+
+    /// Whether it is a tick that an earlier state has scheduled.
+    pub(super) fn is_stale(&self, label: &Label) -> bool {
+        label.generation().is_some_and(|generation| generation != self.generation)
+    }
+
+    /// The mailbox is empty.
+    pub(super) fn report_if_idle(&mut self) {
+        if self.awaited_len() == 0 && self.stash.is_empty() {
+            self.idle_tokens.clear();
+        }
     }
 
     /// Puts off the receive time-out and passivation, if this message is activity.

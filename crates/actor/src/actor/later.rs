@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::extras::{Piped, Sequel};
 use super::{Actor, Context};
 use crate::address::Address;
-use crate::envelope::Envelope;
+use crate::envelope::{Envelope, Label};
 use crate::failure::{Failure, guarded};
 use crate::reply::{AskError, Reply};
 use crate::schedule::Timer;
@@ -48,7 +48,7 @@ impl<A: Actor> Context<A> {
         future: impl Future<Output = T> + Send + 'static,
         then: impl FnOnce(&mut A, &mut Self, T) -> Result<(), Failure> + Send + 'static,
     ) {
-        let label = self.label.clone();
+        let label = self.label.passed_on();
         self.start(async move {
             let output = future.await;
             Sequel::Continue(Box::new(move |actor, cx| then(actor, cx, output)), label)
@@ -102,12 +102,14 @@ impl<A: Actor> Context<A> {
         }));
     }
 
-    /// Sends the actor a message after `delay`, unless it has stopped or restarted by then.
+    /// Sends the actor a message after `delay`. A restart cancels it, even if it is already in the mailbox.
     pub fn schedule_once(&mut self, delay: Duration, message: A::Message) -> Timer {
-        self.keep(self.address().tell_after(delay, message))
+        let label = Label::of_tick(self.extras().generation);
+        self.keep(self.address().send_after(delay, Envelope { message, label }))
     }
 
-    /// Sends the actor a message once in each `period`, until it stops or restarts.
+    /// Sends the actor a message once in each `period`, until it stops or restarts. A restart also cancels those that
+    /// are already in the mailbox.
     ///
     /// # Panics
     /// If `period` is zero.
@@ -116,7 +118,8 @@ impl<A: Actor> Context<A> {
         period: Duration,
         message: impl FnMut() -> A::Message + Send + 'static,
     ) -> Timer {
-        self.keep(self.address().tell_every(period, message))
+        let label = Label::of_tick(self.extras().generation);
+        self.keep(self.address().send_every(period, label, message))
     }
 
     fn keep(&mut self, timer: Timer) -> Timer {

@@ -160,6 +160,7 @@ impl<A: Actor> Context<A> {
                 self.extras().watches.insert(terminated.pid.clone(), None);
                 self.cell.inbox.notify(terminated);
             }
+            Signal::ReportIdle(token) => self.extras().idle_tokens.push(token),
             Signal::Resume | Signal::Retry => {}
         }
         Step::Work
@@ -299,6 +300,9 @@ impl<A: Actor> Context<A> {
             let outcome = guarded(|| actor.stopping(self)).await;
             self.note("stopping", outcome);
         }
+        if self.system().is_shutting_down() {
+            timeout(self.child_stop_timeout(), self.drain_children()).await.ok();
+        }
         self.stop_children().await;
         if let Some(actor) = actor {
             let outcome = guarded(|| actor.stopped(self)).await;
@@ -312,6 +316,7 @@ impl<A: Actor> Context<A> {
     fn discard(&mut self, actor: &mut Option<A>) {
         let extras = self.extras();
         extras.timers.clear();
+        extras.generation += 1;
         // A new state would not know the children whose end is still in the mailbox.
         extras.watches.retain(|_, watch| watch.is_some());
         extras.receive_timeout = None;
@@ -326,12 +331,16 @@ impl<A: Actor> Context<A> {
         self.cell.close(std::iter::from_fn(|| batch.pop()));
     }
 
+    fn child_stop_timeout(&self) -> Duration {
+        self.options().map_or(CHILD_STOP_TIMEOUT_DEFAULT, |options| options.child_stop_timeout)
+    }
+
     async fn stop_children(&mut self) {
         if self.children().next().is_none() {
             return;
         }
         self.children().for_each(Pid::stop);
-        let patience = self.options().map_or(CHILD_STOP_TIMEOUT_DEFAULT, |options| options.child_stop_timeout);
+        let patience = self.child_stop_timeout();
         self.cell.inbox.set_outliving(true);
         while timeout(patience, self.outlive_children()).await.is_err() {
             // A child that waits for its own children is about to kill those, and can then stop properly.
@@ -342,8 +351,7 @@ impl<A: Actor> Context<A> {
         self.cell.inbox.set_outliving(false);
     }
 
-    /// For [`Actor::stopping`]: if the actor was poisoned, poisons its children and waits for them, or until it is
-    /// stopped.
+    /// If the actor was poisoned, poisons its children and waits for them, or until it is stopped.
     pub(crate) async fn drain_children(&mut self) {
         if !self.cell.inbox.is_poisoned() {
             return;
@@ -353,6 +361,7 @@ impl<A: Actor> Context<A> {
             match self.signal(|_| true).await {
                 Signal::Stop => return,
                 Signal::ChildEnded(terminated) => _ = self.extras().children.remove(&terminated.pid),
+                Signal::ReportIdle(token) => self.extras().idle_tokens.push(token),
                 // These children wait for a word.
                 Signal::Failed(child, _) => child.signal(Signal::Retry),
                 Signal::Escalated(child, _) => child.stop(),
@@ -364,7 +373,7 @@ impl<A: Actor> Context<A> {
 
     async fn outlive_children(&mut self) {
         while self.children().next().is_some() {
-            let is_from_child = |it: &Signal| !matches!(it, Signal::Stop | Signal::Restart(_));
+            let is_from_child = |it: &Signal| !matches!(it, Signal::Stop | Signal::Restart(_) | Signal::ReportIdle(_));
             if let Signal::ChildEnded(terminated) = self.signal(is_from_child).await {
                 self.extras().children.remove(&terminated.pid);
             }

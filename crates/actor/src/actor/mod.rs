@@ -97,8 +97,8 @@ pub trait Actor: Sized + Send + 'static {
         ready(Ok(()))
     }
 
-    /// Called when a child or a [watched](Context::watch) actor has ended. If it was local, this comes after the
-    /// messages that it had sent. The last messages of an actor on another node can come later.
+    /// Called when a child or a [watched](Context::watch) actor has ended. This comes after the messages that it
+    /// had sent to this actor, also from another node.
     fn terminated(
         &mut self,
         cx: &mut Context<Self>,

@@ -16,6 +16,7 @@ use crate::envelope::{Envelope, Label};
 use crate::failure::{caught, guarded};
 use crate::mailbox::inbox::{Letter, Next};
 use crate::pid::{Pid, Reason};
+use crate::system::Inside;
 
 /// How many futures an actor may wait to re-enter from before it stops taking messages.
 const AWAITED_MAX: usize = 10_000;
@@ -90,11 +91,19 @@ impl<A: Actor> Context<A> {
         let next = match () {
             () if self.cell.inbox.has_signal() || awaited >= AWAITED_MAX => Next::Signal,
             () if let Some(letter) = self.batch.pop() => Next::Letter(letter),
-            () => ready!(self.cell.inbox.poll_next(task.waker(), &mut self.batch)),
+            () if let Poll::Ready(next) = self.cell.inbox.poll_next(task.waker(), &mut self.batch) => next,
+            () => {
+                self.extras.iter_mut().for_each(|extras| extras.report_if_idle());
+                return Poll::Pending;
+            }
         };
         Poll::Ready(match next {
             Next::Letter(Letter::Message(envelope)) => {
                 if let Some(extras) = &mut self.extras {
+                    if extras.is_stale(&envelope.label) {
+                        drop(caught(|| drop(envelope)));
+                        return Poll::Ready(Event::Sequel(Sequel::Nothing));
+                    }
                     extras.note(&envelope.message);
                 }
                 Event::Sequel(Sequel::Receive(envelope))
@@ -132,6 +141,8 @@ impl<A: Actor> Context<A> {
 /// The end of every actor, also of one that was killed or whose runtime shut down.
 impl<A: Actor> Drop for Context<A> {
     fn drop(&mut self) {
+        // The runtime drops a killed task without polling it.
+        let _inside = Inside::enter();
         self.close();
         let mut reason = Reason::Killed;
         if let Some(mut extras) = self.extras.take() {

@@ -4,13 +4,14 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use super::Cluster;
+use super::host::homes::{PREFIX, identity_in, kind_in};
+use super::{Cluster, Shared};
 use crate::address::Route;
 use crate::delivery::{Delivery, SendError};
 use crate::envelope::Envelope;
 use crate::lock;
-use crate::pid::{Key, Pid, Process, Watcher};
-use crate::remote::{ActorId, Name, Packet, Protocol};
+use crate::pid::{DistantActor, Key, Pid, Process, Watcher};
+use crate::remote::{ActorId, Name, Packet, Protocol, VirtualActors};
 use crate::system::System;
 
 #[derive(Clone)]
@@ -20,13 +21,29 @@ pub(super) struct Virtual {
     pub(super) cluster: Cluster,
 }
 
+impl Virtual {
+    fn into_pid(self) -> Pid {
+        Pid::from_process(Arc::new(Identity { actor: self, watchers: Mutex::default() }))
+    }
+}
+
+impl VirtualActors for Shared {
+    fn pid(self: Arc<Self>, name: &Name) -> Option<Pid> {
+        name.starts_with(PREFIX).then(|| Virtual { name: name.clone(), cluster: Cluster(self) }.into_pid())
+    }
+
+    fn send(&self, packet: Packet) -> Delivery {
+        self.host.send(packet)
+    }
+}
+
 impl<M: Protocol> Route<M> for Virtual {
     fn system(&self) -> &System {
         self.cluster.system()
     }
 
     fn pid(&self) -> Pid {
-        Pid::from_process(Arc::new(Identity { actor: self.clone(), watchers: Mutex::default() }))
+        self.clone().into_pid()
     }
 
     fn send(&self, envelope: Envelope<M>) -> Delivery {
@@ -76,5 +93,22 @@ impl Process for Identity {
     fn unwatch(&self, number: u64) {
         let watcher = lock(&self.watchers).remove(&number);
         drop(watcher);
+    }
+
+    fn as_distant(&self) -> Option<&dyn DistantActor> {
+        Some(self)
+    }
+}
+
+impl DistantActor for Identity {
+    fn describe(&self) -> String {
+        let Virtual { name, cluster } = &self.actor;
+        let home = cluster.0.host.home(name).map(|member| format!("whose home is {}", member.node));
+        let home = home.as_deref().unwrap_or("which no member hosts");
+        format!("the actor {:?} of the kind {:?}, {home}", identity_in(name), kind_in(name))
+    }
+
+    fn locate(&self) -> Option<Pid> {
+        self.actor.cluster.remote().locate_virtual(&self.actor.name)
     }
 }

@@ -113,6 +113,7 @@ impl ClusterBuilder {
         let membership = Membership::start(self.remote, self.provider, self.settings, names).await?;
         let (duties, subscribers) = Default::default();
         let cluster = Cluster(Arc::new(Shared { host, membership, limits: self.limits, subscribers, duties }));
+        cluster.remote().set_virtual_actors(Arc::<Shared>::downgrade(&cluster.0));
         let kinds = self.kinds.into_iter().map(|(name, prepared)| (name, prepared(cluster.clone()))).collect();
         let mut tasks = vec![cluster.0.host.open(cluster.membership().clone(), kinds)];
         if let Some(store) = summary_store {

@@ -156,7 +156,7 @@ impl Cluster {
     /// Stopping, poisoning or killing its [pid](Address::pid) poisons the current activation, if there is one. A watch
     /// on it never fires, since a virtual actor never ends.
     pub fn address<M: Protocol>(&self, kind: &str, identity: &str) -> Address<M> {
-        Address::from_route(Virtual { name: name_of(kind, identity), cluster: self.clone() })
+        Address::from_named_route(Virtual { name: name_of(kind, identity), cluster: self.clone() })
     }
 
     /// Sends a virtual actor a message that is encoded already. The packet's own target is ignored.

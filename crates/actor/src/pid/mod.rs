@@ -1,5 +1,6 @@
 //! An actor's identity, whatever its messages are and wherever it runs.
 
+mod distant;
 mod signal;
 
 use std::any::{Any, TypeId};
@@ -11,7 +12,8 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
-pub(crate) use self::signal::{LocalActor, Signal};
+pub(crate) use self::distant::{DistantActor, SlowAsk};
+pub(crate) use self::signal::{IdleToken, LocalActor, Signal};
 use crate::failure::Failure;
 
 /// Identifies one actor, and can stop and watch it. To send it messages, use its [`Address`](crate::Address).
@@ -40,6 +42,10 @@ pub trait Process: Any + Send + Sync {
     fn unwatch(&self, number: u64);
     #[doc(hidden)]
     fn as_local(&self) -> Option<&dyn LocalActor> {
+        None
+    }
+    #[doc(hidden)]
+    fn as_distant(&self) -> Option<&dyn DistantActor> {
         None
     }
     #[doc(hidden)]
@@ -160,6 +166,14 @@ impl Pid {
     pub fn watch(&self, watcher: impl FnOnce(Terminated) + Send + 'static) -> Watch {
         let pid = self.clone();
         let number = self.0.watch(Box::new(move |reason| watcher(Terminated { pid, reason })));
+        Watch { pid: self.clone(), number }
+    }
+
+    /// Like [`watch`](Self::watch), on behalf of a local actor. The report follows the messages for that actor.
+    pub(crate) fn watch_as(&self, actor: &Self, watcher: impl FnOnce(Terminated) + Send + 'static) -> Watch {
+        let Some(distant) = self.0.as_distant() else { return self.watch(watcher) };
+        let pid = self.clone();
+        let number = distant.watch_as(&actor.name(), Box::new(move |reason| watcher(Terminated { pid, reason })));
         Watch { pid: self.clone(), number }
     }
 

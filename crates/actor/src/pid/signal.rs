@@ -14,6 +14,8 @@ pub trait LocalActor {
     fn message_type(&self) -> TypeId;
     /// The actor that spawned it. Unlike [`status`](Self::status), this takes no lock.
     fn parent(&self) -> Option<&Pid>;
+    /// Its task, while it runs.
+    fn task(&self) -> Option<tokio::task::Id>;
     /// Whether it waits for its children to stop.
     fn is_outliving(&self) -> bool;
     /// See [`Pid::status`].
@@ -42,4 +44,9 @@ pub enum Signal {
     StopSiblings(Pid),
     /// A child has ended.
     ChildEnded(Terminated),
+    /// From a shutdown: drop this when you have nothing to do.
+    ReportIdle(IdleToken),
 }
+
+/// A shutdown waits until all clones of it are dropped.
+pub(crate) type IdleToken = tokio::sync::mpsc::Sender<std::convert::Infallible>;

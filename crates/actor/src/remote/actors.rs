@@ -4,11 +4,14 @@ use std::borrow::Cow;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+
 use super::Remote;
 use super::endpoint::Lane;
 use super::name::{ANY_INCARNATION, ActorId, Name};
 use super::packet::{Packet, Signal};
 use super::protocol::Protocol;
+use crate::pid::{DistantActor, SlowAsk};
 use crate::{Address, Delivery, Envelope, Key, Pid, Process, Route, System, Watcher};
 
 impl Remote {
@@ -27,7 +30,7 @@ impl Remote {
     }
 
     /// A plain name for an actor, to put into a message. It never leads to an actor of a later incarnation, unless
-    /// the pid came from [`address`](Self::address). A virtual actor has no node: send its identity instead.
+    /// the pid came from [`address`](Self::address). A virtual actor has no node: send its address instead.
     pub fn id_of(&self, pid: &Pid) -> ActorId {
         match pid.0.key() {
             Key::Named { node, incarnation, name } => ActorId { node: node.into(), incarnation, name: name.into() },
@@ -57,7 +60,7 @@ impl Remote {
 
     fn route<M: Protocol>(&self, id: ActorId, lane: Lane) -> Address<M> {
         let actor = Arc::new(RemoteActor { remote: self.clone(), id });
-        Address::from_route(RemoteRoute { actor, lane, message: PhantomData })
+        Address::from_named_route(RemoteRoute { actor, lane, message: PhantomData })
     }
 }
 
@@ -91,11 +94,33 @@ impl Process for RemoteActor {
     }
 
     fn watch(&self, watcher: Watcher) -> u64 {
-        self.remote.watch(&self.id, watcher)
+        self.remote.watch(&self.id, None, watcher)
     }
 
     fn unwatch(&self, number: u64) {
         self.remote.unwatch(&self.id, number);
+    }
+
+    fn as_distant(&self) -> Option<&dyn DistantActor> {
+        Some(self)
+    }
+}
+
+impl DistantActor for RemoteActor {
+    fn describe(&self) -> String {
+        format!("the actor {:?} on {}", self.id.name, self.id.node)
+    }
+
+    fn locate(&self) -> Option<Pid> {
+        self.remote.locate(&self.id.node, &self.id.name)
+    }
+
+    fn waits(&self) -> BoxFuture<'_, Vec<SlowAsk>> {
+        Box::pin(async { self.remote.query_waits(&self.id).await.unwrap_or_default() })
+    }
+
+    fn watch_as(&self, name: &str, watcher: Watcher) -> u64 {
+        self.remote.watch_as(&self.id, name.into(), watcher)
     }
 }
 

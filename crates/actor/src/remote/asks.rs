@@ -29,15 +29,15 @@ pub(super) struct Asks {
 
 struct Waiting {
     peer: Option<Name>,
-    /// The asker named no node, and left the way to a service such as the cluster.
+    /// The target, if the asker named no node, and left the way to a service such as the cluster.
     #[cfg_attr(not(feature = "cluster"), expect(dead_code, reason = "only a cluster evicts nodes"))]
-    is_routed: bool,
+    routed_to: Option<Name>,
     awaited: Box<dyn Awaited>,
 }
 
 impl Remote {
     /// Keeps an asker's reply until the answer comes. `peer` is where the request goes, if that is known yet.
-    pub(super) fn await_answer(&self, awaited: Box<dyn Awaited>, peer: Option<Name>) -> ReplyTo {
+    pub(super) fn await_answer(&self, awaited: Box<dyn Awaited>, peer: Option<Name>, target: &Name) -> ReplyTo {
         let mut asks = lock(&self.0.asks);
         if asks.waiting.len() >= asks.sweep_at {
             asks.waiting.retain(|_, waiting| waiting.awaited.is_awaited());
@@ -46,7 +46,7 @@ impl Remote {
         let oldest = if asks.waiting.len() == ASKS_MAX { asks.waiting.pop_first() } else { None };
         asks.last_request += 1;
         let request = asks.last_request;
-        asks.waiting.insert(request, Waiting { is_routed: peer.is_none(), peer, awaited });
+        asks.waiting.insert(request, Waiting { routed_to: peer.is_none().then(|| target.clone()), peer, awaited });
         drop(asks);
         if let Some((_, oldest)) = oldest {
             oldest.awaited.finish(self, Err(AskError::TimedOut));
@@ -138,7 +138,16 @@ impl Remote {
     /// Fails the asks that were routed to a node. Those whose askers named the node go on.
     #[cfg(feature = "cluster")]
     pub(crate) fn fail_asks_routed_to(&self, node: &str) {
-        self.fail_asks_if(|_, it| it.is_routed && it.peer.as_deref() == Some(node));
+        self.fail_asks_if(|_, it| it.routed_to.is_some() && it.peer.as_deref() == Some(node));
+    }
+
+    /// The node that has the oldest awaited request for a target that a service routes.
+    #[cfg(feature = "cluster")]
+    pub(super) fn holder_of_request_for(&self, target: &Name) -> Option<Name> {
+        // The table is locked meanwhile, and a request that is stuck is among the oldest.
+        const SEARCHED_MAX: usize = 8_192;
+        let is_match = |it: &&Waiting| it.routed_to.as_ref() == Some(target) && it.awaited.is_awaited();
+        lock(&self.0.asks).waiting.values().take(SEARCHED_MAX).find(is_match)?.peer.clone()
     }
 
     pub(super) fn fail_all_asks(&self) {

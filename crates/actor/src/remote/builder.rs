@@ -16,6 +16,7 @@ use super::registry::{Registry, RegistryError};
 use super::services::Service;
 use super::settings::Settings;
 use super::spawn::{self, Kind, SPAWNER};
+use super::waits::{self, WAITS};
 use super::watches::Watches;
 use super::{Node, Remote, Tables};
 use crate::{Actor, Props, System};
@@ -164,7 +165,7 @@ impl Builder {
             name: node_name(listener.address(), self.advertise)?,
             incarnation: self.system.random().max(ANY_INCARNATION + 1),
             watches: Mutex::new(Watches::new(self.system.random())),
-            tables: RwLock::new(Tables { registry: self.registry, services: BTreeMap::new() }),
+            tables: RwLock::new(Tables { registry: self.registry, services: BTreeMap::new(), virtual_actors: None }),
             spawn_places: Arc::new(Semaphore::new(self.settings.spawned_actors_max.min(Semaphore::MAX_PERMITS))),
             system: self.system,
             runtime: self.runtime,
@@ -177,14 +178,19 @@ impl Builder {
             endpoints: Default::default(),
             second_wire: Default::default(),
             asks: Default::default(),
+            backlogs: Default::default(),
+            searches: waits::throttle(),
             blocks: Default::default(),
             hellos: Default::default(),
             counters: Default::default(),
             log: Default::default(),
         }));
-        let spawner = remote.clone();
-        let spawner: Service = Arc::new(move |_, packet| spawner.serve_spawn(packet));
-        remote.change_tables(|tables| tables.services.insert(SPAWNER.into(), spawner));
+        for (target, serve) in [(SPAWNER, Remote::serve_spawn as fn(&Remote, _) -> _), (WAITS, Remote::serve_waits)] {
+            let node = remote.clone();
+            let service: Service = Arc::new(move |_, packet| serve(&node, packet));
+            remote.change_tables(|tables| tables.services.insert(target.into(), service));
+        }
+        remote.system().attach(Arc::<Node>::downgrade(&remote.0));
         remote.spawn_task(endpoint::listen(remote.clone(), listener));
         Ok(remote)
     }

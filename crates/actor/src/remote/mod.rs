@@ -53,10 +53,34 @@
 //! | watch, unwatch, stop, kill | once and in order, across broken connections | a dead letter, or the watch fires |
 //! | poison | like a message, after those sent before it | like a message |
 //!
-//! A `tell` has succeeded when the message is queued for the peer. To know that it was handled, ask. Answers and
-//! signals, `Terminated` among them, can overtake messages that wait for credit or for room in a mailbox. An answer
-//! that is too large or can't be encoded or decoded is a dead letter, and its ask fails with
-//! [`Unanswered`](crate::AskError::Unanswered).
+//! A `tell` has succeeded when the message is queued for the peer. To know that it was handled, ask. An actor that
+//! [watches](crate::Context::watch) another gets its messages first, and then its `Terminated`. Answers, `stop` and
+//! `kill` can overtake messages that wait for credit or for room in a mailbox. An answer that is too large or can't be
+//! encoded or decoded is a dead letter, and its ask fails with [`Unanswered`](crate::AskError::Unanswered).
+//!
+//! # Addresses in messages
+//!
+//! An [`Address`](crate::Address) or a [`Pid`](crate::Pid) can be anywhere in a message or an answer, except in Protobuf.
+//! The receiver can use it, or pass it on to a third node.
+//!
+//! ```
+//! # use quorate_actor::{Address, Reply, remote::Protocol};
+//! #[derive(Protocol)]
+//! enum Room {
+//!     Join(Address<Guest>),
+//!     Guests(Reply<Vec<Address<Guest>>>),
+//! }
+//!
+//! #[derive(Protocol)]
+//! enum Guest {
+//!     Hear(String),
+//! }
+//! ```
+//!
+//! - Sending the address of a local actor [registers](Builder::protocol) its protocol.
+//! - Only a member of the cluster can receive the address of a virtual actor.
+//! - The address of a router or an adapter is refused. Spawn a [`Relay`](crate::router::Relay), and send its address.
+//! - Journals and reminders refuse addresses. Store an [`ActorId`], or the identity of a virtual actor.
 //!
 //! # A slow receiver
 //!
@@ -77,11 +101,14 @@
 //! `docs/internals/actor-wire.md` in the repository describes the bytes.
 
 mod actors;
+mod addresses;
 mod asks;
+mod backlog;
 mod blocks;
 mod builder;
 mod codec;
 mod endpoint;
+mod flush;
 mod name;
 mod nesting;
 mod network;
@@ -98,6 +125,7 @@ mod spawn;
 mod status;
 #[cfg(feature = "tls")]
 mod tls;
+mod waits;
 mod watches;
 // For the fuzzer, and for tests that play a bad peer.
 #[doc(hidden)]
@@ -106,7 +134,7 @@ pub mod wire;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard, Weak};
 
 pub use quorate_actor_macros::Protocol;
 #[doc(hidden)]
@@ -116,6 +144,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
+#[cfg(feature = "cluster")]
+pub(crate) use self::addresses::VirtualActors;
 pub use self::blocks::Block;
 pub use self::builder::{Builder, StartError};
 pub use self::codec::{Codec, CodecError, Format, Payload};
@@ -132,6 +162,7 @@ pub use self::spawn::RemoteSpawnError;
 pub use self::status::{PeerEvent, PeerStatus, Statistics};
 #[cfg(feature = "tls")]
 pub use self::tls::{Tls, TlsError};
+use crate::system::shutdown::until;
 use crate::{System, Throttle};
 
 /// Connects the actors of a [`System`] to other nodes. See the [module](self) for an example.
@@ -158,6 +189,9 @@ struct Node {
     endpoints: endpoint::Endpoints,
     second_wire: OnceLock<Arc<dyn seam::SecondWire>>,
     asks: Mutex<asks::Asks>,
+    backlogs: backlog::Backlogs,
+    /// Limits the steps of searches for cycles of asks.
+    searches: Throttle,
     watches: Mutex<watches::Watches>,
     blocks: Mutex<blocks::Blocks>,
     /// The serial number of the next hello.
@@ -173,6 +207,7 @@ struct Tables {
     registry: Registry,
     /// By the prefix of their targets.
     services: BTreeMap<Name, services::Service>,
+    virtual_actors: Option<Weak<dyn addresses::VirtualActors>>,
 }
 
 impl Remote {
@@ -196,7 +231,8 @@ impl Remote {
         &self.0.settings
     }
 
-    /// Sends what is queued, for up to [`Settings::shutdown_timeout`], says goodbye to all peers, and frees the port.
+    /// Delivers what has arrived and sends what is queued, for up to [`Settings::shutdown_timeout`]. Then it says
+    /// goodbye to all peers, and frees the port.
     ///
     /// What is left becomes dead letters, asks fail, and watches fire on both sides. The local actors go on. Shut the
     /// [`System`] down first, so that their last messages get out.
@@ -204,6 +240,10 @@ impl Remote {
         let second_wire = self.0.second_wire.get().map(|wire| wire.shutdown());
         let second_wire = futures_util::future::OptionFuture::from(second_wire);
         let drained = futures_util::future::join(self.0.endpoints.drain(), second_wire);
+        let drained = async {
+            until(|| self.0.backlogs.is_empty()).await;
+            drained.await
+        };
         timeout(self.settings().shutdown_timeout, drained).await.ok();
         self.0.endpoints.leave().await;
         self.0.tasks.send_replace(true);

@@ -33,6 +33,21 @@ pub trait Listener: Send + 'static {
     fn accept(&mut self) -> Pending<'_, Box<dyn Stream>>;
 }
 
+/// Says which nodes the caller of an accepted connection may claim to be.
+pub(crate) struct Credentials(pub(super) Box<dyn Fn(&str) -> bool + Send + Sync>);
+
+impl Credentials {
+    pub(super) fn unchecked() -> Self {
+        Self(Box::new(|_| true))
+    }
+
+    pub(super) fn check(&self, node: &str) -> Result<(), String> {
+        self.0(node)
+            .then_some(())
+            .ok_or_else(|| format!("the caller's certificate is not for the host of {}", node.escape_debug()))
+    }
+}
+
 /// The real network.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Tcp;

@@ -15,6 +15,9 @@ pub(crate) const REPLY: &str = "$reply";
 /// What a packet costs besides its names and its body. It makes many small packets count for the memory they take.
 pub(crate) const PACKET_COST: usize = 256;
 
+/// No actor has a longer name. A signal with one could be over the peer's size limit, and would then end the session.
+pub(crate) const TARGET_BYTES_MAX: usize = 2048;
+
 /// What a header costs besides its key and its value.
 pub(crate) const HEADER_COST: usize = 64;
 
@@ -53,8 +56,8 @@ pub struct ReplyTo {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields are the same in all variants, and explained above")]
 pub enum Signal {
-    /// Report when the actor ends.
-    Watch { watch: u64, target: Name, incarnation: u64 },
+    /// Report when the actor ends. If the watcher is an actor, the report follows the packets for it.
+    Watch { watch: u64, target: Name, incarnation: u64, watcher: Option<Name> },
     /// Forget that watch.
     Unwatch { watch: u64, target: Name },
     /// The watched actor has ended.

@@ -8,6 +8,7 @@ use super::endpoint::{self, Lane};
 use super::name::{ANY_INCARNATION, Name};
 use super::packet::{POISON, Packet, REPLY};
 use super::protocol::{Debt, Encoded, Incoming, Protocol};
+use super::waits::WAITS;
 use super::wire::Frame;
 use crate::failure::caught;
 use crate::{Address, AskError, DeadLetter, Delivery, Envelope, Failure, SendError};
@@ -32,7 +33,7 @@ impl Remote {
             let letter = DeadLetter::new(target, std::any::type_name::<M>(), SendError::Unencodable);
             return Err(self.system().dead_letter(letter));
         };
-        let reply_to = awaited.map(|awaited| self.await_answer(awaited, node.cloned()));
+        let reply_to = awaited.map(|awaited| self.await_answer(awaited, node.cloned(), &target));
         Ok(Packet { target, incarnation: ANY_INCARNATION, payload, headers, sender, reply_to })
     }
 
@@ -60,7 +61,7 @@ impl Remote {
 
     /// Runs a codec, which is a user's code. An error or a panic is logged, and harms only this message.
     pub(super) fn attempt<T>(&self, code: impl FnOnce() -> Result<T, CodecError>) -> Option<T> {
-        match caught(code) {
+        match caught(|| self.coding(code)) {
             Ok(Ok(value)) => return Some(value),
             Ok(Err(error)) => self.warn(format_args!("{error}")),
             Err(failure) => self.warn(format_args!("a codec failed: {failure}")),
@@ -122,7 +123,8 @@ impl Remote {
         }
         let deliver = pid.message_type().and_then(|id| self.tables().registry.deliverer(id));
         let Some(deliver) = deliver else {
-            self.warn(format_args!("{pid} can't be reached from other nodes: its protocol is not registered"));
+            let protocol = pid.status().map_or("its protocol", |status| status.message_type);
+            self.warn(format_args!("{pid} can't be reached from other nodes: {protocol} is not registered"));
             return refuse(packet, SendError::Undecodable);
         };
         deliver(self, &pid, packet)
@@ -168,7 +170,10 @@ impl Remote {
         let target = if self.node() == node { packet.target.to_string() } else { format!("{node}/{}", packet.target) };
         let mut letter = DeadLetter::new(target, packet.payload.type_name.to_string(), reason);
         letter.sender = packet.sender.map(|sender| self.pid(&sender));
-        self.system().dead_letter(letter);
+        // The search for a cycle is no message of the program's.
+        if packet.target != WAITS {
+            self.system().dead_letter(letter);
+        }
         if let Some(to) = packet.reply_to {
             self.answer(to, Err(reason.into()));
         }

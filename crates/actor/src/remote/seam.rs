@@ -14,7 +14,7 @@ use super::Remote;
 use super::blocks::Block;
 use super::codec::Payload;
 use super::name::{ActorId, Name};
-use super::network::Stream;
+use super::network::{Credentials, Stream};
 use super::packet::{Packet, ReplyTo, Signal};
 use super::spawn::RemoteSpawnError;
 use crate::{AskError, Delivery};
@@ -24,7 +24,7 @@ pub(crate) trait SecondWire: Send + Sync + 'static {
     /// Whether this node is reached through it.
     fn carries(&self, node: &str) -> bool;
     /// Takes a connection to the node's port that starts like HTTP/2. TLS is done, and no byte is missing.
-    fn accept(&self, stream: Box<dyn Stream>);
+    fn accept(&self, stream: Box<dyn Stream>, credentials: Credentials);
     /// Sends a packet. One whose type name is [`POISON`](super::packet::POISON) poisons its target.
     fn send(&self, node: &Name, packet: Packet) -> Delivery;
     /// Answers an asker on one of its nodes.
@@ -40,6 +40,8 @@ pub(crate) trait SecondWire: Send + Sync + 'static {
     ) -> BoxFuture<'static, Result<ActorId, RemoteSpawnError>>;
     /// One of its nodes has been blocked.
     fn block(&self, block: &Block);
+    /// The nodes for which something is queued.
+    fn unflushed(&self) -> Vec<Name>;
     /// Sends what is queued, and ends its connections.
     fn shutdown(&self) -> BoxFuture<'static, ()>;
 }

@@ -4,17 +4,19 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use quorate_tls::{OwnCertificate, Roots, Setup, TlsVersion, Trust, pem};
+use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::network::Stream;
+use super::network::{Credentials, Stream};
 
 /// The certificates of a node.
 ///
-/// A node with TLS talks only to nodes whose certificates come from one of its authorities. The dialling node also
-/// checks that the certificate is for the host that it dialled, or for [`Tls::server_name`]. The accepting node checks
-/// only the authority. So every holder of such a certificate is trusted in full: use an authority of the cluster's own.
+/// A node with TLS talks only to nodes whose certificates come from one of its CAs. In both directions, a node's
+/// certificate must be for the host in its name, so no node can pass for one on a different host. Certificates name no
+/// ports. A node that is let in can reach all actors, so use a CA of the cluster's own.
 ///
 /// ```no_run
 /// # async fn example(system: quorate_actor::System) -> Result<(), Box<dyn std::error::Error>> {
@@ -30,6 +32,7 @@ pub struct Tls {
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,
     server_name: Option<ServerName<'static>>,
+    checks_callers: bool,
 }
 
 /// What is wrong with the certificates, the key or the server name.
@@ -77,27 +80,50 @@ impl Tls {
     /// TLS as you have set it up with rustls, for example with revocation lists or certificates that rotate.
     /// It is then up to `server` to demand a client certificate.
     pub fn from_configs(client: Arc<ClientConfig>, server: Arc<ServerConfig>) -> Self {
-        Self { client, server, server_name: None }
+        Self { client, server, server_name: None, checks_callers: true }
     }
 
     /// Expects this name in the certificate of every node, in place of its host. For nodes whose addresses change.
+    /// Nodes that share the name can pass for each other.
     pub fn server_name(mut self, name: &str) -> Result<Self, TlsError> {
         self.server_name = Some(name.to_owned().try_into().map_err(about("server name"))?);
         Ok(self)
     }
 
+    /// Lets in a caller whose certificate is not for the host that it advertises. Each holder of a certificate can
+    /// then pass for any node. Use it while you replace such certificates, or if your own verifier checks identities.
+    #[must_use]
+    pub fn allow_any_caller_name(self) -> Self {
+        Self { checks_callers: false, ..self }
+    }
+
     pub(super) async fn connect(&self, node: &str, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
-        let host = node.rsplit_once(':').map_or(node, |(host, _)| host).trim_matches(['[', ']']);
-        let name = match &self.server_name {
-            Some(name) => name.clone(),
-            None => host.to_owned().try_into().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?,
-        };
+        let name = self.server_name.clone().map_or_else(|| host_of(node), Ok)?;
         Ok(Box::new(TlsConnector::from(self.client.clone()).connect(name, stream).await.map_err(explained)?))
     }
 
-    pub(super) async fn accept(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(TlsAcceptor::from(self.server.clone()).accept(stream).await.map_err(explained)?))
+    pub(super) async fn accept(&self, stream: Box<dyn Stream>) -> io::Result<(Box<dyn Stream>, Credentials)> {
+        let stream = TlsAcceptor::from(self.server.clone()).accept(stream).await.map_err(explained)?;
+        // There is none only if the program's own configuration demands none.
+        let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned();
+        let is_shared = |certificate: &_| self.server_name.as_ref().is_some_and(|name| is_for(certificate, name));
+        let credentials = match certificate {
+            Some(certificate) if self.checks_callers && !is_shared(&certificate) => {
+                Credentials(Box::new(move |node| host_of(node).is_ok_and(|host| is_for(&certificate, &host))))
+            }
+            _ => Credentials::unchecked(),
+        };
+        Ok((Box::new(stream), credentials))
     }
+}
+
+fn host_of(node: &str) -> io::Result<ServerName<'static>> {
+    let host = node.rsplit_once(':').map_or(node, |(host, _)| host).trim_matches(['[', ']']);
+    host.to_owned().try_into().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))
+}
+
+fn is_for(certificate: &CertificateDer<'static>, name: &ServerName<'_>) -> bool {
+    ParsedCertificate::try_from(certificate).is_ok_and(|parsed| verify_server_name(&parsed, name).is_ok())
 }
 
 impl fmt::Debug for Tls {

@@ -1,20 +1,19 @@
 //! Watches across nodes, in both directions, and what the other signals do.
 //!
 //! A watch fires exactly once: with the actor's own reason, or with `Unreachable` when the session with its node ends.
+//! If the watcher is an actor, it fires after the messages for that actor. The watched node holds the report back until
+//! it has written them, and the watching node until they are in the mailbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::name::{ActorId, Name};
-use super::packet::Signal;
+use super::packet::{Signal, TARGET_BYTES_MAX};
 use super::{Remote, endpoint};
 use crate::failure::caught;
 use crate::{DeadLetter, Pid, Reason, SendError, Watch, Watcher, lock};
 
 /// How many watches a node keeps in each direction. One more fires at once, with `Unreachable`.
 const WATCHES_MAX: usize = 1 << 20;
-
-/// No actor has a longer name. A signal with one could be over the peer's size limit, and would then end the session.
-const TARGET_BYTES_MAX: usize = 2048;
 
 /// A peer, and the watching node's number for a watch.
 type WatchKey = (Name, u64);
@@ -35,7 +34,13 @@ impl Watches {
 }
 
 impl Remote {
-    pub(super) fn watch(&self, actor: &ActorId, watcher: Watcher) -> u64 {
+    /// Watches on behalf of the local actor with this name.
+    pub(super) fn watch_as(&self, actor: &ActorId, name: Name, watcher: Watcher) -> u64 {
+        let (backlogs, node, target) = (self.0.backlogs.clone(), actor.node.clone(), name.clone());
+        self.watch(actor, Some(name), Box::new(move |reason| backlogs.after(node, target, || watcher(reason))))
+    }
+
+    pub(super) fn watch(&self, actor: &ActorId, name: Option<Name>, watcher: Watcher) -> u64 {
         let mut watches = lock(&self.0.watches);
         watches.last_number += 1;
         let watch = watches.last_number;
@@ -47,7 +52,8 @@ impl Remote {
         }
         watches.watching.insert((actor.node.clone(), watch), watcher);
         drop(watches);
-        self.signal(&actor.node, Signal::Watch { watch, target: actor.name.clone(), incarnation: actor.incarnation });
+        let (target, incarnation) = (actor.name.clone(), actor.incarnation);
+        self.signal(&actor.node, Signal::Watch { watch, target, incarnation, watcher: name });
         watch
     }
 
@@ -66,13 +72,18 @@ impl Remote {
 
     /// Sends a signal to a node, which may be this one.
     pub(super) fn signal(&self, node: &Name, signal: Signal) {
+        self.signal_after(node, signal, None);
+    }
+
+    /// The same, after the packets that are queued for a target. The second wire keeps all in order anyway.
+    fn signal_after(&self, node: &Name, signal: Signal, after: Option<Name>) {
         if signal.target().is_some_and(|target| target.len() > TARGET_BYTES_MAX) {
             self.refuse_signal(node, signal);
         } else if node == self.node() {
             self.signalled(node, signal);
         } else if let Some(wire) = self.second_wire(node) {
             wire.signal(node, signal);
-        } else if let Err(signal) = endpoint::signal(self, node, signal) {
+        } else if let Err(signal) = endpoint::signal(self, node, signal, after) {
             self.refuse_signal(node, signal);
         }
     }
@@ -93,9 +104,9 @@ impl Remote {
     pub(crate) fn signalled(&self, node: &Name, signal: Signal) {
         let find = |target: Name, incarnation| self.system().lookup(&target).filter(|_| self.is_meant(incarnation));
         match signal {
-            Signal::Watch { watch, target, incarnation } => match find(target, incarnation) {
-                Some(pid) => self.watch_for(node, watch, &pid),
-                None => self.signal(node, Signal::Terminated { watch, reason: Reason::NotFound }),
+            Signal::Watch { watch, target, incarnation, watcher } => match find(target, incarnation) {
+                Some(pid) => self.watch_for(node, watch, &pid, watcher),
+                None => self.signal_after(node, Signal::Terminated { watch, reason: Reason::NotFound }, watcher),
             },
             Signal::Unwatch { watch, .. } => {
                 let local = lock(&self.0.watches).watched.remove(&(node.clone(), watch));
@@ -115,7 +126,7 @@ impl Remote {
     }
 
     /// Watches a local actor on behalf of a node.
-    fn watch_for(&self, node: &Name, watch: u64, pid: &Pid) {
+    fn watch_for(&self, node: &Name, watch: u64, pid: &Pid, watcher: Option<Name>) {
         let key = (node.clone(), watch);
         let mut watches = lock(&self.0.watches);
         if watches.watched.len() == WATCHES_MAX {
@@ -129,7 +140,7 @@ impl Remote {
         let mut local = Some(pid.watch(move |terminated| {
             let entry = lock(&remote.0.watches).watched.remove(&own_key);
             if entry.is_some() {
-                remote.signal(&own_key.0, Signal::Terminated { watch, reason: terminated.reason });
+                remote.signal_after(&own_key.0, Signal::Terminated { watch, reason: terminated.reason }, watcher);
             }
         }));
         // The entry is gone if the actor has ended meanwhile. Whatever is left in `local` is dropped without the lock.

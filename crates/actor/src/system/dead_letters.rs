@@ -75,6 +75,7 @@ impl System {
     pub fn dead_letter(&self, letter: DeadLetter) -> SendError {
         let reason = letter.reason;
         self.count_dead_letters(reason, 1);
+        self.note_undelivered(&letter.target, 1);
         if let Some(suppressed) = self.0.dead_letter_log.admit() {
             let (to, message_type) = (&letter.target, &*letter.message_type);
             tracing::warn!(to, message_type, suppressed, "dead letter: {reason}");

@@ -2,16 +2,17 @@
 
 mod dead_letters;
 mod directory;
+mod inside;
 mod metrics;
 mod prometheus;
+pub(crate) mod shutdown;
 mod throttle;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
-use tokio::runtime::Handle;
+use futures_util::future::BoxFuture;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::AbortHandle;
 
 pub use self::dead_letters::DeadLetter;
@@ -20,16 +21,17 @@ use self::directory::Directory;
 pub(crate) use self::directory::NAME_BYTES_MAX;
 pub(crate) use self::directory::Name;
 pub use self::directory::SpawnError;
+pub(crate) use self::inside::Inside;
+use self::inside::OwnTask;
 use self::metrics::Counters;
 pub use self::metrics::Metrics;
 pub use self::prometheus::PrometheusText;
+use self::shutdown::Shutdown;
+pub use self::shutdown::ShutdownError;
 pub use self::throttle::Throttle;
 use crate::events::EventStream;
 use crate::lock;
 use crate::pid::Pid;
-
-/// How long [`System::shutdown`] lets actors finish. Orchestrators usually give a process 30 seconds.
-const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The home of actors. It is cheap to clone, and a program usually has one.
 ///
@@ -49,6 +51,7 @@ pub(crate) struct Shared {
     dead_letter_log: Throttle,
     pub(crate) failure_log: Throttle,
     random: Mutex<fastrand::Rng>,
+    shutdown: Shutdown,
 }
 
 type WrapTask = Box<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
@@ -136,6 +139,7 @@ impl SystemBuilder {
             dead_letter_log: Throttle::default(),
             failure_log: Throttle::default(),
             random: Mutex::new(random),
+            shutdown: Shutdown::default(),
         }))
     }
 }
@@ -196,30 +200,16 @@ impl System {
         runtime: Option<&Handle>,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> AbortHandle {
-        let runtime = runtime.unwrap_or(&self.0.runtime);
+        let (runtime, task) = (runtime.unwrap_or(&self.0.runtime), OwnTask { task });
         match &self.0.wrap_task {
             None => runtime.spawn(task).abort_handle(),
             Some(wrap) => runtime.spawn(wrap(Box::pin(task))).abort_handle(),
         }
     }
 
-    /// Stops all actors, as [`shutdown_within`](Self::shutdown_within) does, within 10 seconds.
-    pub async fn shutdown(&self) {
-        self.shutdown_within(SHUTDOWN_PATIENCE).await;
-    }
-
-    /// [Poisons](Pid::poison) each actor that has no parent, and waits until all have ended. Those that have not after
-    /// `patience` are [killed](Pid::kill). From the start of the call, only actors can spawn actors.
-    pub async fn shutdown_within(&self, patience: Duration) {
-        self.0.directory.close();
-        let mut roots = self.actors();
-        roots.retain(|pid| pid.status().is_some_and(|status| status.parent.is_none()));
-        roots.iter().for_each(Pid::poison);
-        drop(tokio::time::timeout(patience, join_all(roots.iter().map(Pid::terminated))).await);
-        while let rest @ [_, ..] = &self.actors()[..] {
-            rest.iter().for_each(Pid::kill);
-            join_all(rest.iter().map(Pid::terminated)).await;
-        }
+    #[inline]
+    pub(crate) fn has_one_thread(&self) -> bool {
+        self.0.runtime.runtime_flavor() == RuntimeFlavor::CurrentThread
     }
 }
 

@@ -148,3 +148,10 @@ fn an_actor_does_not_wait_for_room_in_its_own_mailbox() {
         assert_eq!(stage.seen().await, "lost 2 (full), a 1");
     });
 }
+
+#[test]
+fn a_boxed_error_becomes_a_failure_and_keeps_its_type() {
+    let parse = || -> Result<u8, Box<dyn std::error::Error + Send + Sync>> { Ok("x".parse()?) };
+    let handle = || -> Result<u8, quorate_actor::Failure> { Ok(parse()?) };
+    assert!(handle().unwrap_err().downcast_ref::<std::num::ParseIntError>().is_some());
+}

@@ -112,3 +112,14 @@ fn a_delivery_that_panics_while_it_waits_harms_only_its_message() {
         assert!(timeout(60 * SECOND, &mut terminated).await.is_err());
     });
 }
+
+#[test]
+fn terminated_follows_the_messages_that_are_parked_for_its_watcher() {
+    in_both_dialects(async |_, a, b, _| {
+        let mut report = crate::remote::order::tally_of::<Note>(&b.remote, "busy", b.at(A, "echo").pid()).await;
+        testkit::advance(SECOND).await;
+        (0..200).for_each(|number| a.at(B, "busy").try_tell(Note::Number(number)).unwrap());
+        a.remote.system().shutdown().await;
+        assert_eq!(report.expect().await, 200);
+    });
+}

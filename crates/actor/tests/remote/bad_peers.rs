@@ -95,7 +95,7 @@ fn hellos_under_invented_names_make_room_for_real_peers_and_cost_no_watch() {
         // It is the first by name, and disconnected like the others. But it has left a watch.
         let mut watcher = Caller::greet(&world, hello()).await;
         let Frame::Hello(Hello { session, .. }) = watcher.read().await else { panic!("expected a hello") };
-        let signal = Signal::Watch { watch: 1, target: "echo".into(), incarnation: 0 };
+        let signal = Signal::Watch { watch: 1, target: "echo".into(), incarnation: 0, watcher: None };
         watcher.0.write_all(&bytes([Frame::Signal { number: 1, signal }])).await.unwrap();
         testkit::settle().await;
         drop(watcher);

@@ -1,12 +1,15 @@
 //! Nodes that talk to each other. Most tests run on a virtual clock and a [`network`] in memory, which they can break.
 
+mod addresses;
 mod bad_peers;
 mod batches;
 mod blocks;
+mod cycles;
 mod flow;
 mod limits;
 mod messages;
 pub(crate) mod network;
+pub(crate) mod order;
 mod outages;
 mod panics;
 pub(crate) mod pipes;

@@ -2,6 +2,7 @@
 
 use quorate_actor::System;
 use quorate_actor::remote::Tls;
+use quorate_actor::remote::protoactor::ProtoActor;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 
 use crate::remote::*;
@@ -99,4 +100,34 @@ async fn a_caller_that_shows_no_certificate_is_refused() {
 fn files_that_are_not_certificates_are_named() {
     let error = Tls::from_pem(b"nothing", b"", b"").unwrap_err();
     assert_eq!(error.to_string(), "can't use the authorities: found no certificate in PEM format");
+}
+
+#[tokio::test]
+async fn a_caller_must_have_a_certificate_for_the_name_that_it_advertises() {
+    let ours = Authority::new();
+    let plain = || ours.issue("127.0.0.1", &ours);
+    for tls in [plain(), plain().server_name("actors.internal").unwrap()] {
+        let (good, misnamed) = (start(node().tls(tls)).await, start(node().tls(ours.issue("elsewhere", &ours))).await);
+        let mut events = events(&misnamed);
+        assert_eq!(ping(&echo_on(&misnamed, good.node())).await, Err(SendError::Unreachable.into()));
+        let event = format!("{:?}", events.expect().await);
+        assert!(event.contains(&format!("certificate is not for the host of {}", misnamed.node())), "{event}");
+    }
+}
+
+#[tokio::test]
+async fn the_name_is_checked_on_both_wires_unless_any_is_allowed() {
+    let ours = Authority::new();
+    let plain = || ours.issue("127.0.0.1", &ours);
+    for (tls, is_let_in) in [(plain(), false), (plain().allow_any_caller_name(), true)] {
+        let (good, misnamed) = (start(node().tls(tls)).await, start(node().tls(ours.issue("elsewhere", &ours))).await);
+        let _wires = [&good, &misnamed].map(|node| ProtoActor::builder(node).start().unwrap());
+        for scheme in ["", "protoactor://"] {
+            let (mut events, peer) = (events(&misnamed), format!("{scheme}{}", good.node()));
+            let _watch = misnamed.address::<Note>(&peer, "echo").pid().watch(drop);
+            let is_outcome = |it: &_| matches!(it, PeerEvent::Connected { node, .. } | PeerEvent::Unreachable { node, .. } if *node == peer);
+            let event = events.expect_matching(is_outcome).await;
+            assert_eq!(matches!(event, PeerEvent::Connected { .. }), is_let_in, "{event:?}");
+        }
+    }
 }

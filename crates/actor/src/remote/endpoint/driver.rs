@@ -244,6 +244,7 @@ impl Driver {
         drop(shared);
         self.remote.0.counters.in_doubt.fetch_add(in_doubt, Relaxed);
         self.remote.system().count_dead_letters(SendError::ConnectionLost, in_doubt);
+        self.remote.system().note_undelivered(&self.peer.node, in_doubt);
         self.remote.report(PeerEvent::Lost { node: self.peer.node.clone(), reason, in_doubt });
         self.remote.fail_asks_except(&self.peer.node, &unsent);
     }

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::remote::Remote;
 use crate::remote::name::{ANY_INCARNATION, Name};
-use crate::remote::network::{Listener, Stream};
+use crate::remote::network::{Credentials, Listener, Stream};
 use crate::remote::wire::{Decoder, Encoder, Frame, Goodbye, Hello, MAGIC, VERSIONS};
 
 /// The largest frame of a handshake. It has room for two host names or one reason.
@@ -162,23 +162,29 @@ pub(crate) async fn listen(remote: Remote, mut listener: Box<dyn Listener>) {
     }
 }
 
-async fn accept(remote: &Remote, mut stream: Box<dyn Stream>) -> io::Result<()> {
+async fn accept(remote: &Remote, stream: Box<dyn Stream>) -> io::Result<()> {
     #[cfg(feature = "tls")]
     if let Some(tls) = &remote.0.tls {
-        stream = tls.accept(stream).await?;
+        let (stream, credentials) = tls.accept(stream).await?;
+        return admit(remote, stream, credentials).await;
     }
+    admit(remote, stream, Credentials::unchecked()).await
+}
+
+async fn admit(remote: &Remote, mut stream: Box<dyn Stream>, credentials: Credentials) -> io::Result<()> {
     let mut magic = [0; MAGIC.len()];
     stream.read_exact(&mut magic).await?;
     if let Some(wire) = remote.0.second_wire.get().filter(|_| magic == HTTP2) {
         let (reader, writer) = tokio::io::split(stream);
-        wire.accept(Box::new(tokio::io::join(Cursor::new(magic).chain(reader), writer)));
+        wire.accept(Box::new(tokio::io::join(Cursor::new(magic).chain(reader), writer)), credentials);
         return Ok(());
     }
     if magic != MAGIC {
         return Err(invalid("the caller is not a node, or it differs from this one in using TLS"));
     }
     let Frame::Hello(hello) = read_frame(&mut stream).await? else { return Err(invalid("the caller sent no hello")) };
-    let (stream, why) = match objection(remote, &hello) {
+    let misnamed = credentials.check(&hello.from).err().inspect(|why| remote.warn(format_args!("{why}")));
+    let (stream, why) = match misnamed.or_else(|| objection(remote, &hello)) {
         Some(why) => (stream, why),
         None => match super::offer(remote, Offer { hello, stream }) {
             Ok(()) => return Ok(()),

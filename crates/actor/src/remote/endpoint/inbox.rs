@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use crate::remote::backlog::Backlog;
 use crate::remote::name::Name;
 use crate::remote::packet::Packet;
 use crate::remote::settings::Settings;
@@ -20,6 +21,7 @@ struct Parked {
     /// The cost of the packet whose delivery is under way.
     head_bytes: usize,
     packets: VecDeque<Packet>,
+    backlog: Backlog,
     /// The cost of all of them.
     bytes: usize,
 }
@@ -71,13 +73,14 @@ impl Inbox {
             self.have_pauses_changed |= self.paused.insert(packet.target.clone());
         }
         parked.packets.push_back(packet);
+        parked.backlog.push();
         None
     }
 
     /// Notes that the delivery of a packet has to wait. Later packets for the target will follow it.
-    pub(super) fn park(&mut self, target: Name, cost: usize) {
+    pub(super) fn park(&mut self, target: Name, cost: usize, backlog: Backlog) {
         self.bytes += cost;
-        self.targets.insert(target, Parked { head_bytes: cost, packets: VecDeque::new(), bytes: cost });
+        self.targets.insert(target, Parked { head_bytes: cost, packets: VecDeque::new(), backlog, bytes: cost });
     }
 
     /// A delivery to the target has ended. Returns the packet to deliver next, and whether the peer may now be due a
@@ -90,6 +93,7 @@ impl Inbox {
         if parked.bytes <= self.pause_bytes / 2 {
             self.have_pauses_changed |= self.paused.remove(target);
         }
+        parked.backlog.advance(1);
         let next = parked.packets.pop_front();
         match &next {
             Some(packet) => parked.head_bytes = packet.cost(),

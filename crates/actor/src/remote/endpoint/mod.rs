@@ -5,7 +5,7 @@
 //! - [`driver`] is the task. It runs a [`handshake`], and then a [`connection`] over a [`framed`] stream.
 //! - This file has what the task shares with senders, and the table of endpoints.
 //!
-//! No lock is held while a user's code runs, and no two locks are held at once.
+//! No lock is held while a user's code runs, and no two locks of an endpoint are held at once.
 
 #![allow(clippy::result_large_err, reason = "what can't be queued is given back, and a box would cost more")]
 
@@ -210,9 +210,12 @@ pub(super) fn answer(remote: &Remote, node: &str, frame: Frame) {
     }
 }
 
-/// Queues a signal, or gives it back.
-pub(super) fn signal(remote: &Remote, node: &str, signal: Signal) -> Result<(), Signal> {
-    update(remote, node, Source::FirstHand, signal, |_, shared, signal| shared.outbox.signals.push(signal))?
+/// Queues a signal, or gives it back. It follows the packets that are queued for the target `after`.
+pub(super) fn signal(remote: &Remote, node: &str, signal: Signal, after: Option<Name>) -> Result<(), Signal> {
+    update(remote, node, Source::FirstHand, signal, |_, shared, signal| match after {
+        Some(target) => shared.outbox.push_signal_after(target, signal),
+        None => shared.outbox.signals.push(signal),
+    })?
 }
 
 /// Connects to a node if need be, so that its loss is noticed. False if that is impossible.
@@ -281,6 +284,15 @@ impl Endpoints {
         wake(shared);
     }
 
+    /// The peers for which messages or answers are queued, or which have yet to acknowledge a signal.
+    pub(super) fn unflushed(&self) -> Vec<Name> {
+        let is_unflushed = |peer: &Arc<Peer>| {
+            let shared = lock(&peer.shared);
+            shared.outbox.has_messages() || !(shared.is_down || shared.outbox.signals.is_empty())
+        };
+        self.all().into_iter().filter(is_unflushed).map(|peer| peer.node.clone()).collect()
+    }
+
     /// Sends what is queued, says goodbye to all peers, and waits for that.
     pub(super) async fn drain(&self) {
         self.end(Stage::Draining).await;
@@ -338,7 +350,8 @@ impl Peer {
         let (target, type_name) = (packet.target.clone(), packet.payload.type_name.clone());
         let delivery = remote.deliver(&self.node, packet);
         if delivery.outcome().is_none() {
-            lock(&self.inbox).park(target.clone(), cost);
+            let backlog = remote.0.backlogs.open(&self.node, &target);
+            lock(&self.inbox).park(target.clone(), cost, backlog);
             remote.spawn_task(self.clone().unpark(remote.clone(), target, type_name, delivery));
         }
     }

@@ -13,8 +13,9 @@ use std::mem::take;
 use tokio::sync::oneshot;
 
 use super::signals::Signals;
+use crate::remote::backlog::Followers;
 use crate::remote::name::Name;
-use crate::remote::packet::{PACKET_COST, Packet};
+use crate::remote::packet::{PACKET_COST, Packet, Signal};
 use crate::remote::settings::Settings;
 use crate::remote::wire::{Frame, PAUSED_MAX, WireError};
 
@@ -27,6 +28,9 @@ const HELD_QUEUES_MAX: usize = 32;
 /// How many of the largest answers may be queued. A `Reply` can't wait, so one more is dropped. Long before that, the
 /// peer gets no more credit for requests.
 const LARGEST_ANSWERS_MAX: usize = 64;
+
+/// How many signals may wait for packets. It is enough for every watch that a peer can have.
+const DEFERRED_MAX: usize = 1 << 20;
 
 /// How a packet is queued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,6 +115,9 @@ pub(super) struct Outbox {
     ordinary: Queue<Packet>,
     answers: Queue<Frame>,
     pub(super) signals: Signals,
+    /// The signals that wait for the ordinary packets of a target to be written.
+    deferred: BTreeMap<Name, Followers<Signal>>,
+    deferred_len: usize,
     urgent_waiters: Waiters,
     ordinary_waiters: Waiters,
     last_ticket: u64,
@@ -130,6 +137,8 @@ impl Outbox {
             ordinary: Queue::default(),
             answers: Queue::default(),
             signals: Signals::default(),
+            deferred: BTreeMap::new(),
+            deferred_len: 0,
             urgent_waiters: Waiters::new(),
             ordinary_waiters: Waiters::new(),
             last_ticket: 0,
@@ -212,6 +221,36 @@ impl Outbox {
         Ok(())
     }
 
+    /// Queues a signal once the packets that are queued for `target` have been written.
+    pub(super) fn push_signal_after(&mut self, target: Name, signal: Signal) -> Result<(), Signal> {
+        let held = self.held.get(&target).map_or(0, |held| held.packets.items.len());
+        let ahead = held + self.ordinary.items.iter().filter(|(packet, _)| packet.target == target).count();
+        if ahead == 0 || self.deferred_len == DEFERRED_MAX {
+            return self.signals.push(signal);
+        }
+        self.deferred_len += 1;
+        self.deferred.entry(target).or_default().push(ahead, signal);
+        Ok(())
+    }
+
+    /// So many packets for the target have left.
+    fn release_signals(&mut self, target: &Name, packets: usize) {
+        let Some(deferred) = self.deferred.get_mut(target) else { return };
+        for signal in deferred.advance(packets) {
+            self.deferred_len -= 1;
+            // Without room the session ends, and that fires the watch.
+            self.signals.push(signal).ok();
+        }
+        if deferred.is_empty() {
+            self.deferred.remove(target);
+        }
+    }
+
+    /// Whether it holds ordinary packets or answers. Urgent packets, such as heartbeats, never stop coming.
+    pub(super) fn has_messages(&self) -> bool {
+        self.bytes() > self.urgent.bytes
+    }
+
     /// Whether the peer asks faster than it reads the answers.
     pub(super) fn is_behind_with_answers(&self) -> bool {
         self.answers.bytes > self.queue_bytes
@@ -248,6 +287,7 @@ impl Outbox {
                 held.packets.push(packet, cost);
             } else {
                 self.credit -= if cost > cost_max { 0 } else { cost as i64 };
+                self.release_signals(&packet.target, 1);
                 add(Frame::Message(packet), cost);
             }
         }
@@ -304,6 +344,9 @@ impl Outbox {
 
     /// Takes everything but the signals. There must be no connection.
     pub(super) fn flush(&mut self) -> Vec<Frame> {
+        while let Some(target) = self.deferred.keys().next().cloned() {
+            self.release_signals(&target, usize::MAX);
+        }
         let waiters =
             take(&mut self.urgent_waiters).into_values().chain(take(&mut self.ordinary_waiters).into_values());
         let packets = self.urgent.take().chain(self.ordinary.take()).chain(waiters.map(|waiter| waiter.packet));

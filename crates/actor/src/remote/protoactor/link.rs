@@ -160,6 +160,10 @@ impl Link {
         std::mem::take(&mut lock(&self.queue).written)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        lock(&self.queue).entries.is_empty()
+    }
+
     pub(super) fn is_congested(&self) -> bool {
         lock(&self.queue).reserve_taken >= CONGESTED_BYTES
     }

@@ -13,6 +13,7 @@ use futures_util::{FutureExt, StreamExt};
 
 use crate::SendError;
 use crate::failure::caught;
+use crate::remote::backlog::Backlog;
 use crate::remote::{Name, Packet, Remote};
 
 pub(super) struct Parked {
@@ -22,7 +23,7 @@ pub(super) struct Parked {
     /// One for each target that has to wait. It yields the target, and the cost of its packet.
     deliveries: FuturesUnordered<BoxFuture<'static, (Name, usize)>>,
     /// For the same targets: what comes after that delivery.
-    followers: BTreeMap<Name, VecDeque<Packet>>,
+    followers: BTreeMap<Name, (VecDeque<Packet>, Backlog)>,
     bytes: usize,
 }
 
@@ -37,11 +38,13 @@ impl Parked {
 
     /// Delivers a packet now, or after those that wait for its target.
     pub(super) fn deliver(&mut self, packet: Packet) {
-        if let Some(followers) = self.followers.get_mut(&packet.target) {
+        if let Some((followers, backlog)) = self.followers.get_mut(&packet.target) {
             self.bytes += packet.cost();
             followers.push_back(packet);
+            backlog.push();
         } else if let Some(target) = self.begin(packet) {
-            self.followers.insert(target, VecDeque::new());
+            let backlog = self.remote.0.backlogs.open(&self.from, &target);
+            self.followers.insert(target, (VecDeque::new(), backlog));
         }
     }
 
@@ -73,11 +76,12 @@ impl Parked {
     pub(super) async fn advance(&mut self) {
         let Some((target, cost)) = self.deliveries.next().await else { return std::future::pending().await };
         self.bytes -= cost;
-        let mut followers = self.followers.remove(&target).unwrap_or_default();
+        let Some((mut followers, mut backlog)) = self.followers.remove(&target) else { return };
         while let Some(packet) = followers.pop_front() {
+            backlog.advance(1);
             self.bytes -= packet.cost();
             if let Some(target) = self.begin(packet) {
-                self.followers.insert(target, followers);
+                self.followers.insert(target, (followers, backlog));
                 return;
             }
         }
@@ -93,7 +97,7 @@ impl Parked {
 
 impl Drop for Parked {
     fn drop(&mut self) {
-        for packet in std::mem::take(&mut self.followers).into_values().flatten() {
+        for packet in std::mem::take(&mut self.followers).into_values().flat_map(|(packets, _)| packets) {
             self.remote.refuse(packet, SendError::Full);
         }
     }

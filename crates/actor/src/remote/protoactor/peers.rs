@@ -268,4 +268,9 @@ impl ProtoActor {
         lock(&self.shared.peers).callers.values().flatten().for_each(|caller| caller.hang_up.notify_one());
         self.wait_for(|| lock(&self.shared.peers).callers.is_empty().then_some(())).await;
     }
+
+    pub(super) fn unflushed(&self) -> Vec<Name> {
+        let links: Vec<_> = lock(&self.shared.peers).links.values().cloned().collect();
+        links.iter().filter(|link| !link.is_empty()).map(|link| link.node.clone()).collect()
+    }
 }

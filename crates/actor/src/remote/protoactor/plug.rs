@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use super::messages::{About, names};
 use super::outgoing::Outgoing;
 use super::{ProtoActor, SCHEME, Shared, messages};
+use crate::remote::network::Credentials;
 use crate::remote::packet::Signal;
 use crate::remote::seam::SecondWire;
 use crate::remote::{ActorId, Block, Name, Node, Packet, Payload, Remote, RemoteSpawnError, ReplyTo, Stream};
@@ -34,8 +35,8 @@ impl SecondWire for Plug {
         node.starts_with(SCHEME)
     }
 
-    fn accept(&self, stream: Box<dyn Stream>) {
-        self.wire().accept(stream);
+    fn accept(&self, stream: Box<dyn Stream>, credentials: Credentials) {
+        self.wire().accept(stream, credentials);
     }
 
     fn send(&self, node: &Name, packet: Packet) -> Delivery {
@@ -71,6 +72,10 @@ impl SecondWire for Plug {
 
     fn block(&self, block: &Block) {
         self.wire().enforce(block);
+    }
+
+    fn unflushed(&self) -> Vec<Name> {
+        self.wire().unflushed()
     }
 
     fn shutdown(&self) -> BoxFuture<'static, ()> {

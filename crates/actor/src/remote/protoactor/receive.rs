@@ -17,6 +17,7 @@ use super::messages::{self, ConnectRequest, ConnectResponse, Connection, Content
 use super::parked::Parked;
 use super::peers::Caller;
 use super::{ProtoActor, address_of, node, outgoing};
+use crate::remote::network::Credentials;
 use crate::remote::packet::{POISON, Signal};
 use crate::remote::wire::Ask;
 use crate::remote::{ANY_INCARNATION, ActorId, Format, Name, Packet, ReplyTo};
@@ -50,8 +51,15 @@ impl Caller {
 }
 
 impl ProtoActor {
-    pub(super) async fn receive(&self, mut reader: Reader, mut writer: Writer, is_silent: &AtomicBool) {
-        let greeted = timeout(self.remote.settings().connect_timeout, self.greet(&mut reader, &mut writer)).await;
+    pub(super) async fn receive(
+        &self,
+        mut reader: Reader,
+        mut writer: Writer,
+        credentials: &Credentials,
+        is_silent: &AtomicBool,
+    ) {
+        let greeted =
+            timeout(self.remote.settings().connect_timeout, self.greet(&mut reader, &mut writer, credentials)).await;
         let call = match greeted.unwrap_or_else(|elapsed| Err(Status::unavailable(elapsed))) {
             Ok(call) => call,
             Err(status) => {
@@ -81,7 +89,12 @@ impl ProtoActor {
         timeout(self.remote.settings().peer_timeout, parked.flush()).await.ok();
     }
 
-    async fn greet(&self, reader: &mut Reader, writer: &mut Writer) -> Result<Call<'_>, Status> {
+    async fn greet(
+        &self,
+        reader: &mut Reader,
+        writer: &mut Writer,
+        credentials: &Credentials,
+    ) -> Result<Call<'_>, Status> {
         let greeting = match reader.expect::<RemoteMessage>(SMALL_BYTES_MAX).await?.content {
             Some(Content::Connect(ConnectRequest { connection: Some(Connection::Server(greeting)) })) => greeting,
             Some(Content::Connect(ConnectRequest { connection: Some(Connection::Client(_)) })) => {
@@ -92,6 +105,7 @@ impl ProtoActor {
         if greeting.address.len().max(greeting.member_id.len()) > GREETING_TEXT_BYTES_MAX {
             return Err(Status::invalid(format!("an address or a member id is over {GREETING_TEXT_BYTES_MAX} bytes")));
         }
+        credentials.check(&greeting.address).map_err(|why| Status::new(Code::PermissionDenied, why))?;
         // It is added first, so that a block that comes at this moment finds it.
         let caller = self.add_caller(node(&greeting.address), Member::new(&greeting.member_id));
         let call = Call { wire: self, caller: caller.ok_or(Status::unavailable("this node is shutting down"))? };

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use super::ProtoActor;
 use super::grpc::{self, Code, Reader, SMALL_BYTES_MAX, Status, WINDOW_BYTES, Writer};
-use crate::remote::Stream;
+use crate::remote::network::{Credentials, Stream};
 
 /// How many connections are served. One more is closed at once.
 pub(super) const CONNECTIONS_MAX: usize = 4096;
@@ -25,19 +25,19 @@ const CALLS_MAX: usize = 4;
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 impl ProtoActor {
-    pub(super) fn accept(self, stream: Box<dyn Stream>) {
+    pub(super) fn accept(self, stream: Box<dyn Stream>, credentials: Credentials) {
         let Ok(place) = self.shared.connections.clone().try_acquire_owned() else {
             return self
                 .remote
                 .warn(format_args!("Proto.Actor has {CONNECTIONS_MAX} connections here; closed one more"));
         };
         self.remote.clone().spawn_task(async move {
-            self.serve(stream).await;
+            self.serve(stream, &credentials).await;
             drop(place);
         });
     }
 
-    async fn serve(&self, stream: Box<dyn Stream>) {
+    async fn serve(&self, stream: Box<dyn Stream>, credentials: &Credentials) {
         let mut builder = h2::server::Builder::new();
         builder.max_concurrent_streams(CALLS_MAX as u32).max_header_list_size(grpc::HEADERS_BYTES_MAX);
         builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(CALLS_MAX as u32 * WINDOW_BYTES);
@@ -57,7 +57,7 @@ impl ProtoActor {
                     Some(Ok((_, mut respond))) if calls.len() == 2 * CALLS_MAX => {
                         respond.send_reset(h2::Reason::REFUSED_STREAM);
                     }
-                    Some(Ok((request, respond))) => calls.push(self.call(request, respond, &is_silent)),
+                    Some(Ok((request, respond))) => calls.push(self.call(request, respond, credentials, &is_silent)),
                     _ => break,
                 },
                 () = &mut silence => break is_silent.store(true, Relaxed),
@@ -79,12 +79,18 @@ impl ProtoActor {
         }
     }
 
-    async fn call(&self, request: Request<RecvStream>, respond: SendResponse<Bytes>, is_silent: &AtomicBool) {
+    async fn call(
+        &self,
+        request: Request<RecvStream>,
+        respond: SendResponse<Bytes>,
+        credentials: &Credentials,
+        is_silent: &AtomicBool,
+    ) {
         let Ok(mut writer) = Writer::respond(respond) else { return };
         let (head, body) = request.into_parts();
         let reader = Reader::new(body);
         let outcome = match head.uri.path() {
-            grpc::RECEIVE => return self.receive(reader, writer, is_silent).await,
+            grpc::RECEIVE => return self.receive(reader, writer, credentials, is_silent).await,
             grpc::LIST_PROCESSES => self.unary(reader, &mut writer, |request| self.serve_list(request)).await,
             grpc::GET_DIAGNOSTICS => self.unary(reader, &mut writer, |request| self.serve_diagnostics(request)).await,
             path => Err(Status::new(Code::Unimplemented, format!("there is no method {path}"))),

@@ -56,6 +56,8 @@ mod has {
     pub(super) const SENDER: u8 = 2;
     pub(super) const REPLY_TO: u8 = 4;
     pub(super) const HEADERS: u8 = 8;
+    /// The byte after the target of a watch, if the name of its watcher follows.
+    pub(super) const WATCHER: u8 = 1;
 }
 
 /// One unit on the wire.

@@ -8,7 +8,7 @@ use super::primitives::Fields;
 use super::{Ask, Frame, Goodbye, Hello, REASON_BYTES_MAX, WireError, has, kind, reasons};
 use crate::remote::codec::{Format, Payload};
 use crate::remote::name::{ANY_INCARNATION, ActorId, Name};
-use crate::remote::packet::{HEADER_COST, Packet, ReplyTo, Signal};
+use crate::remote::packet::{HEADER_COST, Packet, ReplyTo, Signal, TARGET_BYTES_MAX};
 
 /// Reads the frames of one direction of one connection. It remembers the names that it has received.
 pub struct Decoder {
@@ -127,9 +127,24 @@ impl Fields<'_> {
         Ok(Ask { incarnation: self.number()?, request: self.number()? })
     }
 
+    fn watcher(&mut self) -> Result<Option<Name>, WireError> {
+        match self.rest.split_off_first() {
+            Some(&has::WATCHER) => match self.text()? {
+                name if name.len() > TARGET_BYTES_MAX => Err(WireError::Malformed("a watcher's name is too long")),
+                name => Ok(Some(name.into())),
+            },
+            _ => Ok(None),
+        }
+    }
+
     fn signal(&mut self) -> Result<Signal, WireError> {
         Ok(match self.number()? {
-            1 => Signal::Watch { watch: self.number()?, incarnation: self.number()?, target: self.name()? },
+            1 => Signal::Watch {
+                watch: self.number()?,
+                incarnation: self.number()?,
+                target: self.name()?,
+                watcher: self.watcher()?,
+            },
             2 => Signal::Unwatch { watch: self.number()?, target: self.name()? },
             3 => {
                 let watch = self.number()?;

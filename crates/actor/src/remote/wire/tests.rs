@@ -45,7 +45,11 @@ fn golden() -> Vec<(Frame, &'static [u8])> {
         (Frame::Answer(ask, Err(AskError::Cycle(crate::Detail::new("oh")))), b"\x07\x09\x07\x0c\x02oh"),
         (Frame::Answer(ask, Err(AskError::Activation(crate::Detail::new("oh")))), b"\x07\x09\x07\x0d\x02oh"),
         (Frame::Moved(ask, "a:1".into()), b"\x08\x09\x07\x04"),
-        (signal(Signal::Watch { watch: 5, target: target(), incarnation: 9 }), b"\x09\x01\x01\x05\x09\x02"),
+        (signal(Signal::Watch { watch: 5, target: target(), incarnation: 9, watcher: None }), b"\x09\x01\x01\x05\x09\x02"),
+        (
+            signal(Signal::Watch { watch: 5, target: target(), incarnation: 9, watcher: Some("me".into()) }),
+            b"\x09\x01\x01\x05\x09\x02\x01\x02me",
+        ),
         (signal(Signal::Unwatch { watch: 5, target: target() }), b"\x09\x01\x02\x05\x02"),
         (signal(Signal::Terminated { watch: 5, reason: failed }), b"\x09\x01\x03\x05\x02\x02oh"),
         (signal(Signal::Stop { target: target(), incarnation: 0 }), b"\x09\x01\x04\x00\x02"),

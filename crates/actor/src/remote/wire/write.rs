@@ -115,6 +115,11 @@ impl Encoder {
         if let Some(target) = signal.target() {
             self.names.put(out, target);
         }
+        // It is a text, since a node that skips this field would miss a new entry in the table of names.
+        if let Signal::Watch { watcher: Some(watcher), .. } = signal {
+            out.push(has::WATCHER);
+            put_bytes(out, watcher.as_str());
+        }
     }
 }
 

@@ -1,0 +1,149 @@
+//! Finds the cycle that an ask is stuck in.
+//!
+//! A slow ask is listed under the task that awaits it. An actor is one task, so the list is a wait-for graph of actors.
+//! What an actor awaits through `reenter` has a task of its own, and is rightly no part of it. Shortly before an ask
+//! times out, it searches the graph from its target.
+//!
+//! Invariants:
+//! - The search changes only the error of an ask that times out anyway.
+//! - All asks of a reported cycle were waiting at one moment. Edges are read one by one, so each is read twice.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::task;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::ASK_TIMEOUT;
+use crate::detail::Detail;
+use crate::lock;
+use crate::pid::{Pid, SlowAsk};
+use crate::recipient::Recipient;
+use crate::reply::AskError;
+use crate::schedule::NEVER;
+use crate::system::System;
+
+/// How many actors one search visits, and how many asks of each it follows.
+const ACTORS_MAX: usize = 64;
+
+/// A search may take this long, or half of the time-out. It makes two round trips for each remote actor.
+const SEARCH_TIME: Duration = Duration::from_millis(500);
+
+/// The target of each slow ask, by its task and its id. Task ids are unique in a process, and a cycle may span systems.
+static SLOW_ASKS: Mutex<BTreeMap<(task::Id, u64), Pid>> = Mutex::new(BTreeMap::new());
+
+/// The rest of a slow ask's time. The ask is listed for as long as this lives.
+pub(super) struct Overdue {
+    ask: SlowAsk,
+    listed_under: Option<task::Id>,
+    expiry: BoxFuture<'static, AskError>,
+}
+
+impl Overdue {
+    pub(super) fn new(target: Arc<dyn Recipient>, began: Instant, timeout: Duration) -> Self {
+        let system = target.system().clone();
+        let ask = SlowAsk { id: system.random(), target: target.into_pid() };
+        let expiry = Box::pin(expire(system, ask.target.clone(), began, timeout.min(NEVER)));
+        Self { ask, listed_under: None, expiry }
+    }
+
+    pub(super) fn poll(&mut self, task: &mut Context<'_>) -> Poll<AskError> {
+        self.list_under(task::try_id());
+        self.expiry.as_mut().poll(task)
+    }
+
+    fn list_under(&mut self, task: Option<task::Id>) {
+        if task == self.listed_under {
+            return;
+        }
+        let mut asks = lock(&SLOW_ASKS);
+        if let Some(old) = std::mem::replace(&mut self.listed_under, task) {
+            asks.remove(&(old, self.ask.id));
+        }
+        asks.extend(task.map(|task| ((task, self.ask.id), self.ask.target.clone())));
+    }
+}
+
+impl Drop for Overdue {
+    fn drop(&mut self) {
+        self.list_under(None);
+    }
+}
+
+async fn expire(system: System, target: Pid, began: Instant, timeout: Duration) -> AskError {
+    if timeout >= 2 * ASK_TIMEOUT
+        && let Some(cycle) = search_until(&target, began + ASK_TIMEOUT, SEARCH_TIME).await
+        && let Some(suppressed) = system.0.failure_log.admit()
+    {
+        tracing::warn!(cycle, suppressed, "actors are waiting for each other's answers");
+    }
+    let cycle = search_until(&target, began + timeout, SEARCH_TIME.min(timeout / 2)).await;
+    system.0.counters.asks_timed_out.fetch_add(1, Relaxed);
+    cycle.map_or(AskError::TimedOut, |cycle| AskError::Cycle(Detail::new(cycle)))
+}
+
+/// Searches during the last `time` before `end`, and returns at `end`.
+async fn search_until(target: &Pid, end: Instant, time: Duration) -> Option<String> {
+    sleep_until(end - time).await;
+    let cycle = timeout_at(end, Box::pin(search(target))).await;
+    sleep_until(end).await;
+    cycle.ok()?
+}
+
+/// An actor on the path of a search.
+struct Step {
+    actor: Pid,
+    /// The id of the ask that leads to the next step.
+    followed: u64,
+    untried: Vec<SlowAsk>,
+}
+
+/// Goes depth first.
+async fn search(start: &Pid) -> Option<String> {
+    let (mut actor, mut path, mut visited) = (locate(start)?, Vec::<Step>::new(), BTreeSet::new());
+    loop {
+        if let Some(first) = path.iter().position(|step| step.actor == actor) {
+            return confirm(&path[first..]).await;
+        }
+        if visited.len() < ACTORS_MAX && visited.insert(actor.clone()) {
+            path.push(Step { untried: waits_of(&actor).await, followed: 0, actor });
+        }
+        while path.pop_if(|step| step.untried.is_empty()).is_some() {}
+        let step = path.last_mut()?;
+        SlowAsk { id: step.followed, target: actor } = step.untried.pop()?;
+    }
+}
+
+/// Names the cycle, if all of its asks are still waiting.
+async fn confirm(cycle: &[Step]) -> Option<String> {
+    for step in cycle {
+        waits_of(&step.actor).await.iter().find(|ask| ask.id == step.followed)?;
+    }
+    let names = cycle.iter().chain(cycle.first()).map(|step| step.actor.to_string().escape_debug().to_string());
+    Some(names.collect::<Vec<_>>().join(" -> "))
+}
+
+fn locate(pid: &Pid) -> Option<Pid> {
+    pid.0.as_distant().map_or_else(|| Some(pid.clone()), |distant| distant.locate())
+}
+
+async fn waits_of(actor: &Pid) -> Vec<SlowAsk> {
+    match actor.0.as_distant() {
+        Some(distant) => distant.waits().await,
+        None => slow_asks_of(actor),
+    }
+}
+
+/// What a local actor is waiting for.
+pub(crate) fn slow_asks_of(actor: &Pid) -> Vec<SlowAsk> {
+    let Some(task) = actor.0.as_local().and_then(|actor| actor.task()) else { return Vec::new() };
+    let all = lock(&SLOW_ASKS);
+    let own = all.range((task, 0)..=(task, u64::MAX)).take(ACTORS_MAX);
+    let own: Vec<_> = own.map(|((_, id), target)| (*id, target.clone())).collect();
+    drop(all);
+    own.into_iter().filter_map(|(id, target)| Some(SlowAsk { id, target: locate(&target)? })).collect()
+}

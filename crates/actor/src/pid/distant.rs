@@ -1,0 +1,32 @@
+//! What the kernel needs of remote and virtual actors. The items are `pub` because [`Process`](super::Process) names
+//! them, but the crate does not export them.
+
+use futures_util::future::BoxFuture;
+
+use super::{Pid, Process, Watcher};
+
+/// An actor that is reached through a node.
+pub trait DistantActor: Process {
+    /// Says what and where it is, for an error.
+    fn describe(&self) -> String;
+
+    /// The actor that this one stands for now. All pids of one actor give the same result.
+    fn locate(&self) -> Option<Pid>;
+
+    /// Asks its node what it is waiting for. Only a [located](Self::locate) actor can say.
+    fn waits(&self) -> BoxFuture<'_, Vec<SlowAsk>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
+
+    /// Like [`Process::watch`], but the report follows the messages for the local actor with this name.
+    fn watch_as(&self, _name: &str, watcher: Watcher) -> u64 {
+        self.watch(watcher)
+    }
+}
+
+/// An ask that an actor has been awaiting for a while.
+pub struct SlowAsk {
+    /// Tells it from the actor's other asks.
+    pub(crate) id: u64,
+    pub(crate) target: Pid,
+}

@@ -1,0 +1,233 @@
+//! Ends a system without losing what its actors have accepted: drain, stop, kill, flush.
+//!
+//! Nobody knows who sends to whom, so no actor stops until all are idle. That needs an end to new work, and so only the
+//! system's [own tasks](super::inside) may send.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::System;
+use super::inside::is_inside;
+use crate::lock;
+use crate::pid::{Pid, Signal};
+use crate::schedule::NEVER;
+
+/// How long [`System::shutdown`] may take. Orchestrators usually give a process 30 seconds.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often a shutdown looks at the queues of a node. Waking it instead would cost every message something.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+/// How many targets and actors a report names.
+const NAMES_MAX: usize = 16;
+
+/// What carries a system's messages to and from other nodes.
+pub(crate) trait Transport: Send + Sync {
+    /// Whether messages have arrived that are not in their mailboxes yet.
+    fn has_parked(&self) -> bool;
+    /// The nodes for which something is queued, or which owe a receipt.
+    fn unflushed(&self) -> Vec<String>;
+    /// Asks each node to confirm what has been written to it.
+    fn request_receipts(self: Arc<Self>);
+}
+
+#[derive(Default)]
+pub(super) struct Shutdown {
+    has_begun: AtomicBool,
+    transports: Mutex<Vec<Weak<dyn Transport>>>,
+    report: Mutex<ShutdownError>,
+}
+
+/// What a [shutdown](System::try_shutdown) could not finish. The system has ended all the same.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShutdownError {
+    /// How many messages became [dead letters](crate::DeadLetter), except those that it refused from outside.
+    pub undelivered: u64,
+    /// The same for each of the first 16 targets.
+    pub targets: BTreeMap<String, u64>,
+    /// The names of the first 16 actors that had to be killed.
+    pub killed: Vec<String>,
+    /// The nodes that have not taken all that was sent to them.
+    pub unflushed: Vec<String>,
+}
+
+impl fmt::Display for ShutdownError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the shutdown left work undone")?;
+        if self.undelivered > 0 {
+            write!(f, "; messages not delivered: {} {:?}", self.undelivered, self.targets)?;
+        }
+        let lists = [("actors killed", &self.killed), ("nodes with messages still queued", &self.unflushed)];
+        lists
+            .iter()
+            .filter(|(_, names)| !names.is_empty())
+            .try_for_each(|(what, names)| write!(f, "; {what}: {names:?}"))
+    }
+}
+
+impl std::error::Error for ShutdownError {}
+
+impl System {
+    /// Lets the actors finish their work and stops them, within 10 seconds. It is
+    /// [`try_shutdown`](Self::try_shutdown), and logs what was left undone.
+    pub async fn shutdown(&self) {
+        self.shutdown_within(SHUTDOWN_TIMEOUT).await;
+    }
+
+    /// Like [`shutdown`](Self::shutdown), within this time.
+    pub async fn shutdown_within(&self, patience: Duration) {
+        if let Err(error) = self.try_shutdown(patience).await {
+            tracing::warn!("{error}");
+        }
+    }
+
+    /// Lets the actors finish their work and stops them, within `timeout`.
+    ///
+    /// 1. Repeating timers end. From now on, only actors, their futures, [tasks](Self::spawn_task) and other nodes can
+    ///    send and spawn. Other senders get [`SendError::Stopped`](crate::SendError::Stopped).
+    /// 2. It waits until all actors are idle, with nothing in a mailbox or a stash, and no future to re-enter from. This
+    ///    may take 70% of the time. So stop an actor that is never idle before you call this.
+    /// 3. It [poisons](Pid::poison) the actors that have no parent, one by one and the youngest first. So an actor's
+    ///    [`stopping`](crate::Actor::stopping) can still send to older actors, and to its children. When that has taken
+    ///    10% of the time, it poisons the rest together. Children are stopped at 90%, and all are killed at the end.
+    /// 4. It waits until other nodes have received what was sent to them.
+    ///
+    /// # Errors
+    /// If a message was not delivered, or an actor had to be killed.
+    pub async fn try_shutdown(&self, timeout: Duration) -> Result<(), ShutdownError> {
+        let (began, tenth) = (Instant::now(), timeout.min(NEVER) / 10);
+        let [drained_by, children_by, deadline] = [7, 9, 10].map(|tenths| began + tenth * tenths);
+        self.0.shutdown.has_begun.store(true, SeqCst);
+        if timeout_at(drained_by, self.drain()).await.is_err() {
+            tracing::warn!("some actors are still busy after {:?}, and the shutdown goes on", began.elapsed());
+        }
+        self.0.directory.close();
+        let roots: Vec<_> = self.actors().into_iter().filter(is_root).collect();
+        poison_youngest_first(roots.clone(), drained_by, tenth).await;
+        if timeout_at(children_by, ended(&roots)).await.is_err() {
+            // So that their parents get to run their last hooks.
+            self.actors().iter().filter(|pid| !is_root(pid)).for_each(Pid::stop);
+            timeout_at(deadline, ended(&roots)).await.ok();
+        }
+        let killed = self.kill_all().await;
+        let unflushed = timeout_at(deadline, self.flush()).await.map_or_else(|_| self.unflushed(), |()| Vec::new());
+        let report = ShutdownError { killed, unflushed, ..lock(&self.0.shutdown.report).clone() };
+        if report == ShutdownError::default() { Ok(()) } else { Err(report) }
+    }
+
+    /// Actors are idle at different moments. So it takes a round in which each was idle once, and none got a message.
+    async fn drain(&self) {
+        loop {
+            let before = self.progress();
+            until(|| !self.transports().any(|it| it.has_parked())).await;
+            idle(&self.actors()).await;
+            if before.is_some() && self.progress() == before {
+                return;
+            }
+        }
+    }
+
+    /// Changes whenever an actor starts, takes a message or ends. `None` while a message is waiting.
+    fn progress(&self) -> Option<(usize, u64, u64)> {
+        let actors = self.actors();
+        let received = actors.iter().filter_map(Pid::status).map(|it| (it.mailbox_len == 0).then_some(it.received));
+        Some((actors.len(), received.sum::<Option<u64>>()?, self.0.counters.stopped.load(Relaxed)))
+    }
+
+    async fn kill_all(&self) -> Vec<String> {
+        let names = self.actors().iter().take(NAMES_MAX).map(Pid::to_string).collect();
+        while let rest @ [_, ..] = &self.actors()[..] {
+            rest.iter().for_each(Pid::kill);
+            ended(rest).await;
+        }
+        names
+    }
+
+    async fn flush(&self) {
+        until(|| self.unflushed().is_empty()).await;
+        self.transports().for_each(Transport::request_receipts);
+        until(|| self.unflushed().is_empty()).await;
+    }
+
+    fn unflushed(&self) -> Vec<String> {
+        self.transports().flat_map(|it| it.unflushed()).collect()
+    }
+
+    fn transports(&self) -> impl Iterator<Item = Arc<dyn Transport>> {
+        lock(&self.0.shutdown.transports).clone().into_iter().filter_map(|it| it.upgrade())
+    }
+
+    #[cfg(feature = "remote")]
+    pub(crate) fn attach(&self, transport: Weak<dyn Transport>) {
+        let mut transports = lock(&self.0.shutdown.transports);
+        transports.retain(|it| it.strong_count() > 0);
+        transports.push(transport);
+    }
+
+    #[inline]
+    pub(crate) fn is_shutting_down(&self) -> bool {
+        self.0.shutdown.has_begun.load(Relaxed)
+    }
+
+    /// Whether it is too late for the calling task to send or spawn.
+    #[inline]
+    pub(crate) fn refuses_caller(&self) -> bool {
+        self.is_shutting_down() && !is_inside()
+    }
+
+    /// Adds dead letters to the report of a shutdown, if there is one.
+    pub(crate) fn note_undelivered(&self, target: &str, count: u64) {
+        if count > 0 && self.is_shutting_down() && !self.refuses_caller() {
+            let mut report = lock(&self.0.shutdown.report);
+            report.undelivered += count;
+            if report.targets.len() < NAMES_MAX || report.targets.contains_key(target) {
+                *report.targets.entry(target.to_owned()).or_default() += count;
+            }
+        }
+    }
+}
+
+fn is_root(pid: &Pid) -> bool {
+    pid.0.as_local().is_some_and(|actor| actor.parent().is_none())
+}
+
+/// An actor is usually given the addresses of older ones. `hook_time` limits the waits for their ends, in all.
+async fn poison_youngest_first(mut roots: Vec<Pid>, drained_by: Instant, mut hook_time: Duration) {
+    roots.sort_unstable();
+    while let Some(root) = roots.pop_if(|_| !hook_time.is_zero()) {
+        timeout_at(drained_by, idle(std::slice::from_ref(&root))).await.ok();
+        let began = Instant::now();
+        root.poison();
+        timeout(hook_time, root.terminated()).await.ok();
+        hook_time = hook_time.saturating_sub(began.elapsed());
+    }
+    roots.iter().for_each(Pid::poison);
+}
+
+/// Waits until each actor has been idle once, or has ended.
+async fn idle(actors: &[Pid]) {
+    let (token, mut tokens) = mpsc::channel(1);
+    actors.iter().for_each(|actor| actor.signal(Signal::ReportIdle(token.clone())));
+    drop(token);
+    tokens.recv().await;
+}
+
+async fn ended(actors: &[Pid]) {
+    for actor in actors {
+        actor.terminated().await;
+    }
+}
+
+pub(crate) async fn until(is_done: impl Fn() -> bool) {
+    while !is_done() {
+        sleep(POLL_INTERVAL).await;
+    }
+}

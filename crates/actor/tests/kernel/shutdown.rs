@@ -1,0 +1,145 @@
+//! A shutdown delivers what was accepted before it stops anybody.
+
+use quorate_actor::router::Routing;
+use quorate_actor::{Actor, Address, Context, Failure, Props, SendError};
+use tokio::time::{Instant, sleep};
+
+use super::stage::*;
+
+/// Takes 10 ms to pass an order on.
+struct Slow(Address<Order>);
+
+impl Actor for Slow {
+    type Message = Order;
+
+    async fn receive(&mut self, _: &mut Context<Self>, order: Order) -> Result<(), Failure> {
+        sleep(SECOND / 100).await;
+        Ok(self.0.tell(order).await?)
+    }
+}
+
+fn slow(target: &Address<Order>) -> Props<Slow> {
+    let target = target.clone();
+    Props::new(move || Slow(target.clone()))
+}
+
+/// Passes its orders on when it stops.
+struct Batcher(Address<Order>, Vec<Order>);
+
+impl Actor for Batcher {
+    type Message = Order;
+
+    async fn receive(&mut self, _: &mut Context<Self>, order: Order) -> Result<(), Failure> {
+        self.1.push(order);
+        Ok(())
+    }
+
+    async fn stopping(&mut self, _: &mut Context<Self>) -> Result<(), Failure> {
+        give(&self.0, self.1.drain(..));
+        Ok(())
+    }
+}
+
+/// Sends 100 notes and shuts down. The puppet `sink` must get all of them before it stops.
+async fn expect_all(stage: &Stage, entry: &Address<Order>) {
+    give(entry, (0..100).map(Order::Note));
+    let began = Instant::now();
+    stage.system.shutdown().await;
+    assert!(began.elapsed() < 2 * SECOND, "it waits for the work, and not for its time-out");
+    let seen = stage.seen_with("sink").await;
+    assert_eq!(seen.split(", ").position(|line| line == "sink stopping"), Some(100), "{seen}");
+}
+
+#[test]
+fn a_relay_delivers_its_backlog() {
+    play(async |stage| {
+        let relay = stage.system.spawn(slow(&stage.puppet("sink").await)).unwrap();
+        expect_all(&stage, &relay).await;
+    });
+}
+
+#[test]
+fn children_and_routers_deliver_their_backlogs() {
+    play(async |stage| {
+        let parent = stage.puppet("parent").await;
+        let group = stage.system.spawn_group(Routing::round_robin(), [stage.puppet("sink").await]).unwrap();
+        let pool = stage.system.spawn_pool(Routing::round_robin(), 3, slow(group.address())).await.unwrap();
+        let relay = slow(pool.address());
+        expect_all(&stage, &within(&parent, |cx| cx.spawn(relay).unwrap()).await).await;
+    });
+}
+
+#[test]
+fn the_outputs_of_futures_are_delivered() {
+    play(async |stage| {
+        let (piper, sink) = (stage.puppet("piper").await, stage.puppet("sink").await);
+        let later = async |order| (sleep(SECOND).await, order).1;
+        let entry = piper.adapt(move |order| {
+            let sink = sink.clone();
+            run(move |_, cx| cx.pipe_to(&sink, later(order)))
+        });
+        expect_all(&stage, &entry).await;
+    });
+}
+
+#[test]
+fn what_an_actor_sends_while_it_stops_reaches_older_actors_and_their_children() {
+    play(async |stage| {
+        let sink = stage.child(&stage.puppet("parent").await, stage.props("sink")).await;
+        let relay = stage.system.spawn(slow(&sink)).unwrap();
+        let batcher = stage.system.spawn(Props::new(move || Batcher(relay.clone(), Vec::new()))).unwrap();
+        expect_all(&stage, &batcher).await;
+    });
+}
+
+#[test]
+fn producers_and_tickers_do_not_keep_it_busy() {
+    play(async |stage| {
+        let relay = slow(&stage.puppet("sink").await);
+        let pool = stage.system.spawn_pool(Routing::round_robin(), 1, relay).await.unwrap();
+        let entry = stage.system.spawn(slow(pool.address())).unwrap();
+        entry.tell_every(SECOND / 1_000, || Order::Tick);
+        let late = async { assert_eq!(pool.address().tell(Order::Note(100)).await, Err(SendError::Stopped)) };
+        tokio::join!(biased; expect_all(&stage, &entry), late);
+    });
+}
+
+#[test]
+fn what_could_not_be_finished_is_reported() {
+    play(async |stage| {
+        let stuck = stage.system.spawn_named("stuck", stage.props("stuck")).unwrap();
+        let _held = hold(&stuck).await;
+        give(&stuck, (0..3).map(Order::Note));
+        let (outcome, late) =
+            tokio::join!(biased; stage.system.try_shutdown(SECOND), async { stuck.try_tell(Order::Tick) });
+        let expected =
+            r#"the shutdown left work undone; messages not delivered: 3 {"stuck": 3}; actors killed: ["stuck"]"#;
+        assert_eq!((&*outcome.unwrap_err().to_string(), late), (expected, Err(SendError::Stopped)));
+    });
+}
+
+#[test]
+fn a_child_that_is_never_idle_still_stops_properly() {
+    play(async |stage| {
+        let child = stage.child(&stage.puppet("parent").await, stage.props("child")).await;
+        within(&child, |cx| cx.pipe_to_self(std::future::pending())).await;
+        assert_eq!(stage.system.try_shutdown(SECOND).await, Ok(()));
+        assert_eq!(stage.seen_with("stopped").await, "child stopped, parent stopped");
+    });
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_message_slips_between_actors_on_several_threads() {
+    fn bounce(hops: u32, [here, there]: [Address<Order>; 2]) -> Order {
+        run(move |_, _| {
+            hops.checked_sub(1).into_iter().for_each(|hops| give(&there, [bounce(hops, [there.clone(), here.clone()])]))
+        })
+    }
+    for _ in 0..20 {
+        let stage = Stage { system: quorate_actor::System::new(), log: Log::default() };
+        let pair = ["a", "b"].map(|name| stage.system.spawn(stage.props(name)).unwrap());
+        give(&pair[0], [bounce(200, pair.clone())]);
+        assert_eq!(stage.system.try_shutdown(600 * SECOND).await, Ok(()));
+        assert_eq!(pair.map(|it| it.pid().status().unwrap().received), [101, 100]);
+    }
+}
