@@ -45,19 +45,28 @@ pub struct Reply<T>(Way<T>);
 
 enum Way<T> {
     Channel(oneshot::Sender<Result<T, AskError>>),
-    /// Boxed twice, so that a reply takes two words in every message.
-    Callback(Box<Callback<T>>),
+    Callback(Owed<T>),
 }
 
-type Answer<T> = Box<dyn FnOnce(Result<T, AskError>) + Send + Sync>;
+/// Only its first call has an effect.
+trait Callback<T>: Send + Sync {
+    fn call(&mut self, outcome: Result<T, AskError>);
+}
 
-struct Callback<T>(Option<Answer<T>>);
-
-impl<T> Drop for Callback<T> {
-    fn drop(&mut self) {
-        if let Some(answer) = self.0.take() {
-            answer(Err(AskError::Unanswered));
+impl<T, F: FnOnce(Result<T, AskError>) + Send + Sync> Callback<T> for Option<F> {
+    fn call(&mut self, outcome: Result<T, AskError>) {
+        if let Some(answer) = self.take() {
+            answer(outcome);
         }
+    }
+}
+
+/// Fails the request when it is dropped, unless it was answered.
+struct Owed<T>(Box<dyn Callback<T>>);
+
+impl<T> Drop for Owed<T> {
+    fn drop(&mut self) {
+        self.0.call(Err(AskError::Unanswered));
     }
 }
 
@@ -69,7 +78,7 @@ impl<T> Reply<T> {
 
     /// A reply that calls `answer` exactly once: with the answer, or with the reason why there is none.
     pub fn from_fn(answer: impl FnOnce(Result<T, AskError>) + Send + Sync + 'static) -> Self {
-        Self(Way::Callback(Box::new(Callback(Some(Box::new(answer))))))
+        Self(Way::Callback(Owed(Box::new(Some(answer)))))
     }
 
     /// Answers. It never waits. If the asker has given up, the answer is dropped; its time-out was counted.
@@ -86,7 +95,7 @@ impl<T> Reply<T> {
     pub fn finish(self, outcome: Result<T, AskError>) {
         match self.0 {
             Way::Channel(sender) => drop(sender.send(outcome)),
-            Way::Callback(mut callback) => callback.0.take().into_iter().zip([outcome]).for_each(|(call, it)| call(it)),
+            Way::Callback(mut callback) => callback.0.call(outcome),
         }
     }
 

@@ -142,7 +142,10 @@ impl<M: Protocol> Route<M> for RemoteRoute<M> {
     fn send(&self, envelope: Envelope<M>) -> Delivery {
         let RemoteActor { remote, id } = &*self.actor;
         match remote.encode_for(Some(&id.node), id.name.clone(), envelope) {
-            Ok(packet) => remote.send_in(self.lane, &id.node, Packet { incarnation: id.incarnation, ..packet }),
+            Ok(mut packet) => {
+                packet.incarnation = id.incarnation;
+                remote.send_in(self.lane, &id.node, packet)
+            }
             Err(error) => Delivery::done(Err(error)),
         }
     }

@@ -3,11 +3,12 @@
 //! Each ask remembers the peer that it depends on, so that it fails as soon as that peer is lost. A node that passes a
 //! request on tells the asker, and from then on the ask depends on the new node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::codec::Payload;
 use super::name::{ActorId, Name};
+use super::numbered::Numbered;
 use super::packet::{Packet, REPLY, ReplyTo};
 use super::protocol::Awaited;
 use super::wire::{Ask, Frame};
@@ -22,8 +23,7 @@ const SWEEP_AT_MIN: usize = 1024;
 
 #[derive(Default)]
 pub(super) struct Asks {
-    waiting: BTreeMap<u64, Waiting>,
-    last_request: u64,
+    waiting: Numbered<Waiting>,
     sweep_at: usize,
 }
 
@@ -40,15 +40,13 @@ impl Remote {
     pub(super) fn await_answer(&self, awaited: Box<dyn Awaited>, peer: Option<Name>, target: &Name) -> ReplyTo {
         let mut asks = lock(&self.0.asks);
         if asks.waiting.len() >= asks.sweep_at {
-            asks.waiting.retain(|_, waiting| waiting.awaited.is_awaited());
+            asks.waiting.remove_if(|_, waiting| !waiting.awaited.is_awaited());
             asks.sweep_at = SWEEP_AT_MIN.max(2 * asks.waiting.len());
         }
-        let oldest = if asks.waiting.len() == ASKS_MAX { asks.waiting.pop_first() } else { None };
-        asks.last_request += 1;
-        let request = asks.last_request;
-        asks.waiting.insert(request, Waiting { routed_to: peer.is_none().then(|| target.clone()), peer, awaited });
+        let oldest = if asks.waiting.len() == ASKS_MAX { asks.waiting.remove_oldest() } else { None };
+        let request = asks.waiting.push(Waiting { routed_to: peer.is_none().then(|| target.clone()), peer, awaited });
         drop(asks);
-        if let Some((_, oldest)) = oldest {
+        if let Some(oldest) = oldest {
             oldest.awaited.finish(self, Err(AskError::TimedOut));
         }
         let name = Name::from_static(REPLY);
@@ -77,7 +75,7 @@ impl Remote {
 
     /// False if the ask has ended.
     fn depend_on(&self, request: u64, node: &Name) -> bool {
-        lock(&self.0.asks).waiting.get_mut(&request).map(|waiting| waiting.peer = Some(node.clone())).is_some()
+        lock(&self.0.asks).waiting.get_mut(request).map(|waiting| waiting.peer = Some(node.clone())).is_some()
     }
 
     /// A peer has passed one of our requests on to `node`.
@@ -123,7 +121,7 @@ impl Remote {
 
     /// Ends an ask of this node.
     pub(crate) fn answered(&self, request: u64, answer: Result<Payload, AskError>) {
-        let waiting = lock(&self.0.asks).waiting.remove(&request);
+        let waiting = lock(&self.0.asks).waiting.remove(request);
         match waiting {
             Some(waiting) => waiting.awaited.finish(self, answer),
             None => drop(self.0.counters.late_answers.fetch_add(answer.is_ok().into(), Relaxed)),
@@ -147,7 +145,7 @@ impl Remote {
         // The table is locked meanwhile, and a request that is stuck is among the oldest.
         const SEARCHED_MAX: usize = 8_192;
         let is_match = |it: &&Waiting| it.routed_to.as_ref() == Some(target) && it.awaited.is_awaited();
-        lock(&self.0.asks).waiting.values().take(SEARCHED_MAX).find(is_match)?.peer.clone()
+        lock(&self.0.asks).waiting.iter().map(|(_, it)| it).take(SEARCHED_MAX).find(is_match)?.peer.clone()
     }
 
     pub(super) fn fail_all_asks(&self) {
@@ -155,10 +153,8 @@ impl Remote {
     }
 
     fn fail_asks_if(&self, is_lost: impl Fn(u64, &Waiting) -> bool) {
-        let mut asks = lock(&self.0.asks);
-        let lost: Vec<_> = asks.waiting.extract_if(.., |request, it| is_lost(*request, it)).collect();
-        drop(asks);
-        for (_, waiting) in lost {
+        let lost = lock(&self.0.asks).waiting.remove_if(is_lost);
+        for waiting in lost {
             waiting.awaited.finish(self, Err(SendError::ConnectionLost.into()));
         }
     }

@@ -165,6 +165,7 @@ impl Builder {
             name: node_name(listener.address(), self.advertise)?,
             incarnation: self.system.random().max(ANY_INCARNATION + 1),
             watches: Mutex::new(Watches::new(self.system.random())),
+            has_upgrades: self.registry.has_upgrades(),
             tables: RwLock::new(Tables { registry: self.registry, services: BTreeMap::new(), virtual_actors: None }),
             spawn_places: Arc::new(Semaphore::new(self.settings.spawned_actors_max.min(Semaphore::MAX_PERMITS))),
             system: self.system,

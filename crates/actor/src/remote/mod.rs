@@ -112,6 +112,7 @@ mod flush;
 mod name;
 mod nesting;
 mod network;
+mod numbered;
 mod packet;
 #[cfg(feature = "protoactor")]
 pub mod protoactor;
@@ -186,6 +187,8 @@ struct Node {
     /// Each running actor that another node has spawned here holds a permit.
     spawn_places: Arc<Semaphore>,
     tables: RwLock<Tables>,
+    /// Upgrades are fixed at the start. Without any, a message need not look at the registry for them.
+    has_upgrades: bool,
     endpoints: endpoint::Endpoints,
     second_wire: OnceLock<Arc<dyn seam::SecondWire>>,
     asks: Mutex<asks::Asks>,

@@ -8,29 +8,23 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use smol_str::SmolStr;
 
-/// A string that is cheap to clone. Every message carries a few, so none of them is copied per message.
+/// A string that is cheap to clone. Every message carries a few. A short one is stored in place, and a long one is
+/// shared.
 #[derive(Clone)]
-pub struct Name(Text);
-
-#[derive(Clone)]
-enum Text {
-    Static(&'static str),
-    Shared(Arc<str>),
-}
+pub struct Name(SmolStr);
 
 impl Name {
     /// A name that needs no allocation.
     pub const fn from_static(text: &'static str) -> Self {
-        Self(Text::Static(text))
+        Self(SmolStr::new_static(text))
     }
 
     /// The text.
+    #[inline]
     pub fn as_str(&self) -> &str {
-        match &self.0 {
-            Text::Static(text) => text,
-            Text::Shared(text) => text,
-        }
+        &self.0
     }
 }
 
@@ -67,6 +61,7 @@ impl fmt::Display for ActorId {
 impl Deref for Name {
     type Target = str;
 
+    #[inline]
     fn deref(&self) -> &str {
         self.as_str()
     }
@@ -79,6 +74,7 @@ impl Borrow<str> for Name {
 }
 
 impl AsRef<str> for Name {
+    #[inline]
     fn as_ref(&self) -> &str {
         self
     }
@@ -86,13 +82,13 @@ impl AsRef<str> for Name {
 
 impl From<&str> for Name {
     fn from(text: &str) -> Self {
-        Self(Text::Shared(text.into()))
+        Self(text.into())
     }
 }
 
 impl From<String> for Name {
     fn from(text: String) -> Self {
-        Self(Text::Shared(text.into()))
+        Self(text.into())
     }
 }
 
@@ -104,7 +100,7 @@ impl From<&String> for Name {
 
 impl From<Arc<str>> for Name {
     fn from(text: Arc<str>) -> Self {
-        Self(Text::Shared(text))
+        Self(text.into())
     }
 }
 

@@ -134,6 +134,10 @@ impl Registry {
         self.types.values()
     }
 
+    pub(super) fn has_upgrades(&self) -> bool {
+        !self.upgrades.is_empty()
+    }
+
     pub(super) fn deliverer(&self, message_type: TypeId) -> Option<Deliver> {
         self.protocols.get(&message_type).copied()
     }
@@ -146,7 +150,11 @@ impl Remote {
     }
 
     /// The payload in its current version, or `None` if it is in that already.
+    #[inline]
     pub(crate) fn upgraded(&self, payload: &Payload) -> Result<Option<Payload>, CodecError> {
+        if !self.0.has_upgrades {
+            return Ok(None);
+        }
         let step = |name: &Name| self.tables().registry.upgrades.get(name).map(|(_, convert)| convert.clone());
         let mut upgraded = None;
         while let Some(convert) = step(&upgraded.as_ref().unwrap_or(payload).type_name) {

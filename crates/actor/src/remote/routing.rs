@@ -1,5 +1,6 @@
 //! The way of a message: from an envelope to a packet, to a node, to a mailbox; or to the dead letters.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use super::Remote;
@@ -8,10 +9,24 @@ use super::endpoint::{self, Lane};
 use super::name::{ANY_INCARNATION, Name};
 use super::packet::{POISON, Packet, REPLY};
 use super::protocol::{Debt, Encoded, Incoming, Protocol};
+use super::registry::Deliver;
 use super::waits::WAITS;
 use super::wire::Frame;
 use crate::failure::caught;
-use crate::{Address, AskError, DeadLetter, Delivery, Envelope, Failure, SendError};
+use crate::{Address, AskError, DeadLetter, Delivery, Envelope, Failure, Pid, SendError};
+
+/// Packets for one target that were read together, and of which none has had to wait. They share one lookup.
+pub(super) struct Streak {
+    pub(super) target: Name,
+    /// `None` inside if the target is no plain actor.
+    actor: OnceCell<Option<(Pid, Deliver)>>,
+}
+
+impl Streak {
+    pub(super) fn new(target: Name) -> Self {
+        Self { target, actor: OnceCell::new() }
+    }
+}
 
 /// The level of packets. A cluster is built on it; a program that only talks to actors does not need it.
 impl Remote {
@@ -21,6 +36,7 @@ impl Remote {
         self.encode_for(None, target.into(), envelope)
     }
 
+    #[inline]
     pub(super) fn encode_for<M: Protocol>(
         &self,
         node: Option<&Name>,
@@ -42,6 +58,7 @@ impl Remote {
         self.open(packet).map(|(envelope, _)| envelope)
     }
 
+    #[inline]
     fn open<M: Protocol>(&self, packet: Packet) -> Result<(Envelope<M>, Option<Arc<Debt>>), SendError> {
         let decoded = self.attempt(|| {
             let upgraded = self.upgraded(&packet.payload)?;
@@ -76,6 +93,7 @@ impl Remote {
         self.send_in(Lane::Ordinary, &node, packet)
     }
 
+    #[inline]
     pub(super) fn send_in(&self, lane: Lane, node: &Name, packet: Packet) -> Delivery {
         if node == self.node() {
             return self.deliver(node, packet);
@@ -95,6 +113,24 @@ impl Remote {
         let (target, type_name) = (packet.target.clone(), packet.payload.type_name.clone());
         caught(|| self.hand_over(from, packet))
             .unwrap_or_else(|failure| Delivery::done(Err(self.report_panic(&target, &type_name, &failure))))
+    }
+
+    /// Like [`deliver`](Self::deliver), for a packet that continues a streak.
+    #[inline]
+    pub(super) fn deliver_in(&self, streak: &Streak, from: &Name, packet: Packet) -> Delivery {
+        let actor = streak.actor.get_or_init(|| {
+            let pid = self.service(&streak.target).is_none().then(|| self.system().lookup(&streak.target))??;
+            let deliver = self.tables().registry.deliverer(pid.message_type()?)?;
+            Some((pid, deliver))
+        });
+        let type_name = packet.payload.type_name.clone();
+        match actor {
+            Some((pid, deliver)) if self.is_meant(packet.incarnation) && type_name != POISON => caught(|| {
+                deliver(self, pid, packet)
+            })
+            .unwrap_or_else(|failure| Delivery::done(Err(self.report_panic(&streak.target, &type_name, &failure)))),
+            _ => self.deliver(from, packet),
+        }
     }
 
     /// A user's code has panicked while a packet was being delivered. That harms only this packet.

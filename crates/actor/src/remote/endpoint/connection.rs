@@ -127,6 +127,7 @@ impl Connection {
     }
 
     fn handle_frames(&mut self) -> Result<Option<Goodbye>, WireError> {
+        let mut streak = None;
         while let Some(frame) = self.framed.next_frame()? {
             self.received += u64::from(frame.is_message());
             match frame {
@@ -134,9 +135,9 @@ impl Connection {
                 Frame::Message(packet) => {
                     let cost = packet.cost();
                     self.credit -= cost as i64;
-                    self.peer.receive(&self.remote, packet, cost);
+                    self.peer.receive(&self.remote, packet, cost, &mut streak);
                 }
-                Frame::Urgent(packet) => self.peer.receive_urgent(&self.remote, packet),
+                Frame::Urgent(packet) => self.peer.receive_urgent(&self.remote, packet, &mut streak),
                 Frame::Answer(ask, answer) => self.remote.answered_by_peer(ask, answer),
                 Frame::Moved(ask, node) => self.remote.moved(ask, &node),
                 Frame::Status { credit, signals, messages } => {
@@ -216,10 +217,11 @@ impl Connection {
         let mut oversized = Vec::new();
         lock(&self.peer.shared).outbox.fill(&mut self.batch, self.cost_max, &mut oversized);
         let before = self.sent;
-        for frame in self.batch.drain(..) {
+        for frame in &self.batch {
             self.sent += u64::from(frame.is_message());
-            self.framed.put(&frame);
+            self.framed.put(frame);
         }
+        self.batch.clear();
         self.remote.0.counters.sent.fetch_add(self.sent - before, Ordering::Relaxed);
         for frame in oversized {
             self.remote.refuse_frame(&self.peer.node, frame, SendError::TooLarge);

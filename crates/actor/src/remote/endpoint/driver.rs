@@ -308,5 +308,9 @@ impl Drop for Driver {
             self.abandon("this node has shut down");
         }
         self.remote.0.endpoints.remove(&self.peer);
+        // A thread may hold on to the endpoint, which must then hold neither this task nor a socket.
+        let mut shared = lock(&self.peer.shared);
+        let _unused = (shared.waker.take(), take(&mut shared.offers));
+        drop(shared);
     }
 }

@@ -69,6 +69,7 @@ impl Framed {
         }
     }
 
+    #[inline]
     pub(super) fn next_frame(&mut self) -> Result<Option<Frame>, WireError> {
         let Some((frame, length)) = self.decoder.read(&self.input[self.start..self.end])? else { return Ok(None) };
         self.start += length;

@@ -19,6 +19,7 @@ mod outbox;
 mod signals;
 mod ticket;
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Waker;
@@ -39,6 +40,7 @@ use super::Remote;
 use super::name::Name;
 use super::network::Stream;
 use super::packet::{Packet, Signal};
+use super::routing::Streak;
 use super::status::PeerStatus;
 use super::wire::Frame;
 use crate::failure::guarded;
@@ -115,6 +117,12 @@ enum Stage {
     Retired,
 }
 
+thread_local! {
+    /// The endpoint that this thread has used last, after the address of its node. It spares most messages the table.
+    /// An endpoint retires before its node is freed, so an address that is used again does no harm.
+    static LAST_USED: Cell<Option<(usize, Arc<Peer>)>> = const { Cell::new(None) };
+}
+
 /// Unlocks, and then wakes the task.
 fn wake(mut shared: MutexGuard<'_, Shared>) {
     let waker = shared.waker.take();
@@ -124,6 +132,7 @@ fn wake(mut shared: MutexGuard<'_, Shared>) {
 
 /// Calls `change` on the endpoint of a node, and wakes its task. Starts the endpoint if there is none. Gives `item`
 /// back if there can't be one.
+#[inline]
 fn update<I, T>(
     remote: &Remote,
     node: &str,
@@ -131,11 +140,15 @@ fn update<I, T>(
     item: I,
     change: impl FnOnce(&Arc<Peer>, &mut Shared, I) -> T,
 ) -> Result<T, I> {
-    while let Some(peer) = find_or_start(remote, node, source) {
+    let owner = Arc::as_ptr(&remote.0).addr();
+    let last_used = LAST_USED.try_with(Cell::take).ok().flatten();
+    let mut cached = last_used.and_then(|(its_owner, peer)| (its_owner == owner && peer.node == node).then_some(peer));
+    while let Some(peer) = cached.take().or_else(|| find_or_start(remote, node, source)) {
         let mut shared = lock(&peer.shared);
         if shared.stage != Stage::Retired {
             let outcome = change(&peer, &mut shared, item);
             wake(shared);
+            LAST_USED.try_with(|it| it.set(Some((owner, peer)))).ok();
             return Ok(outcome);
         }
         drop(shared);
@@ -345,21 +358,28 @@ impl Peer {
     }
 
     /// Delivers a packet from the peer, or parks it.
-    fn receive(self: &Arc<Self>, remote: &Remote, packet: Packet, cost: usize) {
-        let Some(packet) = lock(&self.inbox).follow(packet, cost) else { return };
-        let (target, type_name) = (packet.target.clone(), packet.payload.type_name.clone());
-        let delivery = remote.deliver(&self.node, packet);
-        if delivery.outcome().is_none() {
+    #[inline]
+    fn receive(self: &Arc<Self>, remote: &Remote, packet: Packet, cost: usize, streak: &mut Option<Streak>) {
+        let type_name = packet.payload.type_name.clone();
+        let delivery = match streak {
+            Some(streak) if streak.target == packet.target => remote.deliver_in(streak, &self.node, packet),
+            _ => {
+                let Some(packet) = lock(&self.inbox).follow(packet, cost) else { return };
+                *streak = Some(Streak::new(packet.target.clone()));
+                remote.deliver(&self.node, packet)
+            }
+        };
+        if let Some(Streak { target, .. }) = streak.take_if(|_| delivery.outcome().is_none()) {
             let backlog = remote.0.backlogs.open(&self.node, &target);
             lock(&self.inbox).park(target.clone(), cost, backlog);
             remote.spawn_task(self.clone().unpark(remote.clone(), target, type_name, delivery));
         }
     }
 
-    fn receive_urgent(self: &Arc<Self>, remote: &Remote, packet: Packet) {
+    fn receive_urgent(self: &Arc<Self>, remote: &Remote, packet: Packet, streak: &mut Option<Streak>) {
         let (cost, has_room) = (packet.cost(), lock(&self.inbox).has_room_for_urgent());
         if has_room {
-            self.receive(remote, packet, cost);
+            self.receive(remote, packet, cost, streak);
         } else {
             remote.refuse(packet, SendError::Full);
         }

@@ -1,6 +1,6 @@
 //! The pieces that frames are made of: numbers, byte strings, and names that are sent once per connection.
 
-use std::collections::HashMap;
+use foldhash::HashMap;
 
 use super::WireError;
 use crate::remote::name::Name;
@@ -19,6 +19,7 @@ const DEFINED: u64 = 1;
 const FIRST_PLACE: u64 = 2;
 
 /// Seven bits per byte, lowest first. The top bit says that more follow.
+#[inline]
 pub(super) fn put_number(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
@@ -66,7 +67,18 @@ impl<'a> Fields<'a> {
         self.rest.split_off_first().copied().ok_or(WireError::Malformed("a frame ends too early"))
     }
 
+    #[inline]
     pub(super) fn number(&mut self) -> Result<u64, WireError> {
+        match self.rest {
+            [byte @ ..0x80, rest @ ..] => {
+                self.rest = rest;
+                Ok(u64::from(*byte))
+            }
+            _ => self.long_number(),
+        }
+    }
+
+    fn long_number(&mut self) -> Result<u64, WireError> {
         let mut number = 0;
         for shift in (0..u64::BITS).step_by(7) {
             let byte = self.byte()?;

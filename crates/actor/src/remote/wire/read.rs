@@ -23,6 +23,7 @@ impl Decoder {
     }
 
     /// The first frame and the bytes that it took, or `None` if it is not complete yet.
+    #[inline]
     pub fn read(&mut self, bytes: &[u8]) -> Result<Option<(Frame, usize)>, WireError> {
         let Some((length, rest)) = bytes.split_first_chunk() else { return Ok(None) };
         let length = u32::from_be_bytes(*length) as usize;
