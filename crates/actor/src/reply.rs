@@ -1,5 +1,6 @@
 //! The way back to whoever asks.
 
+use std::any::Any;
 use std::fmt;
 
 use tokio::sync::oneshot;
@@ -49,8 +50,14 @@ enum Way<T> {
 }
 
 /// Only its first call has an effect.
-trait Callback<T>: Send + Sync {
+pub(crate) trait Callback<T>: Send + Sync {
     fn call(&mut self, outcome: Result<T, AskError>);
+
+    /// Lets whoever has made it recognize it.
+    #[cfg_attr(not(feature = "remote"), allow(dead_code, reason = "only a node makes its own"))]
+    fn as_any(&self) -> Option<&dyn Any> {
+        None
+    }
 }
 
 impl<T, F: FnOnce(Result<T, AskError>) + Send + Sync> Callback<T> for Option<F> {
@@ -78,7 +85,20 @@ impl<T> Reply<T> {
 
     /// A reply that calls `answer` exactly once: with the answer, or with the reason why there is none.
     pub fn from_fn(answer: impl FnOnce(Result<T, AskError>) + Send + Sync + 'static) -> Self {
-        Self(Way::Callback(Owed(Box::new(Some(answer)))))
+        Self::from_callback(Some(answer))
+    }
+
+    pub(crate) fn from_callback(callback: impl Callback<T> + 'static) -> Self {
+        Self(Way::Callback(Owed(Box::new(callback))))
+    }
+
+    /// Its callback, if that has this type.
+    #[cfg(feature = "remote")]
+    pub(crate) fn callback<C: Any>(&self) -> Option<&C> {
+        match &self.0 {
+            Way::Channel(_) => None,
+            Way::Callback(Owed(callback)) => callback.as_any()?.downcast_ref(),
+        }
     }
 
     /// Answers. It never waits. If the asker has given up, the answer is dropped; its time-out was counted.

@@ -60,7 +60,7 @@ impl Remote {
     }
 
     /// Lets the asker of a packet know which node its ask depends on from now on.
-    pub(super) fn track(&self, node: &Name, packet: &Packet) {
+    pub(crate) fn track(&self, node: &Name, packet: &Packet) {
         let Some(ReplyTo { asker, request }) = &packet.reply_to else { return };
         if self.own_request(packet).is_some() {
             self.depend_on(*request, node);

@@ -1,6 +1,6 @@
 //! How a typed message becomes a payload and back, with its `Reply` left behind on one node and made anew on the other.
 
-use std::any::{TypeId, type_name};
+use std::any::{Any, TypeId, type_name};
 use std::cell::OnceCell;
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -10,6 +10,7 @@ use super::codec::{Codec, CodecError, Format, Payload};
 use super::name::Name;
 use super::packet::{Packet, ReplyTo};
 use crate::failure::caught;
+use crate::reply::Callback;
 use crate::{AskError, DeadLetter, Reply, SendError, lock};
 
 /// A message type that can travel between nodes. Derive it.
@@ -161,6 +162,12 @@ impl From<Payload> for Encoded {
 pub(super) trait Awaited: Send {
     fn is_awaited(&self) -> bool;
     fn finish(self: Box<Self>, remote: &Remote, answer: Result<Payload, AskError>);
+
+    /// If the request has come to this node as a packet: its asker, whom the reply then no longer answers.
+    #[cfg_attr(not(feature = "cluster"), allow(dead_code, reason = "only a cluster moves requests"))]
+    fn take_asker(&self, _remote: &Remote) -> Option<ReplyTo> {
+        None
+    }
 }
 
 impl<T: Send> Awaited for (&'static Codec<T>, Reply<T>) {
@@ -175,6 +182,13 @@ impl<T: Send> Awaited for (&'static Codec<T>, Reply<T>) {
             remote.attempt(decode).ok_or_else(|| lose_answer(remote, remote.node(), codec, SendError::Undecodable))
         });
         finish(remote, reply, answer);
+    }
+
+    fn take_asker(&self, remote: &Remote) -> Option<ReplyTo> {
+        let Answering { debt, codec } = self.1.callback::<Answering<T>>()?;
+        // A reply may have been put into a different request, whose answer the asker could not read.
+        let is_same = codec.name() == self.0.name() && Arc::ptr_eq(&debt.remote.0, &remote.0);
+        lock(&debt.open).take_if(|_| is_same).map(|(to, _)| to)
     }
 }
 
@@ -234,16 +248,32 @@ impl<'a> Incoming<'a> {
         let Some(to) = self.reply_to else { return Reply::from_fn(drop) };
         let debt = || Debt { remote: self.remote.clone(), open: Mutex::new(Some((to.clone(), AskError::Unanswered))) };
         let debt = self.debt.get_or_init(|| Arc::new(debt())).clone();
-        Reply::from_fn(move |answer| match answer {
-            Ok(value) => debt.settle(codec, &value),
-            Err(AskError::Unanswered) => {}
-            Err(error) => debt.explain(error),
-        })
+        Reply::from_callback(Answering { debt, codec })
     }
 
     /// The error for a payload that is not part of the protocol `P`.
     pub fn unexpected<P>(&self) -> CodecError {
         CodecError::Unexpected { expected: Name::from_static(type_name::<P>()), got: self.payload.type_name.clone() }
+    }
+}
+
+/// What is behind the `Reply` of a request that has come as a packet.
+struct Answering<T: 'static> {
+    debt: Arc<Debt>,
+    codec: &'static Codec<T>,
+}
+
+impl<T> Callback<T> for Answering<T> {
+    fn call(&mut self, outcome: Result<T, AskError>) {
+        match outcome {
+            Ok(value) => self.debt.settle(self.codec, &value),
+            Err(AskError::Unanswered) => {}
+            Err(error) => self.debt.explain(error),
+        }
+    }
+
+    fn as_any(&self) -> Option<&dyn Any> {
+        Some(self)
     }
 }
 

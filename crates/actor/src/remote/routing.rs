@@ -7,8 +7,8 @@ use super::Remote;
 use super::codec::CodecError;
 use super::endpoint::{self, Lane};
 use super::name::{ANY_INCARNATION, Name};
-use super::packet::{POISON, Packet, REPLY};
-use super::protocol::{Debt, Encoded, Incoming, Protocol};
+use super::packet::{POISON, Packet, REPLY, ReplyTo};
+use super::protocol::{Awaited, Debt, Encoded, Incoming, Protocol};
 use super::registry::Deliver;
 use super::waits::WAITS;
 use super::wire::Frame;
@@ -43,13 +43,36 @@ impl Remote {
         target: Name,
         envelope: Envelope<M>,
     ) -> Result<Packet, SendError> {
+        self.pack(target, envelope, |awaited, target| self.await_answer(awaited, node.cloned(), target))
+    }
+
+    /// Like [`encode`](Self::encode), but a request that has come as a packet gets its asker back. So its answer does not
+    /// depend on this node.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn repack<M: Protocol>(
+        &self,
+        target: impl Into<Name>,
+        envelope: Envelope<M>,
+    ) -> Result<Packet, SendError> {
+        self.pack(target.into(), envelope, |awaited, target| {
+            awaited.take_asker(self).unwrap_or_else(|| self.await_answer(awaited, None, target))
+        })
+    }
+
+    #[inline]
+    fn pack<M: Protocol>(
+        &self,
+        target: Name,
+        envelope: Envelope<M>,
+        reply_to: impl FnOnce(Box<dyn Awaited>, &Name) -> ReplyTo,
+    ) -> Result<Packet, SendError> {
         let sender = envelope.sender().map(|pid| self.id_of(pid));
         let headers = envelope.headers().iter().map(|(key, value)| (key.into(), value.into())).collect();
         let Some(Encoded { payload, awaited }) = self.attempt(|| envelope.message.encode()) else {
             let letter = DeadLetter::new(target, std::any::type_name::<M>(), SendError::Unencodable);
             return Err(self.system().dead_letter(letter));
         };
-        let reply_to = awaited.map(|awaited| self.await_answer(awaited, node.cloned(), &target));
+        let reply_to = awaited.map(|awaited| reply_to(awaited, &target));
         Ok(Packet { target, incarnation: ANY_INCARNATION, payload, headers, sender, reply_to })
     }
 
@@ -190,8 +213,8 @@ impl Remote {
         let offered = self.open(packet).map(|(envelope, debt)| (address.send_unless_closed(envelope), debt));
         match offered {
             Ok((Ok(delivery), debt)) => Ok(explained(delivery, debt)),
-            // It has closed at this very moment. The answer will pass through this node.
-            Ok((Err(envelope), _)) => self.encode(target, envelope).map_or_else(failed, |it| Err(Box::new(it))),
+            // It has closed at this very moment.
+            Ok((Err(envelope), _)) => self.repack(target, envelope).map_or_else(failed, |it| Err(Box::new(it))),
             Err(error) => failed(error),
         }
     }

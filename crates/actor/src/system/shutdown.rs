@@ -10,11 +10,12 @@ use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::System;
-use super::inside::is_inside;
+use super::inside::{OwnTask, is_inside};
 use crate::lock;
 use crate::pid::{Pid, Signal};
 use crate::schedule::NEVER;
@@ -38,10 +39,14 @@ pub(crate) trait Transport: Send + Sync {
     fn request_receipts(self: Arc<Self>);
 }
 
+/// What runs between the drain and the stop of the actors.
+pub(crate) type Hook = dyn Fn() -> BoxFuture<'static, ()> + Send + Sync;
+
 #[derive(Default)]
 pub(super) struct Shutdown {
     has_begun: AtomicBool,
     transports: Mutex<Vec<Weak<dyn Transport>>>,
+    hooks: Mutex<Vec<Weak<Hook>>>,
     report: Mutex<ShutdownError>,
 }
 
@@ -104,8 +109,13 @@ impl System {
     /// If a message was not delivered, or an actor had to be killed.
     pub async fn try_shutdown(&self, timeout: Duration) -> Result<(), ShutdownError> {
         let (began, tenth) = (Instant::now(), timeout.min(NEVER) / 10);
-        let [drained_by, children_by, deadline] = [7, 9, 10].map(|tenths| began + tenth * tenths);
+        let [half, drained_by, left_by, children_by, deadline] = [5, 7, 8, 9, 10].map(|tenths| began + tenth * tenths);
         self.0.shutdown.has_begun.store(true, SeqCst);
+        let hooks: Vec<_> = lock(&self.0.shutdown.hooks).iter().filter_map(Weak::upgrade).collect();
+        if !hooks.is_empty() {
+            timeout_at(half, self.drain()).await.ok();
+            timeout_at(left_by, OwnTask { task: join_all(hooks.into_iter().map(|hook| hook())) }).await.ok();
+        }
         if timeout_at(drained_by, self.drain()).await.is_err() {
             tracing::warn!("some actors are still busy after {:?}, and the shutdown goes on", began.elapsed());
         }
@@ -163,6 +173,15 @@ impl System {
 
     fn transports(&self) -> impl Iterator<Item = Arc<dyn Transport>> {
         lock(&self.0.shutdown.transports).clone().into_iter().filter_map(|it| it.upgrade())
+    }
+
+    /// Has a shutdown await `hook` when the actors are idle, or after half of its time. Dropping the result cancels that.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn on_shutdown(&self, hook: impl Fn() -> BoxFuture<'static, ()> + Send + Sync + 'static) -> Arc<Hook> {
+        let (hook, mut hooks) = (Arc::new(hook) as Arc<Hook>, lock(&self.0.shutdown.hooks));
+        hooks.retain(|it| it.strong_count() > 0);
+        hooks.push(Arc::downgrade(&hook));
+        hook
     }
 
     #[cfg(feature = "remote")]
