@@ -21,8 +21,8 @@ pub fn run() {
     let inputs = Vec::from_iter(0..INPUTS as u64);
     let chain = Line::new(|input, output| ten_maps!(input).to(output));
     let fused = Line::new(|input, output| ten_maps!(input.fuse()).link().to(output));
-    // After a link that can make several signals, nothing goes in batches.
-    let ticked = Line::new(|input, output| ten_maps!(input.flat_map(Some)).to(output));
+    // After a link that can make several signals, it is no pipeline.
+    let spread = Line::new(|input, output| ten_maps!(input.flat_map(Some)).to(output));
     let mut by_hand = || {
         let mut sum = 0;
         inputs.chunks(LIST_LEN).for_each(|list| add(&mut sum, ten_maps!(list.iter().copied()).collect()));
@@ -35,7 +35,7 @@ pub fn run() {
             ("hand-written", &mut by_hand),
             ("chain", &mut || chain.sum(&inputs)),
             ("fused", &mut || fused.sum(&inputs)),
-            ("chain, tick by tick", &mut || ticked.sum(&inputs)),
+            ("after a flat_map", &mut || spread.sum(&inputs)),
         ],
     );
 }

@@ -3,14 +3,26 @@
 mod chain;
 mod graph;
 mod jobs;
+#[cfg(feature = "hosts")]
+mod keyed;
 mod measure;
 mod parallel;
 mod peers;
 
 fn main() {
-    let cases: [(&str, fn()); _] =
-        [("chain", chain::run), ("graph", graph::run), ("parallel", parallel::run), ("jobs", jobs::run)];
+    let cases: [(&str, fn()); _] = [
+        ("chain", chain::run),
+        ("graph", graph::run),
+        ("parallel", parallel::run),
+        ("jobs", jobs::run),
+        #[cfg(feature = "hosts")]
+        ("keyed", keyed::run),
+    ];
     let wanted: Vec<_> = std::env::args().skip(1).collect();
+    #[cfg(feature = "hosts")]
+    if keyed::serve(&wanted) {
+        return;
+    }
     if let Some(unknown) = wanted.iter().find(|it| cases.iter().all(|(name, _)| name != it)) {
         eprintln!("there is no case {unknown}; the cases are {}", cases.map(|(name, _)| name).join(", "));
         std::process::exit(2);

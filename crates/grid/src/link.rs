@@ -1,13 +1,19 @@
-//! Links as they run. Each is compiled for its closure and its types, so a signal costs one indirect call per link.
+//! Links as they run. Each is compiled for its closure and its types, so a signal or a lane costs one indirect call.
+
+mod forks;
+pub(crate) mod lane;
+mod steps;
 
 use std::any::Any;
-use std::fmt::Display;
 use std::sync::{Arc, Mutex};
 
+pub(crate) use self::forks::{Condition, attempt, route, switch};
+use self::lane::Lane;
+pub(crate) use self::steps::{flat_map, map, pass, sink};
 use crate::lock;
 use crate::schema::{self, Schema};
 use crate::slots::{AnySlots, Owner, Signal, Slots};
-use crate::value::{Error, Value};
+use crate::value::Value;
 
 /// A `Mutex` with the value of a state.
 pub(crate) type AnyState = Arc<dyn Any + Send + Sync>;
@@ -15,17 +21,30 @@ pub(crate) type AnyState = Arc<dyn Any + Send + Sync>;
 /// Makes a link for one runner.
 pub(crate) type Blueprint = Box<dyn Fn(&Wiring<'_>) -> Box<dyn Link> + Send + Sync>;
 
-/// The question of a switch.
-pub(crate) type Condition<T> = Box<dyn Fn(&T) -> bool + Send + Sync>;
+/// The label of the links that act on the world outside. They have no target, so nothing can change it.
+pub(crate) const FOR_EACH: &str = "for_each";
 
 pub(crate) trait Link: Send {
     /// Handles a signal on its contact, and adds what it makes to `next`.
     fn fire(&self, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>);
 
-    /// Handles the whole batch of its contact. Only links that can be part of a pipeline are asked to.
-    fn fire_batch(&self, _: &mut Owner) {
-        unreachable!("a pipeline has only links with one target");
-    }
+    /// Handles signals from the front of a lane, and adds what it makes to `to`, which has an empty lane for each
+    /// target. A link that makes one signal of each on its only target may leave the tags to [`Lane::finish_reading`].
+    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota);
+}
+
+/// How much a link may make of a lane, if it can make several signals of one.
+pub(crate) struct Quota {
+    /// Once it has made more than this, it takes no further signal.
+    pub(crate) piece_len: usize,
+    /// Once it has made more than this of one signal, it drops the iterator.
+    pub(crate) signals_max: usize,
+    /// For lower tags, it does so after the first item.
+    pub(crate) wanted_from: u32,
+}
+
+impl Quota {
+    pub(crate) const UNLIMITED: Self = Self { piece_len: usize::MAX, signals_max: usize::MAX, wanted_from: 0 };
 }
 
 /// What a link has to know about its place among the links of a contact.
@@ -96,119 +115,5 @@ impl<S: Send + 'static> Cell for Arc<Mutex<S>> {
     #[inline]
     fn with(&self, work: impl FnOnce(&mut S)) {
         work(&mut lock(self));
-    }
-}
-
-/// Makes any number of signals of each. Most verbs are one of these.
-pub(crate) fn flat_map<C: Cell, T: Value, I: IntoIterator<Item: Value>>(
-    step: impl Fn(&mut C::State, T) -> I + Send + Sync + 'static,
-) -> Blueprint {
-    let step = Arc::new(step);
-    Box::new(move |wiring| {
-        let (from, to) = (wiring.source::<T>(), wiring.target::<I::Item>(0));
-        Box::new(FlatMap { from, to, cell: C::wired(wiring), step: step.clone() })
-    })
-}
-
-struct FlatMap<C, T, U, F> {
-    from: Arc<Slots<T>>,
-    to: Arc<Slots<U>>,
-    cell: C,
-    step: Arc<F>,
-}
-
-impl<C: Cell, T: Value, I: IntoIterator<Item: Value>, F> Link for FlatMap<C, T, I::Item, F>
-where
-    F: Fn(&mut C::State, T) -> I + Send + Sync,
-{
-    fn fire(&self, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>) {
-        let value = turn.value(&self.from, owner, slot);
-        self.cell.with(|state| {
-            for made in (self.step)(state, value) {
-                next.push(self.to.put(owner, made));
-                if next.len() > turn.signals_max {
-                    break;
-                }
-            }
-        });
-    }
-
-    fn fire_batch(&self, owner: &mut Owner) {
-        let ((from, to), step) = (self.from.batches(owner, &self.to), &*self.step);
-        self.cell.with(|state| to.extend(from.drain(..).flat_map(|value| step(state, value))));
-    }
-}
-
-/// Passes each signal on as it is.
-pub(crate) fn pass<T: Value>() -> Blueprint {
-    Box::new(|wiring| Box::new(Pass::<T> { from: wiring.source(), to: wiring.target(0) }))
-}
-
-struct Pass<T> {
-    from: Arc<Slots<T>>,
-    to: Arc<Slots<T>>,
-}
-
-impl<T: Value> Link for Pass<T> {
-    fn fire(&self, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>) {
-        let value = turn.value(&self.from, owner, slot);
-        next.push(self.to.put(owner, value));
-    }
-
-    fn fire_batch(&self, owner: &mut Owner) {
-        let (from, to) = self.from.batches(owner, &self.to);
-        to.append(from);
-    }
-}
-
-/// Makes no signal.
-pub(crate) fn sink<C: Cell, T: Value>(step: impl Fn(&mut C::State, T) + Send + Sync + 'static) -> Blueprint {
-    let step = Arc::new(step);
-    Box::new(move |wiring| {
-        let (from, cell, step) = (wiring.source::<T>(), C::wired(wiring), step.clone());
-        Box::new(move |owner: &mut Owner, slot, turn: Turn, _: &mut Vec<Signal>| {
-            let value = turn.value(&from, owner, slot);
-            cell.with(|state| step(state, value));
-        })
-    })
-}
-
-/// Makes a signal on its first target, or an error on its second.
-pub(crate) fn attempt<T: Value, U: Value, E: Display>(
-    step: impl Fn(T) -> Result<U, E> + Send + Sync + 'static,
-) -> Blueprint {
-    let step = Arc::new(step);
-    Box::new(move |wiring| {
-        let (from, to, errors) = (wiring.source::<T>(), wiring.target::<U>(0), wiring.target::<Error>(1));
-        let (path, step) = (wiring.schema.contacts[wiring.link.from].path.clone(), step.clone());
-        Box::new(move |owner: &mut Owner, slot, turn: Turn, next: &mut Vec<Signal>| {
-            next.push(match step(turn.value(&from, owner, slot)) {
-                Ok(made) => to.put(owner, made),
-                Err(error) => errors.put(owner, Error { path: path.clone(), message: error.to_string() }),
-            });
-        })
-    })
-}
-
-/// Passes each signal on to the target of the first condition that holds, or to the last.
-pub(crate) fn switch<T: Value>(conditions: Vec<Condition<T>>) -> Blueprint {
-    route(move |value| (conditions.iter().position(|holds| holds(&value)).unwrap_or(conditions.len()), value))
-}
-
-/// Makes one signal of each, on the target whose position `pick` returns.
-pub(crate) fn route<T: Value, U: Value>(pick: impl Fn(T) -> (usize, U) + Send + Sync + 'static) -> Blueprint {
-    let pick = Arc::new(pick);
-    Box::new(move |wiring| {
-        let (from, sides, pick) = (wiring.source::<T>(), Vec::from_iter(wiring.targets()), pick.clone());
-        Box::new(move |owner: &mut Owner, slot, turn: Turn, next: &mut Vec<Signal>| {
-            let (side, value) = pick(turn.value(&from, owner, slot));
-            next.push(sides[side].put(owner, value));
-        })
-    })
-}
-
-impl<F: Fn(&mut Owner, u32, Turn, &mut Vec<Signal>) + Send> Link for F {
-    fn fire(&self, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>) {
-        self(owner, slot, turn, next);
     }
 }

@@ -2,14 +2,19 @@
 //!
 //! Each thread has a [`Machine`] of its own over the same states, and takes whole input signals in order. [`Turns`]
 //! makes their runs use each state in that order. At the end, the outputs of all threads are put in that order too.
+//! [`Pace`] decides which inputs are worth that.
 
+mod pace;
 mod turns;
 mod worker;
 
+use std::collections::VecDeque;
 use std::num::NonZero;
 use std::sync::Mutex;
+use std::time::Instant;
 use std::{fmt, iter, panic, thread};
 
+use self::pace::{Pace, Stretch};
 use self::turns::Turns;
 use self::worker::{Feed, Panic, Share, Worker};
 use crate::engine::{Machine, Reach};
@@ -45,7 +50,8 @@ use crate::value::{Error, Value};
 /// ```
 ///
 /// # When it helps
-/// - An input signal should cause several microseconds of work. With less, [`Runner`] is faster.
+/// - An input signal should cause several microseconds of work. The runner times its inputs, and stays on the caller's
+///   thread while that is faster. Only a first list that is too short to be timed gets threads on trust.
 /// - Pass many signals in one call. Each call starts its threads and ends them, and the caller's is one of them.
 /// - Work between the first and the last use of one state does not overlap. So keep those uses close together.
 ///
@@ -57,6 +63,8 @@ pub struct ParallelRunner {
     front: Runner,
     workers: Vec<Worker>,
     reach: Reach,
+    /// `None` if it always uses its threads.
+    pace: Option<Pace>,
 }
 
 impl ParallelRunner {
@@ -72,20 +80,51 @@ impl ParallelRunner {
             front: Runner::on(Machine::new(system, &states)),
             workers: iter::repeat_with(|| Worker::new(Machine::new(system, &states))).take(threads).collect(),
             reach: Reach::new(system.schema(), ROOT, &[]),
+            pace: Some(Pace::default()),
         }
+    }
+
+    /// Makes it use its threads for each list, even where one would be faster. This is for links that wait for each
+    /// other, and for tests.
+    #[must_use]
+    pub fn always_on_threads(self) -> Self {
+        Self { pace: None, ..self }
     }
 
     /// Runs these signals, and returns all outputs in the order in which [`Runner::run`] does.
     pub fn run(&mut self, inputs: Signals) -> Signals {
-        let threads = self.workers.len().min(inputs.len());
-        if threads < 2 {
+        let (threads, mut left) = (self.workers.len(), inputs.len());
+        if threads.min(left) < 2 {
             return self.front.run(inputs);
         }
-        let order = self.front.load(inputs);
-        let workers = &mut self.workers[..threads];
-        let shares = work_together(workers, Feed::new(&mut self.front.machine, order), &self.reach);
-        let outputs = merge(workers, shares, &mut self.front.machine);
+        let (mut order, mut outputs) = (VecDeque::from(self.front.load(inputs)), Signals::new());
+        let mut before = self.reading();
+        while left > 0 {
+            let all = Stretch { len: left, threads: threads.min(left) };
+            let stretch = self.pace.as_ref().map_or(all, |pace| pace.next(left, threads));
+            self.run_loaded(take_front(&mut order, stretch.len), stretch.threads, &mut outputs);
+            let after = self.reading();
+            if let Some(pace) = &mut self.pace {
+                pace.record(stretch, after.0 - before.0, after.1 - before.1);
+            }
+            (left, before) = (left - stretch.len, after);
+        }
         self.front.unload(outputs)
+    }
+
+    /// How many signals there have been, and the time.
+    #[expect(clippy::disallowed_methods, reason = "threads take real time, and no result depends on it")]
+    fn reading(&self) -> (u64, Instant) {
+        (self.counts().iter().sum(), Instant::now())
+    }
+
+    fn run_loaded(&mut self, order: impl Iterator<Item = (u32, usize)>, threads: usize, outputs: &mut Signals) {
+        if threads == 1 {
+            return order.for_each(|(contact, count)| self.front.run_loaded(contact, count, outputs));
+        }
+        let workers = &mut self.workers[..threads];
+        let shares = work_together(workers, Feed::new(&mut self.front.machine, order.collect()), &self.reach);
+        merge(workers, shares, &mut self.front.machine, outputs);
     }
 
     /// Runs one signal, on the caller's thread.
@@ -116,6 +155,19 @@ impl ParallelRunner {
     }
 }
 
+/// Takes the first `len` signals off the order of a list.
+fn take_front(order: &mut VecDeque<(u32, usize)>, mut len: usize) -> impl Iterator<Item = (u32, usize)> {
+    iter::from_fn(move || {
+        let (contact, count) = order.pop_front_if(|_| len > 0)?;
+        let taken = count.min(len);
+        if taken < count {
+            order.push_front((contact, count - taken));
+        }
+        len -= taken;
+        Some((contact, taken))
+    })
+}
+
 /// Runs all inputs. Returns the shares of the first so many workers: the system may refuse threads for the others.
 fn work_together(workers: &mut [Worker], feed: Feed<'_>, reach: &Reach) -> Vec<Share> {
     let (feed, turns) = (&Mutex::new(feed), &Turns::new(workers.len()));
@@ -135,8 +187,8 @@ fn work_together(workers: &mut [Worker], feed: Feed<'_>, reach: &Reach) -> Vec<S
 }
 
 /// Moves the workers' outputs to `front` in the order of the inputs, and their counts too.
-fn merge(workers: &mut [Worker], shares: Vec<Share>, front: &mut Machine) -> Signals {
-    let (mut runs, mut contacts, mut outputs) = (Vec::new(), Vec::new(), Signals::new());
+fn merge(workers: &mut [Worker], shares: Vec<Share>, front: &mut Machine, outputs: &mut Signals) {
+    let (mut runs, mut contacts) = (Vec::new(), Vec::new());
     for (at, (worker, share)) in workers.iter_mut().zip(shares).enumerate() {
         let list = worker.machine.unload(share.outputs);
         contacts.push(worker::each_contact(worker.machine.load(list)));
@@ -148,10 +200,9 @@ fn merge(workers: &mut [Worker], shares: Vec<Share>, front: &mut Machine) -> Sig
     for (_, at, count) in runs {
         for contact in contacts[at].by_ref().take(count) {
             let signal = workers[at].machine.admit_to(contact, front);
-            front.gather(signal, &mut outputs);
+            front.gather(signal, outputs);
         }
     }
-    outputs
 }
 
 impl fmt::Debug for ParallelRunner {

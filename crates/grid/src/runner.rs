@@ -1,8 +1,9 @@
-//! The reference runner: one signal after the other, on the caller's thread.
+//! The reference runner: the results of one signal after the other, on the caller's thread.
 
-use std::{fmt, mem};
+use std::{fmt, mem, panic};
 
-use crate::engine::{Alone, Machine, Run, Surroundings};
+use crate::engine::{Alone, BATCH_LEN, BATCH_LEN_MIN, Batch, Machine, Pipeline, Run, Surroundings};
+use crate::schema::ROOT;
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::slots::Signal;
 use crate::system::StaticSystem;
@@ -10,7 +11,8 @@ use crate::value::{Error, Value};
 
 /// Runs a system on the caller's thread. Its results define those of all other runners.
 ///
-/// Each input signal runs to completion before the next begins. So whenever a method returns, the system is quiescent.
+/// Outputs and states are as if each input signal ran to completion before the next began. Where that allows it, the
+/// signals of a list go in [batches](Self::batched). Whenever a method returns, the system is quiescent.
 ///
 /// # Panics
 /// A panic in a link reaches the caller, and each later call panics too. So does a call with a port that is not an
@@ -23,15 +25,12 @@ pub struct Runner {
     is_busy: bool,
 }
 
-/// The links that take the signals of an input in batches, which costs far less than tick by tick.
+/// How the signals of an input are run.
 enum Way {
-    Pipeline(Vec<usize>),
-    /// It may be empty.
-    Head(Vec<usize>),
+    Pipeline(Pipeline),
+    Batches,
+    OneByOne,
 }
-
-/// Fewer signals in a row go through a head tick by tick, because a batch costs an allocation.
-const AHEAD_MIN: usize = 4;
 
 impl Runner {
     /// A runner whose states have their initial values.
@@ -42,8 +41,9 @@ impl Runner {
     pub(crate) fn on(machine: Machine) -> Self {
         let (system, schema) = (machine.system(), machine.system().schema());
         let way = |contact| match schema.writer(contact) {
-            Some(_) => Way::Head(Vec::new()),
-            None => system.pipeline(contact).map_or_else(|| Way::Head(system.head(contact)), Way::Pipeline),
+            None if let Some(pipeline) = machine.pipeline(contact) => Way::Pipeline(pipeline),
+            None if system.0.plan.allows(ROOT, [contact as u32]) => Way::Batches,
+            _ => Way::OneByOne,
         };
         let ways = (0..schema.contacts.len()).map(way).collect();
         Self { machine, run: Run::default(), ways, is_busy: false }
@@ -52,22 +52,33 @@ impl Runner {
     /// Runs these signals in order, and returns all outputs in order. Many at a time cost less than one each.
     pub fn run(&mut self, inputs: Signals) -> Signals {
         let mut outputs = Signals::new();
-        for (contact, mut count) in self.load(inputs) {
-            while count > 0 {
-                let (ticks, (from, runs)) = match &self.ways[contact as usize] {
-                    Way::Pipeline(links) => {
-                        self.machine.pour(links, count, &mut outputs);
-                        break;
-                    }
-                    Way::Head(links) if !links.is_empty() && count >= AHEAD_MIN => {
-                        (links.len(), self.machine.pour_ahead(links, &mut count))
-                    }
-                    Way::Head(_) => (0, (contact, mem::take(&mut count))),
-                };
-                (0..runs).for_each(|_| self.run_next(from, ticks, &mut Alone, &mut outputs));
-            }
+        for (contact, count) in self.load(inputs) {
+            self.run_loaded(contact, count, &mut outputs);
         }
         self.unload(outputs)
+    }
+
+    /// Runs the next `count` values that were loaded for a contact.
+    pub(crate) fn run_loaded(&mut self, contact: u32, mut count: usize, outputs: &mut Signals) {
+        match &mut self.ways[contact as usize] {
+            Way::Pipeline(pipeline) => return self.machine.pour(pipeline, count, outputs),
+            Way::Batches => {
+                while let len @ BATCH_LEN_MIN.. = count.min(BATCH_LEN) {
+                    self.run_batch(contact, len, outputs);
+                    count -= len;
+                }
+            }
+            Way::OneByOne => {}
+        }
+        (0..count).for_each(|_| self.run_next(contact, &mut Alone, outputs));
+    }
+
+    fn run_batch(&mut self, contact: u32, len: usize, outputs: &mut Signals) {
+        let inputs = self.machine.admit_lane(contact, len);
+        let mut batch = Batch::new(&mut self.machine, ROOT, inputs);
+        while let Some(piece) = batch.advance(&mut self.machine) {
+            piece.unwrap_or_else(|it| panic::resume_unwind(it.payload)).outputs.gather(&mut self.machine, outputs);
+        }
     }
 
     /// Runs one signal.
@@ -96,13 +107,22 @@ impl Runner {
     pub fn trace<T: Value>(&mut self, input: Port<T>, value: T) -> (Signals, Trace) {
         let (mut outputs, mut trace) = (Signals::new(), Trace::default());
         self.load(Signals::of(input, [value]));
-        self.run_next(input.contact, 0, &mut trace, &mut outputs);
+        self.run_next(input.contact, &mut trace, &mut outputs);
         (self.unload(outputs), trace)
     }
 
     /// How many signals each contact has had, in the order of the [schema](crate::schema::Schema::contacts).
     pub fn counts(&self) -> &[u64] {
         self.machine.counts()
+    }
+
+    /// How many of the [counted](Self::counts) signals went in batches, where each costs a fraction.
+    ///
+    /// A dozen or more inputs in a row on one port take their ticks together. They go on one by one from a nested run,
+    /// and from a state that one input can reach through two links or in two ticks. All
+    /// [`for_each`](crate::Contact::for_each) links count as users of one state, so their calls stay in order.
+    pub fn batched(&self) -> u64 {
+        self.machine.batched()
     }
 
     pub(crate) fn load(&mut self, inputs: Signals) -> Vec<(u32, usize)> {
@@ -112,8 +132,8 @@ impl Runner {
     }
 
     #[inline]
-    fn run_next(&mut self, contact: u32, ticks: usize, surroundings: &mut impl Surroundings, outputs: &mut Signals) {
-        self.run.begin_after(ticks, self.machine.admit(contact));
+    fn run_next(&mut self, contact: u32, surroundings: &mut impl Surroundings, outputs: &mut Signals) {
+        self.run.begin(ROOT, self.machine.admit(contact));
         self.run.advance(&mut self.machine, surroundings);
         self.run.outputs().for_each(|signal| self.machine.gather(signal, outputs));
     }

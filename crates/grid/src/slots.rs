@@ -11,6 +11,7 @@ use std::{mem, vec};
 use qcell::QCell;
 pub(crate) use qcell::QCellOwner as Owner;
 
+use crate::link::lane::Lane;
 use crate::signals::{Column, values_of};
 use crate::value::Value;
 
@@ -37,7 +38,7 @@ struct Values<T> {
     free: Vec<u32>,
     /// Values from outside that have not become signals yet.
     arriving: vec::IntoIter<T>,
-    /// Values that go on together: through a pipeline, or out of the runner.
+    /// Values that leave the runner together.
     batch: Vec<T>,
 }
 
@@ -85,12 +86,6 @@ impl<T: Value> Slots<T> {
         let value = if slot == FIRST { &values.first } else { &values.slots[slot as usize] };
         value.as_ref().expect("a signal is not read after it was taken")
     }
-
-    /// The batches of this contact and of a different one.
-    pub(crate) fn batches<'a, U>(&'a self, owner: &'a mut Owner, to: &'a Slots<U>) -> (&'a mut Vec<T>, &'a mut Vec<U>) {
-        let (from, to) = owner.rw2(&self.cell, &to.cell);
-        (&mut from.batch, &mut to.batch)
-    }
 }
 
 /// [`Slots`] without their type.
@@ -99,16 +94,20 @@ pub(crate) trait AnySlots: Any + Send + Sync {
     fn load(&self, owner: &mut Owner, column: Box<dyn Column>);
     /// Makes a signal of the next value from outside.
     fn admit(&self, owner: &mut Owner) -> Signal;
-    /// Moves so many values from outside to the batch.
-    fn admit_batch(&self, owner: &mut Owner, count: usize);
+    fn new_lane(&self) -> Lane;
+    /// Moves so many values from outside to a lane, without tags.
+    fn admit_lane(&self, owner: &mut Owner, count: usize, lane: &mut Lane);
+    /// Moves a lane's values to the batch, and leaves its tags.
+    fn gather_lane(&self, owner: &mut Owner, lane: &mut Lane);
+    /// Empties a lane into slots. Returns each signal with its tag.
+    fn put_lane(&self, owner: &mut Owner, lane: &mut Lane) -> Vec<(u32, Signal)>;
+    /// The opposite of [`put_lane`](Self::put_lane).
+    fn take_lane(&self, owner: &mut Owner, signals: &[(u32, Signal)], lane: &mut Lane);
     /// Moves a signal's value to the same contact's slots of a different owner.
     fn move_to(&self, owner: &mut Owner, slot: u32, other: &dyn AnySlots, other_owner: &mut Owner) -> Signal;
     /// Moves a signal's value to the batch.
     fn gather(&self, owner: &mut Owner, slot: u32);
-    fn batch_len(&self, owner: &Owner) -> usize;
     fn reserve_batch(&self, owner: &mut Owner, count: usize);
-    /// Like [`load`](Self::load), with the values of the batch.
-    fn load_batch(&self, owner: &mut Owner);
     /// Takes the batch out.
     fn unload(&self, owner: &mut Owner) -> Box<dyn Column>;
     fn discard(&self, owner: &mut Owner, slot: u32);
@@ -125,9 +124,36 @@ impl<T: Value> AnySlots for Slots<T> {
         self.put(owner, value)
     }
 
-    fn admit_batch(&self, owner: &mut Owner, count: usize) {
-        let Values { arriving, batch, .. } = owner.rw(&self.cell);
-        batch.extend(arriving.take(count));
+    fn new_lane(&self) -> Lane {
+        Lane::new::<T>(self.contact)
+    }
+
+    fn admit_lane(&self, owner: &mut Owner, count: usize, lane: &mut Lane) {
+        // In a variable, the iterator stays in registers.
+        let mut arriving = mem::take(&mut owner.rw(&self.cell).arriving);
+        lane.open::<T>().1.extend(arriving.by_ref().take(count));
+        owner.rw(&self.cell).arriving = arriving;
+    }
+
+    fn gather_lane(&self, owner: &mut Owner, lane: &mut Lane) {
+        owner.rw(&self.cell).batch.append(lane.open().1);
+    }
+
+    fn put_lane(&self, owner: &mut Owner, lane: &mut Lane) -> Vec<(u32, Signal)> {
+        let (tags, values) = lane.open();
+        let mut signals = Vec::with_capacity(tags.len());
+        for (tag, value) in tags.drain(..).zip(values.drain(..)) {
+            signals.push((tag, self.put(owner, value)));
+        }
+        signals
+    }
+
+    fn take_lane(&self, owner: &mut Owner, signals: &[(u32, Signal)], lane: &mut Lane) {
+        let (tags, values) = lane.open();
+        for (tag, signal) in signals {
+            tags.push(*tag);
+            values.push(self.take(owner, signal.slot));
+        }
     }
 
     fn move_to(&self, owner: &mut Owner, slot: u32, other: &dyn AnySlots, other_owner: &mut Owner) -> Signal {
@@ -140,17 +166,8 @@ impl<T: Value> AnySlots for Slots<T> {
         owner.rw(&self.cell).batch.push(value);
     }
 
-    fn batch_len(&self, owner: &Owner) -> usize {
-        owner.ro(&self.cell).batch.len()
-    }
-
     fn reserve_batch(&self, owner: &mut Owner, count: usize) {
         owner.rw(&self.cell).batch.reserve(count);
-    }
-
-    fn load_batch(&self, owner: &mut Owner) {
-        let Values { arriving, batch, .. } = owner.rw(&self.cell);
-        *arriving = mem::take(batch).into_iter();
     }
 
     fn unload(&self, owner: &mut Owner) -> Box<dyn Column> {

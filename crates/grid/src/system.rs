@@ -5,8 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::codec::Codecs;
+use crate::engine::Plan;
 use crate::link::{AnyState, Blueprint};
-use crate::schema::{LinkKind, ROOT, Role, Schema, type_name};
+use crate::schema::{LinkKind, Role, Schema, type_name};
 use crate::signals::{Port, Signals};
 use crate::slots::{AnySlots, Owner};
 use crate::value::Value;
@@ -24,6 +25,7 @@ pub(crate) struct Built {
     pub(crate) junctions: Vec<Junction>,
     /// For each system, the contact that takes its errors.
     pub(crate) handlers: Vec<usize>,
+    pub(crate) plan: Plan,
 }
 
 /// What the schema lacks, in lists of the same order.
@@ -95,7 +97,14 @@ impl StaticSystem {
             let is_plain = |link: &usize| !matches!(schema.links[*link].kind, LinkKind::Nested { .. });
             junction.only_link = junction.links.first().copied().filter(is_plain);
         }
-        Self(Arc::new(Built { handlers: schema.handlers(), schema, code, limits, junctions }))
+        Self(Arc::new(Built {
+            handlers: schema.handlers(),
+            plan: Plan::new(&schema, &junctions),
+            schema,
+            code,
+            limits,
+            junctions,
+        }))
     }
 
     /// Its shape.
@@ -141,23 +150,6 @@ impl StaticSystem {
     ///
     /// Sending many signals through a pipeline link by link has the same effect as sending one after the other.
     pub(crate) fn pipeline(&self, input: usize) -> Option<Vec<usize>> {
-        let (line, links) = (self.line(input), &self.schema().links);
-        let end = links[*line.last()?].to[0];
-        self.0.junctions[end].reader.is_none().then_some(line)
-    }
-
-    /// The *head* of this input: the first links of its line, while they use no state and stay within the outermost
-    /// system. Nothing that a run does further on can change what they make, so they may work ahead.
-    pub(crate) fn head(&self, input: usize) -> Vec<usize> {
-        let is_free = |link: &usize| {
-            let link = &self.schema().links[*link];
-            link.state.is_none() && self.0.junctions[link.to[0]].reader == Some(ROOT)
-        };
-        self.line(input).into_iter().take_while(is_free).collect()
-    }
-
-    /// The links from this input on, as far as they could be the beginning of a pipeline.
-    fn line(&self, input: usize) -> Vec<usize> {
         let Built { schema, junctions, limits, .. } = &*self.0;
         let (mut line, mut contact) = (Vec::<usize>::new(), input);
         while let [position] = junctions[contact].links[..]
@@ -175,7 +167,7 @@ impl StaticSystem {
             line.push(position);
             contact = to;
         }
-        line
+        junctions[contact].reader.is_none().then_some(line)
     }
 }
 

@@ -4,3 +4,5 @@
 pub mod dfir;
 #[cfg(feature = "timely")]
 pub mod timely;
+#[cfg(all(feature = "timely", feature = "hosts"))]
+pub mod timely_keyed;

@@ -90,7 +90,7 @@ impl<'b, T: Value> Contact<'b, T> {
 
     /// Makes one signal of each.
     pub fn map<U: Value>(self, map: impl Fn(T) -> U + Send + Sync + 'static) -> Contact<'b, U> {
-        self.stateless("map", LinkKind::Map, move |value| [map(value)])
+        self.link("map", LinkKind::Map, None, link::map::<(), T, U>(move |(), value| map(value)))
     }
 
     /// Makes a signal of those for which `pick` returns one.
@@ -122,7 +122,7 @@ impl<'b, T: Value> Contact<'b, T> {
     /// Calls `take` for each signal. A runner with several threads may call it in a different order.
     pub fn for_each(self, take: impl Fn(T) + Send + Sync + 'static) {
         let blueprint = link::sink::<(), T>(move |(), value| take(value));
-        self.link_to("for_each", LinkKind::Map, None::<Self>, None, blueprint);
+        self.link_to(link::FOR_EACH, LinkKind::Map, None::<Self>, None, blueprint);
     }
 
     /// Drops its signals. A contact that leads nowhere by mistake is a fault; this says that it is none.
@@ -136,7 +136,7 @@ impl<'b, T: Value> Contact<'b, T> {
         state: State<'b, S>,
         map: impl Fn(&mut S, T) -> U + Send + Sync + 'static,
     ) -> Contact<'b, U> {
-        self.stateful("map_with", LinkKind::Map, state, move |state, value| [map(state, value)])
+        self.link("map_with", LinkKind::Map, Some(state.untyped()), link::map::<Arc<Mutex<S>>, T, U>(map))
     }
 
     /// Makes at most one signal of each, and may change a state.

@@ -20,7 +20,7 @@ use crate::value::Value;
 #[must_use = "a switch needs an `otherwise`"]
 pub struct Switch<'b, T: Value> {
     from: Contact<'b, T>,
-    conditions: Vec<Condition<T>>,
+    conditions: Vec<Box<dyn Condition<T>>>,
     sides: Vec<Contact<'b, T>>,
 }
 

@@ -3,7 +3,10 @@
 //! A [`Machine`] has the slots and links of one thread. A [`Run`] is all that comes of one input signal. A run can be
 //! paused before any link, so runners can overlap runs. They decide when through [`Surroundings`], and keep the results
 //! of the reference runner by one rule: a run does not touch what an earlier run [may still touch](Reach).
+//! A [`Batch`] takes many runs through their ticks together, as far as that rule allows.
 
+mod batch;
+mod lanes;
 mod reach;
 mod run;
 #[cfg(feature = "actors")]
@@ -11,17 +14,17 @@ mod stage;
 
 use std::sync::Arc;
 
+pub(crate) use self::batch::{BATCH_LEN, BATCH_LEN_MIN, Batch, Plan};
+pub(crate) use self::lanes::Pipeline;
 pub(crate) use self::reach::{Reach, Resources};
 pub(crate) use self::run::{Alone, Progress, Run, Surroundings};
 #[cfg(feature = "actors")]
 pub(crate) use self::stage::{Call, Stage, TURN};
+use crate::link::lane::Lane;
 use crate::link::{AnyState, Link, Wiring};
 use crate::signals::Signals;
 use crate::slots::{AnySlots, Owner, Signal};
 use crate::system::StaticSystem;
-
-/// How many values go through a pipeline together. With small ones, all its batches fit into the first-level cache.
-const BATCH_LEN: usize = 256;
 
 pub(crate) struct Machine {
     system: StaticSystem,
@@ -30,6 +33,11 @@ pub(crate) struct Machine {
     links: Vec<Box<dyn Link>>,
     /// For each contact, how many signals it has had.
     counts: Vec<u64>,
+    /// How many of those were in lanes.
+    batched: u64,
+    /// Empty lanes by contact, and a finished run. Batches use their allocations again.
+    spare_lanes: Vec<Vec<Lane>>,
+    spare_run: Run,
 }
 
 impl Machine {
@@ -39,7 +47,8 @@ impl Machine {
         let slots: Vec<_> = code.contacts.iter().enumerate().map(|(contact, (_, new))| new(&owner, contact)).collect();
         let links = schema.links.iter().zip(&code.links);
         let links = links.map(|(link, new)| new(&Wiring { schema, link, slots: &slots, states })).collect();
-        Self { system: system.clone(), owner, counts: vec![0; slots.len()], slots, links }
+        let (counts, spare_lanes) = slots.iter().map(|_| (0, Vec::new())).unzip();
+        Self { system: system.clone(), owner, counts, batched: 0, spare_lanes, spare_run: Run::default(), slots, links }
     }
 
     pub(crate) fn system(&self) -> &StaticSystem {
@@ -48,6 +57,10 @@ impl Machine {
 
     pub(crate) fn counts(&self) -> &[u64] {
         &self.counts
+    }
+
+    pub(crate) fn batched(&self) -> u64 {
+        self.batched
     }
 
     /// Takes the values of a list. Returns its order, in which they must all be admitted before the next list comes.
@@ -89,39 +102,6 @@ impl Machine {
             }
         }
         list
-    }
-
-    /// Sends the next `count` loaded values through a [pipeline](StaticSystem::pipeline), and gathers what comes out.
-    pub(crate) fn pour(&mut self, pipeline: &[usize], mut count: usize, list: &mut Signals) {
-        while count > 0 {
-            let (output, made) = self.send_batch(pipeline, &mut count);
-            // If the rest is like this batch, the outputs need not be copied again as they grow.
-            self.slots[output as usize].reserve_batch(&mut self.owner, made * count.div_ceil(BATCH_LEN));
-            self.counts[output as usize] += made as u64;
-            list.note(output, made);
-        }
-    }
-
-    /// Sends some of the next `count` loaded values through a [head](StaticSystem::head), and takes them off `count`.
-    /// Returns the contact at its end, and how many values must now be [admitted](Self::admit) there.
-    pub(crate) fn pour_ahead(&mut self, head: &[usize], count: &mut usize) -> (u32, usize) {
-        let (end, made) = self.send_batch(head, count);
-        self.slots[end as usize].load_batch(&mut self.owner);
-        (end, made)
-    }
-
-    /// Returns the contact at the end of the line, and by how many values its batch has grown.
-    fn send_batch(&mut self, line: &[usize], count: &mut usize) -> (u32, usize) {
-        let (links, len) = (&self.system.schema().links, BATCH_LEN.min(*count));
-        let (input, end) = (links[line[0]].from, links[line[line.len() - 1]].to[0]);
-        let before = self.slots[end].batch_len(&self.owner);
-        self.slots[input].admit_batch(&mut self.owner, len);
-        *count -= len;
-        for &link in line {
-            self.counts[links[link].from] += self.slots[links[link].from].batch_len(&self.owner) as u64;
-            self.links[link].fire_batch(&mut self.owner);
-        }
-        (end as u32, self.slots[end].batch_len(&self.owner) - before)
     }
 
     /// The value of a signal as `Debug` prints it.

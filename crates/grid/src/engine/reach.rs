@@ -1,6 +1,7 @@
 //! What a signal can still lead to. A *resource* is what runs must use in their order: a state, or a detached system.
 
-use crate::schema::{LinkKind, Role, Schema};
+use crate::link::FOR_EACH;
+use crate::schema::{Link, LinkKind, ROOT, Role, Schema};
 
 /// A set of resources. Each has one bit. Beyond 64 they share bits, which only makes runs wait more than they have to.
 pub(crate) type Resources = u64;
@@ -22,13 +23,22 @@ impl Reach {
     /// For runs that begin in the system `top`. Only what they touch here counts: nothing around `top`, and nothing in
     /// a `detached` system.
     pub(crate) fn new(schema: &Schema, top: usize, detached: &[usize]) -> Self {
+        Self::of(schema, top, detached, |link| link.state)
+    }
+
+    /// For the whole system, with the world outside as one more state, which each `for_each` uses.
+    pub(super) fn with_effects(schema: &Schema) -> Self {
+        let has_effect = |link: &Link| link.to.is_empty() && link.label == FOR_EACH;
+        Self::of(schema, ROOT, &[], |link| link.state.or(has_effect(link).then_some(schema.states.len())))
+    }
+
+    fn of(schema: &Schema, top: usize, detached: &[usize], state_of: impl Fn(&Link) -> Option<usize>) -> Self {
         let is_here = |system| schema.outwards(system).find(|it| *it == top || detached.contains(it)) == Some(top);
-        let mut bits = (0..Resources::BITS).cycle().map(|bit| 1 << bit);
-        let state_bits: Vec<Resources> = bits.by_ref().take(schema.states.len()).collect();
+        let bit = |resource: usize| 1 << (resource % Resources::BITS as usize);
         let mut call_uses = vec![0; schema.systems.len()];
-        detached.iter().zip(bits).for_each(|(system, bit)| call_uses[*system] = bit);
+        detached.iter().zip(schema.states.len()..).for_each(|(system, resource)| call_uses[*system] = bit(resource));
         let mut reach = Self {
-            link_uses: schema.links.iter().map(|link| link.state.map_or(0, |state| state_bits[state])).collect(),
+            link_uses: schema.links.iter().map(|link| state_of(link).map_or(0, bit)).collect(),
             call_uses,
             links: vec![0; schema.links.len()],
             contacts: vec![0; schema.contacts.len()],

@@ -125,10 +125,20 @@ impl Run {
         self.enter(system, None).signals.push(signal);
     }
 
-    /// Begins with a signal that has taken so many ticks through the [head](crate::StaticSystem::head) of its input.
-    pub(crate) fn begin_after(&mut self, ticks: usize, signal: Signal) {
-        self.begin(ROOT, signal);
-        self.frames[0].tick = ticks;
+    /// Goes on where a [batch](super::Batch) has left a run: before the tick with these signals.
+    pub(super) fn resume(
+        &mut self,
+        system: usize,
+        tick: usize,
+        signals: impl Iterator<Item = Signal>,
+        outputs: impl Iterator<Item = Signal>,
+    ) {
+        self.depth = 0;
+        let frame = self.enter(system, None);
+        frame.outputs.extend(outputs);
+        // At the end of the tick before, which is where limits are checked.
+        frame.tick = tick.saturating_sub(1);
+        if tick == 0 { &mut frame.signals } else { &mut frame.next }.extend(signals);
     }
 
     fn enter(&mut self, system: usize, nested_by: Option<usize>) -> &mut Frame {

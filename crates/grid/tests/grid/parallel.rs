@@ -1,7 +1,11 @@
 //! The parallel runner against the reference.
 
 use std::panic::{self, AssertUnwindSafe};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Barrier};
+use std::thread;
+use std::time::Duration;
 
 use quorate_grid::{Builder, Contact, ParallelRunner, Port, Runner, Signals};
 
@@ -9,8 +13,8 @@ use crate::random::{Case, list};
 
 /// Two calls, so that the second shows what the first has left in the states.
 fn assert_equals_reference(seed: u64, case: &Case, reference: &Case, threads: usize) {
-    let (mut runner, mut reference) =
-        (ParallelRunner::with_threads(&case.system, threads), Runner::new(&reference.system));
+    let mut runner = ParallelRunner::with_threads(&case.system, threads).always_on_threads();
+    let mut reference = Runner::new(&reference.system);
     let signals = [&case.signals[..], &case.signals].concat();
     for _ in 0..2 {
         let (outputs, expected) = (runner.run(list(&signals)), reference.run(list(&signals)));
@@ -35,6 +39,26 @@ fn runs_that_start_in_pairs_give_the_results_of_the_reference() {
         let case = Case::with_probe(seed, Some(Arc::new(move || _ = pair.wait())));
         assert_equals_reference(seed, &case, &Case::with_probe(seed, Some(Arc::new(|| ()))), 2);
     }
+}
+
+/// It times some inputs alone, and they are slow enough for threads. Wherever it changes over, nothing may show.
+#[test]
+fn stretches_with_and_without_threads_give_the_results_of_the_reference() {
+    let (caller, elsewhere) = (thread::current().id(), Arc::new(AtomicUsize::new(0)));
+    for seed in 300..330 {
+        let elsewhere = elsewhere.clone();
+        let slow = move || {
+            elsewhere.fetch_add(usize::from(thread::current().id() != caller), Relaxed);
+            thread::sleep(Duration::from_micros(100));
+        };
+        let [case, quick] =
+            [Case::with_probe(seed, Some(Arc::new(slow))), Case::with_probe(seed, Some(Arc::new(|| ())))];
+        let (mut runner, mut reference) = (ParallelRunner::with_threads(&case.system, 2), Runner::new(&quick.system));
+        let inputs = list(&case.signals.repeat(4));
+        assert_eq!(format!("{:?}", runner.run(inputs.clone())), format!("{:?}", reference.run(inputs)), "seed {seed}");
+        assert_eq!(runner.counts(), reference.counts(), "seed {seed}");
+    }
+    assert!(elsewhere.load(Relaxed) > 0);
 }
 
 fn two_threads(wire: impl FnOnce(Contact<'_, u32>) -> Contact<'_, u32>) -> (ParallelRunner, Port<u32>, Port<u32>) {

@@ -37,15 +37,29 @@ impl Case {
 
     /// The first link out of each input calls `probe`.
     pub(crate) fn with_probe(seed: u64, probe: Option<Probe>) -> Self {
+        Self::wired(seed, probe, Sharing::Usual)
+    }
+
+    /// Few links have a state in common, and signals come in rows on one port.
+    pub(crate) fn for_batches(seed: u64) -> Self {
+        let (case, mut rng) = (Self::wired(seed, None, Sharing::Rare), Rng::with_seed(seed));
+        let ports = case.signals.iter().take(2).flat_map(|(port, item)| vec![*port; 10 + item.0 as usize % 50]);
+        Self { signals: ports.map(|port| (port, (rng.u32(..), rng.u8(..3)))).collect(), ..case }
+    }
+
+    fn wired(seed: u64, probe: Option<Probe>, sharing: Sharing) -> Self {
         let builder = Builder::new("random");
         let (rng, scopes) = (Rng::with_seed(seed), Vec::new());
-        let mut wirer = Wirer { builder: &builder, rng, probe, scopes, names: 0, steps: 0 };
+        let mut wirer = Wirer { builder: &builder, rng, probe, sharing, scopes, names: 0, steps: 0 };
         let inputs = if wirer.one_in(8) { wirer.pipelines() } else { wirer.system("", wirer.inputs(), Vec::new()).0 };
         let (inputs, mut rng) = (Vec::from_iter(inputs.iter().map(|input| input.port())), wirer.rng);
         if rng.u8(..5) == 0 {
             let (ticks, signals) = (rng.usize(1..12), rng.usize(0..5));
             let (ticks_max, signals_max) = [(ticks, 1_000), (1_000, signals), (ticks, signals)][rng.usize(..3)];
             builder.limits(Limits { ticks_max, signals_max });
+        } else if wirer.sharing == Sharing::Rare {
+            // Fan-outs in a cycle grow too fast for so many inputs. A low limit also makes batches split more often.
+            builder.limits(Limits { ticks_max: 1_000, signals_max: 100 });
         }
         let system = builder.build().unwrap_or_else(|faults| panic!("seed {seed}: {faults}"));
         let signals = (0..rng.usize(1..32)).map(|_| (inputs[rng.usize(..inputs.len())], (rng.u32(..), rng.u8(..3))));
@@ -111,10 +125,18 @@ struct Scope<'b> {
     crosses: bool,
 }
 
+/// How often links use the same state.
+#[derive(PartialEq)]
+enum Sharing {
+    Usual,
+    Rare,
+}
+
 struct Wirer<'b> {
     builder: &'b Builder,
     rng: Rng,
     probe: Option<Probe>,
+    sharing: Sharing,
     /// The outermost first.
     scopes: Vec<Scope<'b>>,
     names: usize,
@@ -159,6 +181,9 @@ impl<'b> Wirer<'b> {
     }
 
     fn state(&mut self) -> State<'b, u32> {
+        if self.sharing == Sharing::Rare && !self.one_in(5) {
+            return self.builder.state(&self.name("state"), self.rng.u32(..)).portable();
+        }
         let states = &self.scopes.last().unwrap().states;
         states[self.rng.usize(..states.len())].0
     }

@@ -11,7 +11,8 @@ use tokio::time::Instant;
 use super::Stage;
 use crate::engine::Machine;
 use crate::flow::panic_text;
-use crate::link::{AnyState, Link, Turn};
+use crate::link::lane::Lane;
+use crate::link::{AnyState, Link, Quota, Turn};
 use crate::lock;
 use crate::schema::UNHANDLED;
 use crate::slots::{AnySlots, Owner, Signal, Slots};
@@ -53,6 +54,10 @@ struct Guarded(Arc<Mutex<Guard>>, usize);
 impl Link for Guarded {
     fn fire(&self, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>) {
         lock(&self.0).fire(self.1, owner, slot, turn, next);
+    }
+
+    fn fire_lane(&self, _: &mut Lane, _: &mut [Lane], _: &Quota) {
+        unreachable!("a guarded stage runs no batches");
     }
 }
 

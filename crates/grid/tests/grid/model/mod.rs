@@ -1,5 +1,6 @@
 //! The rules of `docs/internals/grid-semantics.md`, shown on the reference runner.
 
+mod batches;
 mod check;
 mod conformance;
 mod failures;

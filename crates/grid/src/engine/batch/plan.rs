@@ -1,0 +1,85 @@
+//! What a tick does with the signals on each contact, as far as the shape of the system tells.
+
+use crate::engine::reach::{Reach, Resources};
+use crate::schema::{LinkKind, Role, Schema};
+use crate::system::Junction;
+
+pub(crate) struct Plan {
+    /// For each contact, the systems that it does not leave, each with its step there.
+    steps: Vec<[Option<(usize, Step)>; 2]>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Step {
+    /// The inner system that runs the signals. Without one, the contact's links fire.
+    pub(super) enters: Option<usize>,
+    /// Whether it starts a nested run, or two of its links use one resource.
+    is_serial: bool,
+    uses: Resources,
+    /// What the signals that it makes can lead to.
+    leads_to: Resources,
+    /// Whether it can make several signals of one.
+    pub(super) multiplies: bool,
+    /// Whether it fills several lanes, so that only their tags tell the order of its signals.
+    pub(super) forks: bool,
+}
+
+impl Plan {
+    pub(crate) fn new(schema: &Schema, junctions: &[Junction]) -> Self {
+        let reach = Reach::with_effects(schema);
+        let entries = entries(schema, &reach);
+        let steps = |junction: &Junction| {
+            let fire = junction.reader.map(|reader| (reader, firing(schema, &reach, &junction.links)));
+            [fire, junction.entered_from.zip(junction.reader.map(|inner| entries[inner]))]
+        };
+        Self { steps: junctions.iter().map(steps).collect() }
+    }
+
+    /// `None` if the signals are outputs of a run in this system.
+    #[inline]
+    pub(super) fn step(&self, system: usize, contact: u32) -> Option<&Step> {
+        self.steps[contact as usize].iter().flatten().find(|it| it.0 == system).map(|it| &it.1)
+    }
+
+    /// Whether runs with signals on these contacts may take their next tick together.
+    #[inline]
+    pub(crate) fn allows(&self, system: usize, contacts: impl IntoIterator<Item = u32>) -> bool {
+        let (mut used, mut later) = (0, 0);
+        for step in contacts.into_iter().filter_map(|contact| self.step(system, contact)) {
+            if step.is_serial || step.uses & used != 0 {
+                return false;
+            }
+            (used, later) = (used | step.uses, later | step.leads_to);
+        }
+        used & later == 0
+    }
+}
+
+fn firing(schema: &Schema, reach: &Reach, links: &[usize]) -> Step {
+    let (mut step, mut lanes, mut makers) = (Step::default(), 0, 0);
+    for &position in links {
+        let (link, uses) = (&schema.links[position], reach.used_by_link(position));
+        step.is_serial |= matches!(link.kind, LinkKind::Nested { .. }) || uses & step.uses != 0;
+        step.uses |= uses;
+        step.leads_to = link.to.iter().fold(step.leads_to, |all, to| all | reach.of_contact(*to as u32));
+        step.multiplies |= link.kind == LinkKind::FlatMap;
+        (lanes, makers) = (lanes + link.to.len(), makers + link.to.len().min(1));
+    }
+    Step { multiplies: step.multiplies || makers > 1, forks: lanes > 1, ..step }
+}
+
+/// For each system, the step that enters it. Seen from outside, it is one link that uses all that its own links use.
+fn entries(schema: &Schema, reach: &Reach) -> Vec<Step> {
+    let entry = |system| {
+        let leads_to = reach.of_excess(system, false);
+        Step { enters: Some(system), leads_to, multiplies: true, ..Step::default() }
+    };
+    let mut steps = Vec::from_iter((0..schema.systems.len()).map(entry));
+    for (position, link) in schema.links.iter().enumerate() {
+        schema.outwards(link.system).for_each(|system| steps[system].uses |= reach.used_by_link(position));
+    }
+    for (position, output) in schema.contacts.iter().enumerate().filter(|(_, it)| it.role == Role::Output) {
+        steps[output.system].leads_to |= reach.of_contact(position as u32);
+    }
+    steps
+}
