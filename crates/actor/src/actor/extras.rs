@@ -34,6 +34,8 @@ pub(super) struct Extras<A: Actor> {
     pub(super) receive_timeout: Option<Silence>,
     pub(super) passivation: Option<Silence>,
     pub(super) restarts: Option<Box<Restarts>>,
+    /// It stops as soon as it has nothing to do.
+    pub(super) is_finishing: bool,
     /// Why it ends, once it has begun to.
     pub(super) reason: Option<Reason>,
 }
@@ -53,6 +55,7 @@ impl<A: Actor> Default for Extras<A> {
             receive_timeout,
             passivation,
             restarts,
+            is_finishing: false,
             reason,
         }
     }

@@ -5,6 +5,7 @@
 
 use std::future::poll_fn;
 use std::ops::ControlFlow;
+use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use tokio::time::{Instant, timeout};
 use tracing::{Instrument as _, Span, error, info_span, warn};
 
 use super::extras::{Sequel, Silence};
+use super::keeper::Progress;
 use super::middleware::Next;
 use super::props::CHILD_STOP_TIMEOUT_DEFAULT;
 use super::{Actor, Context};
@@ -92,10 +94,12 @@ impl<A: Actor> Context<A> {
         if let Some(idle) = self.options().and_then(|options| options.passivate_after) {
             self.extras().passivation = Some(Silence::new(idle));
         }
+        self.note_progress(Progress::Starting);
         let started = match caught(|| (self.props.produce)()) {
-            Ok(state) => guarded(|| actor.insert(state).started(self)).await,
+            Ok(state) => self.call_started(actor.insert(state)).await,
             Err(failure) => Err(failure),
         };
+        self.note_progress(started.as_ref().map_or_else(Progress::FailedToStart, |()| Progress::Started));
         started.map_or_else(Step::RecoverFromStart, |()| Step::Work)
     }
 
@@ -161,6 +165,9 @@ impl<A: Actor> Context<A> {
                 self.cell.inbox.notify(terminated);
             }
             Signal::ReportIdle(token) => self.extras().idle_tokens.push(token),
+            Signal::Ping => self.note_progress(Progress::Pong),
+            Signal::Finish => self.extras().is_finishing = true,
+            Signal::HandOver => self.hand_over_mailbox(),
             Signal::Resume | Signal::Retry => {}
         }
         Step::Work
@@ -183,6 +190,7 @@ impl<A: Actor> Context<A> {
     async fn recover(&mut self, failure: Failure, resume: fn(Failure) -> Step) -> Step {
         let strategy = self.options().and_then(|options| options.strategy.clone()).unwrap_or_default();
         let mut directive = match strategy.directive(&failure) {
+            _ if self.keeper().is_some_and(|keeper| keeper.is_fatal(&failure)) => Directive::Stop,
             Some(directive) => directive,
             None => self.consult_parent(Signal::Failed, &failure).await.unwrap_or(Directive::Restart),
         };
@@ -278,9 +286,10 @@ impl<A: Actor> Context<A> {
         self.stop_children().await;
         self.discard(actor);
         self.unstash_all();
+        self.note_progress(Progress::BackingOff);
         // An actor that fails whenever it starts must not keep the thread to itself, and must be stoppable.
         tokio::task::yield_now().await;
-        let mut stop = std::pin::pin!(self.signal(|it| matches!(it, Signal::Stop)));
+        let mut stop = pin!(self.signal(|it| matches!(it, Signal::Stop)));
         let is_stopped = match delay {
             Duration::ZERO => futures_util::FutureExt::now_or_never(&mut stop).is_some(),
             delay => timeout(delay, stop).await.is_ok(),
@@ -295,12 +304,13 @@ impl<A: Actor> Context<A> {
     }
 
     async fn end(&mut self, actor: &mut Option<A>, reason: Reason) {
+        self.note_progress(Progress::Stopping(self.extras.as_ref().map_or(0, |extras| extras.awaited_len())));
         self.close();
         if let Some(actor) = actor {
             let outcome = guarded(|| actor.stopping(self)).await;
             self.note("stopping", outcome);
         }
-        if self.system().is_shutting_down() {
+        if self.system().is_shutting_down() || self.is_finishing() {
             timeout(self.child_stop_timeout(), self.drain_children()).await.ok();
         }
         self.stop_children().await;
@@ -324,9 +334,10 @@ impl<A: Actor> Context<A> {
         self.note("drop", caught(|| drop((awaited, actor.take()))));
     }
 
-    /// Refuses all messages from now on, and makes dead letters of those that it has.
+    /// Refuses all messages from now on, and makes dead letters of those that it has, unless a keeper takes them.
     pub(super) fn close(&mut self) {
         self.unstash_all();
+        self.hand_over_mailbox();
         let batch = &mut self.batch;
         self.cell.close(std::iter::from_fn(|| batch.pop()));
     }
@@ -367,13 +378,24 @@ impl<A: Actor> Context<A> {
                 Signal::Escalated(child, _) => child.stop(),
                 Signal::Restart(_) | Signal::Resume | Signal::Retry => {}
                 Signal::RestartSiblings(..) | Signal::StopSiblings(_) => {}
+                Signal::Ping | Signal::Finish | Signal::HandOver => {}
             }
         }
     }
 
     async fn outlive_children(&mut self) {
         while self.children().next().is_some() {
-            let is_from_child = |it: &Signal| !matches!(it, Signal::Stop | Signal::Restart(_) | Signal::ReportIdle(_));
+            let is_from_child = |it: &Signal| {
+                !matches!(
+                    it,
+                    Signal::Stop
+                        | Signal::Restart(_)
+                        | Signal::ReportIdle(_)
+                        | Signal::Ping
+                        | Signal::Finish
+                        | Signal::HandOver
+                )
+            };
             if let Signal::ChildEnded(terminated) = self.signal(is_from_child).await {
                 self.extras().children.remove(&terminated.pid);
             }

@@ -5,6 +5,7 @@
 
 mod context;
 mod extras;
+pub(crate) mod keeper;
 mod later;
 mod lifecycle;
 pub mod middleware;

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::keeper::Keeper;
 use super::middleware::{Outgoing, ReceiveMiddleware, SendMiddleware};
 use super::{Actor, Props};
 use crate::epoch::Epoch;
@@ -26,6 +27,7 @@ pub(super) struct Options<A: Actor> {
     pub(super) on_send: Vec<SendMiddleware>,
     pub(super) is_traced: bool,
     pub(super) epoch: Epoch,
+    pub(super) keeper: Option<Arc<dyn Keeper<A::Message>>>,
 }
 
 impl<A: Actor> Default for Options<A> {
@@ -41,6 +43,7 @@ impl<A: Actor> Default for Options<A> {
             on_send: Vec::new(),
             is_traced: false,
             epoch: Epoch::default(),
+            keeper: None,
         }
     }
 }
@@ -52,6 +55,7 @@ impl<A: Actor> Clone for Options<A> {
             strategy_of_children: self.strategy_of_children.clone(),
             on_receive: self.on_receive.clone(),
             on_send: self.on_send.clone(),
+            keeper: self.keeper.clone(),
             ..*self
         }
     }
@@ -120,6 +124,16 @@ impl<A: Actor> Props<A> {
     /// something else, such as a lock, decides which actor may write.
     pub fn fenced(self, epoch: Epoch) -> Self {
         self.with(|options| options.epoch = epoch)
+    }
+
+    #[cfg(feature = "cluster")]
+    pub(crate) fn has_strategy(&self) -> bool {
+        self.options.as_ref().is_some_and(|options| options.strategy.is_some())
+    }
+
+    #[cfg(feature = "cluster")]
+    pub(crate) fn kept_by(self, keeper: Arc<dyn Keeper<A::Message>>) -> Self {
+        self.with(|options| options.keeper = Some(keeper))
     }
 }
 

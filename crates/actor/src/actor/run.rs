@@ -94,6 +94,10 @@ impl<A: Actor> Context<A> {
             () if let Poll::Ready(next) = self.cell.inbox.poll_next(task.waker(), &mut self.batch) => next,
             () => {
                 self.extras.iter_mut().for_each(|extras| extras.report_if_idle());
+                if awaited == 0 && self.is_finishing() {
+                    // This wakes the task again.
+                    self.cell.inbox.drain();
+                }
                 return Poll::Pending;
             }
         };

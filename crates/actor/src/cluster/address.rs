@@ -80,7 +80,7 @@ impl Process for Identity {
     }
 
     fn kill(&self) {
-        self.poison();
+        self.actor.cluster.0.host.kill(&self.actor.name);
     }
 
     fn watch(&self, watcher: Watcher) -> u64 {

@@ -75,8 +75,8 @@ impl ClusterBuilder {
         self
     }
 
-    /// Sets how long messages wait for an actor that is moving, or whose member has died, before they become dead
-    /// letters: 10 seconds by default. It should exceed both the hand-over time-out and twice the lease.
+    /// Sets how long messages wait for an actor whose member has died, before they become dead letters: 10 seconds by
+    /// default. It should exceed twice the lease. The wait for a moving actor does not count.
     ///
     /// An ask that waits on an evicted member fails sooner: one lease after the eviction, with
     /// [`SendError::ConnectionLost`](crate::SendError::ConnectionLost). Its request may still be handled.
@@ -85,8 +85,9 @@ impl ClusterBuilder {
         self
     }
 
-    /// Sets how long an actor that has to move may take for the messages in its mailbox: 5 seconds by default. Then it
-    /// is killed, and the rest become dead letters.
+    /// Sets how long an actor that has to move goes on with its mailbox: 5 seconds by default. Then it finishes its
+    /// current message, and the rest move with it. Futures that it [re-enters](crate::Context::reenter) from get this
+    /// time once more, and are then cancelled.
     pub fn handover_timeout(mut self, timeout: Duration) -> Self {
         self.limits.handover_timeout = timeout.min(TIMEOUT_MAX);
         self
@@ -112,7 +113,7 @@ impl ClusterBuilder {
         let summary_store = self.provider.summary_store();
         let membership = Membership::start(self.remote, self.provider, self.settings, names).await?;
         let (duties, subscribers) = Default::default();
-        let cluster = Cluster(Arc::new(Shared { host, membership, limits: self.limits, subscribers, duties }));
+        let cluster = Cluster(Arc::new(Shared { host, membership, subscribers, duties }));
         cluster.remote().set_virtual_actors(Arc::<Shared>::downgrade(&cluster.0));
         let kinds = self.kinds.into_iter().map(|(name, prepared)| (name, prepared(cluster.clone()))).collect();
         let mut tasks = vec![cluster.0.host.open(cluster.membership().clone(), kinds)];
@@ -120,7 +121,8 @@ impl ClusterBuilder {
             let publish = summary::publish(cluster.system().clone(), Arc::downgrade(&cluster.0), store);
             tasks.push(cluster.system().spawn_task(publish).into());
         }
-        let services = self.services.into_iter().map(|start| start(&cluster)).collect();
+        let mut services: Vec<_> = self.services.into_iter().map(|start| start(&cluster)).collect();
+        services.push(Box::new(cluster.end_with_system_or_node()));
         *lock(&cluster.0.duties) = Some(Duties { _tasks: tasks, _serving: serving, _services: services });
         Ok(cluster)
     }

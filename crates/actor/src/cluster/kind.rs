@@ -6,17 +6,16 @@ use std::time::Duration;
 
 use super::Cluster;
 use super::host::homes::{identity_in, kind_in};
-use super::host::{Inlet, Spawn};
+use super::host::{Spawn, inlet};
 use super::placement::Placement;
 use crate::actor::{Actor, Props};
-use crate::address::Address;
-use crate::delivery::Delivery;
 use crate::epoch::Epoch;
-use crate::pid::Pid;
-use crate::remote::{Name, Packet, Protocol, Remote};
+use crate::remote::{Name, Protocol};
 
 /// Long enough to span a user's pauses, short enough that memory follows the load.
 const PASSIVATE_AFTER_DEFAULT: Duration = Duration::from_secs(120);
+/// Six times as long as an ask waits, so that a handler can make a few that time out.
+pub(super) const HANG_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
 type Produce<A> = Arc<dyn Fn(&Activation) -> A + Send + Sync>;
 type Configure<A> = Box<dyn Fn(Props<A>) -> Props<A> + Send + Sync>;
@@ -49,6 +48,7 @@ pub struct Kind<A: Actor> {
     produce: Produce<A>,
     configure: Configure<A>,
     passivate_after: Option<Duration>,
+    hang_timeout: Duration,
 }
 
 /// What a new virtual actor knows about itself.
@@ -94,6 +94,7 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
             produce,
             configure,
             passivate_after: Some(PASSIVATE_AFTER_DEFAULT),
+            hang_timeout: HANG_TIMEOUT_DEFAULT,
         }
     }
 
@@ -114,6 +115,15 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
         Self { passivate_after: None, ..self }
     }
 
+    /// Sets how long a handler or a hook may take: 30 seconds by default, and for ever with [`Duration::MAX`].
+    ///
+    /// An actor that takes longer is killed, and a new activation gets its mailbox and its stash. The message that it
+    /// hung on is not handled again. A handler is left alone until a message waits for it, or the actor has to move. One
+    /// that blocks its thread can't be killed. The replay of a journal may take longer, as long as pages keep coming.
+    pub fn hang_timeout(self, timeout: Duration) -> Self {
+        Self { hang_timeout: timeout, ..self }
+    }
+
     /// Chooses where its actors are activated. By default each runs at its home; see [`Placement`].
     pub fn placement(self, placement: impl Placement) -> Self {
         Self { placement: Some(Arc::new(placement)), ..self }
@@ -129,10 +139,9 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
                 (Activation { name: name.clone(), identity, epoch, cluster: cluster.clone() }, self.produce.clone());
             let props =
                 self.passivate_after.into_iter().fold(Props::new(move || produce(&activation)), Props::passivate_after);
-            let props = crate::failure::caught(|| (self.configure)(props).fenced(epoch));
+            let props = crate::failure::caught(|| (self.configure)(props));
             let props = props.map_err(|failure| crate::SpawnError::Refused(failure.to_string()))?;
-            let address = cluster.system().spawn_named(name, props)?;
-            Ok(Arc::new(Running { address, remote: cluster.remote().clone() }))
+            inlet::spawn(&cluster, name, epoch, self.hang_timeout, props)
         })
     }
 }
@@ -140,20 +149,5 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
 impl<A: Actor> fmt::Debug for Kind<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Kind").field(&self.name).finish()
-    }
-}
-
-struct Running<M> {
-    address: Address<M>,
-    remote: Remote,
-}
-
-impl<M: Protocol> Inlet for Running<M> {
-    fn pid(&self) -> Pid {
-        self.address.pid()
-    }
-
-    fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>> {
-        self.remote.offer_to(&self.address, packet)
     }
 }

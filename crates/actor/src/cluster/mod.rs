@@ -53,8 +53,22 @@
 //! State does not move with an actor: each activation starts anew. Keep what must last in a
 //! [journal](crate::persistence) that all members reach.
 //!
-//! An actor that has to move is [poisoned](Pid::poison), and new messages wait for its successor. So it must not depend
-//! on further messages: what is left in its stash becomes dead letters, and a request to itself times out.
+//! # Moves and failures
+//!
+//! Messages outlive an activation. When it moves, stops, fails for good or is killed, the next one gets its stash and its
+//! mailbox, in order and before all later messages. Requests among them are still answered. Timers don't move, and
+//! `#[protocol(local)]` messages become dead letters.
+//!
+//! | if an actor | then |
+//! |---|---|
+//! | has to move | it works on for the [hand-over time-out](ClusterBuilder::handover_timeout). New messages to its virtual address wait for its successor, so it must not await a request to itself |
+//! | fails on a message | only that message is lost, also beyond the [limit on restarts](crate::Strategy::limit) |
+//! | fails to start | asks fail with [`AskError::Activation`](crate::AskError::Activation), which has the cause: after a second of tries, or when a [strategy](crate::Props::supervised) of your own gives up. Tells wait while it is tried again, for an hour or the [hold time-out](ClusterBuilder::hold_timeout) if that is longer |
+//! | hangs | it is replaced after the [hang time-out](Kind::hang_timeout). Any member can [kill](Pid::kill) it sooner |
+//! | is fenced off by its journal | it is replaced by an activation with a [higher epoch](Membership::raise_epoch) |
+//!
+//! To change the provider, let all members leave, and start them with the new one and the same journal. Don't run both
+//! clusters at once: the journal stays consistent, but they would keep taking the actors from each other.
 //!
 //! # On top of virtual actors
 //!
@@ -85,12 +99,11 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 pub use quorate_actor_macros::grain;
 use tokio::sync::oneshot;
-use tokio::time::{sleep, timeout};
 
 use self::address::Virtual;
 pub use self::builder::ClusterBuilder;
 use self::host::homes::{identity_in, kind_in, name_of};
-use self::host::{ACTIVATE, Host, Limits};
+use self::host::{ACTIVATE, Host};
 pub use self::kind::{Activation, Kind};
 use self::membership::{Member, Membership, MembershipError};
 pub use self::placement::{LocalAffinity, Placement, Placing};
@@ -105,15 +118,15 @@ use crate::system::{System, Task};
 /// This node as a member of a cluster. It is cheap to clone.
 ///
 /// Call [`leave`](Self::leave) before the process ends. Otherwise the others take it for dead, and its virtual actors
-/// are unavailable for a few seconds. Leave first, and shut the system and the node down afterwards: a member needs its
-/// node in order to leave, and its memory is only freed when it has left.
+/// are unavailable for a few seconds. Leave first, and shut the system and the node down afterwards.
+/// [`System::shutdown`] leaves too, but only within its own time-out. A member whose node has shut down can't leave; it
+/// ends with its lease.
 #[derive(Clone)]
 pub struct Cluster(Arc<Shared>);
 
 struct Shared {
     host: Arc<Host>,
     membership: Membership,
-    limits: Limits,
     subscribers: Arc<pubsub::Subscribers>,
     /// `None` once it has left.
     duties: Mutex<Option<Duties>>,
@@ -122,7 +135,7 @@ struct Shared {
 /// What ends when the member leaves.
 struct Duties {
     _tasks: Vec<Task>,
-    _serving: [Serving; 2],
+    _serving: [Serving; 3],
     /// What topics, singletons and reminders run.
     _services: Vec<Box<dyn Send>>,
 }
@@ -153,8 +166,9 @@ impl Cluster {
     /// fail with [`SendError::TooLarge`](crate::SendError::TooLarge). So do those over the node's
     /// [size limit](crate::remote::Settings::message_bytes_max), even if the actor runs on this member.
     ///
-    /// Stopping, poisoning or killing its [pid](Address::pid) poisons the current activation, if there is one. A watch
-    /// on it never fires, since a virtual actor never ends.
+    /// Stopping or poisoning its [pid](Address::pid) poisons the current activation, if there is one. Killing it overtakes
+    /// all messages and interrupts the handler; the mailbox goes to the next activation. A watch on it never fires, since
+    /// a virtual actor never ends.
     pub fn address<M: Protocol>(&self, kind: &str, identity: &str) -> Address<M> {
         Address::from_named_route(Virtual { name: name_of(kind, identity), cluster: self.clone() })
     }
@@ -209,14 +223,18 @@ impl Cluster {
         self.remote().system()
     }
 
-    /// Hands this member's virtual actors over to the others, and leaves. No message is lost, unless an actor exceeds
-    /// the [hand-over time-out](ClusterBuilder::handover_timeout). It takes at least half a lease, since it passes on
-    /// the messages of members that have not noticed yet. The node and the system go on running.
+    /// Hands this member's virtual actors over to the others, with their mailboxes and stashes, and leaves. Actors that no
+    /// other member can host work off their mailboxes here. It takes at least half a lease, since it passes on the
+    /// messages of members that have not noticed yet. The node and the system go on running.
     ///
     /// Leaving goes on if this future is dropped. A virtual actor that calls it should not await it.
     ///
     /// # Errors
-    /// If the provider can't be reached. The virtual actors are stopped all the same, and the others evict this member.
+    /// [`MembershipError::Lost`] if a message was neither handled nor handed over: a handler [hung](Kind::hang_timeout), a
+    /// future had to be cancelled, a connection broke, or nobody could take a stash. Later calls return it too.
+    ///
+    /// [`MembershipError::TimedOut`] if the provider can't be reached. The virtual actors are stopped all the same, and the
+    /// others evict this member.
     pub fn leave(&self) -> impl Future<Output = Result<(), MembershipError>> + Send + use<> {
         let (cluster, (sender, outcome)) = (self.clone(), oneshot::channel());
         self.system().spawn_task(async move { drop(sender.send(cluster.hand_over_and_leave().await)) });
@@ -226,22 +244,36 @@ impl Cluster {
     }
 
     async fn hand_over_and_leave(&self) -> Result<(), MembershipError> {
-        let Shared { host, membership, limits, duties, .. } = &*self.0;
-        if lock(duties).is_none() {
-            return Ok(());
-        }
-        let begun = membership.begin_leave().await;
-        if begun.is_ok() {
-            drop(timeout(limits.handover_timeout, host.emptied()).await);
-        }
-        // Nothing may run once the view lacks this member: the others don't wait for its lease.
-        host.close().await;
-        sleep(membership.lease() / 2).await;
-        drop(timeout(limits.hold_timeout, host.flushed()).await);
-        let left = membership.leave().await;
-        host.stop_holding();
-        lock(duties).take();
-        begun.and(left)
+        let Shared { host, membership, duties, .. } = &*self.0;
+        let has_left = lock(duties).is_none();
+        let left = if has_left { Ok(()) } else { host.leave(membership).await };
+        let _ended = lock(duties).take();
+        host.losses().and(left)
+    }
+
+    /// A member and its kinds hold each other, so only an end frees them. Dropping the result cancels this.
+    fn end_with_system_or_node(&self) -> impl Send + use<> {
+        let member = Arc::downgrade(&self.0);
+        let hook = self.system().on_shutdown(move || {
+            let leave = member.upgrade().map(|shared| Self(shared).leave());
+            Box::pin(async {
+                if let Some(leave) = leave
+                    && let Err(error) = leave.await
+                {
+                    tracing::warn!("{error}");
+                }
+            })
+        });
+        // The node drops its tasks when it shuts down.
+        let (member, (mut running, has_shut_down)) = (Arc::downgrade(&self.0), oneshot::channel::<()>());
+        self.remote().spawn_task(async move { running.closed().await });
+        Task::from(self.system().spawn_task(async move {
+            let _ = has_shut_down.await;
+            drop(hook);
+            let Some(shared) = member.upgrade() else { return };
+            shared.host.expire().await;
+            let _ended = lock(&shared.duties).take();
+        }))
     }
 }
 

@@ -399,6 +399,35 @@ impl<M> Inbox<M> {
     }
 }
 
+/// For mailboxes that move with their actors.
+#[cfg(feature = "cluster")]
+impl<M> Inbox<M> {
+    /// Whether the actor has found its mailbox empty, and nothing has arrived since.
+    pub(crate) fn awaits_letters(&self) -> bool {
+        let state = lock(&self.state);
+        state.wants_letters && state.waker.is_some()
+    }
+
+    /// Adds messages whatever the capacity. Gives them back if the mailbox has closed.
+    pub(crate) fn refill(&self, messages: Vec<Envelope<M>>) -> Result<(), Vec<Envelope<M>>> {
+        let mut state = lock(&self.state);
+        if state.door != Door::Open {
+            return Err(messages);
+        }
+        messages.into_iter().for_each(|envelope| self.insert(&mut state.letters, envelope));
+        let reader = state.reader();
+        drop(state);
+        wake(reader);
+        Ok(())
+    }
+
+    /// Lets waiting messages in, until the mailbox holds `extra` more than its capacity.
+    pub(crate) fn overfill(&self, extra: usize) {
+        let senders = self.admit(&mut lock(&self.state), (self.capacity as usize).saturating_add(extra));
+        senders.into_iter().for_each(Waker::wake);
+    }
+}
+
 #[inline]
 fn wake(waker: Option<Waker>) {
     if let Some(waker) = waker {

@@ -6,6 +6,7 @@ use super::error::PersistenceError;
 use super::journal::{Change, Head, Journal};
 use super::stored::{Stored, decode};
 use crate::Epoch;
+use crate::actor::keeper::{Progress, note_during_start};
 
 /// The one writer of a stream.
 pub(super) struct Writer {
@@ -30,7 +31,11 @@ impl Writer {
     ) -> Result<S, PersistenceError> {
         self.is_current = false;
         self.stream = stream;
-        let opened = self.journal.open(&self.stream, epoch).await?;
+        let opened = self.journal.open(&self.stream, epoch).await.inspect_err(|error| {
+            if let PersistenceError::Fenced { fence, .. } = error {
+                note_during_start(Progress::Fenced(*fence));
+            }
+        })?;
         self.head = opened.head;
         opened.snapshot.map_or_else(|| Ok(S::default()), |bytes| decode(self.head.snapshot, &bytes))
     }
@@ -38,6 +43,7 @@ impl Writer {
     /// The next page of events, of which there must be one.
     pub(super) async fn read(&self, after: u64) -> Result<Vec<Vec<u8>>, PersistenceError> {
         let page = self.journal.read(&self.stream, after).await?;
+        note_during_start(Progress::Replayed);
         if page.is_empty() { Err(PersistenceError::Missing(after + 1)) } else { Ok(page) }
     }
 

@@ -30,6 +30,12 @@ pub enum Signal {
     Stop,
     /// Restart, because a sibling has failed.
     Restart(Failure),
+    /// From its keeper: answer between two messages. The next ping follows only after the answer.
+    Ping,
+    /// From its keeper: stop when the mailbox is empty, and no future is left to re-enter from.
+    Finish,
+    /// From its keeper: give up the mailbox now, and stop when no future is left.
+    HandOver,
     /// To a child that waits: go on with the next message.
     Resume,
     /// To a child that waits: restart, if your limit allows it.

@@ -29,10 +29,29 @@ pub(super) struct Asks {
 
 struct Waiting {
     peer: Option<Name>,
+    /// From where to where the request has moved. Each node reports its own step, so later steps can be reported first.
+    early_moves: Vec<(Name, Name)>,
     /// The target, if the asker named no node, and left the way to a service such as the cluster.
     #[cfg_attr(not(feature = "cluster"), expect(dead_code, reason = "only a cluster evicts nodes"))]
     routed_to: Option<Name>,
     awaited: Box<dyn Awaited>,
+}
+
+impl Waiting {
+    /// More than a cluster ever passes a request on in a row.
+    const EARLY_MOVES_MAX: usize = 32;
+
+    fn note_move(&mut self, from: &Name, to: &Name) {
+        self.early_moves.truncate(Self::EARLY_MOVES_MAX - 1);
+        self.early_moves.push((from.clone(), to.clone()));
+        self.follow_moves();
+    }
+
+    fn follow_moves(&mut self) {
+        while let Some(next) = self.early_moves.iter().position(|(from, _)| self.peer.as_ref() == Some(from)) {
+            self.peer = Some(self.early_moves.remove(next).1);
+        }
+    }
 }
 
 impl Remote {
@@ -44,7 +63,12 @@ impl Remote {
             asks.sweep_at = SWEEP_AT_MIN.max(2 * asks.waiting.len());
         }
         let oldest = if asks.waiting.len() == ASKS_MAX { asks.waiting.remove_oldest() } else { None };
-        let request = asks.waiting.push(Waiting { routed_to: peer.is_none().then(|| target.clone()), peer, awaited });
+        let request = asks.waiting.push(Waiting {
+            early_moves: Vec::new(),
+            routed_to: peer.is_none().then(|| target.clone()),
+            peer,
+            awaited,
+        });
         drop(asks);
         if let Some(oldest) = oldest {
             oldest.awaited.finish(self, Err(AskError::TimedOut));
@@ -73,16 +97,19 @@ impl Remote {
         }
     }
 
-    /// False if the ask has ended.
-    fn depend_on(&self, request: u64, node: &Name) -> bool {
-        lock(&self.0.asks).waiting.get_mut(request).map(|waiting| waiting.peer = Some(node.clone())).is_some()
+    fn depend_on(&self, request: u64, node: &Name) {
+        if let Some(waiting) = lock(&self.0.asks).waiting.get_mut(request) {
+            waiting.peer = Some(node.clone());
+            waiting.follow_moves();
+        }
     }
 
-    /// A peer has passed one of our requests on to `node`.
-    pub(super) fn moved(&self, ask: Ask, node: &Name) {
+    /// The peer `from` has passed one of our requests on to `node`.
+    pub(super) fn moved(&self, ask: Ask, from: &Name, node: &Name) {
         // The answer of a node on the second wire comes straight here, and that wire reports its own losses.
         let is_native_peer = node != self.node() && self.second_wire(node).is_none();
-        let is_waiting = ask.incarnation == self.incarnation() && self.depend_on(ask.request, node);
+        let is_waiting = ask.incarnation == self.incarnation()
+            && lock(&self.0.asks).waiting.get_mut(ask.request).map(|it| it.note_move(from, node)).is_some();
         if is_waiting && is_native_peer && !endpoint::want(self, node) {
             self.answered(ask.request, Err(SendError::ConnectionLost.into()));
         }

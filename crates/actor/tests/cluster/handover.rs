@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use quorate_actor::SendError;
 use quorate_actor::cluster::{Kind, LocalAffinity};
 
 use crate::cluster::members::{Count, Counter, World, at_home_on, counter, locate, node, tick, until};
@@ -35,6 +34,7 @@ async fn joins_and_leaves_lose_nothing(kind: fn(&World) -> Kind<Counter>) {
     };
     let (sent, last) = tokio::join!(load, churn);
     until("all have arrived", || world.added() as u64 == sent).await;
+    assert!((0..100).all(|it| world.record(&it.to_string()).added.is_sorted()));
     assert_eq!(last.activations().len(), 100);
     assert_eq!(world.provider.view().last_eviction, 0);
     world.assert_single_activations();
@@ -88,13 +88,14 @@ async fn a_member_without_a_lease_stops_its_actors_before_they_start_elsewhere()
 #[tokio::test(start_paused = true)]
 async fn an_actor_that_hangs_is_killed_when_it_has_to_move() {
     let world = World::default();
-    let a = world.member().await.kind(world.counters()).handover_timeout(Duration::from_millis(200));
+    let a = world.member().await.kind(world.counters().hang_timeout(Duration::from_millis(200)));
     let a = a.start().await.unwrap();
     counter(&a, "stuck").ask(Count::Hang).await.unwrap();
     counter(&a, "stuck").tell(Count::Add(1)).await.unwrap();
     let b = world.join(world.counters()).await;
-    a.leave().await.unwrap();
+    let error = a.leave().await.unwrap_err().to_string();
+    assert!(error.contains("counter/stuck was killed in a handler, because it hung"), "{error}");
     assert_eq!(locate(&b, "stuck").await, node(&b));
-    assert_eq!(a.system().metrics().dead_letters.get(&SendError::Stopped), Some(&1));
+    assert_eq!(world.record("stuck").added, [1]);
     world.assert_single_activations();
 }

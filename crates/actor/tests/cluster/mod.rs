@@ -1,7 +1,11 @@
 //! Virtual actors on members that share one process and a paused clock.
 
 mod activation;
+mod backlogs;
+mod failures;
 mod handover;
 mod in_memory;
 pub(crate) mod members;
 mod placement;
+mod replay;
+mod workers;

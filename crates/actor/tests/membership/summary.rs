@@ -90,15 +90,20 @@ async fn it_follows_activations_mailboxes_and_dead_letters() {
     assert_eq!(summary["activations"], json!({ "total": 600, "by_kind": { "busy": 600, "idle": 0 } }));
     assert_eq!(summary["actors"], cluster.system().metrics().actors);
 
+    // Its successor gets its second message.
+    cluster.activations()[0].pid.kill();
+    until(&mut summaries, |it| it["mailboxes"]["queued"] == 603).await;
+
     let before = Instant::now();
-    longest.kill();
+    cluster.activations()[0].pid.kill();
+    (0..5).for_each(|_| assert!(cluster.address("unknown", "a").try_tell(Job::Hang).is_err()));
     let summary = until(&mut summaries, |it| it["activations"]["total"] == 599).await;
-    assert_eq!(summary["dead_letters"], json!({ "total": 5, "by_reason": { "stopped": 5 } }));
+    assert_eq!(summary["dead_letters"], json!({ "total": 5, "by_reason": { "no_route": 5 } }));
     assert!(before.elapsed() >= Duration::from_secs(1));
 
     let left = cluster.leave();
     until(&mut summaries, |it| it["status"] == "leaving").await;
-    left.await.unwrap();
+    assert!(left.await.unwrap_err().to_string().contains("because it hung"));
 }
 
 #[tokio::test(start_paused = true)]

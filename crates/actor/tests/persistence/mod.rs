@@ -2,5 +2,5 @@
 
 mod actors;
 mod conformance;
-mod holders;
+pub(crate) mod holders;
 mod journals;

@@ -5,15 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
 
 use super::messages::{DIRECTORY, Directory, Handover, HandoverRequest};
-use super::{Host, Inlet, Spawn};
+use super::{Host, Spawn};
 use crate::cluster::membership::{Member, Membership, Standing, View};
 use crate::delivery::{Delivery, SendError};
 use crate::lock;
-use crate::pid::Pid;
 use crate::remote::Packet;
 use crate::system::Task;
 
@@ -27,8 +26,8 @@ const RETRY_PAUSE_MIN: Duration = Duration::from_millis(5);
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(160);
 /// How long notices are gathered before they are sent.
 const NOTICE_PAUSE: Duration = Duration::from_millis(10);
-/// How often a member that is leaving looks whether its work is done.
-const DRAIN_PAUSE: Duration = Duration::from_millis(10);
+/// How often busy actors are checked for hangs.
+const SWEEP_PAUSE: Duration = Duration::from_millis(250);
 
 impl Host {
     /// Starts to host these kinds. It goes on until the task is dropped.
@@ -39,7 +38,7 @@ impl Host {
         self.take_in(&standing, membership.lease());
         let host = self.clone();
         let duties = async move {
-            tokio::join!(biased; host.follow_standing(&membership), host.catch_up(&membership), host.send_notices());
+            tokio::join!(biased; host.follow_standing(&membership), host.catch_up(&membership), host.send_notices(), host.sweep());
         };
         self.remote.spawn_lasting_task(duties).into()
     }
@@ -74,9 +73,9 @@ impl Host {
         drop(state);
         if !lapsed.is_empty() {
             warn!(activations = lapsed.len(), "this member has lost its lease, and kills its virtual actors");
-            lapsed.iter().for_each(|actor| actor.pid().kill());
+            lapsed.iter().for_each(|actor| self.interrupt(&**actor, "its member lost its lease"));
         }
-        self.move_out(&moving);
+        self.move_out(moving);
         self.give_up_on(evicted, lease);
         if is_new || is_renewed {
             self.changed.send_replace(());
@@ -99,26 +98,6 @@ impl Host {
             let view = lock(&host.state).table.homes().view.clone();
             let is_out = |node: &&String| view.natives().all(|member| member.node != **node);
             evicted.iter().filter(is_out).for_each(|node| host.remote.fail_asks_routed_to(node));
-        });
-    }
-
-    /// Poisons actors that have to move, and kills those that take too long.
-    fn move_out(&self, actors: &[Arc<dyn Inlet>]) {
-        if actors.is_empty() {
-            return;
-        }
-        let (pids, patience) = (Vec::from_iter(actors.iter().map(|it| it.pid())), self.limits.handover_timeout);
-        pids.iter().for_each(Pid::poison);
-        self.remote.system().spawn_task(async move {
-            let ended = async {
-                for pid in &pids {
-                    pid.terminated().await;
-                }
-            };
-            if timeout(patience, ended).await.is_err() {
-                warn!("virtual actors that have to move did not stop within {patience:?}, and are killed");
-                pids.iter().for_each(Pid::kill);
-            }
         });
     }
 
@@ -158,6 +137,14 @@ impl Host {
         }
     }
 
+    async fn sweep(&self) {
+        loop {
+            sleep(SWEEP_PAUSE).await;
+            self.kill_what_hangs(SWEEP_PAUSE);
+            self.transfers.expire();
+        }
+    }
+
     async fn catch_up(&self, membership: &Membership) {
         loop {
             self.is_behind.notified().await;
@@ -178,7 +165,7 @@ impl Host {
     }
 
     /// Handles a message from another member's directory.
-    pub(super) fn hear(&self, packet: Packet) -> Delivery {
+    pub(super) fn hear(self: &Arc<Self>, packet: Packet) -> Delivery {
         match self.remote.decode(packet).map(|envelope| envelope.message) {
             Ok(Directory::Handover(request, reply)) => {
                 let report = lock(&self.state).table.report(&request, Instant::now());
@@ -189,46 +176,20 @@ impl Host {
             }
             Ok(Directory::Notices(notices)) => {
                 let superseded = lock(&self.state).table.take_in(notices);
-                self.move_out(&superseded);
+                self.move_out(superseded);
             }
+            Ok(Directory::Stage { transfer, offset, bytes, reply }) => {
+                reply.send(self.transfers.stage(transfer, offset, &bytes))
+            }
+            Ok(Directory::Commit { transfer, offer, reply }) => {
+                reply.send(
+                    self.transfers.commit(transfer, &offer.entry.0, |packets| self.take_backlog(&offer, packets)),
+                );
+            }
+            Ok(Directory::Kill(name, reply)) => reply.send(self.kill_here(&name)),
             Err(_) => return Delivery::done(Err(SendError::Undecodable)),
         }
         Delivery::done(Ok(()))
-    }
-
-    /// Waits until this member is no home any more, and its activations have ended.
-    pub(in crate::cluster) async fn emptied(&self) {
-        self.until(|state| state.table.is_retired() && state.table.hosted().is_empty()).await;
-    }
-
-    /// Waits until no message is held, here or in the queues of the connections.
-    pub(in crate::cluster) async fn flushed(&self) {
-        let is_queued = || self.remote.peers().iter().any(|peer| peer.queued_bytes + peer.parked_bytes > 0);
-        while is_queued() || !lock(&self.state).held.is_empty() {
-            sleep(DRAIN_PAUSE).await;
-        }
-    }
-
-    async fn until(&self, holds: fn(&super::State) -> bool) {
-        while !holds(&lock(&self.state)) {
-            sleep(DRAIN_PAUSE).await;
-        }
-    }
-
-    /// Kills what still runs, waits for its end, and hosts nothing from now on.
-    pub(in crate::cluster) async fn close(&self) {
-        let (_kinds, rest) = {
-            let mut state = lock(&self.state);
-            (std::mem::take(&mut state.kinds), state.table.dismiss_all())
-        };
-        rest.iter().for_each(|actor| actor.pid().kill());
-        self.until(|state| state.table.hosted().is_empty()).await;
-    }
-
-    /// Refuses from now on all messages that it would have to hold.
-    pub(in crate::cluster) fn stop_holding(&self) {
-        lock(&self.state).is_closed = true;
-        self.changed.send_replace(());
     }
 }
 

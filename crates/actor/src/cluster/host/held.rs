@@ -1,7 +1,7 @@
 //! The messages that can't go on yet: their actor is moving, the view has not settled, or a node is down.
 //!
-//! Each actor with such messages has a queue and a task. While the queue exists, all messages for that actor go through
-//! it, so they stay in order. Messages for other actors pass.
+//! Each [`Lane`] with such messages has a queue and a task. While the queue exists, all messages of that lane go through
+//! it, so they stay in order. Other messages pass.
 
 use std::collections::{HashMap, VecDeque};
 use std::pin::Pin;
@@ -12,10 +12,12 @@ use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::table::HOPS_MAX;
+use super::ways::{FLUSH, Lane};
 use super::{Awaited, Host, Parcel, State};
 use crate::delivery::{Delivery, SendError, Wait};
 use crate::lock;
-use crate::remote::Name;
+use crate::remote::{Name, Packet};
 
 /// How many messages are held for one actor before senders have to wait. A default mailbox holds as many.
 const QUEUE_MAX: usize = 1_024;
@@ -26,7 +28,7 @@ const NODE_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Default)]
 pub(super) struct Held {
-    queues: HashMap<Name, VecDeque<Waiting>>,
+    queues: HashMap<Lane, VecDeque<Waiting>>,
     bytes: usize,
     last_ticket: u64,
 }
@@ -40,8 +42,12 @@ struct Waiting {
 }
 
 impl Held {
-    pub(super) fn has(&self, name: &Name) -> bool {
-        !self.queues.is_empty() && self.queues.contains_key(name)
+    pub(super) fn has(&self, lane: &Lane) -> bool {
+        !self.queues.is_empty() && self.queues.contains_key(lane)
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -49,9 +55,9 @@ impl Held {
     }
 
     /// The next message for an actor. If there is none, its queue ends.
-    fn pop(&mut self, name: &Name) -> Option<Waiting> {
-        let Some(waiting) = self.queues.get_mut(name)?.pop_front() else {
-            self.queues.remove(name);
+    fn pop(&mut self, lane: &Lane) -> Option<Waiting> {
+        let Some(waiting) = self.queues.get_mut(lane)?.pop_front() else {
+            self.queues.remove(lane);
             return None;
         };
         self.bytes -= waiting.parcel.packet.cost();
@@ -61,11 +67,25 @@ impl Held {
     /// Undoes [`pop`](Self::pop).
     fn put_back(&mut self, waiting: Waiting) {
         self.bytes += waiting.parcel.packet.cost();
-        self.queues.entry(waiting.parcel.packet.target.clone()).or_default().push_front(waiting);
+        self.queues.entry(waiting.parcel.lane.clone()).or_default().push_front(waiting);
     }
 
-    fn withdraw(&mut self, name: &Name, ticket: u64) -> Option<Parcel> {
-        let queue = self.queues.get_mut(name)?;
+    /// Takes out the requests for an actor.
+    pub(super) fn take_requests(&mut self, name: &Name) -> Vec<Packet> {
+        let is_request = |packet: &Packet| packet.reply_to.is_some() && packet.payload.type_name != FLUSH;
+        let mut requests = Vec::new();
+        for hops in 0..=HOPS_MAX {
+            let Some(queue) = self.queues.get_mut(&Lane { name: name.clone(), hops }) else { continue };
+            let (taken, rest) = queue.drain(..).partition::<VecDeque<_>, _>(|it| is_request(&it.parcel.packet));
+            *queue = rest;
+            requests.extend(taken.into_iter().map(|it| it.parcel.packet));
+        }
+        self.bytes -= requests.iter().map(Packet::cost).sum::<usize>();
+        requests
+    }
+
+    fn withdraw(&mut self, lane: &Lane, ticket: u64) -> Option<Parcel> {
+        let queue = self.queues.get_mut(lane)?;
         let parcel = queue.remove(queue.binary_search_by_key(&ticket, |it| it.ticket).ok()?)?.parcel;
         self.bytes -= parcel.packet.cost();
         Some(parcel)
@@ -74,55 +94,70 @@ impl Held {
 
 impl Host {
     pub(super) fn hold(self: &Arc<Self>, mut state: MutexGuard<'_, State>, parcel: Parcel) -> Delivery {
-        let (held, name) = (&mut state.held, parcel.packet.target.clone());
-        let is_first = !held.has(&name);
+        let (held, lane) = (&mut state.held, parcel.lane.clone());
+        let is_first = !held.has(&lane);
         held.last_ticket += 1;
         held.bytes += parcel.packet.cost();
-        let (ticket, queue) = (held.last_ticket, held.queues.entry(name.clone()).or_default());
+        let (ticket, queue) = (held.last_ticket, held.queues.entry(lane.clone()).or_default());
         let (sender, turn) = (queue.len() >= QUEUE_MAX || held.bytes > BYTES_MAX).then(oneshot::channel).unzip();
         queue.push_back(Waiting { ticket, parcel, arrived: Instant::now(), _sender: sender });
         drop(state);
         if is_first {
-            self.remote.system().spawn_task(self.clone().release(name.clone()));
+            self.remote.system().spawn_task(self.clone().release(lane.clone()));
         }
         match turn {
-            Some(turn) => Delivery::waiting(Turn { host: self.clone(), name, ticket, turn }),
+            Some(turn) => Delivery::waiting(Turn { host: self.clone(), lane, ticket, turn }),
             None => Delivery::done(Ok(())),
         }
     }
 
     /// Sends on the messages for one actor, until none is left.
-    async fn release(self: Arc<Self>, name: Name) {
+    async fn release(self: Arc<Self>, lane: Lane) {
         let (mut changed, mut moved_at) = (self.changed.subscribe(), Instant::now());
         loop {
             changed.mark_unchanged();
-            let Some(waiting) = lock(&self.state).held.pop(&name) else { return };
+            let Some(waiting) = lock(&self.state).held.pop(&lane) else { return };
             // The time that it spent behind a slow actor does not count.
             let deadline = waiting.arrived.max(moved_at) + self.limits.hold_timeout;
-            match self.dispatch(lock(&self.state), waiting.parcel).map_err(|stuck| *stuck) {
-                Ok(delivery) => {
-                    drop(waiting._sender);
-                    // A failure is a dead letter already.
-                    let _ = delivery.await;
-                    moved_at = Instant::now();
+            let type_name = waiting.parcel.packet.payload.type_name.clone();
+            let delivery = match self.dispatch(lock(&self.state), waiting.parcel).map_err(|stuck| *stuck) {
+                Ok(delivery) => delivery,
+                Err((parcel, Awaited::Node)) if Instant::now() >= deadline => {
+                    self.refuse(parcel, SendError::Unreachable)
                 }
-                Err((parcel, awaited)) if Instant::now() < deadline => {
+                Err((parcel, Awaited::Change)) if Instant::now() >= deadline => self.refuse(parcel, SendError::NoRoute),
+                Err((parcel, awaited)) => {
                     lock(&self.state).held.put_back(Waiting { parcel, ..waiting });
-                    drop(timeout_at(deadline, awaited.comes(&mut changed)).await);
+                    if matches!(awaited, Awaited::Node | Awaited::Change) {
+                        drop(timeout_at(deadline, self.wait_for(awaited, &lane, &mut changed)).await);
+                    } else {
+                        self.wait_for(awaited, &lane, &mut changed).await;
+                        moved_at = Instant::now();
+                    }
+                    continue;
                 }
-                Err((parcel, Awaited::Node)) => drop(self.refuse(parcel, SendError::Unreachable)),
-                Err((parcel, _)) => drop(self.refuse(parcel, SendError::NoRoute)),
+            };
+            drop(waiting._sender);
+            match delivery.await {
+                Ok(()) => moved_at = Instant::now(),
+                // It is a dead letter already.
+                Err(reason) => self.note_dead_letter(&lane.name, &type_name, reason),
             }
         }
     }
-}
 
-impl Awaited {
-    async fn comes(self, changed: &mut watch::Receiver<()>) {
-        match self {
-            Self::End(pid) => drop(pid.terminated().await),
-            Self::Change => drop(changed.changed().await),
-            Self::Node => drop(timeout(NODE_PAUSE, changed.changed()).await),
+    async fn wait_for(&self, awaited: Awaited, lane: &Lane, changed: &mut watch::Receiver<()>) {
+        match awaited {
+            Awaited::End(pid) => tokio::select! {
+                biased;
+                // The table follows a moment later.
+                _ = pid.terminated() => tokio::task::yield_now().await,
+                _ = changed.changed() => {}
+            },
+            Awaited::Backlog(mut gone) => drop(gone.changed().await),
+            Awaited::Flush => Box::pin(self.flush(lane)).await,
+            Awaited::Change => drop(changed.changed().await),
+            Awaited::Node => drop(timeout(NODE_PAUSE, changed.changed()).await),
         }
     }
 }
@@ -130,14 +165,14 @@ impl Awaited {
 /// A sender's wait until its message has left the queue.
 struct Turn {
     host: Arc<Host>,
-    name: Name,
+    lane: Lane,
     ticket: u64,
     turn: oneshot::Receiver<()>,
 }
 
 impl Turn {
     fn withdraw(&self) -> Result<(), SendError> {
-        let parcel = lock(&self.host.state).held.withdraw(&self.name, self.ticket);
+        let parcel = lock(&self.host.state).held.withdraw(&self.lane, self.ticket);
         parcel.map_or(Ok(()), |parcel| self.host.refuse(parcel, SendError::Full).now())
     }
 }

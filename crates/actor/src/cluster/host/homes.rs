@@ -36,6 +36,11 @@ pub(crate) fn identity_in(name: &str) -> Cow<'_, str> {
     if text.contains('%') { text.replace("%2F", "/").replace("%25", "%").into() } else { text.into() }
 }
 
+/// The kind and the identity, for errors and logs.
+pub(super) fn shown(name: &str) -> impl std::fmt::Display {
+    name.strip_prefix(PREFIX).unwrap_or(name).escape_debug()
+}
+
 /// Whether it is the name of a virtual actor's child, which is an ordinary actor.
 pub(super) fn is_child(name: &str) -> bool {
     parts(name).1.contains('/')
@@ -96,6 +101,16 @@ impl Homes {
     /// Whether there is a member at this address that is not leaving.
     pub(super) fn stays(&self, node: &str) -> bool {
         self.view.natives().any(|member| member.node == node && !member.is_leaving)
+    }
+
+    /// Whether there is a member at this address that takes backlogs and flushes.
+    pub(super) fn keeps_order(&self, node: &str) -> bool {
+        self.view.natives().any(|member| member.node == node && member.keeps_order())
+    }
+
+    /// Whether a member at a different address can be the home of this kind.
+    pub(super) fn has_heir(&self, kind: &str, node: &str) -> bool {
+        self.by_kind.get(kind).is_some_and(|all| all.members.iter().any(|member| member.node != node))
     }
 
     pub(super) fn is_home(&self, name: &str, id: &str) -> bool {

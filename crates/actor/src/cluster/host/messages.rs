@@ -1,5 +1,8 @@
 //! What members say to each other about virtual actors. It travels on the urgent lane.
 
+use std::time::Duration;
+
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::Epoch;
@@ -9,14 +12,64 @@ use crate::reply::Reply;
 /// The name under which each member takes these messages.
 pub(super) const DIRECTORY: &str = "$directory";
 
-/// How many bytes of names one message carries, so that heartbeats never wait long behind it.
-const PAGE_BYTES: usize = 32 << 10;
+/// How many bytes of names or of a backlog one message carries, so that heartbeats never wait long behind it.
+pub(super) const PAGE_BYTES: usize = 32 << 10;
 
 #[derive(Protocol)]
 #[protocol(name = "quorate.directory")]
 pub(super) enum Directory {
     Handover(HandoverRequest, Reply<Handover>),
     Notices(Notices),
+    /// The next bytes of a backlog. The answer is whether there was room for them.
+    Stage {
+        transfer: u64,
+        offset: usize,
+        bytes: Bytes,
+        reply: Reply<bool>,
+    },
+    /// Asks the member to take the backlog that was staged. It can be repeated, and gets the same answer.
+    Commit {
+        transfer: u64,
+        offer: Offer,
+        reply: Reply<Verdict>,
+    },
+    /// Kills the activation with this name, if it runs at this member.
+    Kill(Name, Reply<Whereabouts>),
+}
+
+/// All of a backlog but its messages.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Offer {
+    /// With the epoch of the grant if there is one, and otherwise with that of the backlog.
+    pub(super) entry: Entry,
+    /// From the home: the id of the member that is to start the actor.
+    pub(super) grantee: Option<Name>,
+    /// The epoch of the giver's view.
+    pub(super) view: u64,
+    pub(super) last_host: Name,
+    pub(super) paused: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Verdict {
+    Taken,
+    NotNow,
+    /// The grant will never be accepted.
+    StaleGrant,
+    /// It can't move as a whole, or its actor is running again already. Send its messages like any others.
+    OneByOne,
+    /// Nobody knows whether it was taken.
+    Unknown,
+}
+
+/// Where to look for an activation.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Whereabouts {
+    Nowhere,
+    /// This node knows, or soon will.
+    Home(Name),
+    /// It runs on this node, if at all.
+    Host(Name),
 }
 
 /// Asks a member for its activations whose home the asker is.

@@ -1,44 +1,51 @@
 //! Runs virtual actors on one member, and routes the messages for all of them.
 //!
 //! [`table`] decides. This file carries out a decision for one message, [`held`] keeps the messages that have to wait,
-//! and [`duties`] follows the view and talks to the other members. docs/internals/virtual-actors.md has the protocol.
+//! and [`duties`] follows the view and talks to the other members. [`stopping`] ends activations, [`backlog`] passes on
+//! what they leave unhandled, and [`ways`] keeps later messages behind it. docs/internals/virtual-actors.md has the
+//! protocol.
 
+mod backlog;
 mod duties;
 mod held;
 pub(super) mod homes;
+pub(super) mod inlet;
+mod leaving;
 mod messages;
+mod retry;
+mod stopping;
 mod table;
 mod trail;
+mod transfer;
+mod vitals;
+mod ways;
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use self::held::Held;
-use self::homes::{PREFIX, is_child, kind_in};
+use self::homes::{PREFIX, is_child, kind_in, shown};
+use self::inlet::Inlet;
 use self::table::{Decision, Grant, Table};
-use self::trail::{Note, Trail};
+use self::trail::Trail;
+use self::transfer::Transfers;
+use self::ways::{FLUSH, Lane, RELAY, Ways, relayed_to};
 use super::membership::Member;
 use super::placement::Placement;
 use crate::delivery::{Delivery, SendError};
 use crate::epoch::Epoch;
 use crate::lock;
 use crate::pid::Pid;
-use crate::remote::{ANY_INCARNATION, Name, POISON, Packet, PrefixTaken, Remote, Serving};
-use crate::system::{NAME_BYTES_MAX, SpawnError};
+use crate::remote::{Name, POISON, Packet, PrefixTaken, Remote, Serving};
+use crate::system::{NAME_BYTES_MAX, SpawnError, Throttle};
 
 /// The type name of the packet that activates an actor without a message.
 pub(super) const ACTIVATE: &str = "$activate";
-
-/// A running virtual actor, with its message type erased.
-pub(super) trait Inlet: Send + Sync {
-    fn pid(&self) -> Pid;
-    /// Gives the packet back if the actor is stopping.
-    fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>>;
-}
 
 /// Spawns an actor of one kind under a name.
 pub(super) type Spawn = Box<dyn Fn(&Name, Epoch) -> Result<Arc<dyn Inlet>, SpawnError> + Send>;
@@ -60,12 +67,21 @@ pub(super) struct Host {
     /// A message has shown that there is a newer view.
     is_behind: Notify,
     has_notices: Notify,
+    /// The actors that have had a message since they were last seen idle.
+    busy: Mutex<Vec<Arc<dyn Inlet>>>,
+    transfers: Transfers,
+    /// `None` until the member begins to leave.
+    losses: Mutex<Option<leaving::Losses>>,
+    log: Throttle,
 }
 
 struct State {
     table: Table<Arc<dyn Inlet>>,
     kinds: BTreeMap<String, Spawn>,
     held: Held,
+    ways: Ways,
+    /// Dropping one wakes the messages that wait for that actor's backlog.
+    after_backlog: HashMap<Name, watch::Sender<()>>,
     /// The member has left. It only passes messages on.
     is_closed: bool,
 }
@@ -74,11 +90,17 @@ struct State {
 struct Parcel {
     packet: Packet,
     trail: Trail,
+    lane: Lane,
 }
+
+type Dispatched = Result<Delivery, Box<(Parcel, Awaited)>>;
 
 /// What a message waits for.
 enum Awaited {
     End(Pid),
+    Backlog(watch::Receiver<()>),
+    /// Earlier messages have gone a different way.
+    Flush,
     Change,
     /// Its next node can't be reached. It may come back, or leave the view.
     Node,
@@ -90,20 +112,47 @@ impl Host {
         remote: &Remote,
         limits: Limits,
         placements: BTreeMap<String, Arc<dyn Placement>>,
-    ) -> Result<(Arc<Self>, [Serving; 2]), PrefixTaken> {
+    ) -> Result<(Arc<Self>, [Serving; 3]), PrefixTaken> {
         let table = Table::new(Instant::now(), placements);
-        let state = Mutex::new(State { table, kinds: BTreeMap::new(), held: Held::default(), is_closed: false });
-        let (changed, is_behind, has_notices) = Default::default();
-        let host = Arc::new(Self { remote: remote.clone(), limits, state, changed, is_behind, has_notices });
-        let (router, directory) = (host.clone(), host.clone());
-        let actors = remote.serve(PREFIX, move |from, mut packet| {
-            if is_child(&packet.target) {
-                return router.remote.deliver_by_name(packet);
-            }
-            let trail = Trail::take(&mut packet, from);
-            router.route(Parcel { packet, trail })
-        })?;
-        Ok((host, [actors, remote.serve(messages::DIRECTORY, move |_, packet| directory.hear(packet))?]))
+        let (kinds, held, ways, after_backlog) = Default::default();
+        let state = Mutex::new(State { table, kinds, held, ways, after_backlog, is_closed: false });
+        let (changed, is_behind, has_notices, busy, transfers, losses, log) = Default::default();
+        let host = Self {
+            remote: remote.clone(),
+            limits,
+            state,
+            changed,
+            is_behind,
+            has_notices,
+            busy,
+            transfers,
+            losses,
+            log,
+        };
+        let host = Arc::new(host);
+        let (router, relay, directory) = (host.clone(), host.clone(), host.clone());
+        let serving = [
+            remote.serve(PREFIX, move |from, packet| router.receive(from, packet))?,
+            remote
+                .serve(RELAY, move |from, it| relay.receive(from, Packet { target: relayed_to(&it.target), ..it }))?,
+            remote.serve(messages::DIRECTORY, move |_, packet| directory.hear(packet))?,
+        ];
+        Ok((host, serving))
+    }
+
+    fn receive(self: &Arc<Self>, from: &Name, mut packet: Packet) -> Delivery {
+        if is_child(&packet.target) {
+            return self.remote.deliver_by_name(packet);
+        }
+        let trail = Trail::take(&mut packet, from);
+        let hops = if trail.is_own(self.remote.node()) { 0 } else { trail.hops.saturating_add(1) };
+        let (lane, state) = (Lane { name: packet.target.clone(), hops }, lock(&self.state));
+        let names = state.table.is_leaving().then(|| (packet.target.clone(), packet.payload.type_name.clone()));
+        let delivery = self.route(state, Parcel { packet, trail, lane });
+        if let (Some((name, type_name)), Some(Err(reason))) = (names, delivery.outcome()) {
+            self.note_dead_letter(&name, &type_name, reason);
+        }
+        delivery
     }
 
     /// Sends a packet of this node to the virtual actor that is its target.
@@ -112,7 +161,16 @@ impl Host {
         if packet.target.len() > NAME_BYTES_MAX || packet.cost() > self.remote.settings().message_bytes_max {
             return Delivery::done(Err(self.remote.refuse(packet, SendError::TooLarge)));
         }
-        self.route(Parcel { packet, trail: Trail::new(self.remote.node().clone()) })
+        if self.remote.system().refuses_caller() {
+            return Delivery::done(Err(self.remote.refuse(packet, SendError::Stopped)));
+        }
+        let (lane, state) = (Lane { name: packet.target.clone(), hops: 0 }, lock(&self.state));
+        // The last host of a kind accepts nothing new once it is leaving.
+        if state.table.is_leaving() && state.table.homes().of(&lane.name).is_none() {
+            drop(state);
+            return Delivery::done(Err(self.remote.refuse(packet, SendError::NoRoute)));
+        }
+        self.route(state, Parcel { packet, trail: Trail::new(self.remote.node().clone()), lane })
     }
 
     pub(super) fn home(&self, name: &str) -> Option<Member> {
@@ -129,110 +187,122 @@ impl Host {
         lock(&self.state).table.hosted_by_kind().clone()
     }
 
-    fn route(self: &Arc<Self>, parcel: Parcel) -> Delivery {
-        let state = lock(&self.state);
-        if state.held.has(&parcel.packet.target) {
+    fn route(self: &Arc<Self>, state: MutexGuard<'_, State>, parcel: Parcel) -> Delivery {
+        if state.held.has(&parcel.lane) {
             return self.hold(state, parcel);
         }
         self.dispatch(state, parcel).unwrap_or_else(|waiting| self.hold(lock(&self.state), waiting.0))
     }
 
-    /// Carries out the table's decision. Only spawning is done under the lock.
-    fn dispatch(
-        self: &Arc<Self>,
-        mut state: std::sync::MutexGuard<'_, State>,
-        parcel: Parcel,
-    ) -> Result<Delivery, Box<(Parcel, Awaited)>> {
-        let (name, had_notices) = (&parcel.packet.target, state.table.has_notices());
-        let mut decision = state.table.decide(name, &parcel.trail, Instant::now());
-        let (view, is_closed) = (state.table.homes().view.number, state.is_closed);
-        let activated = match decision {
-            Decision::Activate(grant) => Some(self.activate(&mut state, &parcel.packet, grant)),
-            _ => None,
-        };
-        if !had_notices && state.table.has_notices() {
-            self.has_notices.notify_one();
+    /// Carries out the table's decision. Of a user's code, only spawning runs under the lock.
+    fn dispatch(self: &Arc<Self>, mut state: MutexGuard<'_, State>, parcel: Parcel) -> Dispatched {
+        if parcel.packet.payload.type_name == FLUSH {
+            return Ok(self.pass_marker(state, parcel));
         }
-        drop(state);
-        match activated {
-            Some(Ok(Some(actor))) => decision = Decision::Deliver(self.follow(name, actor)),
-            Some(Ok(None)) => return Ok(Delivery::done(Ok(()))),
-            Some(Err(reason)) => decision = Decision::Refuse(reason),
-            None => {}
+        let (lane, had_notices) = (&parcel.lane, state.table.has_notices());
+        let decision = state.table.decide(&lane.name, &parcel.trail, Instant::now());
+        if !had_notices {
+            self.announce_notices(&state);
         }
         let awaited = match decision {
-            Decision::Deliver(actor) => return deliver(&*actor, parcel),
+            Decision::Activate(grant) => return self.activate(state, parcel, grant),
+            Decision::Deliver(_) if state.ways.node(lane).is_some() => Awaited::Flush,
+            Decision::Deliver(actor) => {
+                drop(state);
+                return self.deliver(&actor, parcel);
+            }
             Decision::Forward(node, _) if self.remote.is_down(&node) => Awaited::Node,
-            Decision::Forward(node, note) => return Ok(self.forward(parcel, &node, view, note)),
-            Decision::Refuse(reason) => return Ok(self.refuse(parcel, reason)),
-            _ if is_closed => return Ok(self.refuse(parcel, SendError::NoRoute)),
+            Decision::Forward(node, note) => match state.ways.take(lane, &node) {
+                Some(way) => return Ok(self.forward(state, parcel, &way, note)),
+                None => Awaited::Flush,
+            },
             Decision::AwaitEnd(actor) => Awaited::End(actor.pid()),
-            Decision::AwaitView => {
+            Decision::AwaitBacklog => {
+                Awaited::Backlog(state.after_backlog.entry(lane.name.clone()).or_default().subscribe())
+            }
+            Decision::AwaitView if !state.is_closed => {
                 self.is_behind.notify_one();
                 Awaited::Change
             }
-            Decision::AwaitChange | Decision::Activate(_) => Awaited::Change,
+            Decision::AwaitChange if !state.is_closed => Awaited::Change,
+            Decision::AwaitView | Decision::AwaitChange | Decision::NoRoute => {
+                drop(state);
+                return Ok(self.refuse(parcel, SendError::NoRoute));
+            }
         };
         Err(Box::new((parcel, awaited)))
     }
 
-    /// Uses a grant, or gives it back. `None` if the packet is poison, since there is nothing to stop.
-    fn activate(&self, state: &mut State, packet: &Packet, grant: Grant) -> Result<Option<Arc<dyn Inlet>>, SendError> {
-        let (name, is_wanted) = (&packet.target, packet.payload.type_name != POISON);
-        let actor = is_wanted.then(|| self.spawn(state, name, grant.epoch)).transpose();
-        match &actor {
-            Ok(Some(actor)) => state.table.insert(name.clone(), actor.clone(), grant),
-            _ => state.table.give_back(name, grant),
+    /// Uses a grant, or gives it back. Poison activates nothing, since there is nothing to stop.
+    fn activate(self: &Arc<Self>, mut state: MutexGuard<'_, State>, parcel: Parcel, grant: Grant) -> Dispatched {
+        let (name, is_wanted) = (&parcel.lane.name, parcel.packet.payload.type_name != POISON);
+        let spawn = || if self.has_room(&state) { self.spawn(&mut state, name, grant) } else { Err(SendError::Full) };
+        let spawned = is_wanted.then(spawn).transpose();
+        if !matches!(spawned, Ok(Some(_))) {
+            state.table.give_back(name, grant.epoch);
+            self.announce_notices(&state);
         }
-        actor
+        let has_old_way = state.ways.node(&parcel.lane).is_some();
+        drop(state);
+        if let Ok(Some(actor)) = &spawned {
+            self.follow(name, actor);
+        }
+        match spawned {
+            Err(reason) => Ok(self.refuse(parcel, reason)),
+            Ok(_) if has_old_way => Err(Box::new((parcel, Awaited::Flush))),
+            Ok(Some(actor)) => self.deliver(&actor, parcel),
+            Ok(None) => Ok(Delivery::done(Ok(()))),
+        }
     }
 
-    fn spawn(&self, state: &State, name: &Name, epoch: Epoch) -> Result<Arc<dyn Inlet>, SendError> {
-        if state.table.hosted().len() >= self.limits.activations_max {
-            return Err(SendError::Full);
-        }
-        state.kinds.get(kind_in(name)).ok_or(SendError::NoRoute)?(name, epoch).map_err(|error| match error {
-            SpawnError::Refused(_) => SendError::Refused,
-            SpawnError::NameLength(_) => SendError::TooLarge,
-            _ => SendError::Stopped,
-        })
+    fn has_room(&self, state: &State) -> bool {
+        state.table.hosted().len() + state.table.backlogs() < self.limits.activations_max
     }
 
-    /// Has a new activation removed from the table when it ends.
-    fn follow(self: &Arc<Self>, name: &Name, actor: Arc<dyn Inlet>) -> Arc<dyn Inlet> {
-        let (host, name) = (self.clone(), name.clone());
-        actor.pid().0.watch(Box::new(move |_| {
-            let mut state = lock(&host.state);
-            let _ended = state.table.remove(&name);
-            if state.table.has_notices() {
-                host.has_notices.notify_one();
+    /// Starts an activation, and enters it in the table. The caller has to [follow](Self::follow) it.
+    fn spawn(&self, state: &mut State, name: &Name, grant: Grant) -> Result<Arc<dyn Inlet>, SendError> {
+        let actor = state.kinds.get(kind_in(name)).ok_or(SendError::NoRoute)?(name, grant.epoch).map_err(|error| {
+            self.warn(name, format_args!("it can't be spawned: {error}"));
+            match error {
+                SpawnError::Refused(_) => SendError::Refused,
+                SpawnError::NameLength(_) => SendError::TooLarge,
+                _ => SendError::Stopped,
             }
-            drop(state);
-        }));
-        actor
+        })?;
+        state.table.insert(name.clone(), actor.clone(), grant);
+        Ok(actor)
     }
 
-    fn forward(&self, Parcel { mut packet, trail }: Parcel, node: &Name, view: u64, note: Note) -> Delivery {
-        // The receiver can tell all else about a message that comes straight from its sender.
-        if trail.hops > 0 || note != Note::None || trail.origin != self.remote.node() {
-            Trail { origin: trail.origin, view, hops: trail.hops + 1, note }.put(&mut packet);
+    fn deliver(&self, actor: &Arc<dyn Inlet>, Parcel { packet, trail, lane }: Parcel) -> Dispatched {
+        let offered = match &*packet.payload.type_name {
+            POISON => {
+                actor.pid().poison();
+                Ok(Delivery::done(Ok(())))
+            }
+            ACTIVATE => Ok(Delivery::done(Ok(()))),
+            _ => actor.offer(packet),
+        };
+        // Its sender is about to flush this detour, and a member on it may be waiting to leave.
+        if lane.hops > 1 && offered.as_ref().is_ok_and(|delivery| delivery.outcome().is_none()) {
+            actor.overfill();
         }
-        self.remote.send(node, Packet { incarnation: ANY_INCARNATION, ..packet })
+        self.watch_for_hangs(actor);
+        offered.map_err(|packet| Box::new((Parcel { packet: *packet, trail, lane }, Awaited::End(actor.pid()))))
+    }
+
+    fn announce_notices(&self, state: &State) {
+        if state.table.has_notices() {
+            self.has_notices.notify_one();
+        }
     }
 
     fn refuse(&self, parcel: Parcel, reason: SendError) -> Delivery {
         Delivery::done(Err(self.remote.refuse(parcel.packet, reason)))
     }
-}
 
-fn deliver(actor: &dyn Inlet, Parcel { packet, trail }: Parcel) -> Result<Delivery, Box<(Parcel, Awaited)>> {
-    let offered = match &*packet.payload.type_name {
-        POISON => {
-            actor.pid().poison();
-            Ok(Delivery::done(Ok(())))
+    fn warn(&self, name: &str, problem: fmt::Arguments<'_>) {
+        if let Some(suppressed) = self.log.admit() {
+            tracing::warn!(node = %self.remote.node(), suppressed, "virtual actor {}: {problem}", shown(name));
         }
-        ACTIVATE => Ok(Delivery::done(Ok(()))),
-        _ => actor.offer(packet),
-    };
-    offered.map_err(|packet| Box::new((Parcel { packet: *packet, trail }, Awaited::End(actor.pid()))))
+    }
 }

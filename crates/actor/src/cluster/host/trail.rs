@@ -12,7 +12,7 @@ pub(super) struct Trail {
     pub(super) origin: Name,
     /// The newest view of those who have passed it on. A member with an older one waits, so it can't go in circles.
     pub(super) view: u64,
-    /// How often it was passed on.
+    /// How often it was passed on after its sender had sent it.
     pub(super) hops: u8,
     pub(super) note: Note,
 }
@@ -29,6 +29,11 @@ pub(super) enum Note {
 impl Trail {
     pub(super) fn new(origin: Name) -> Self {
         Self { origin, view: 0, hops: 0, note: Note::None }
+    }
+
+    /// Whether the message has not left this node yet.
+    pub(super) fn is_own(&self, node: &str) -> bool {
+        self.hops == 0 && self.origin == node
     }
 
     /// Takes the trail off a packet that came from another node.

@@ -50,6 +50,8 @@ pub(super) enum Event {
     Leave,
     /// The application wants to end the block of this id.
     Unblock(String),
+    /// The application wants a view with at least this epoch.
+    RaiseEpoch(u64),
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -106,6 +108,8 @@ pub(super) struct Machine {
     heartbeat_at: Instant,
     /// The highest epoch that a heartbeat has made us look for.
     epoch_heard: u64,
+    /// The lowest epoch that the application can work with.
+    epoch_wanted: u64,
     discovered: Option<Vec<Member>>,
     /// Since when the provider hasn't seen each of these foreign members.
     missing_since: BTreeMap<String, Instant>,
@@ -129,6 +133,7 @@ impl Machine {
             read_at: now,
             heartbeat_at: now,
             epoch_heard: 0,
+            epoch_wanted: 0,
             discovered: None,
             missing_since: BTreeMap::new(),
             block_ends: BTreeMap::new(),
@@ -173,6 +178,7 @@ impl Machine {
             Event::Discovered(discovered) => self.discovered = discovered,
             Event::Refresh => self.read_at = now,
             Event::BeginLeave => self.standing.me.is_leaving = true,
+            Event::RaiseEpoch(epoch) => self.epoch_wanted = self.epoch_wanted.max(epoch),
             Event::Leave => self.handle_leave(now),
             Event::Unblock(id) => self.block_ends.get_mut(&id).into_iter().for_each(|end| *end = now),
         }
@@ -323,7 +329,11 @@ impl Machine {
         for eviction in &mut next.evicted {
             eviction.is_blocked &= self.block_ends.get(&eviction.id).is_none_or(|end| now < *end);
         }
-        (next.members != view.members || next.evicted != view.evicted).then_some(next)
+        let is_too_low = self.phase == Phase::Joined && view.epoch < self.epoch_wanted;
+        if is_too_low {
+            next.epoch = self.epoch_wanted;
+        }
+        (is_too_low || next.members != view.members || next.evicted != view.evicted).then_some(next)
     }
 
     /// Lists the foreign members that the provider sees, and drops those that it has missed for a while.

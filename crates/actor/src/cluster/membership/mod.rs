@@ -50,7 +50,11 @@ use self::machine::Event;
 pub use self::provider::{Call, Outage, Provider, ProviderError, Stored, SummaryStore};
 pub use self::settings::Settings;
 pub use self::view::{Eviction, MEMBERS_MAX, Member, Reason, Standing, View};
+use crate::epoch::Epoch;
 use crate::remote::Remote;
+
+/// No clock or log gets this far, and it leaves room for all views to come.
+const EPOCH_MAX: u64 = 1 << 62;
 
 /// Why a node did not join, or a change did not take place.
 #[derive(Debug, thiserror::Error)]
@@ -69,6 +73,20 @@ pub enum MembershipError {
         /// What last went wrong.
         problem: String,
     },
+    /// The member has left, but not all that its virtual actors had accepted was handled or handed over.
+    #[error("{node} has left, but may have lost messages ({count} in all); the first: {first}")]
+    #[non_exhaustive]
+    Lost {
+        /// The member's address.
+        node: String,
+        /// How many losses there were. A broken connection counts as one.
+        count: usize,
+        /// The first of them, with its actor and its cause.
+        first: String,
+    },
+    /// The epoch can't be raised above this fence. Nothing has changed.
+    #[error("the fence {0} is too high: the limit is {EPOCH_MAX}")]
+    FenceTooHigh(Epoch),
 }
 
 /// This node's membership of a cluster. It is cheap to clone.
@@ -143,6 +161,27 @@ impl Membership {
     pub async fn unblock(&self, id: &str) -> Result<(), MembershipError> {
         let is_done = |standing: &Standing| standing.view.blocks().all(|block| block.id != id);
         self.change("end the block", Event::Unblock(id.to_owned()), self.until(is_done)).await
+    }
+
+    /// Makes sure that the view's epoch is above a fence, so that all activations from now on are too. Those that are
+    /// running keep their epochs.
+    ///
+    /// Each provider counts epochs in its own way. After a change of provider, or the loss of the view, a store can have
+    /// fences that are ahead of the cluster. Virtual actors and grids do this themselves when a
+    /// [journal](crate::persistence) refuses them. For a store of your own, call it and then stop the actor.
+    pub async fn raise_epoch(&self, fence: Epoch) -> Result<(), MembershipError> {
+        let epoch = self.view().epoch;
+        if epoch > fence.view {
+            return Ok(());
+        }
+        if fence.view > EPOCH_MAX {
+            return Err(MembershipError::FenceTooHigh(fence));
+        }
+        if let Some(suppressed) = self.remote.system().0.failure_log.admit() {
+            tracing::warn!(%fence, epoch, suppressed, "raising the epoch above a fence; two clusters must not share a journal");
+        }
+        let is_done = |standing: &Standing| standing.view.epoch > fence.view;
+        self.change("raise the epoch", Event::RaiseEpoch(fence.view + 1), self.until(is_done)).await
     }
 
     /// Marks this member as leaving, so that its actors move to others. It keeps its lease meanwhile. If it is evicted

@@ -12,6 +12,10 @@ pub const MEMBERS_MAX: usize = 256;
 /// How many evictions a view remembers. A member whose eviction is no longer listed gets [`Reason::Forgotten`].
 const EVICTIONS_MAX: usize = 64;
 
+/// In the ids of members that take backlogs and flushes. It is no field, since the first release drops fields that it
+/// does not know when it writes the view.
+const VERSION_MARK: &str = "v2";
+
 /// One member of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
@@ -27,13 +31,20 @@ pub struct Member {
     pub is_foreign: bool,
 }
 
+impl Member {
+    /// Whether it is of a release that keeps messages in order while their actors move.
+    pub(in crate::cluster) fn keeps_order(&self) -> bool {
+        self.id.contains(VERSION_MARK)
+    }
+}
+
 /// Who the members are. All members see the same series of views, though each may skip some.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct View {
     /// Grows by one with each change. The empty view before the first member has 0.
     pub number: u64,
     /// Grows with each change, also when the whole cluster restarts. Persistence uses it as a fence. With the consul
-    /// provider it is the index of the change in the servers' log.
+    /// provider it is at least the index of the change in the servers' log.
     pub epoch: u64,
     /// The members, sorted by id.
     pub members: Vec<Member>,
@@ -196,7 +207,7 @@ impl View {
 
 /// The id that a process, which has this random number, uses for its `count`th stay in the cluster.
 pub(super) fn member_id((incarnation, count): (u64, u64)) -> String {
-    format!("{incarnation:016x}-{count}")
+    format!("{incarnation:016x}{VERSION_MARK}-{count}")
 }
 
 /// What all ids of one process have in common.

@@ -122,6 +122,9 @@ impl ClusterBuilder {
     pub fn topics(self, settings: Topics) -> Self {
         let Topics { subscriber_timeout, passivate_after, .. } = settings;
         let kind = Kind::new(KIND, move |activation| TopicActor::new(activation, &settings));
+        // It may wait for its subscribers.
+        let kind =
+            kind.hang_timeout(subscriber_timeout.saturating_mul(2).saturating_add(super::kind::HANG_TIMEOUT_DEFAULT));
         self.kind(kind.passivate_after(passivate_after).props(outlast_journal)).service(move |cluster| {
             let member = cluster.clone();
             let take = move |_: &_, packet| member.0.subscribers.take(member.clone(), subscriber_timeout, packet);

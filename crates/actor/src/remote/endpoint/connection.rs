@@ -139,7 +139,7 @@ impl Connection {
                 }
                 Frame::Urgent(packet) => self.peer.receive_urgent(&self.remote, packet, &mut streak),
                 Frame::Answer(ask, answer) => self.remote.answered_by_peer(ask, answer),
-                Frame::Moved(ask, node) => self.remote.moved(ask, &node),
+                Frame::Moved(ask, node) => self.remote.moved(ask, &self.peer.node, &node),
                 Frame::Status { credit, signals, messages } => {
                     self.confirm(messages)?;
                     let outbox = &mut lock(&self.peer.shared).outbox;

@@ -9,8 +9,9 @@
 //! 4. Reports stay true: a member accepts a grant only from its current view, and each grant at most once.
 //! 5. An activation counts until its actor has ended, and ends when its member's lease does.
 //!
-//! `views` is about 3 and 5; this file is about the rest.
+//! `views` is about 3 and 5, and this file about the rest. `backlogs` has the messages that outlive an activation.
 
+mod backlogs;
 #[cfg(test)]
 mod tests;
 mod views;
@@ -20,18 +21,18 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+pub(super) use self::backlogs::Acceptance;
 use super::homes::{Home, Homes, identity_in, kind_in};
-use super::messages::{Entry, Notices, page_len};
+use super::messages::{Entry, Notices, Whereabouts, page_len};
 use super::trail::{Note, Trail};
 use crate::cluster::membership::Member;
 use crate::cluster::placement::{Placement, Placing};
-use crate::delivery::SendError;
 use crate::epoch::Epoch;
 use crate::failure::caught;
 use crate::remote::Name;
 
 /// How often a message is passed on before it is given up. One change of the view costs three hops at most.
-const HOPS_MAX: u8 = 24;
+pub(super) const HOPS_MAX: u8 = 24;
 /// How many actors a member remembers the way to. When that many are known, it starts anew.
 const CACHE_MAX: usize = 100_000;
 
@@ -47,6 +48,8 @@ pub(super) struct Table<A> {
     hosted: HashMap<Name, Hosted<A>>,
     /// How many of those each kind has. Counting them on demand would hold up all messages.
     hosted_by_kind: BTreeMap<String, usize>,
+    /// The backlogs here, each with the epoch that it is reported under.
+    backlogs: HashMap<Name, Epoch>,
     /// The activations elsewhere whose home this member is.
     placed: HashMap<Name, Placed>,
     /// The nodes at which actors with a placement were last found.
@@ -94,11 +97,13 @@ pub(super) enum Decision<A> {
     Forward(Name, Note),
     /// Ask again when this actor has ended.
     AwaitEnd(A),
+    /// Ask again when the backlog has gone ahead.
+    AwaitBacklog,
     /// Ask again when a newer view has come.
     AwaitView,
     /// Ask again when the view has settled, or the lease is back.
     AwaitChange,
-    Refuse(SendError),
+    NoRoute,
 }
 
 impl<A: Clone> Table<A> {
@@ -113,6 +118,7 @@ impl<A: Clone> Table<A> {
             placements,
             hosted,
             hosted_by_kind: BTreeMap::new(),
+            backlogs: HashMap::new(),
             placed,
             cache,
             serial: 0,
@@ -123,7 +129,7 @@ impl<A: Clone> Table<A> {
         }
     }
 
-    pub(super) fn homes(&self) -> &Homes {
+    pub(super) fn homes(&self) -> &Arc<Homes> {
         &self.homes
     }
 
@@ -142,7 +148,15 @@ impl<A: Clone> Table<A> {
         if let Note::Released(epoch) = trail.note {
             self.release(name, epoch);
         }
+        if self.backlogs.contains_key(name) {
+            return Decision::AwaitBacklog;
+        }
+        let is_own = trail.is_own(&self.me.node);
         match self.hosted.get(name) {
+            // It will have no successor, so it takes what was already on its way.
+            Some(hosted) if hosted.is_going && now < self.lease_until && self.homes.of(name).is_none() => {
+                return Decision::Deliver(hosted.actor.clone());
+            }
             Some(hosted) if hosted.is_going => return Decision::AwaitEnd(hosted.actor.clone()),
             Some(_) if now >= self.lease_until => return Decision::AwaitChange,
             Some(hosted) => {
@@ -151,11 +165,11 @@ impl<A: Clone> Table<A> {
                 }
                 return Decision::Deliver(hosted.actor.clone());
             }
-            None if trail.hops >= HOPS_MAX => return Decision::Refuse(SendError::NoRoute),
+            None if trail.hops >= HOPS_MAX => return Decision::NoRoute,
             None => {}
         }
         let homes = self.homes.clone();
-        let Some(home) = homes.of(name) else { return Decision::Refuse(SendError::NoRoute) };
+        let Some(home) = homes.of(name) else { return Decision::NoRoute };
         let mut note = Note::None;
         if let Note::Grant(epoch, host) = &trail.note
             && *host == self.me.id
@@ -169,7 +183,6 @@ impl<A: Clone> Table<A> {
         if home.member().id == self.me.id {
             return self.decide_as_home(name, home, trail, now);
         }
-        let is_own = trail.hops == 0 && trail.origin == self.me.node;
         let node = self.cache.get(name).filter(|_| is_own).unwrap_or(home.node());
         // The view may still list an earlier member at this address.
         if *node == self.me.node { Decision::AwaitChange } else { Decision::Forward(node.clone(), note) }
@@ -197,11 +210,10 @@ impl<A: Clone> Table<A> {
                 None => return Decision::AwaitChange,
             }
         }
-        if now >= self.lease_until || !(is_settled || self.settling.was_always_home(name, &self.me.id)) {
+        if !self.may_grant(name, now) {
             return Decision::AwaitChange;
         }
-        self.serial += 1;
-        let epoch = Epoch { view: self.homes.view.epoch, serial: self.serial };
+        let epoch = self.next_epoch();
         let Some(placement) = self.placements.get(kind_in(name)) else {
             return Decision::Activate(Grant { epoch, is_pinned: false });
         };
@@ -216,6 +228,27 @@ impl<A: Clone> Table<A> {
         }
     }
 
+    fn may_grant(&self, name: &Name, now: Instant) -> bool {
+        now < self.lease_until && (self.settling.is_over(now) || self.settling.was_always_home(name, &self.me.id))
+    }
+
+    fn next_epoch(&mut self) -> Epoch {
+        self.serial += 1;
+        Epoch { view: self.homes.view.epoch, serial: self.serial }
+    }
+
+    /// Where to look for an activation that is not here.
+    pub(super) fn whereabouts(&self, name: &Name, now: Instant) -> Whereabouts {
+        let host = self.placed.get(name).and_then(|placed| self.homes.view.member(&placed.host));
+        match (self.homes.of(name), host) {
+            (_, Some(host)) => Whereabouts::Host((&host.node).into()),
+            (Some(home), _) if home.member().id != self.me.id || !self.may_grant(name, now) => {
+                Whereabouts::Home(home.node().clone())
+            }
+            _ => Whereabouts::Nowhere,
+        }
+    }
+
     pub(super) fn insert(&mut self, name: Name, actor: A, grant: Grant) {
         match self.hosted_by_kind.get_mut(kind_in(&name)) {
             Some(count) => *count += 1,
@@ -226,22 +259,27 @@ impl<A: Clone> Table<A> {
 
     /// Forgets an activation whose actor has ended.
     pub(super) fn remove(&mut self, name: &Name) -> Option<A> {
-        let Hosted { actor, grant, .. } = self.hosted.remove(name)?;
-        if let Some(count) = self.hosted_by_kind.get_mut(kind_in(name)) {
-            *count -= 1;
-        }
-        self.give_back(name, grant);
+        let Hosted { actor, grant, .. } = self.take(name)?;
+        self.give_back(name, grant.epoch);
         Some(actor)
     }
 
+    fn take(&mut self, name: &Name) -> Option<Hosted<A>> {
+        let hosted = self.hosted.remove(name)?;
+        if let Some(count) = self.hosted_by_kind.get_mut(kind_in(name)) {
+            *count -= 1;
+        }
+        Some(hosted)
+    }
+
     /// Lets the home forget a grant.
-    pub(super) fn give_back(&mut self, name: &Name, grant: Grant) {
+    pub(super) fn give_back(&mut self, name: &Name, epoch: Epoch) {
         if let Some(home) = self.homes.of(name).filter(|home| *home.node() != self.me.node) {
-            self.released.entry(home.node().clone()).or_default().push(Entry::new(name.clone(), grant.epoch));
+            self.released.entry(home.node().clone()).or_default().push(Entry::new(name.clone(), epoch));
         }
     }
 
-    fn release(&mut self, name: &Name, epoch: Epoch) {
+    pub(super) fn release(&mut self, name: &Name, epoch: Epoch) {
         if self.placed.get(name).is_some_and(|placed| placed.epoch == epoch) {
             self.placed.remove(name);
         }

@@ -1,6 +1,6 @@
 //! What a member does when the view changes or its lease ends.
 //!
-//! A hand-over moves no state and waits for no actor. The old host poisons the activations that have a new home, and
+//! A hand-over moves no state and waits for no actor. The old host winds down the activations that have a new home, and
 //! reports them to it at once. Until each has ended, the new home sends its messages to the old host, which holds them
 //! and then sends them back. So the cost is one pass over the member's activations, and one slow actor delays no other.
 
@@ -106,9 +106,18 @@ impl<A: Clone> Table<A> {
                 moving.push((name.clone(), hosted.actor.clone()));
             }
         }
+        for name in self.backlogs.keys().filter(|name| !self.hosted.contains_key(*name)) {
+            if let Some(home) = self.homes.of(name) {
+                reports.entry(&home.member().id).or_default().push(name.clone());
+            }
+        }
         reports.values_mut().for_each(|names| names.sort_unstable());
         self.settling.reports = reports.into_iter().map(|(home, names)| (home.clone(), names)).collect();
         sorted(moving)
+    }
+
+    pub(in crate::cluster::host) fn is_leaving(&self) -> bool {
+        self.me.is_leaving
     }
 
     /// Whether the view makes this member the home of nothing.
@@ -144,7 +153,8 @@ impl<A: Clone> Table<A> {
         let rest =
             self.settling.reports.get(&request.asker).and_then(|it| it.get(request.offset..)).unwrap_or_default();
         let len = page_len(rest);
-        let entry = |name: &Name| Some(Entry::new(name.clone(), self.hosted.get(name)?.grant.epoch));
+        let epoch = |name| self.hosted.get(name).map(|it| it.grant.epoch).or(self.backlogs.get(name).copied());
+        let entry = |name| Some(Entry::new(Name::clone(name), epoch(name)?));
         Handover::Page(Page {
             activations: rest[..len].iter().filter_map(entry).collect(),
             next: (len < rest.len()).then_some(request.offset + len),

@@ -1,0 +1,157 @@
+//! A running virtual actor as its host sees it: packets go in, and those that it has not handled come back out.
+
+use std::any::type_name;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use super::vitals::{Load, Vitals};
+use crate::actor::keeper::{Keeper, Observer, Progress};
+use crate::cluster::Cluster;
+use crate::mailbox::inbox::Inbox;
+use crate::persistence::PersistenceError;
+use crate::remote::{Name, Packet, Protocol};
+use crate::{Actor, Address, Delivery, Envelope, Epoch, Failure, Pid, Props, SpawnError, lock};
+
+/// By how many messages a detour may overfill a mailbox. The queues of two connections hold about as many small ones.
+const OVERFILL_MAX: usize = 16_384;
+/// For how long the default strategy repeats a start. Slow failures never reach its limit, and askers would time out.
+const RESTARTS_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// A running virtual actor, with its type erased.
+pub(in crate::cluster) trait Inlet: Send + Sync {
+    fn pid(&self) -> Pid;
+    fn cluster(&self) -> &Cluster;
+    fn actor_type(&self) -> &'static str;
+    /// Gives the packet back if the actor is stopping.
+    fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>>;
+    /// Lets in the messages that wait for room.
+    fn overfill(&self);
+    /// Gives it the messages of its predecessor, whatever the size of its mailbox.
+    fn refill(&self, packets: Vec<Packet>);
+    fn load(&self) -> Load;
+    fn vitals(&self) -> MutexGuard<'_, Vitals>;
+    /// Whether it is on the host's list of busy actors.
+    fn is_listed(&self) -> &AtomicBool;
+    /// Call it when the actor has ended.
+    fn remains(&self, name: &Name) -> Remains;
+}
+
+/// What an activation has left unhandled.
+pub(in crate::cluster) struct Remains {
+    pub(super) packets: Vec<Packet>,
+    /// These are dead letters.
+    pub(super) unencodable: usize,
+    /// Whether it has left less than it was given.
+    pub(super) has_progressed: bool,
+}
+
+pub(in crate::cluster) fn spawn<A: Actor<Message: Protocol>>(
+    cluster: &Cluster,
+    name: &Name,
+    epoch: Epoch,
+    hang_timeout: Duration,
+    props: Props<A>,
+) -> Result<Arc<dyn Inlet>, SpawnError> {
+    let (vitals, has_strategy) = (Mutex::new(Vitals::new(hang_timeout)), props.has_strategy());
+    let record = Arc::new(Record { epoch, has_strategy, vitals, unhandled: Mutex::default() });
+    let address = cluster.system().spawn_named(name, props.fenced(epoch).kept_by(record.clone()))?;
+    let (given, is_listed) = Default::default();
+    Ok(Arc::new(Running::<A> { address, cluster: cluster.clone(), record, given, is_listed }))
+}
+
+struct Running<A: Actor> {
+    address: Address<A::Message>,
+    cluster: Cluster,
+    record: Arc<Record<A::Message>>,
+    /// How many messages it was given.
+    given: AtomicUsize,
+    is_listed: AtomicBool,
+}
+
+/// What the actor's own task writes.
+struct Record<M> {
+    epoch: Epoch,
+    has_strategy: bool,
+    vitals: Mutex<Vitals>,
+    unhandled: Mutex<Vec<Envelope<M>>>,
+}
+
+impl<M: Send> Observer for Record<M> {
+    fn note(&self, progress: Progress<'_>) {
+        lock(&self.vitals).note(progress, self.epoch);
+    }
+}
+
+impl<M: Send> Keeper<M> for Record<M> {
+    fn is_fatal(&self, failure: &Failure) -> bool {
+        if let Some(PersistenceError::Fenced { fence, .. }) = failure.downcast_ref() {
+            self.note(Progress::Fenced(*fence));
+        }
+        let vitals = lock(&self.vitals);
+        // A restart would have the same epoch.
+        vitals.fence.is_some() || (!self.has_strategy && vitals.starting_for >= RESTARTS_TIME_MAX)
+    }
+
+    fn keep(&self, messages: Vec<Envelope<M>>) {
+        lock(&self.unhandled).splice(..0, messages);
+    }
+}
+
+impl<A: Actor> Running<A> {
+    fn inbox(&self) -> &Inbox<A::Message> {
+        &self.address.cell().expect("it was spawned here").inbox
+    }
+}
+
+impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
+    fn pid(&self) -> Pid {
+        self.address.pid()
+    }
+
+    fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    fn actor_type(&self) -> &'static str {
+        type_name::<A>()
+    }
+
+    fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>> {
+        self.cluster.remote().offer_to(&self.address, packet).inspect(|_| _ = self.given.fetch_add(1, Relaxed))
+    }
+
+    fn overfill(&self) {
+        self.inbox().overfill(OVERFILL_MAX);
+    }
+
+    fn refill(&self, packets: Vec<Packet>) {
+        let messages: Vec<_> = packets.into_iter().filter_map(|it| self.cluster.remote().decode(it).ok()).collect();
+        self.given.fetch_add(messages.len(), Relaxed);
+        if let Err(messages) = self.inbox().refill(messages) {
+            self.record.keep(messages);
+        }
+    }
+
+    fn load(&self) -> Load {
+        let inbox = self.inbox();
+        Load { messages: inbox.counts().0, is_open: inbox.is_open(), is_idle: inbox.awaits_letters() }
+    }
+
+    fn vitals(&self) -> MutexGuard<'_, Vitals> {
+        lock(&self.record.vitals)
+    }
+
+    fn is_listed(&self) -> &AtomicBool {
+        &self.is_listed
+    }
+
+    fn remains(&self, name: &Name) -> Remains {
+        let messages = std::mem::take(&mut *lock(&self.record.unhandled));
+        let count = messages.len();
+        let packets: Vec<_> =
+            messages.into_iter().filter_map(|it| self.cluster.remote().repack(name, it).ok()).collect();
+        Remains { unencodable: count - packets.len(), packets, has_progressed: count < self.given.load(Relaxed) }
+    }
+}

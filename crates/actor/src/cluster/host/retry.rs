@@ -1,0 +1,73 @@
+//! What follows an activation that got nowhere: askers learn why, and other messages wait for the next try.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::Host;
+use super::backlog::Backlog;
+use super::homes::shown;
+use super::inlet::Inlet;
+use crate::{AskError, DeadLetter, Detail, Failure, Reason, SendError, lock};
+
+/// The first and the longest pause between two activations.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// A new message or a leave cuts a longer pause down to this, so that an ask does not time out in it.
+const PAUSE_STEP: Duration = Duration::from_millis(500);
+/// For how long an actor that fails is tried. That outlasts an outage of its database, and ends for a bad identity.
+const FAILING_TIME_MAX: Duration = Duration::from_secs(60 * 60);
+/// The same for one that stops without handling anything. When it does so again and again, it means to.
+const STOPPING_TIME_MAX: Duration = Duration::from_millis(100);
+
+impl Host {
+    pub(super) async fn try_again(self: Arc<Self>, mut backlog: Backlog, actor: Arc<dyn Inlet>, reason: Reason) {
+        let (mut failure, fence) = {
+            let vitals = actor.vitals();
+            (vitals.failure.clone(), vitals.fence)
+        };
+        if let Some(fence) = fence {
+            failure = actor.cluster().membership().raise_epoch(fence).await.err().map(Into::into);
+        } else if let Reason::Failed(last) = &reason {
+            failure = Some(last.clone());
+        }
+        if let Some(failure) = &failure {
+            self.fail_requests(&mut backlog, actor.actor_type(), failure);
+        }
+        let time_max = match (reason, failure) {
+            (Reason::Stopped, None) => STOPPING_TIME_MAX,
+            _ => FAILING_TIME_MAX.max(self.limits.hold_timeout),
+        };
+        if backlog.packets.is_empty() || backlog.paused >= time_max {
+            return self.give_up(backlog, SendError::Stopped);
+        }
+        self.pause(&mut backlog).await;
+        self.pass_on(backlog).await;
+    }
+
+    fn fail_requests(&self, Backlog { name, packets, .. }: &mut Backlog, actor_type: &str, failure: &Failure) {
+        let cause = Detail::new(format_args!("{} ({actor_type}) on {}: {failure}", shown(name), self.remote.node()));
+        let held = lock(&self.state).held.take_requests(name);
+        for request in packets.extract_if(.., |packet| packet.reply_to.is_some()).chain(held) {
+            let letter = DeadLetter::new(&request.target, request.payload.type_name.to_string(), SendError::Stopped);
+            self.remote.system().dead_letter(letter);
+            if let Some(asker) = request.reply_to {
+                self.remote.answer(asker, Err(AskError::Activation(cause)));
+            }
+        }
+    }
+
+    async fn pause(&self, Backlog { name, paused, .. }: &mut Backlog) {
+        let pause = (*paused).clamp(PAUSE_MIN, PAUSE_MAX);
+        let (end, step) = (*paused + pause, pause.min(PAUSE_STEP));
+        while *paused < end {
+            sleep(step).await;
+            *paused += step;
+            let state = lock(&self.state);
+            if state.after_backlog.contains_key(name) || state.table.is_leaving() || state.kinds.is_empty() {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Who has the *backlog* of an identity: the messages that its last activation has left unhandled.
+//!
+//! A backlog counts as an activation. It is reported to the home, and later messages wait where it is. It passes from the
+//! old host to the home, and from there to the new host. Each takes it under a higher epoch, and only in the giver's
+//! view. So if both report it, the home believes the taker.
+
+use tokio::time::Instant;
+
+use super::{Decision, Grant, Table};
+use crate::cluster::host::messages::{Offer, Verdict};
+use crate::cluster::host::trail::{Note, Trail};
+use crate::remote::Name;
+
+/// What follows when a backlog was taken.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::cluster::host) enum Acceptance {
+    /// This is the home, which now has to place the actor.
+    Place,
+    Activate(Grant),
+}
+
+impl<A: Clone> Table<A> {
+    pub(in crate::cluster::host) fn backlogs(&self) -> usize {
+        self.backlogs.len()
+    }
+
+    /// Puts its backlog in the place of an activation whose actor has ended.
+    pub(in crate::cluster::host) fn leave_backlog(&mut self, name: &Name) {
+        if let Some(hosted) = self.take(name) {
+            self.backlogs.insert(name.clone(), hosted.grant.epoch);
+        }
+    }
+
+    /// Forgets a backlog that is in a mailbox, on a different member, or given up.
+    pub(in crate::cluster::host) fn end_backlog(&mut self, name: &Name) {
+        if let Some(epoch) = self.backlogs.remove(name).filter(|_| !self.hosted.contains_key(name)) {
+            self.give_back(name, epoch);
+        }
+    }
+
+    /// Where a backlog goes next. To a placement, `caller` is the sender.
+    pub(in crate::cluster::host) fn decide_backlog(&mut self, name: &Name, caller: &Name, now: Instant) -> Decision<A> {
+        let homes = self.homes.clone();
+        match homes.of(name).zip(self.backlogs.get(name).copied()) {
+            Some((home, _)) if home.member().id == self.me.id => {
+                self.decide_as_home(name, home, &Trail::new(caller.clone()), now)
+            }
+            Some((home, epoch)) if *home.node() != self.me.node => {
+                Decision::Forward(home.node().clone(), Note::Released(epoch))
+            }
+            None if self.me.is_leaving => Decision::NoRoute,
+            // This member was evicted, and will be back.
+            _ => Decision::AwaitChange,
+        }
+    }
+
+    pub(in crate::cluster::host) fn accept_backlog(
+        &mut self,
+        offer: &Offer,
+        now: Instant,
+    ) -> Result<Acceptance, Verdict> {
+        let (name, epoch, homes) = (&offer.entry.0, offer.entry.epoch(), self.homes.clone());
+        let is_ready = offer.view == homes.view.epoch && now < self.lease_until && !self.backlogs.contains_key(name);
+        let home = homes.of(name).filter(|_| is_ready).ok_or(Verdict::NotNow)?.member();
+        if self.hosted.contains_key(name) {
+            return Err(Verdict::OneByOne);
+        }
+        if let Some(grantee) = &offer.grantee {
+            let accepted =
+                if *grantee == self.me.id { self.accept(epoch, home, now) } else { return Err(Verdict::NotNow) };
+            let Some(Decision::Activate(grant)) = accepted else { return Err(Verdict::StaleGrant) };
+            self.backlogs.insert(name.clone(), epoch);
+            return Ok(Acceptance::Activate(grant));
+        }
+        if home.id != self.me.id || !self.may_grant(name, now) {
+            return Err(Verdict::NotNow);
+        }
+        self.release(name, epoch);
+        if self.placed.contains_key(name) {
+            return Err(Verdict::OneByOne);
+        }
+        let own = self.next_epoch();
+        self.backlogs.insert(name.clone(), own);
+        Ok(Acceptance::Place)
+    }
+}

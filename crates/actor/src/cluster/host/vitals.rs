@@ -1,0 +1,97 @@
+//! What a host knows of how an activation is doing. It has no task or clock.
+//!
+//! A busy actor is pinged through its system lane, and answers between two messages. So finding a hang costs a message
+//! nothing. Time is counted in checks, so that a process that was frozen does not take all its actors for hung.
+
+use std::time::Duration;
+
+use crate::actor::keeper::Progress;
+use crate::epoch::Epoch;
+use crate::failure::Failure;
+
+#[derive(Default)]
+pub(in crate::cluster) struct Vitals {
+    pub(super) phase: Phase,
+    pub(super) hang_timeout: Duration,
+    is_pinged: bool,
+    /// For how long it has made no progress. `None` if it has since the last check.
+    silence: Option<Duration>,
+    /// For how long it has been trying to start.
+    pub(super) starting_for: Duration,
+    /// Why it could not start, unless it has since.
+    pub(super) failure: Option<Failure>,
+    /// The fence above its epoch that a journal has refused it with.
+    pub(super) fence: Option<Epoch>,
+    /// How many futures its end has cancelled.
+    pub(super) cancelled: usize,
+    /// That of the backlog which it has started with.
+    pub(super) paused: Duration,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Phase {
+    #[default]
+    Starting,
+    Running,
+    BackingOff,
+    Stopping,
+    Ended,
+}
+
+/// The state of a mailbox.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct Load {
+    pub(super) messages: usize,
+    pub(super) is_open: bool,
+    /// The actor waits for a message, or for a future to re-enter from.
+    pub(super) is_idle: bool,
+}
+
+pub(super) enum Finding {
+    /// It needs no check before its next message.
+    Idle,
+    Busy,
+    NeedsPing,
+    /// It has made no progress for the hang time-out.
+    Silent,
+}
+
+impl Vitals {
+    pub(super) fn new(hang_timeout: Duration) -> Self {
+        Self { hang_timeout, ..Self::default() }
+    }
+
+    pub(super) fn note(&mut self, progress: Progress<'_>, epoch: Epoch) {
+        self.silence = None;
+        match progress {
+            Progress::Starting => self.phase = Phase::Starting,
+            Progress::Started => {
+                (self.phase, self.failure, self.fence, self.starting_for) = (Phase::Running, None, None, Duration::ZERO)
+            }
+            Progress::Replayed => {}
+            Progress::Fenced(fence) => self.fence = Some(fence).filter(|fence| *fence > epoch),
+            Progress::FailedToStart(failure) => self.failure = Some(failure.clone()),
+            Progress::BackingOff => self.phase = Phase::BackingOff,
+            Progress::Pong => self.is_pinged = false,
+            Progress::Stopping(cancelled) => (self.phase, self.cancelled) = (Phase::Stopping, cancelled),
+        }
+    }
+
+    /// `pause` is the time since the last check.
+    pub(super) fn check(&mut self, load: Load, pause: Duration) -> Finding {
+        if self.phase == Phase::Ended || (load.is_idle && load.is_open) {
+            self.silence = None;
+            return Finding::Idle;
+        }
+        if self.phase == Phase::Starting {
+            self.starting_for += pause;
+        }
+        let silence = *self.silence.insert(self.silence.map_or(Duration::ZERO, |it| it + pause));
+        match self.phase {
+            Phase::BackingOff => Finding::Busy,
+            Phase::Running if !load.is_idle && !std::mem::replace(&mut self.is_pinged, true) => Finding::NeedsPing,
+            _ if silence >= self.hang_timeout => Finding::Silent,
+            _ => Finding::Busy,
+        }
+    }
+}
