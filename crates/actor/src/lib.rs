@@ -20,14 +20,16 @@
 //! | repeat a request until it is answered, and handle it once | [`at_least_once`] | |
 //! | spread work over several actors | [`router`] | |
 //! | see what goes on | [`System::metrics`], [`DeadLetter`], [`Props::traced`], [`middleware`] | |
-//! | keep state through restarts | `persistence` | `persistence`, `redb`, `consul` |
+//! | keep state through restarts | `persistence` | `persistence`, `redb`, `consul`, `postgres`, `mysql` |
+//! | know which values can be sent and stored | `encoding` | `persistence`, `remote` |
 //! | reach actors on other hosts | `remote` | `remote`, `tls`, `protoactor` |
 //! | have an actor live once in a cluster | `cluster` | `cluster`, `consul` |
 //! | look into a running node | `admin` | `admin` |
 //! | test actors | `testkit` | `testkit` |
 //!
-//! No feature is on by default, and `full` turns on all. The [`guide`] says [what each path promises](guide::delivery),
-//! and has a page for those who [know another actor system](guide::coming_from).
+//! No feature is on by default, and `full` turns on all but `postgres` and `mysql`. The [`guide`] says
+//! [what each path promises](guide::delivery), and has a page for those who
+//! [know another actor system](guide::coming_from).
 //!
 //! The crates whose types appear in this one's functions are re-exported, so you need not match their versions. The
 //! client for Quorate and Consul is `quorate_actor::Client`, and the rest of its crate is `quorate_actor::api`.
@@ -54,6 +56,8 @@ mod cell;
 pub mod cluster;
 mod delivery;
 mod detail;
+#[cfg(any(feature = "persistence", feature = "remote"))]
+pub mod encoding;
 mod envelope;
 mod epoch;
 mod events;

@@ -7,3 +7,4 @@ mod persistence;
 mod protoactor;
 mod remote;
 mod services;
+mod values;

@@ -63,6 +63,7 @@ pub(crate) use self::formats::{from_message_pack, protobuf_coder, serde_coder};
 mod formats {
     use std::sync::{Arc, Mutex};
 
+    use quorate_actor::encoding::{self, Encoder};
     use serde::Serialize;
     use serde::de::DeserializeOwned;
 
@@ -72,18 +73,16 @@ mod formats {
     use crate::slots::{AnySlots, Owner, Signal, Slots};
     use crate::value::Value;
 
-    /// How deep a value may be nested. Each level takes some stack to decode.
-    const DEPTH_MAX: usize = 128;
-
     struct Typed<T> {
         slots: Arc<Slots<T>>,
-        write: fn(&T, &mut Vec<u8>) -> Result<(), String>,
+        encoder: Encoder<T>,
+        write: fn(&Encoder<T>, &T, &mut Vec<u8>) -> Result<(), encoding::Error>,
         read: fn(&[u8]) -> Result<T, String>,
     }
 
     impl<T: Value> Coder for Typed<T> {
         fn write(&self, owner: &mut Owner, slot: u32, bytes: &mut Vec<u8>) -> Result<(), String> {
-            (self.write)(&self.slots.take(owner, slot), bytes)
+            (self.write)(&self.encoder, &self.slots.take(owner, slot), bytes).map_err(|error| error.to_string())
         }
 
         fn read(&self, owner: &mut Owner, bytes: &[u8]) -> Result<Signal, String> {
@@ -91,32 +90,30 @@ mod formats {
         }
     }
 
-    /// Fields are written with their names, so that builds can differ in them.
-    fn to_message_pack<T: Serialize>(value: &T, bytes: &mut Vec<u8>) -> Result<(), String> {
-        rmp_serde::encode::write_named(bytes, value).map_err(|error| error.to_string())
-    }
-
-    pub(crate) fn from_message_pack<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-        let mut reader = rmp_serde::Deserializer::from_read_ref(bytes);
-        reader.set_max_depth(DEPTH_MAX);
-        T::deserialize(&mut reader).map_err(|error| error.to_string())
+    pub(crate) fn from_message_pack<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+        encoding::decode(bytes).map_err(|error| error.to_string())
     }
 
     pub(crate) fn serde_coder<T: Value + Serialize + DeserializeOwned>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
-        Box::new(Typed::<T> { slots: Slots::of(slots), write: to_message_pack, read: from_message_pack })
+        Box::new(Typed::<T> {
+            slots: Slots::of(slots),
+            encoder: Encoder::new(),
+            write: Encoder::append,
+            read: from_message_pack,
+        })
     }
 
     pub(crate) fn protobuf_coder<T: Value + prost::Message + Default>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
-        let write = |value: &T, bytes: &mut Vec<u8>| value.encode(bytes).map_err(|error| error.to_string());
+        let write = |_: &Encoder<T>, value: &T, bytes: &mut Vec<u8>| encoding::append_protobuf(value, bytes);
         let read = |bytes: &[u8]| T::decode(bytes).map_err(|error| error.to_string());
-        Box::new(Typed { slots: Slots::of(slots), write, read })
+        Box::new(Typed { slots: Slots::of(slots), encoder: Encoder::new(), write, read })
     }
 
     impl StateCodec {
         pub(crate) fn of<S: Serialize + DeserializeOwned + Send + 'static>() -> Self {
             let write = |state: &AnyState| {
-                let (state, mut bytes) = (state.downcast_ref::<Mutex<S>>().ok_or("it has the wrong type")?, Vec::new());
-                to_message_pack(&*lock(state), &mut bytes).map(|()| bytes)
+                let state = state.downcast_ref::<Mutex<S>>().ok_or("it has the wrong type")?;
+                encoding::encode(&*lock(state)).map_err(|error| error.to_string())
             };
             Self { write, read: |bytes| Ok(Arc::new(Mutex::new(from_message_pack::<S>(bytes)?))) }
         }

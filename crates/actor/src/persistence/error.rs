@@ -60,6 +60,17 @@ pub enum PersistenceError {
     /// The store failed or did not answer. A write may or may not have been stored.
     #[error("the journal failed, and a write may or may not have been stored: {0}")]
     Storage(String),
+    /// [`apply`](super::EventSourced::apply) panicked. A new event is then not stored. For one that is stored already,
+    /// fix `apply` or [skip the event](super::Persistent::skip_event).
+    #[error("can't apply event number {number} of the stream {stream:?}: {problem}")]
+    Apply {
+        /// The name of the stream.
+        stream: String,
+        /// The number that the event has, or would have had.
+        number: u64,
+        /// What the panic said.
+        problem: String,
+    },
 }
 
 impl PersistenceError {

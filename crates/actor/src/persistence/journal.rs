@@ -89,9 +89,13 @@ pub struct Head {
 }
 
 impl Head {
+    pub(super) fn check_name(stream: &str) -> Result<(), PersistenceError> {
+        PersistenceError::check_size("bytes in the stream's name", stream.len(), STREAM_NAME_BYTES_MAX)
+    }
+
     /// The head after [`Journal::open`], or why that is refused.
     pub fn opened(self, stream: &str, epoch: Epoch) -> Result<Self, PersistenceError> {
-        PersistenceError::check_size("bytes in the stream's name", stream.len(), STREAM_NAME_BYTES_MAX)?;
+        Self::check_name(stream)?;
         if epoch < self.fence {
             return Err(PersistenceError::Fenced { epoch, fence: self.fence });
         }
@@ -120,7 +124,7 @@ impl Head {
 }
 
 impl Change {
-    fn check_size(&self) -> Result<(), PersistenceError> {
+    pub(super) fn check_size(&self) -> Result<(), PersistenceError> {
         match self {
             Self::Append(events) => {
                 PersistenceError::check_size("events in one write", events.len(), APPEND_EVENTS_MAX)?;

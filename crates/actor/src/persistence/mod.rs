@@ -90,6 +90,14 @@
 //! The default strategy restarts without a pause, and soon gives up. To outlast an outage of the journal, give the
 //! actor a [`backoff`](crate::Strategy::backoff) and [no limit](crate::Strategy::unlimited). Its messages wait
 //! meanwhile.
+//!
+//! # When `apply` panics
+//!
+//! An event is applied before it is stored. If that panics, [`persist`](Persistent::persist) stores nothing, rebuilds
+//! the state from the journal, and returns [an error](PersistenceError::Apply).
+//!
+//! A stored event can still panic, for example after you change `apply`. Then `open` fails, and names the stream and
+//! the event. Fix `apply`, or leave the event out with [`skip_event`](Persistent::skip_event).
 
 mod durable;
 mod error;

@@ -1,4 +1,7 @@
-//! Event sourcing: state that changes only by events, which are stored first.
+//! Event sourcing: state that changes only by events.
+//!
+//! An event is applied before it is stored, so the journal never gets one that a replay would panic on. The holder is
+//! closed in between, so nobody sees a state that the journal may not have.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,6 +14,7 @@ use super::journal::{Change, Head, Journal};
 use super::stored::{Stored, decode, encode};
 use super::writer::Writer;
 use crate::Epoch;
+use crate::failure::caught;
 
 /// State that is the sum of its events. The default is the state before the first one.
 pub trait EventSourced: Stored + Default {
@@ -19,6 +23,8 @@ pub trait EventSourced: Stored + Default {
 
     /// Changes the state. This runs again at each replay, so it must depend on nothing but the state and the event,
     /// and do nothing else. It can't refuse: check a command before you persist its event.
+    ///
+    /// If it panics on a new event, that event is not stored.
     fn apply(&mut self, event: &Self::Event);
 }
 
@@ -32,6 +38,8 @@ pub struct Persistent<S: EventSourced> {
     snapshot_after: Duration,
     snapshot_when: fn(&S::Event) -> bool,
     events_kept: u64,
+    /// Events that a replay leaves out, by stream and number.
+    skipped: Vec<(String, u64)>,
     /// The number and the time of the last attempt at a snapshot. One that fails is not tried again at each event.
     last_snapshot: (u64, Instant),
 }
@@ -46,6 +54,7 @@ impl<S: EventSourced> Persistent<S> {
             snapshot_after: Duration::MAX,
             snapshot_when: |_| false,
             events_kept: u64::MAX,
+            skipped: Vec::new(),
             last_snapshot: (0, Instant::now()),
         }
     }
@@ -74,22 +83,46 @@ impl<S: EventSourced> Persistent<S> {
         Self { events_kept: count, ..self }
     }
 
+    /// Leaves out one stored event when that stream is replayed. Use it for an event that [`open`](Self::open) can't
+    /// read or apply, if you can't fix the code instead. The error has the event's number.
+    ///
+    /// `open` then logs a warning and takes a snapshot. Once it has succeeded, the stream opens without this setting.
+    #[must_use]
+    pub fn skip_event(mut self, stream: impl Into<String>, number: u64) -> Self {
+        self.skipped.push((stream.into(), number));
+        self
+    }
+
     /// Fences off earlier activations, reads the stream's snapshot, and replays the events after it.
     ///
     /// Call it in [`started`](crate::Actor::started) with [`cx.epoch()`](crate::Context::epoch).
     pub async fn open(&mut self, stream: impl Into<String>, epoch: Epoch) -> Result<(), PersistenceError> {
         self.state = self.writer.open(stream.into(), epoch).await?;
         let Head { snapshot, last, .. } = self.writer.head();
-        let mut applied = snapshot;
+        let (mut applied, mut has_skipped) = (snapshot, false);
         while applied < last {
             for (number, bytes) in (applied + 1..=last).zip(self.writer.read(applied).await?) {
-                self.state.apply(&decode(number, &bytes)?);
+                let stream = self.writer.stream();
+                if self.skipped.iter().any(|skipped| (&*skipped.0, skipped.1) == (stream, number)) {
+                    tracing::warn!(stream, number, "skipping a stored event");
+                    has_skipped = true;
+                } else {
+                    self.apply(number, &decode(number, &bytes)?)?;
+                }
                 applied = number;
             }
         }
         self.last_snapshot = (snapshot, Instant::now());
         self.writer.confirm();
-        Ok(())
+        if has_skipped { Box::pin(self.snapshot()).await } else { Ok(()) }
+    }
+
+    fn apply(&mut self, number: u64, event: &S::Event) -> Result<(), PersistenceError> {
+        caught(|| self.state.apply(event)).map_err(|panic| PersistenceError::Apply {
+            stream: self.writer.stream().to_owned(),
+            number,
+            problem: panic.to_string(),
+        })
     }
 
     /// The state. Fails if the holder is not open, since the journal may then have a different one.
@@ -102,10 +135,10 @@ impl<S: EventSourced> Persistent<S> {
         self.writer.head()
     }
 
-    /// Stores an event, applies it, and returns the new state.
+    /// Applies an event, stores it, and returns the new state.
     ///
-    /// An error closes the holder, unless the event was too large or could not be encoded. If a snapshot is due and
-    /// fails, that is only logged: the event is safe.
+    /// If the event is too large, can't be encoded or makes `apply` panic, nothing is stored and the state stays as it
+    /// was. Any other error closes the holder. If a snapshot is due and fails, that is only logged: the event is safe.
     pub async fn persist(&mut self, event: S::Event) -> Result<&S, PersistenceError> {
         self.persist_all([event]).await
     }
@@ -115,8 +148,18 @@ impl<S: EventSourced> Persistent<S> {
     pub async fn persist_all(&mut self, events: impl IntoIterator<Item = S::Event>) -> Result<&S, PersistenceError> {
         let (bytes, events): (Vec<_>, Vec<_>) =
             events.into_iter().map(|event| encode(&event)).collect::<Result<_, _>>()?;
-        self.writer.change(Change::Append(bytes)).await?;
-        events.iter().for_each(|event| self.state.apply(event));
+        let change = Change::Append(bytes);
+        self.writer.begin(&change)?;
+        let mut outcome =
+            (self.head().last + 1..).zip(&events).try_for_each(|(number, event)| self.apply(number, event));
+        if outcome.is_ok() {
+            outcome = self.writer.write(change).await;
+        }
+        if matches!(outcome, Err(PersistenceError::Apply { .. } | PersistenceError::TooLarge { .. })) {
+            // The state need not be `Clone`, so only a replay can undo the events.
+            Box::pin(self.open(self.writer.stream().to_owned(), self.head().fence)).await?;
+        }
+        outcome?;
         self.writer.confirm();
         if self.is_snapshot_due(&events)
             && let Err(error) = self.snapshot().await

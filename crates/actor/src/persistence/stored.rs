@@ -6,38 +6,50 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::error::PersistenceError;
+use crate::encoding::{self, json};
 
 /// A value that a journal can keep.
 ///
-/// Each type with serde's traits is one, and is stored as JSON. Stored values outlive the program that wrote them, so
-/// give a new field `#[serde(default)]` and a renamed one `#[serde(alias = "..")]`. For another format, implement this
-/// trait in place of serde's.
+/// Each type with serde's traits is one. It is stored as JSON, or in the [extended form](encoding) if JSON would change
+/// it. Stored values outlive the program that wrote them, so give a new field `#[serde(default)]` and a renamed one
+/// `#[serde(alias = "..")]`. For another format, implement this trait in place of serde's.
 pub trait Stored: Sized {
     /// The bytes to store.
     fn to_bytes(&self) -> Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
 
     /// The value that these bytes stand for. They may come from an older version of the program.
     fn from_bytes(bytes: &[u8]) -> Result<Self, Box<dyn Error + Send + Sync>>;
+
+    /// Both in one step, because serde's types are read back anyway.
+    #[doc(hidden)]
+    fn to_bytes_and_back(&self) -> Result<(Vec<u8>, Self), Box<dyn Error + Send + Sync>> {
+        let bytes = self.to_bytes()?;
+        Self::from_bytes(&bytes).map(|copy| (bytes, copy))
+    }
 }
 
 impl<T: Serialize + DeserializeOwned> Stored for T {
     fn to_bytes(&self) -> Result<Vec<u8>, Box<dyn Error + Send + Sync>> {
-        Ok(serde_json::to_vec(self)?)
+        Ok(self.to_bytes_and_back()?.0)
     }
 
     fn from_bytes(bytes: &[u8]) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        Ok(serde_json::from_slice(bytes)?)
+        Ok(if json::is_extended(bytes) { encoding::decode(bytes)? } else { serde_json::from_slice(bytes)? })
+    }
+
+    fn to_bytes_and_back(&self) -> Result<(Vec<u8>, Self), Box<dyn Error + Send + Sync>> {
+        match json::encode(self)? {
+            json::Encoded::Json(text, copy) => Ok((text.into_bytes(), copy)),
+            json::Encoded::Extended(bytes) => Self::from_bytes(&bytes).map(|copy| (bytes, copy)),
+        }
     }
 }
 
 /// The bytes of a value, and the value as a replay will see it.
 ///
-/// Some values can be written but not read, such as NaN in JSON. One of those would block its stream for ever.
+/// A value that can be written but not read would block its stream for ever.
 pub(super) fn encode<T: Stored>(value: &T) -> Result<(Vec<u8>, T), PersistenceError> {
-    let failed = |error: Box<dyn Error + Send + Sync>| PersistenceError::Encode(error.to_string());
-    let bytes = value.to_bytes().map_err(failed)?;
-    let read_back = T::from_bytes(&bytes).map_err(failed)?;
-    Ok((bytes, read_back))
+    value.to_bytes_and_back().map_err(|error| PersistenceError::Encode(error.to_string()))
 }
 
 /// Reads what is stored at a number.

@@ -50,11 +50,23 @@ impl Writer {
     /// Writes a change of state. The caller makes it in memory too, and then calls [`Self::confirm`]. So the holder
     /// stays closed if it panics in between, or if this future is dropped.
     pub(super) async fn change(&mut self, change: Change) -> Result<(), PersistenceError> {
-        self.check()?;
-        self.is_current = false;
-        let written = self.journal.write(&self.stream, self.head.fence, self.head.last, change).await;
+        self.begin(&change)?;
+        let written = self.write(change).await;
         self.is_current = matches!(written, Err(PersistenceError::TooLarge { .. }));
-        self.head = written?;
+        written
+    }
+
+    /// Closes the holder for a change, unless every journal would refuse that for its size.
+    pub(super) fn begin(&mut self, change: &Change) -> Result<(), PersistenceError> {
+        self.check()?;
+        change.check_size()?;
+        self.is_current = false;
+        Ok(())
+    }
+
+    /// Writes the change that was [begun](Self::begin).
+    pub(super) async fn write(&mut self, change: Change) -> Result<(), PersistenceError> {
+        self.head = self.journal.write(&self.stream, self.head.fence, self.head.last, change).await?;
         Ok(())
     }
 

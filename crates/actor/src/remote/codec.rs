@@ -1,5 +1,6 @@
 //! Turns values into named bytes and back.
 
+use std::cell::Cell;
 use std::fmt;
 
 use bytes::Bytes;
@@ -7,7 +8,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::name::Name;
-use super::nesting;
+use crate::encoding::{self, Encoder, Nesting, json};
+
+/// Up to this size, a body is copied out of a reused buffer. That takes one allocation, and giving it away takes two.
+const SMALL_BODY_BYTES: usize = 4096;
 
 /// How the bytes of a payload are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +50,7 @@ pub enum CodecError {
     /// The bytes are not a value of the type.
     #[error("can't decode {0}: {1}")]
     Decode(Name, String),
-    /// The format has no way to write the value, such as JSON for a map whose keys are not strings.
+    /// The value would not arrive as it is. [`encoding`] lists the reasons.
     #[error("can't encode {0}: {1}")]
     Encode(Name, String),
     /// The variant is marked `#[protocol(local)]`.
@@ -57,6 +61,7 @@ pub enum CodecError {
 /// The wire name and the format of one payload type. `#[derive(Protocol)]` makes these for you.
 ///
 /// A serde codec writes one format and reads both, so a running system can change between JSON and MessagePack.
+/// A value arrives as it was sent, or is refused when it is sent: see [`encoding`].
 ///
 /// ```
 /// use quorate_actor::remote::Codec;
@@ -70,21 +75,22 @@ pub enum CodecError {
 pub struct Codec<T> {
     name: Name,
     format: Format,
-    write: fn(&T) -> Result<Vec<u8>, String>,
+    encoder: Encoder<T>,
+    write: fn(Encoder<T>, &T) -> Written,
     read: fn(Format, &[u8]) -> Result<T, String>,
 }
+
+type Written = Result<(Format, Bytes), String>;
 
 impl<T: Serialize + DeserializeOwned> Codec<T> {
     /// Writes MessagePack.
     pub fn message_pack(name: impl Into<Name>) -> Self {
-        let write = |value: &T| rmp_serde::to_vec_named(value).map_err(|error| error.to_string());
-        Self { name: name.into(), format: Format::MessagePack, write, read: read_by_serde }
+        Self::new(name.into(), Format::MessagePack, write_message_pack, read_by_serde)
     }
 
-    /// Writes JSON.
+    /// Writes JSON. A value that JSON would change, such as `Some(None)` or NaN, is written as MessagePack.
     pub fn json(name: impl Into<Name>) -> Self {
-        let write = |value: &T| serde_json::to_vec(value).map_err(|error| error.to_string());
-        Self { name: name.into(), format: Format::Json, write, read: read_by_serde }
+        Self::new(name.into(), Format::Json, write_json, read_by_serde)
     }
 }
 
@@ -103,11 +109,20 @@ impl<T: prost::Message + Default> Codec<T> {
             Format::Protobuf => T::decode(body).map_err(|error| error.to_string()),
             other => Err(format!("it is written as {other:?}, and this node reads it as Protobuf")),
         };
-        Self { name: name.into(), format: Format::Protobuf, write: |value| Ok(value.encode_to_vec()), read }
+        Self::new(name.into(), Format::Protobuf, write_protobuf, read)
     }
 }
 
 impl<T> Codec<T> {
+    fn new(
+        name: Name,
+        format: Format,
+        write: fn(Encoder<T>, &T) -> Written,
+        read: fn(Format, &[u8]) -> Result<T, String>,
+    ) -> Self {
+        Self { name, format, encoder: Encoder::with(Nesting::ContainersAndVariants), write, read }
+    }
+
     /// The wire name of the type.
     pub fn name(&self) -> &Name {
         &self.name
@@ -120,8 +135,9 @@ impl<T> Codec<T> {
 
     /// Writes a value.
     pub fn encode(&self, value: &T) -> Result<Payload, CodecError> {
-        let body = (self.write)(value).map_err(|why| CodecError::Encode(self.name.clone(), why))?;
-        Ok(Payload { type_name: self.name.clone(), format: self.format, body: body.into() })
+        let (format, body) =
+            (self.write)(self.encoder, value).map_err(|why| CodecError::Encode(self.name.clone(), why))?;
+        Ok(Payload { type_name: self.name.clone(), format, body })
     }
 
     /// Reads a value. The payload must have this codec's name.
@@ -133,11 +149,42 @@ impl<T> Codec<T> {
     }
 }
 
-fn read_by_serde<T: DeserializeOwned>(format: Format, body: &[u8]) -> Result<T, String> {
+fn write_message_pack<T: Serialize + DeserializeOwned>(encoder: Encoder<T>, value: &T) -> Written {
+    Ok((Format::MessagePack, body(&|bytes| encoder.append(value, bytes))?))
+}
+
+fn body(write: &dyn Fn(&mut Vec<u8>) -> Result<(), encoding::Error>) -> Result<Bytes, String> {
+    thread_local!(static BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) });
+    // A thread that is ending may have no buffer any more.
+    let mut buffer = BUFFER.try_with(Cell::take).unwrap_or_default();
+    buffer.clear();
+    write(&mut buffer).map_err(|error| error.to_string())?;
+    if buffer.len() > SMALL_BODY_BYTES {
+        return Ok(buffer.into());
+    }
+    let body = Bytes::copy_from_slice(&buffer);
+    let _ = BUFFER.try_with(|kept| kept.set(buffer));
+    Ok(body)
+}
+
+fn write_json<T: Serialize + DeserializeOwned>(encoder: Encoder<T>, value: &T) -> Written {
+    match json::encode(value).map_err(|error| error.to_string())? {
+        json::Encoded::Json(text, _) => Ok((Format::Json, text.into())),
+        // Plain MessagePack may do, and every release reads that.
+        json::Encoded::Extended(_) => write_message_pack(encoder, value),
+    }
+}
+
+fn write_protobuf<T: prost::Message + Default>(_: Encoder<T>, value: &T) -> Written {
+    let mut body = Vec::with_capacity(value.encoded_len());
+    encoding::append_protobuf(value, &mut body).map_err(|error| error.to_string())?;
+    Ok((Format::Protobuf, body.into()))
+}
+
+fn read_by_serde<T: Serialize + DeserializeOwned>(format: Format, body: &[u8]) -> Result<T, String> {
     match format {
         Format::MessagePack => {
-            nesting::check(body)?;
-            rmp_serde::from_slice(body).map_err(|error| error.to_string())
+            encoding::decode_with(Nesting::ContainersAndVariants, body).map_err(|error| error.to_string())
         }
         Format::Json => serde_json::from_slice(body).map_err(|error| error.to_string()),
         Format::Protobuf => Err("it is written as Protobuf, and this node reads it as JSON or MessagePack".into()),

@@ -110,7 +110,6 @@ mod codec;
 mod endpoint;
 mod flush;
 mod name;
-mod nesting;
 mod network;
 mod numbered;
 mod packet;

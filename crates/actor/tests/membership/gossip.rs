@@ -16,14 +16,14 @@ async fn values_spread_and_consensus_needs_all_members() {
     let [a, b, c] = [0, 1, 2].map(|index| Gossip::start(&members[index]).unwrap());
 
     let mut schemas = a.watch::<u32>("schema");
-    b.set("schema", &2).unwrap();
+    b.insert("schema", &2).unwrap();
     assert_eq!(*in_time(schemas.changed()).await, [(members[1].me().id, 2)].into());
     assert_eq!(a.get(&members[1].me().id, "schema"), Some(2));
     assert_eq!(a.get::<String>(&members[1].me().id, "schema"), None);
 
-    a.set("schema", &2).unwrap();
+    a.insert("schema", &2).unwrap();
     assert_eq!(a.agreed::<u32>("schema"), None);
-    c.set("schema", &1).unwrap();
+    c.insert("schema", &1).unwrap();
     while in_time(schemas.changed()).await.len() < 3 {}
     assert_eq!(a.agreed::<u32>("schema"), None);
 
@@ -33,6 +33,6 @@ async fn values_spread_and_consensus_needs_all_members() {
 
     drop(b);
     let b = Gossip::start(&members[1]).unwrap();
-    b.set("schema", &3).unwrap();
+    b.insert("schema", &3).unwrap();
     while in_time(schemas.changed()).await.get(&members[1].me().id) != Some(&3) {}
 }

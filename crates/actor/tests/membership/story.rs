@@ -23,7 +23,7 @@ pub(crate) async fn run<P: Provider>(addresses: &[String; 3], provider: impl Fn(
 
     // By the time that gossip has gone round, so have the first heartbeats.
     let gossips = [&a, &b, &c].map(|member| Gossip::start(member).unwrap());
-    gossips.iter().for_each(|gossip| gossip.set("epoch", &formed.epoch).unwrap());
+    gossips.iter().for_each(|gossip| gossip.insert("epoch", &formed.epoch).unwrap());
     for gossip in &gossips {
         assert_eq!(in_time(gossip.consensus::<u64>("epoch")).await, formed.epoch);
     }

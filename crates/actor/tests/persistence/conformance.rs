@@ -77,6 +77,10 @@ async fn a_lower_epoch_is_refused(journal: &dyn Journal) {
     assert_eq!(journal.open("fence", EARLIER).await, Err(fenced));
     assert_eq!(journal.open("fence", LATER).await, Ok(opened));
     assert_eq!(read_all(journal, "fence", 0).await, events([1]));
+
+    let highest = Epoch { view: u64::MAX, serial: u64::MAX };
+    journal.open("fence", highest).await.unwrap();
+    assert_eq!(journal.open("fence", LATER).await, Err(Fenced { epoch: LATER, fence: highest }));
 }
 
 async fn an_unexpected_number_is_refused(journal: &dyn Journal) {
@@ -120,11 +124,14 @@ async fn a_replaced_state_takes_a_number(journal: &dyn Journal) {
 
 async fn streams_are_apart_whatever_their_names(journal: &dyn Journal) {
     let names = ["a/events", "a/latest", "a/", "a//b", "a/b", "a~2Fb", "ab", "A", "..", "", "~", "ü ?#%\n", "a"];
-    for (number, name) in (1..).zip(names) {
+    // A database's collation or a short key would take these for the same.
+    let long = ["x", "y"].map(|end| "a".repeat(STREAM_NAME_BYTES_MAX - 1) + end);
+    let names = [&names[..], &["a ", "a\0", "á", "🦀", "🐙", "o'a\\", &long[0], &long[1]]].concat();
+    for (number, &name) in (1..).zip(&names) {
         journal.write(name, ZERO, 0, Change::Replace(name.into())).await.unwrap();
         journal.write(name, ZERO, 1, Change::Append(events([number]))).await.unwrap();
     }
-    for (number, name) in (1..).zip(names) {
+    for (number, &name) in (1..).zip(&names) {
         assert_eq!(journal.open(name, ZERO).await.unwrap().snapshot, Some(name.into()));
         assert_eq!(read_all(journal, name, 1).await, events([number]), "{name:?}");
     }

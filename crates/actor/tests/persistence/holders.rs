@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_actor::Epoch;
-use quorate_actor::persistence::PersistenceError::{Conflict, Decode, Encode, Fenced, NotOpen, Storage, TooLarge};
+use quorate_actor::persistence::PersistenceError::{Conflict, Decode, Fenced, NotOpen, Storage, TooLarge};
 use quorate_actor::persistence::{
     Change, Durable, EventSourced, Head, Journal, JournalFuture, MemoryJournal, Opened, Persistent,
 };
@@ -36,6 +36,7 @@ pub(crate) enum Fate {
     IsLost,
     LosesItsAnswer,
     Hangs,
+    IsTooLarge,
 }
 
 /// A journal whose next writes have the given fates.
@@ -64,6 +65,7 @@ impl Journal for Flaky {
                 Fate::Succeeds => write.await,
                 Fate::IsLost => Err(Storage("lost".into())),
                 Fate::LosesItsAnswer => write.await.and(Err(Storage("no answer".into()))),
+                Fate::IsTooLarge => Err(TooLarge { what: "bytes", size: 3, limit: 2 }),
                 Fate::Hangs => std::future::pending().await,
             }
         })
@@ -139,8 +141,8 @@ async fn after_a_write_in_doubt_there_is_no_state_until_it_is_read_again() {
 
 #[tokio::test]
 async fn what_can_not_be_stored_leaves_the_holder_open() {
-    let mut sum = open(Persistent::new(Flaky::new([])), ZERO).await;
-    assert!(matches!(sum.persist_all([1.0, f64::NAN]).await, Err(Encode(_))));
+    let mut sum = open(Persistent::new(Flaky::new([Fate::IsTooLarge])), ZERO).await;
+    assert!(matches!(sum.persist(1.0).await, Err(TooLarge { .. })));
     assert!(matches!(sum.persist_all([1.0; 51]).await, Err(TooLarge { .. })));
     assert_eq!(sum.persist(1.0).await, Ok(&Sum { total: 1.0, applied: 1 }));
 }

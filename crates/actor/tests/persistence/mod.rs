@@ -4,3 +4,4 @@ mod actors;
 mod conformance;
 pub(crate) mod holders;
 mod journals;
+mod panics;

@@ -28,7 +28,13 @@ fn a_recursive_enum_can_not_overflow_the_stack() {
 
 #[test]
 fn no_kind_of_value_hides_nesting_or_is_taken_for_it() {
-    let codec = Codec::<serde_json::Value>::message_pack("Any");
+    /// serde reads all of a value, of whatever kind, before it looks for a variant.
+    #[derive(Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Buffered {
+        Number(u8),
+    }
+    let codec = Codec::message_pack("Any");
     // Each value, with data that looks like the start of arrays.
     let heads: [(&[u8], usize); 14] = [
         (b"\xc0", 0),
@@ -49,7 +55,7 @@ fn no_kind_of_value_hides_nesting_or_is_taken_for_it() {
     for (head, data) in heads {
         let is_too_deep = |depth| {
             let body = [b"\x92", head, &vec![0x91; data + depth], b"\0"].concat().into();
-            let outcome = codec.decode(&Payload { body, ..codec.encode(&0.into()).unwrap() });
+            let outcome = codec.decode(&Payload { body, ..codec.encode(&Buffered::Number(0)).unwrap() });
             outcome.is_err_and(|error| error.to_string().contains("levels deep"))
         };
         assert_eq!((is_too_deep(127), is_too_deep(128)), (false, true), "{head:x?}");

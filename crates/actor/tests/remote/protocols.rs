@@ -104,6 +104,11 @@ fn a_message_that_can_not_be_decoded_harms_only_itself() {
     });
 }
 
+/// The sender's version, which passes its own check.
+#[derive(Serialize, Deserialize, Protocol)]
+#[protocol(name = "Bomb")]
+struct Harmless;
+
 #[derive(Serialize, Protocol)]
 struct Bomb;
 
@@ -123,7 +128,7 @@ fn a_panic_in_a_decoder_or_a_service_harms_only_its_message() {
         let _probe = Probe::<Bomb>::named(b.system(), "probe");
         let _serving = b.serve("service", |_, _| panic!("a bug in a service")).unwrap();
         for name in ["probe", "service"] {
-            a.address("b:1", name).tell(Bomb).await.unwrap();
+            a.address("b:1", name).tell(Harmless).await.unwrap();
         }
         ping(&echo_on(&a, "b:1")).await.unwrap();
         assert_eq!((count_dead_letters(&b), a.statistics().connections), (2, 1));

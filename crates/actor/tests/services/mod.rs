@@ -2,7 +2,7 @@
 
 mod admin;
 mod grains;
-mod members;
+pub(crate) mod members;
 mod producer;
 mod pubsub;
 mod reminders;

@@ -17,8 +17,7 @@ impl<T: Value> Contact<'_, T> {
     ///
     /// Fields are written with their names. So a build may add one, if it has a `#[serde(default)]`.
     ///
-    /// As in JSON, `Some(None)` and `Some(())` would arrive as `None`. A host refuses those types, but can't see them in
-    /// the fields of yours. Use an enum or a `bool`.
+    /// A value [arrives as it was sent](quorate_actor::encoding). One that would not becomes an error at its sender.
     #[must_use]
     pub fn crosses(self) -> Self
     where
@@ -62,9 +61,7 @@ impl<T: Value> Contact<'_, T> {
 impl<S: Serialize + DeserializeOwned + Send + 'static> State<'_, S> {
     /// Lets it move between [hosts](crate::hosts) and be part of snapshots. All states of a deployed system need this.
     ///
-    /// It must decode from what it encodes, and may be nested 128 levels deep at most. That is not checked when it is
-    /// stored: a subsystem whose state can't be decoded does not start again. What [`crosses`](Contact::crosses) says
-    /// about options holds here too.
+    /// It [comes back as it was](quorate_actor::encoding). If it would not, the move or the snapshot fails.
     ///
     /// **A link must not depend on the order of a `HashMap` or `HashSet`.** That is different after a death, when the
     /// link has to repeat its signals exactly; the subsystem would [stop](crate::deployment::OnDivergence). Sort them,

@@ -21,12 +21,6 @@ pub(crate) fn check_marks(layout: &Layout) -> Result<(), String> {
             problems.push(format!("{}: {user} shares this state, but may run on a different host", state.path));
         }
     }
-    let contacts = schema.contacts.iter().filter(|it| it.crosses).map(|it| (&it.path, &it.type_name));
-    for (path, type_name) in contacts.chain(schema.states.iter().map(|it| (&it.path, &it.type_name))) {
-        if ["Option<()>", "Option<Option<"].iter().any(|ambiguous| type_name.contains(ambiguous)) {
-            problems.push(format!("{path}: a `Some` in {type_name} could arrive as `None`; use an enum or a `bool`"));
-        }
-    }
     if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 

@@ -126,12 +126,10 @@ async fn a_system_that_lacks_marks_is_refused() {
 }
 
 #[tokio::test]
-async fn a_type_whose_some_would_become_none_is_refused() {
-    let system = around(|input| {
-        let latch = input.builder().state("latch", None).portable();
-        input.with_latest(latch, input.map(|_: u64| ())).map(|(number, _)| number)
-    });
-    assert!(refusal(host("a", &system)).await.contains("/inner/latch: a `Some` in Option<()> could arrive as `None`"));
+async fn nested_options_cross() {
+    let deployment = Deployment::new(around::<Option<Option<()>>, _>(|it| it)).await;
+    let values = [None, Some(None), Some(Some(()))];
+    assert_eq!(deployment.transduce::<_, Option<Option<()>>>(values).await, values);
 }
 
 #[tokio::test]
@@ -256,7 +254,7 @@ async fn values_cross_as_protobuf() {
 }
 
 #[tokio::test]
-async fn a_value_that_cannot_be_decoded_becomes_an_error() {
+async fn a_value_that_its_type_rejects_becomes_an_error() {
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
     #[serde(try_from = "u64")]
     struct Small(u64);
@@ -271,7 +269,10 @@ async fn a_value_that_cannot_be_decoded_becomes_an_error() {
     assert_eq!(outputs.on(deployment.system.port::<Small>("/out").unwrap()), [2, 4, 6].map(Small));
     assert_eq!(
         Vec::from_iter(outputs.errors().iter().map(ToString::to_string)),
-        ["/in: a signal can't be decoded: too large", "/inner/out: a signal can't be decoded: too large"]
+        [
+            "/in: a signal can't be encoded: it can't be read back: too large",
+            "/inner/out: a signal can't be encoded: it can't be read back: too large"
+        ]
     );
 }
 

@@ -20,3 +20,4 @@ mod recovery;
 mod regressions;
 mod stalls;
 mod store;
+mod values;

@@ -74,15 +74,27 @@ impl Flow {
     }
 }
 
-/// A sum that can't be decoded while it is 13, and whose decoding panics while it is 14.
+/// A sum that a new host can't decode while it is 13, and panics on while it is 14. The old host's own check passes.
 #[derive(Clone, Serialize, Deserialize)]
-#[serde(try_from = "u64")]
+#[serde(try_from = "u64", into = "u64")]
 struct Touchy(u64);
+
+thread_local!(static IS_BEING_CHECKED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
+
+impl From<Touchy> for u64 {
+    fn from(Touchy(sum): Touchy) -> Self {
+        IS_BEING_CHECKED.set(true);
+        sum
+    }
+}
 
 impl TryFrom<u64> for Touchy {
     type Error = &'static str;
 
     fn try_from(sum: u64) -> Result<Self, Self::Error> {
+        if IS_BEING_CHECKED.take() {
+            return Ok(Self(sum));
+        }
         assert!(sum != 14, "on purpose");
         if sum == 13 { Err("13 is unlucky") } else { Ok(Self(sum)) }
     }

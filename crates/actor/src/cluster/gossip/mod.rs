@@ -12,7 +12,7 @@
 //! # let remote = Remote::builder(&System::new()).listen("127.0.0.1:0").start().await?;
 //! # let membership = Membership::start(remote, Test::new(), Settings::default(), vec![]).await?;
 //! let gossip = Gossip::start(&membership)?;
-//! gossip.set("schema", &7)?;
+//! gossip.insert("schema", &7)?;
 //!
 //! // Wait until all members have the same schema.
 //! let schema: u32 = gossip.consensus("schema").await;
@@ -37,6 +37,7 @@ use tokio::time::sleep;
 use self::state::{Acknowledgement, Delta, State};
 pub use self::state::{ENTRY_BYTES_MAX, KEYS_MAX, SetError};
 use super::membership::{Membership, MembershipError, Standing, View};
+use crate::encoding::{self, json};
 use crate::remote::{Packet, Protocol, Remote, Serving};
 use crate::{Delivery, lock};
 
@@ -55,7 +56,7 @@ enum Message {
 
 /// This member's part in the gossip. It is cheap to clone, and ends when the last clone and [`Watch`] are dropped.
 ///
-/// Values are encoded as JSON. One that is not of the type that you ask for counts as absent.
+/// A value [arrives as it was set](encoding). One that is not of the type that you ask for counts as absent.
 #[derive(Clone)]
 pub struct Gossip(Arc<Running>);
 
@@ -110,8 +111,18 @@ impl Gossip {
     }
 
     /// Sets this member's value for a key. It keeps its values when it returns from an eviction.
+    pub fn insert<T: Serialize + DeserializeOwned>(&self, key: &str, value: &T) -> Result<(), SetError> {
+        self.store(key, json::to_text(value))
+    }
+
+    /// Like [`insert`](Self::insert), but it can't check that the value's type reads what it writes.
+    #[deprecated(note = "use `insert`, which refuses a value that would not arrive as it is")]
     pub fn set<T: Serialize + ?Sized>(&self, key: &str, value: &T) -> Result<(), SetError> {
-        let value = serde_json::to_string(value)?;
+        self.store(key, json::to_text_unread(value))
+    }
+
+    fn store(&self, key: &str, value: Result<String, encoding::Error>) -> Result<(), SetError> {
+        let value = value.map_err(|error| SetError::Encode(serde::ser::Error::custom(error)))?;
         self.0.shared.local().state.set(key, value)?;
         self.0.shared.changes.send_replace(());
         Ok(())
@@ -120,7 +131,7 @@ impl Gossip {
     /// The value that the member with this id has for a key, as far as this member knows.
     pub fn get<T: DeserializeOwned>(&self, member: &str, key: &str) -> Option<T> {
         let value = self.0.shared.local().state.get(member, key)?.to_owned();
-        serde_json::from_str(&value).ok()
+        json::from_text(&value)
     }
 
     /// All values for a key, by the ids of their members.
@@ -158,7 +169,7 @@ impl Gossip {
     fn column<T: DeserializeOwned>(&self, key: &str) -> impl Iterator<Item = (String, Option<T>)> {
         let owned = |(member, value): (&str, Option<&str>)| (member.to_owned(), value.map(str::to_owned));
         let column: Vec<_> = self.0.shared.local().state.column(key).map(owned).collect();
-        column.into_iter().map(|(member, value)| (member, value.and_then(|value| serde_json::from_str(&value).ok())))
+        column.into_iter().map(|(member, value)| (member, value.and_then(|value| json::from_text(&value))))
     }
 }
 

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// The most keys that one member may set.
 pub const KEYS_MAX: usize = 128;
 
-/// The most bytes of a key and its value, which is encoded as JSON.
+/// The most bytes of a key and its encoded value, which is usually JSON.
 pub const ENTRY_BYTES_MAX: usize = 4 * 1024;
 
 /// The most bytes of keys and values in one delta. The rest goes in the next round.
@@ -34,7 +34,7 @@ type Progress = BTreeMap<String, u64>;
 #[non_exhaustive]
 pub enum SetError {
     /// The value can't be encoded.
-    #[error("the value can't be encoded as JSON: {0}")]
+    #[error("the value can't be encoded: {0}")]
     Encode(#[from] serde_json::Error),
     /// The key and its value have this many bytes, more than [`ENTRY_BYTES_MAX`].
     #[error("the key and its value have {0} bytes; the limit is {ENTRY_BYTES_MAX}")]

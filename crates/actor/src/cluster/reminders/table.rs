@@ -7,6 +7,7 @@ use std::error::Error;
 
 use serde::{Deserialize, Serialize};
 
+use crate::encoding;
 use crate::persistence::{EventSourced, Stored};
 use crate::remote::Payload;
 
@@ -78,21 +79,21 @@ impl EventSourced for Table {
 
 impl Stored for Table {
     fn to_bytes(&self) -> Result<Vec<u8>, Box<dyn Error + Send + Sync>> {
-        Ok(rmp_serde::to_vec_named(&self.0)?)
+        Ok(encoding::encode(&self.0)?)
     }
 
     fn from_bytes(bytes: &[u8]) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        Ok(Self(rmp_serde::from_slice(bytes)?))
+        Ok(Self(encoding::decode(bytes)?))
     }
 }
 
 impl Stored for Event {
     fn to_bytes(&self) -> Result<Vec<u8>, Box<dyn Error + Send + Sync>> {
-        Ok(rmp_serde::to_vec_named(&self.0)?)
+        Ok(encoding::encode(&self.0)?)
     }
 
     fn from_bytes(bytes: &[u8]) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        Ok(Self(rmp_serde::from_slice(bytes)?))
+        Ok(Self(encoding::decode(bytes)?))
     }
 }
 
