@@ -41,6 +41,7 @@ pub mod schema;
 mod signals;
 mod slots;
 mod system;
+pub mod time;
 mod value;
 
 pub use build::{Builder, Contact, Fused, Partitioned, State, Stop, Switch};

@@ -2,7 +2,8 @@
 
 use std::mem;
 
-use super::{Contact, State};
+use super::{Builder, Contact, State};
+use crate::check::{Fault, Problem};
 use crate::value::Value;
 
 impl<'b, T: Value> Contact<'b, T> {
@@ -66,5 +67,14 @@ impl<'b, T: Value> Contact<'b, T> {
             (new != *state).then(|| (mem::replace(state, new.clone()), new))
         };
         self.filter_map_with(state, step).labelled("transitions")
+    }
+}
+
+impl Builder {
+    /// A setting of the verb whose state has this name. One that is not valid is a fault.
+    pub(crate) fn setting<T>(&self, name: &str, setting: Result<T, String>) -> Option<T> {
+        let draft = &mut *self.0.borrow_mut();
+        let path = draft.path_here(name);
+        setting.map_err(|problem| draft.faults.push(Fault { path, problem: Problem::BadSetting(problem) })).ok()
     }
 }

@@ -1,0 +1,156 @@
+//! Event time: watermarks, windows and timers. [The guide](crate::guide::streams) introduces them.
+//!
+//! | to | see |
+//! |---|---|
+//! | give events a time, and make watermarks | [`Contact::event_time`], [`Clock`], [`Progress`] |
+//! | join the streams of two sources | [`Contact::merge_timed`] |
+//! | aggregate by key and window | [`Contact::window`], [`Windows`] |
+//! | keep a state and timers for each key | [`Contact::timers`], [`Context`] |
+//! | spread the keys over cores or hosts | [`Contact::partition_timed`] |
+//! | put results into further windows | [`Contact::through_timed`] |
+//!
+//! Watermarks are signals, and the verbs are ordinary links with portable states. None reads the wall clock. So all
+//! runners give the same results, also after a move or a recovery.
+
+mod clock;
+mod frontier;
+mod open;
+mod timers;
+mod windows;
+
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+pub use self::clock::{Clock, Progress};
+pub use self::timers::{Context, Timers};
+pub use self::windows::{Window, Windowed, Windows};
+use crate::{Builder, Contact, KeyHash, State, Value};
+
+/// Milliseconds, usually since 1970.
+pub type Time = i64;
+
+/// The last watermark of a stream. It closes all windows and fires all timers.
+pub const END: Time = Time::MAX;
+
+/// The default bound on windows, keys and timers. They can all be due at once, and must then fit into one tick.
+const OPEN_MAX: usize = 1_000_000;
+
+/// What windows and timers can keep. Every type with these traits is one.
+pub trait Stored: Value + Serialize + DeserializeOwned {}
+
+impl<T: Value + Serialize + DeserializeOwned> Stored for T {}
+
+/// A signal of a stream with event time. Watermarks share a contact with the events, so neither overtakes the other.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Timed<T> {
+    /// An event, and when it happened.
+    Event(Time, T),
+    /// No more events are expected that happened before this time.
+    Watermark(Time),
+    /// Until its next event or watermark, this stream does not hold back those that it is merged with.
+    Idle,
+}
+
+impl<T> Timed<T> {
+    /// The event, if this is one.
+    pub fn event(&self) -> Option<&T> {
+        if let Self::Event(_, event) = self { Some(event) } else { None }
+    }
+
+    /// Changes or drops an event, and keeps its time. Other signals stay as they are.
+    pub fn filter_map<U>(self, pick: impl FnOnce(T) -> Option<U>) -> Option<Timed<U>> {
+        match self {
+            Self::Event(time, event) => Some(Timed::Event(time, pick(event)?)),
+            Self::Watermark(time) => Some(Timed::Watermark(time)),
+            Self::Idle => Some(Timed::Idle),
+        }
+    }
+}
+
+/// An event that has changed no window and no timer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rejected<T> {
+    /// The event.
+    pub event: T,
+    /// When it happened.
+    pub time: Time,
+    /// Why it was rejected.
+    pub reason: Reason,
+}
+
+/// Why an event was [rejected](Rejected).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
+pub enum Reason {
+    /// Results that it belongs to may have left already.
+    #[error("the event is late: the watermark is {watermark}")]
+    Late {
+        /// The watermark when it arrived.
+        watermark: Time,
+    },
+    /// It would exceed [`Windowed::open_max`] or [`Timers::open_max`].
+    #[error("too many windows, keys or timers are open")]
+    Full,
+    /// The bounds of one of its windows don't fit into a [`Time`].
+    #[error("the time of the event is out of range")]
+    OutOfRange,
+}
+
+impl<'b, T: Value> Contact<'b, Timed<T>> {
+    /// Passes the stream through an inner system, and makes a stream of its results. Each watermark follows the results
+    /// that it has caused, so they can go into further windows. For a [`Window`], `time` is [`Window::time`].
+    pub fn through_timed<U: Value>(
+        self,
+        inner: (Self, Contact<'b, U>),
+        time: impl Fn(&U) -> Time + Send + Sync + 'static,
+    ) -> Contact<'b, Timed<U>> {
+        // Both ways take three ticks, whatever the inner system does.
+        let results = self.through(inner).map(move |result| Timed::Event(time(&result), result));
+        results.merge(self.filter_map(|signal| signal.filter_map(|_| None)).delay_by(2))
+    }
+}
+
+impl<'b, T: Stored> Contact<'b, Timed<T>> {
+    /// [Partitions](Self::partition) windows or timers. Each event goes to the group of its key, and each watermark to
+    /// all groups. The groups can run on different hosts. Events with one key in `wire` must have one `key` here too.
+    ///
+    /// The results of one watermark come group by group, and each group has its own `open_max`.
+    pub fn partition_timed<U: Stored>(
+        self,
+        name: &str,
+        groups: usize,
+        key: impl Fn(&T) -> KeyHash + Send + Sync + 'static,
+        mut wire: impl FnMut(Self) -> (Contact<'b, U>, Contact<'b, Rejected<T>>),
+    ) -> (Contact<'b, U>, Contact<'b, Rejected<T>>) {
+        let groups = self.builder().partitioned(name, groups, |group| {
+            let (events, results, rejected) =
+                (group.input("events"), group.output("results"), group.output("rejected"));
+            #[cfg(feature = "hosts")]
+            let (events, results, rejected) = (events.crosses(), results.crosses(), rejected.crosses());
+            let wired = wire(events);
+            wired.0.to(results);
+            wired.1.to(rejected);
+            (events, results, rejected)
+        });
+        groups.route_or_broadcast(self, |group| group.0, move |signal| signal.event().map(&key));
+        (groups.merge(|group| group.1), groups.merge(|group| group.2))
+    }
+}
+
+/// A portable state. The names of its type and of its fields are stored in snapshots, and must not change.
+fn state<'b, S: Stored>(builder: &'b Builder, name: &str, initial: S) -> State<'b, S> {
+    let state = builder.state(name, initial);
+    #[cfg(feature = "hosts")]
+    let state = state.portable();
+    state
+}
+
+/// A setting in milliseconds.
+fn millis(setting: &str, duration: Duration, min: Time) -> Result<Time, String> {
+    let is_whole = duration.subsec_nanos().is_multiple_of(1_000_000);
+    let millis = Time::try_from(duration.as_millis()).ok().filter(|millis| is_whole && *millis >= min);
+    millis
+        .ok_or_else(|| format!("the {setting} is {duration:?}, but must be whole milliseconds from {min} to 2^63 - 1"))
+}

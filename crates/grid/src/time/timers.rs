@@ -1,0 +1,165 @@
+//! A state and timers for each key, for what windows can't express.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{END, OPEN_MAX, Reason, Rejected, Stored, Time, Timed, state};
+use crate::{Contact, Value};
+
+/// A stream with [timers](Contact::timers) that still needs its handlers.
+#[must_use = "timers need handlers"]
+pub struct Timers<'b, T, K> {
+    stream: Contact<'b, Timed<T>>,
+    name: String,
+    key: Box<dyn Fn(&T) -> K + Send + Sync>,
+    open_max: usize,
+}
+
+impl<'b, T: Value> Contact<'b, Timed<T>> {
+    /// Gives each key a state and timers in event time. `name` is that of the state which holds them all.
+    /// [The guide](crate::guide::streams#timers) has an example.
+    pub fn timers<K: Stored + Ord>(
+        self,
+        name: &str,
+        key: impl Fn(&T) -> K + Send + Sync + 'static,
+    ) -> Timers<'b, T, K> {
+        Timers { stream: self, name: name.to_owned(), key: Box::new(key), open_max: OPEN_MAX }
+    }
+}
+
+impl<'b, T: Value, K: Stored + Ord> Timers<'b, T, K> {
+    /// Bounds the keys that have a state, and the timers; the default is 1,000,000. With so many keys, events of new
+    /// keys are rejected. With so many timers, all events are.
+    ///
+    /// It also bounds how many more timers one signal fires than were set before it. Beyond that there is an
+    /// [`Error`](crate::Error), and the rest wait for the next signal.
+    pub fn open_max(self, open_max: usize) -> Self {
+        Self { open_max, ..self }
+    }
+
+    /// Calls `on_event` for each event as it arrives, and `on_timer` for each timer when the watermark reaches it.
+    /// Timers fire in the order of their times, and then of their keys. An event before the watermark is late.
+    ///
+    /// Returns what the handlers [emit](Context::emit), and the events that were not handled.
+    pub fn handle<S: Stored, U: Value>(
+        self,
+        on_event: impl Fn(&mut Context<'_, K, S, U>, T) + Send + Sync + 'static,
+        on_timer: impl Fn(&mut Context<'_, K, S, U>) + Send + Sync + 'static,
+    ) -> (Contact<'b, U>, Contact<'b, Rejected<T>>) {
+        let Self { stream, name, key, open_max } = self;
+        let empty = TimerState { watermark: Time::MIN, states: BTreeMap::new(), timers: BTreeSet::new() };
+        let outcomes = stream.flat_map_with(state(stream.builder(), &name, empty), move |all, signal| {
+            let (mut outputs, mut rejected) = (Vec::new(), None);
+            match signal {
+                Timed::Event(time, event) => match all.admit(key(&event), time, open_max) {
+                    Ok(key) => on_event(&mut Context { key, time, all, outputs: &mut outputs }, event),
+                    Err(reason) => rejected = Some(Rejected { event, time, reason }),
+                },
+                Timed::Watermark(time) => all.watermark = all.watermark.max(time),
+                Timed::Idle => {}
+            }
+            for _ in 0..all.timers.len().saturating_add(open_max) {
+                let Some((time, key)) = all.pop_due() else { break };
+                on_timer(&mut Context { key, time, all, outputs: &mut outputs });
+            }
+            let endless =
+                all.is_due().then(|| format!("the timers of {name} have set more than {open_max} that were due"));
+            outputs.into_iter().map(Ok).chain(rejected.map(Err)).map(Ok).chain(endless.map(Err))
+        });
+        outcomes.labelled("timers").try_map(|outcome| outcome).split()
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct TimerState<K: Ord, S> {
+    watermark: Time,
+    states: BTreeMap<K, S>,
+    timers: BTreeSet<(Time, K)>,
+}
+
+impl<K: Ord, S> TimerState<K, S> {
+    fn admit(&self, key: K, time: Time, open_max: usize) -> Result<K, Reason> {
+        if time < self.watermark || self.watermark == END {
+            return Err(Reason::Late { watermark: self.watermark });
+        }
+        let has_room = self.states.len() < open_max || self.states.contains_key(&key);
+        if has_room && self.timers.len() < open_max { Ok(key) } else { Err(Reason::Full) }
+    }
+
+    fn is_due(&self) -> bool {
+        self.timers.first().is_some_and(|(time, _)| *time <= self.watermark)
+    }
+
+    fn pop_due(&mut self) -> Option<(Time, K)> {
+        if self.is_due() { self.timers.pop_first() } else { None }
+    }
+}
+
+/// What a [handler](Timers::handle) can do for one key `K`, with its state `S` and the outputs `U`.
+pub struct Context<'a, K: Ord, S, U> {
+    key: K,
+    time: Time,
+    all: &'a mut TimerState<K, S>,
+    outputs: &'a mut Vec<U>,
+}
+
+impl<K: Ord + Clone, S, U> Context<'_, K, S, U> {
+    /// The key of the event or the timer.
+    pub fn key(&self) -> &K {
+        &self.key
+    }
+
+    /// The time of the event or the timer.
+    pub fn time(&self) -> Time {
+        self.time
+    }
+
+    /// The watermark. At [`END`], every timer is due, so a periodic one must not be set again.
+    pub fn watermark(&self) -> Time {
+        self.all.watermark
+    }
+
+    /// The key's state, if it has one.
+    pub fn state(&mut self) -> Option<&mut S> {
+        self.all.states.get_mut(&self.key)
+    }
+
+    /// Sets the key's state, and returns the one before. It stays until it is [taken](Self::take_state).
+    pub fn set_state(&mut self, state: S) -> Option<S> {
+        self.all.states.insert(self.key.clone(), state)
+    }
+
+    /// Removes the key's state. Its timers stay.
+    pub fn take_state(&mut self) -> Option<S> {
+        self.all.states.remove(&self.key)
+    }
+
+    /// Sets a timer, unless the key has one at this time. One that is due already fires after this handler.
+    pub fn set_timer(&mut self, time: Time) {
+        self.all.timers.insert((time, self.key.clone()));
+    }
+
+    /// Cancels the key's timer at this time, if it has one.
+    pub fn cancel_timer(&mut self, time: Time) {
+        self.all.timers.remove(&(time, self.key.clone()));
+    }
+
+    /// Makes a signal.
+    pub fn emit(&mut self, output: U) {
+        self.outputs.push(output);
+    }
+}
+
+impl<T, K> fmt::Debug for Timers<'_, T, K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Timers").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+impl<K: Ord + fmt::Debug, S, U> fmt::Debug for Context<'_, K, S, U> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Context").field("key", &self.key).field("time", &self.time).finish_non_exhaustive()
+    }
+}
