@@ -14,6 +14,8 @@
 //! | use all cores | [`ParallelRunner`] | |
 //! | divide states by key | [`Contact::partition`] | |
 //! | run inner systems as actors, with streams and async links | `actors`, `flow` | `actors` |
+//! | work with event time, windows and timers | [`guide::streams`], [`time`] | |
+//! | read and write files and Kafka | [`guide::streams`], `connect` | `files`, `kafka` |
 //! | spread a system over hosts | `hosts` | `hosts` |
 //! | run the hosts in a Quorate cluster | `hosts::Host::follow_kv` | `consul` |
 //! | check and plan a deployment without its code | `deployment` | `deployment` |
@@ -24,6 +26,8 @@ pub mod actors;
 mod build;
 mod check;
 mod codec;
+#[cfg(feature = "actors")]
+pub mod connect;
 #[cfg(feature = "deployment")]
 pub mod deployment;
 mod engine;

@@ -2,3 +2,6 @@
 
 #[doc = include_str!("coming_from.md")]
 pub mod coming_from {}
+
+#[doc = include_str!("streams.md")]
+pub mod streams {}

@@ -1,0 +1,85 @@
+//! Runs a pipeline with a feeder, so that a crash doubles and loses nothing.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::mem;
+use std::pin::pin;
+
+use serde::{Deserialize, Serialize};
+
+use super::pipeline::read_and_write;
+use super::writer::{DELIVERIES_MAX, Writer};
+use super::{Blocking, ConnectError, Pipeline, Source};
+use crate::Signals;
+use crate::hosts::{Deliveries, Feeder};
+
+/// The feeder's position, as JSON.
+#[derive(Serialize, Deserialize)]
+struct Position<P> {
+    pipeline: u64,
+    source: P,
+}
+
+impl<S: Source> Pipeline<S> {
+    /// Like [`run`](Self::run), but continues where the last run with this [feeder](crate::hosts::Host::feeder) ended,
+    /// even if that was killed. Each item is run once, and each output is written once. Needs the feature `hosts`.
+    ///
+    /// To stop it, drop the future.
+    ///
+    /// # Errors
+    /// The source, a sink, the system or the feeder has failed; or a sink belongs to a different feeder.
+    ///
+    /// # Panics
+    /// If a port is not one of this system.
+    pub async fn run_exactly_once(self, mut feeder: Feeder, deliveries: Deliveries) -> Result<(), ConnectError> {
+        let (mut reader, writer) = (self.reader, Blocking::new(self.writer));
+        let stored =
+            feeder.position().map(serde_json::from_slice::<Position<S::Position>>).transpose().map_err(unfit)?;
+        let pipeline = stored.as_ref().map_or_else(|| RandomState::new().hash_one(()), |stored| stored.pipeline);
+        let encode = move |source| serde_json::to_vec(&Position { pipeline, source }).map_err(unfit);
+
+        writer.call(move |writer| writer.open(Some(pipeline))).await?;
+        let read = async move {
+            // The start is stored too, because it can depend on the time, like the end of a topic.
+            let mut next = Some((Signals::new(), reader.open(stored.map(|stored| stored.source)).await?));
+            while let Some((signals, position)) = next {
+                let position = encode(position)?;
+                if !signals.is_empty() || feeder.position() != Some(&position[..]) {
+                    feeder.send(signals, position).await?;
+                }
+                next = reader.next().await?;
+            }
+            Ok(())
+        };
+        read_and_write(read, write(deliveries, writer)).await
+    }
+}
+
+/// What is delivered during one commit shares the next.
+async fn write(mut deliveries: Deliveries, writer: Blocking<Writer>) -> Result<(), ConnectError> {
+    let (mut waiting, mut is_open) = (Vec::new(), true);
+    loop {
+        if waiting.is_empty() {
+            waiting.extend(deliveries.recv().await?.map(|it| (it.number, it.signals)));
+        }
+        let Some(&(last, _)) = waiting.last() else { return Ok(()) };
+        let ready = mem::take(&mut waiting);
+        let mut commit = pin!(writer.call(move |writer| writer.write(&ready)));
+        loop {
+            tokio::select! {
+                biased;
+                outcome = &mut commit => break outcome?,
+                next = deliveries.recv(), if is_open && waiting.len() < DELIVERIES_MAX => match next {
+                    Ok(Some(next)) => waiting.push((next.number, next.signals)),
+                    Ok(None) => is_open = false,
+                    // The sinks must be free when the pipeline is run again.
+                    Err(failed) => return commit.await.and(Err(failed.into())),
+                },
+            }
+        }
+        deliveries.acknowledge(last).await?;
+    }
+}
+
+fn unfit(error: serde_json::Error) -> ConnectError {
+    ConnectError::Mismatch(format!("the feeder's position does not fit this source: {error}"))
+}

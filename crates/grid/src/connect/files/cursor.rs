@@ -1,0 +1,182 @@
+//! Reads the lines of one open file, and notices when it is no longer the file that it was.
+//!
+//! A file is known by checksums of its first bytes and of those before the offset. An inode is not enough: it stays when
+//! the file is truncated, is reused when it is deleted, and changes when it is copied.
+
+use std::fs::{File, Metadata};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::os::unix::fs::MetadataExt as _;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+/// The longest line with its ending, and the most that is read at once.
+const BYTES_MAX: u64 = 1 << 20;
+/// Keeps a batch of very short lines small, because each has its overhead.
+const LINES_MAX: usize = 16_384;
+/// How many bytes each checksum covers: several lines of a log, and so several timestamps.
+const SAMPLE_BYTES: u64 = 1_024;
+
+/// A line without its `\n` or `\r\n`. [`split`](crate::Contact::split) separates the good ones from the bad.
+pub type Line = Result<String, BadLine>;
+
+/// Bytes that are no line of text. Reading goes on after them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("line {number} {problem}")]
+pub struct BadLine {
+    /// Its number in its file, from 1.
+    pub number: u64,
+    /// What is wrong with it.
+    pub problem: LineProblem,
+    /// The line, or the next piece of one that is too long.
+    pub bytes: Bytes,
+}
+
+/// What is wrong with a [`BadLine`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "each message says it")]
+pub enum LineProblem {
+    #[error("is not UTF-8")]
+    NotUtf8,
+    #[error("is longer than 1 MiB")]
+    TooLong,
+}
+
+/// How far a [`FileSource`](super::FileSource) has read, and in which file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FilePosition {
+    pub(super) inode: u64,
+    pub(super) modified: Modified,
+    pub(super) offset: u64,
+    pub(super) lines: u64,
+    is_in_long_line: bool,
+    head: Sample,
+    tail: Sample,
+}
+
+/// Seconds and nanoseconds.
+pub(super) type Modified = (i64, i64);
+
+pub(super) fn modified(metadata: &Metadata) -> Modified {
+    (metadata.mtime(), metadata.mtime_nsec())
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Sample {
+    start: u64,
+    len: u64,
+    crc: u32,
+}
+
+impl Sample {
+    fn new(start: u64, bytes: &[u8]) -> Self {
+        Self { start, len: bytes.len() as u64, crc: crc32fast::hash(bytes) }
+    }
+
+    fn is_in(self, file: &File) -> io::Result<bool> {
+        Ok(Self::new(self.start, &read_at(file, self.start, self.len)?) == self)
+    }
+}
+
+/// Reads `len` bytes, or up to the end.
+pub(super) fn read_at(mut file: &File, start: u64, len: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    file.seek(SeekFrom::Start(start))?;
+    file.take(len).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// Whether a file can still grow. If so, its last line is read only once that has its ending.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Growth {
+    Growing,
+    Complete,
+}
+
+#[derive(Debug)]
+pub(super) struct Cursor {
+    pub(super) file: File,
+    pub(super) position: FilePosition,
+}
+
+impl Cursor {
+    pub(super) fn at_start(file: File) -> io::Result<Self> {
+        let (metadata, head) = (file.metadata()?, Sample::new(0, &read_at(&file, 0, SAMPLE_BYTES)?));
+        let position =
+            FilePosition { inode: metadata.ino(), modified: modified(&metadata), head, ..Default::default() };
+        Ok(Self { file, position })
+    }
+
+    /// Continues in this file, if it has the contents that the position was taken in.
+    pub(super) fn resume(file: File, position: &FilePosition) -> io::Result<Option<Self>> {
+        let cursor = Self { position: FilePosition { inode: file.metadata()?.ino(), ..position.clone() }, file };
+        Ok(cursor.is_intact()?.then_some(cursor))
+    }
+
+    /// The next lines. `None` if the file has been truncated or overwritten.
+    pub(super) fn read(&mut self, growth: Growth) -> io::Result<Option<Vec<Line>>> {
+        let (metadata, before) = (self.file.metadata()?, self.position.tail);
+        let bytes = read_at(&self.file, before.start, before.len + BYTES_MAX)?;
+        // After reading, so that a truncation in between can't go unnoticed.
+        let (true, Some(unread)) = (self.is_intact()?, bytes.get(before.len as usize..)) else { return Ok(None) };
+        let position = &mut self.position;
+        if before.start == 0 {
+            check_encoding(&bytes)?;
+            position.head = Sample::new(0, &bytes[..bytes.len().min(SAMPLE_BYTES as usize)]);
+        }
+        let lines = position.split(unread, growth);
+        let start = position.offset.saturating_sub(SAMPLE_BYTES);
+        let tail = &bytes[(start - before.start) as usize..(position.offset - before.start) as usize];
+        (position.tail, position.modified) = (Sample::new(start, tail), modified(&metadata));
+        Ok(Some(lines))
+    }
+
+    fn is_intact(&self) -> io::Result<bool> {
+        Ok(self.position.head.is_in(&self.file)? && self.position.tail.is_in(&self.file)?)
+    }
+}
+
+impl FilePosition {
+    pub(super) fn began_like(&self, file: &File) -> io::Result<bool> {
+        self.head.is_in(file)
+    }
+
+    /// Takes lines from the bytes at the offset, and moves past them.
+    fn split(&mut self, unread: &[u8], growth: Growth) -> Vec<Line> {
+        let is_final = growth == Growth::Complete && (unread.len() as u64) < BYTES_MAX;
+        let pieces = unread.split_inclusive(|byte| *byte == b'\n').take(LINES_MAX);
+        let take = |piece: &[u8]| {
+            let is_whole = piece.ends_with(b"\n") || is_final;
+            (is_whole || piece.len() as u64 == BYTES_MAX).then(|| {
+                self.is_in_long_line |= !is_whole;
+                let line = self.decode(piece);
+                self.offset += piece.len() as u64;
+                self.lines += u64::from(is_whole);
+                self.is_in_long_line = !is_whole;
+                line
+            })
+        };
+        pieces.map_while(take).collect()
+    }
+
+    fn decode(&self, piece: &[u8]) -> Line {
+        let bytes = piece.strip_suffix(b"\r\n").or_else(|| piece.strip_suffix(b"\n")).unwrap_or(piece);
+        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).filter(|_| self.offset == 0).unwrap_or(bytes);
+        let problem = match str::from_utf8(bytes) {
+            _ if self.is_in_long_line => LineProblem::TooLong,
+            Ok(text) => return Ok(text.to_owned()),
+            Err(_) => LineProblem::NotUtf8,
+        };
+        Err(BadLine { number: self.lines + 1, problem, bytes: Bytes::copy_from_slice(bytes) })
+    }
+}
+
+/// Refuses the files of which some pieces would pass for lines.
+fn check_encoding(head: &[u8]) -> io::Result<()> {
+    match head {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(io::Error::other("the file is UTF-16; convert it to UTF-8")),
+        [0x1f, 0x8b, ..] => Err(io::Error::other("the file is compressed; unpack it")),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,10 @@
+//! Reads and writes files of lines. Needs the feature `files`.
+
+mod cursor;
+mod rotation;
+mod sink;
+mod source;
+
+pub use self::cursor::{BadLine, FilePosition, Line, LineProblem};
+pub use self::sink::FileSink;
+pub use self::source::FileSource;

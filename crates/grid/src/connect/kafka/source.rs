@@ -1,0 +1,152 @@
+//! Reads a topic from a position, and notices when the records there are gone.
+
+use std::fmt;
+
+use rdkafka::Offset;
+use rdkafka::consumer::Consumer as _;
+use rdkafka::error::RDKafkaErrorCode as Code;
+use serde::{Deserialize, Serialize};
+
+use super::client::{Consumer, Outcome, TIMEOUT, retry};
+use super::partitions::{Partitions, offsets};
+use super::{Kafka, Message};
+use crate::connect::{Batch, ConnectError, Source};
+
+/// Reads the committed records of all partitions of a topic, each partition in order. There can be 4,000.
+///
+/// It joins no consumer group and commits no offsets: the feeder has its position. Once open, it waits for brokers that
+/// are down.
+pub struct KafkaSource {
+    kafka: Kafka,
+    topic: String,
+    start: Offset,
+    follows: bool,
+    skips_lost: bool,
+    partitions: Option<Partitions>,
+}
+
+/// How far a [`KafkaSource`] has read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KafkaPosition {
+    topic: String,
+    next: Vec<i64>,
+}
+
+impl KafkaSource {
+    /// Reads at least what the topic has when it is opened, and ends.
+    pub fn new(kafka: &Kafka, topic: &str) -> Self {
+        let (kafka, topic) = (kafka.clone(), topic.to_owned());
+        Self { kafka, topic, start: Offset::Beginning, follows: false, skips_lost: false, partitions: None }
+    }
+
+    /// Also reads the records and partitions that are added. It never ends.
+    pub fn follow(kafka: &Kafka, topic: &str) -> Self {
+        Self { follows: true, ..Self::new(kafka, topic) }
+    }
+
+    /// Leaves out the records from before the feeder's first start.
+    #[must_use]
+    pub fn start_at_end(self) -> Self {
+        Self { start: Offset::End, ..self }
+    }
+
+    /// If retention has deleted unread records, logs a warning and goes on with the oldest that remain. By default,
+    /// that is the error [`Lost`](ConnectError::Lost).
+    #[must_use]
+    pub fn skip_lost(self) -> Self {
+        Self { skips_lost: true, ..self }
+    }
+
+    fn connect(&self, position: Option<KafkaPosition>) -> Outcome<Partitions> {
+        let (consumer, count) = self.kafka.connect(&self.topic, &[])?;
+        let mut next = match position {
+            None => retry(|| offsets(&consumer, &self.topic, count, self.start, TIMEOUT))?,
+            Some(KafkaPosition { topic, next }) if topic == self.topic && next.len() <= count => next,
+            Some(KafkaPosition { topic, next }) => {
+                return Err(
+                    format!("the feeder has read {} partitions of {topic:?}; use a new feeder", next.len()).into()
+                );
+            }
+        };
+        next.resize(count, 0);
+        let ends = retry(|| offsets(&consumer, &self.topic, count, Offset::End, TIMEOUT))?;
+        if let Some(partition) = next.iter().zip(&ends).position(|(next, end)| next > end) {
+            let (next, end) = (next[partition], ends[partition]);
+            return Err(format!("partition {partition} was read to offset {next}, but ends at {end}: {REWOUND}").into());
+        }
+        self.pass_deleted(&consumer, &mut next)?;
+        Partitions::new(consumer, &self.topic, next, ends)
+    }
+
+    /// Moves offsets past deleted records, if that is allowed. Returns whether there were any.
+    fn pass_deleted(&self, consumer: &Consumer, next: &mut [i64]) -> Outcome<bool> {
+        let (starts, mut has_moved) =
+            (retry(|| offsets(consumer, &self.topic, next.len(), Offset::Beginning, TIMEOUT))?, false);
+        for (partition, (next, start)) in
+            next.iter_mut().zip(starts).enumerate().filter(|(_, (next, start))| **next < *start)
+        {
+            let problem = format!("offsets {next} to {} of partition {partition} were deleted unread", start - 1);
+            if !self.skips_lost {
+                return Err(ConnectError::Lost { name: self.topic.clone(), problem }.into());
+            }
+            tracing::warn!(topic = self.topic, problem, "records have been lost");
+            (*next, has_moved) = (start, true);
+        }
+        Ok(has_moved)
+    }
+
+    fn fetch(&self, partitions: &mut Partitions) -> Outcome<Batch<Message>> {
+        let mut items = Vec::new();
+        partitions.refresh()?;
+        if let Err(error) = partitions.poll(&mut items) {
+            let cause = partitions.consumer.context().explain(&error);
+            match error.rdkafka_error_code() {
+                Some(Code::AutoOffsetReset) if self.pass_deleted(&partitions.consumer, &mut partitions.next)? => {
+                    partitions.assign()?;
+                }
+                Some(Code::AutoOffsetReset) => return Err(format!("{REWOUND}: {cause}").into()),
+                Some(Code::NotImplemented) => {
+                    return Err(format!("{cause}; zstd needs the feature `kafka-zstd`").into());
+                }
+                _ => return Err(cause.into()),
+            }
+        }
+        Ok(Batch {
+            items,
+            caught_up: partitions.caught_up(),
+            is_last: !self.follows && partitions.has_read_first_ends(),
+        })
+    }
+
+    fn keep(&mut self, partitions: Partitions) -> KafkaPosition {
+        KafkaPosition { topic: self.topic.clone(), next: self.partitions.insert(partitions).next.clone() }
+    }
+
+    fn error(&self, error: Box<dyn std::error::Error>) -> ConnectError {
+        error.downcast().map_or_else(|error| ConnectError::new(&self.topic, error), |error| *error)
+    }
+}
+
+const REWOUND: &str = "the topic was truncated or created anew";
+
+impl Source for KafkaSource {
+    type Item = Message;
+    type Position = KafkaPosition;
+
+    fn open(&mut self, position: Option<KafkaPosition>) -> Result<KafkaPosition, ConnectError> {
+        let partitions = self.connect(position).map_err(|error| self.error(error))?;
+        Ok(self.keep(partitions))
+    }
+
+    fn read(&mut self) -> Result<(Batch<Message>, KafkaPosition), ConnectError> {
+        let mut partitions = self.partitions.take().ok_or_else(|| ConnectError::new(&self.topic, "it is not open"))?;
+        let batch = self.fetch(&mut partitions).map_err(|error| self.error(error))?;
+        Ok((batch, self.keep(partitions)))
+    }
+}
+
+impl fmt::Debug for KafkaSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("KafkaSource").field(&self.topic).finish()
+    }
+}

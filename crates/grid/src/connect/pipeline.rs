@@ -1,0 +1,104 @@
+//! Describes a pipeline, and runs it without a feeder.
+
+use std::time::Duration;
+use std::{fmt, iter};
+
+use super::reader::{Quiet, Reader};
+use super::writer::{DELIVERIES_MAX, Writer};
+use super::{Blocking, ConnectError, Sink, Source};
+use crate::flow::{Inlet, Outlet};
+use crate::schema::UNHANDLED;
+use crate::time::Progress;
+use crate::{Error, Port};
+
+/// Sends what one source reads to a running system, and writes the outputs to sinks.
+///
+/// Nothing is dropped: a signal on an output without a sink stops the pipeline with an error.
+#[must_use = "a pipeline does nothing until it is run"]
+pub struct Pipeline<S: Source> {
+    pub(super) reader: Reader<S>,
+    pub(super) writer: Writer,
+}
+
+impl<S: Source> Pipeline<S> {
+    /// Sends the items of `source` to `input`.
+    pub fn new(source: S, input: Port<S::Item>) -> Self {
+        Self { reader: Reader::new(source, input), writer: Writer::default() }
+    }
+
+    /// Reports the source's partitions and its end to the input of a [clock](crate::Contact::event_time).
+    pub fn progress(mut self, input: Port<Progress>) -> Self {
+        self.reader.progress = Some(input);
+        self
+    }
+
+    /// Declares a partition [idle](Progress::Idle) when it has had nothing to read for this long, typically a minute.
+    /// Otherwise one empty partition keeps all windows open. It needs [`progress`](Self::progress).
+    pub fn idle_after(mut self, quiet: Duration) -> Self {
+        self.reader.when_quiet = Some((quiet, Quiet::Idle));
+        self
+    }
+
+    /// Replaces [`idle_after`](Self::idle_after): the wall clock is sent as a quiet partition's
+    /// [heartbeat](Progress::Heartbeat), so windows close even when all partitions are quiet. Use it only if events
+    /// reach the source within the clock's lag.
+    pub fn heartbeat_after(mut self, quiet: Duration) -> Self {
+        self.reader.when_quiet = Some((quiet, Quiet::Heartbeat));
+        self
+    }
+
+    /// Writes an output to a sink. An output can have several.
+    pub fn sink<K: Sink>(mut self, output: Port<K::Item>, sink: K) -> Self {
+        self.writer.add(output, sink);
+        self
+    }
+
+    /// Writes the errors that no system has handled to a sink.
+    pub fn errors(self, sink: impl Sink<Item = Error>) -> Self {
+        self.sink(Port::new(UNHANDLED), sink)
+    }
+
+    /// Runs until the source has ended and all outputs are written. No position is kept, so each run reads the source
+    /// from its start. To survive a crash, use `run_exactly_once`.
+    ///
+    /// # Errors
+    /// The source, a sink or the system has failed.
+    ///
+    /// # Panics
+    /// If a port is not one of this system.
+    pub async fn run(self, inlet: Inlet, mut outlet: Outlet) -> Result<(), ConnectError> {
+        let (mut reader, writer) = (self.reader, Blocking::new(self.writer));
+        reader.open(None).await?;
+        writer.call(|writer| writer.open(None)).await?;
+        let read = async move {
+            while let Some((signals, _)) = reader.next().await? {
+                inlet.send_all(signals).await?;
+            }
+            Ok(())
+        };
+        let write = async {
+            let mut numbers = 1..;
+            while let Some(first) = outlet.recv().await? {
+                let ready = iter::once(first).chain(iter::from_fn(|| outlet.try_recv())).take(DELIVERIES_MAX);
+                let deliveries = Vec::from_iter(numbers.by_ref().zip(ready));
+                writer.call(move |writer| writer.write(&deliveries)).await?;
+            }
+            Ok(())
+        };
+        read_and_write(read, write).await
+    }
+}
+
+/// Runs both halves of a pipeline. When reading fails, the outputs of what was read are still written.
+pub(super) async fn read_and_write(
+    read: impl Future<Output = Result<(), ConnectError>>,
+    write: impl Future<Output = Result<(), ConnectError>>,
+) -> Result<(), ConnectError> {
+    tokio::try_join!(async { Ok(read.await) }, write)?.0
+}
+
+impl<S: Source> fmt::Debug for Pipeline<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Pipeline<{}>", std::any::type_name::<S>())
+    }
+}

@@ -1,0 +1,123 @@
+//! Turns a source's batches into signals, with the progress of its partitions.
+//!
+//! Only here does the wall clock affect event time. What it decides is a signal, so a replay decides the same.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use tokio::time::{Instant, sleep};
+
+use super::{Batch, Blocking, ConnectError, Source};
+use crate::time::{Progress, Time};
+use crate::{Port, Signals};
+
+/// The pause after an empty batch. It adds to the latency of a source that has little to read.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// What is reported of a partition that has had nothing to read for a while.
+#[derive(Clone, Copy)]
+pub(super) enum Quiet {
+    Idle,
+    Heartbeat,
+}
+
+pub(super) struct Reader<S: Source> {
+    source: Blocking<S>,
+    input: Port<S::Item>,
+    pub(super) progress: Option<Port<Progress>>,
+    pub(super) when_quiet: Option<(Duration, Quiet)>,
+    partitions: Vec<Activity>,
+    was_empty: bool,
+    has_ended: bool,
+}
+
+#[derive(Clone, Copy)]
+enum Activity {
+    New,
+    Busy,
+    QuietSince(Instant),
+    Idle,
+}
+
+impl<S: Source> Reader<S> {
+    pub(super) fn new(source: S, input: Port<S::Item>) -> Self {
+        let (source, partitions) = (Blocking::new(source), Vec::new());
+        Self { source, input, progress: None, when_quiet: None, partitions, was_empty: false, has_ended: false }
+    }
+
+    pub(super) async fn open(&self, position: Option<S::Position>) -> Result<S::Position, ConnectError> {
+        if self.when_quiet.is_some() && self.progress.is_none() {
+            return Err(ConnectError::Mismatch("`idle_after` and `heartbeat_after` need `progress`".into()));
+        }
+        self.source.call(|source| source.open(position)).await
+    }
+
+    /// The next signals, perhaps none, and the position after them. `None` is the end.
+    pub(super) async fn next(&mut self) -> Result<Option<(Signals, S::Position)>, ConnectError> {
+        if self.has_ended {
+            return Ok(None);
+        }
+        if self.was_empty {
+            sleep(PAUSE).await;
+        }
+        // Before reading: if the process is frozen after it, what has arrived meanwhile must not become late.
+        let now = (Instant::now(), UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as Time);
+        let (batch, position) = self.source.call(S::read).await?;
+        (self.was_empty, self.has_ended) = (batch.items.is_empty(), batch.is_last);
+        let signals = match self.progress {
+            Some(progress) => self.with_progress(batch, progress, now),
+            None => Signals::of(self.input, batch.items.into_iter().map(|(_, item)| item)),
+        };
+        Ok(Some((signals, position)))
+    }
+
+    fn with_progress(&mut self, batch: Batch<S::Item>, progress: Port<Progress>, now: (Instant, Time)) -> Signals {
+        // The clock must wait for new partitions, and for idle ones that have a backlog, before it sees any item.
+        let (mut signals, mut current) = (Signals::new(), None);
+        self.partitions.resize(batch.caught_up.len(), Activity::New);
+        let mut is_quiet = batch.caught_up;
+        for (partition, _) in &batch.items {
+            if let Some(is_quiet) = is_quiet.get_mut(usize::from(*partition)) {
+                *is_quiet = false;
+            }
+        }
+        let mut after = Vec::new();
+        for ((partition, activity), is_quiet) in (0..=u16::MAX).zip(&mut self.partitions).zip(is_quiet) {
+            match activity.observe(partition, is_quiet, self.when_quiet, now) {
+                Some(awaited @ Progress::Partition(_)) => signals.push(progress, awaited),
+                other => after.extend(other),
+            }
+        }
+        for (partition, item) in batch.items {
+            if current.replace(partition) != Some(partition) {
+                signals.push(progress, Progress::Partition(partition));
+            }
+            signals.push(self.input, item);
+        }
+        after.into_iter().chain(batch.is_last.then_some(Progress::End)).for_each(|it| signals.push(progress, it));
+        signals
+    }
+}
+
+impl Activity {
+    /// Takes note of one batch, and returns what the clock must know.
+    fn observe(
+        &mut self,
+        partition: u16,
+        is_quiet: bool,
+        when_quiet: Option<(Duration, Quiet)>,
+        (now, wall): (Instant, Time),
+    ) -> Option<Progress> {
+        let (next, report) = match (*self, is_quiet) {
+            (Self::New, _) | (Self::Idle, false) => (Self::Busy, Some(Progress::Partition(partition))),
+            (Self::Busy | Self::QuietSince(_), false) => (Self::Busy, None),
+            (Self::Busy, true) => (Self::QuietSince(now), None),
+            (Self::Idle, true) => (Self::Idle, None),
+            (Self::QuietSince(since), true) => match when_quiet.filter(|(period, _)| now - since >= *period)?.1 {
+                Quiet::Idle => (Self::Idle, Some(Progress::Idle(partition))),
+                Quiet::Heartbeat => (Self::QuietSince(now), Some(Progress::Heartbeat(partition, wall))),
+            },
+        };
+        *self = next;
+        report
+    }
+}

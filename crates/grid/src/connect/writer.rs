@@ -1,0 +1,82 @@
+//! Deals outputs out to sinks. Each skips the deliveries that it has committed before.
+
+use super::{Checkpoint, ConnectError, Sink};
+use crate::schema::UNHANDLED;
+use crate::{Port, Signals};
+
+/// How many deliveries share a commit, if so many are ready. A commit costs far more than a delivery.
+pub(super) const DELIVERIES_MAX: usize = 1_024;
+
+#[derive(Default)]
+pub(super) struct Writer {
+    routes: Vec<Route>,
+    /// `None` without a feeder.
+    pipeline: Option<u64>,
+}
+
+struct Route {
+    contact: u32,
+    sink: Box<dyn AnySink>,
+    /// The last delivery that the sink had when it was opened.
+    committed: u64,
+}
+
+/// A sink with its port, and without their type.
+trait AnySink: Send {
+    fn open(&mut self) -> Result<Option<Checkpoint>, ConnectError>;
+    fn commit(&mut self, deliveries: &[(u64, Signals)], checkpoint: Option<Checkpoint>) -> Result<(), ConnectError>;
+}
+
+impl<K: Sink> AnySink for (Port<K::Item>, K) {
+    fn open(&mut self) -> Result<Option<Checkpoint>, ConnectError> {
+        self.1.open()
+    }
+
+    fn commit(&mut self, deliveries: &[(u64, Signals)], checkpoint: Option<Checkpoint>) -> Result<(), ConnectError> {
+        let items = Vec::from_iter(deliveries.iter().flat_map(|(_, signals)| signals.on(self.0)).cloned());
+        if items.is_empty() { Ok(()) } else { self.1.commit(items, checkpoint) }
+    }
+}
+
+impl Writer {
+    pub(super) fn add<K: Sink>(&mut self, output: Port<K::Item>, sink: K) {
+        self.routes.push(Route { contact: output.contact, sink: Box::new((output, sink)), committed: 0 });
+    }
+
+    pub(super) fn open(&mut self, pipeline: Option<u64>) -> Result<(), ConnectError> {
+        self.pipeline = pipeline;
+        for (number, route) in (1..).zip(&mut self.routes) {
+            let Some(checkpoint) = route.sink.open()? else { continue };
+            if Some(checkpoint.pipeline) != pipeline {
+                return Err(ConnectError::Mismatch(format!(
+                    "sink {number} of the pipeline was written by a different feeder, or with a different journal; \
+                     use a new sink, or delete its checkpoint"
+                )));
+            }
+            route.committed = checkpoint.delivery;
+        }
+        Ok(())
+    }
+
+    /// Commits outputs, which are in the order of their numbers.
+    pub(super) fn write(&mut self, deliveries: &[(u64, Signals)]) -> Result<(), ConnectError> {
+        let checkpoint =
+            self.pipeline.zip(deliveries.last()).map(|(pipeline, last)| Checkpoint { pipeline, delivery: last.0 });
+        for route in &mut self.routes {
+            let known = deliveries.partition_point(|(number, _)| *number <= route.committed);
+            route.sink.commit(&deliveries[known..], checkpoint)?;
+        }
+        deliveries.iter().try_for_each(|(_, signals)| self.check_routed(signals))
+    }
+
+    fn check_routed(&self, signals: &Signals) -> Result<(), ConnectError> {
+        match signals.iter().find(|(contact, _)| self.routes.iter().all(|route| route.contact as usize != *contact)) {
+            None => Ok(()),
+            Some((UNHANDLED, _)) => Err(ConnectError::Unhandled(signals.errors()[0].clone())),
+            Some((_, value)) => {
+                let value = format!("{value:?}");
+                Err(ConnectError::Mismatch(format!("the pipeline has no sink for the output {value:.200}")))
+            }
+        }
+    }
+}
