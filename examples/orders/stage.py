@@ -87,10 +87,13 @@ class Stage:
         agent = self.address(AGENT)
         for name in HOSTS:
             self.machine.start(name, self.orders, "host", name, agent, f"127.0.0.1:{self.dns_port}")
-        self.machine.start("shop", self.orders, "shop", self.address("shop"), agent)
+        self.start_shop()
         wait("the hosts and the shop report", lambda: len(self.get(AGENT, "kv/quorate-grid/totals/hosts/?keys")) > len(HOSTS))
         apply = [self.quorate, "grid", "apply", f"-http-addr={agent}", "totals", HERE / "totals.hcl"]
         wait("the grid is in place", lambda: output(*apply))
+
+    def start_shop(self) -> None:
+        self.machine.start("shop", self.orders, "shop", self.address("shop"), self.address(AGENT))
 
     def leader(self) -> str:
         """Waits until a live Quorate server leads."""

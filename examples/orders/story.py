@@ -1,4 +1,4 @@
-"""Runs an order service, kills three of its parts while orders flow, and checks that every cent is accounted for."""
+"""Runs an order service, kills four of its parts while orders flow, and checks that every cent is accounted for."""
 
 import argparse
 import contextlib
@@ -42,6 +42,13 @@ def kill_a_host(stage: Stage, customers: Customers) -> None:
         orders_flow(customers)
 
 
+def kill_the_shop(stage: Stage, customers: Customers) -> None:
+    with chapter("Killing the shop, which feeds the grid, and starting a new one"):
+        stage.machine.kill("shop")
+        stage.start_shop()
+        orders_flow(customers)
+
+
 def kill_the_primary(stage: Stage, customers: Customers) -> None:
     old = stage.primary()
     stage.wait_for_standby()
@@ -80,6 +87,7 @@ def story(stage: Stage, stays: bool) -> None:
             orders_flow(customers)
         kill_the_leader(stage, customers)
         kill_a_host(stage, customers)
+        kill_the_shop(stage, customers)
         kill_the_primary(stage, customers)
     check_the_sums(stage, customers)
     if stays:

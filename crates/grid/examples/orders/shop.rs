@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use futures_util::{TryStreamExt as _, stream};
 use quorate_actor::cluster::Cluster;
-use quorate_grid::flow::{Inlet, Outlet};
+use quorate_grid::Signals;
+use quorate_grid::hosts::{Deliveries, Feeder};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -23,7 +24,7 @@ use tokio::time::timeout;
 use crate::Outcome;
 use crate::customer::CustomerClient;
 use crate::order::Order;
-use crate::totals::Grid;
+use crate::totals::{Grid, Report};
 
 /// How many connections are served at a time. Others wait.
 const CONNECTIONS_MAX: usize = 256;
@@ -45,13 +46,13 @@ enum Request {
 pub(crate) struct Shop {
     cluster: Cluster,
     grid: Grid,
-    inlet: Inlet,
-    outlet: Mutex<Outlet>,
+    feeder: Mutex<Feeder>,
+    deliveries: Mutex<Deliveries>,
 }
 
 impl Shop {
-    pub(crate) fn new(cluster: Cluster, grid: Grid, (inlet, outlet): (Inlet, Outlet)) -> Self {
-        Self { cluster, grid, inlet, outlet: Mutex::new(outlet) }
+    pub(crate) fn new(cluster: Cluster, grid: Grid, (feeder, deliveries): (Feeder, Deliveries)) -> Self {
+        Self { cluster, grid, feeder: Mutex::new(feeder), deliveries: Mutex::new(deliveries) }
     }
 
     pub(crate) async fn serve(&self, listener: TcpListener) -> Outcome {
@@ -75,16 +76,32 @@ impl Shop {
             Request::Place(order) => {
                 let placed = CustomerClient::new(&self.cluster, &order.customer).place(order.clone());
                 let host = placed.await.map_err(|error| error.to_string())?;
-                self.inlet.send(self.grid.orders, order).await?;
+                self.feed(|_| Signals::of(self.grid.orders, [order])).await?;
                 json!(host)
             }
             Request::Total(customer) => json!(CustomerClient::new(&self.cluster, &customer).total().await?),
-            Request::Report => {
-                let mut outlet = self.outlet.lock().await;
-                self.inlet.send(self.grid.queries, ()).await?;
-                let outputs = outlet.recv().await?.ok_or("the grid has ended")?;
-                json!(outputs.on(self.grid.reports).first().ok_or("the grid has sent no report")?)
-            }
+            Request::Report => json!(self.report().await?),
         })
+    }
+
+    /// Returns the number of the batch when the grid has stored it. The numbers go on after a restart.
+    async fn feed(&self, batch: impl FnOnce(u64) -> Signals) -> Outcome<u64> {
+        let mut feeder = self.feeder.lock().await;
+        let number = str::from_utf8(feeder.position().unwrap_or(b"0"))?.parse::<u64>()? + 1;
+        feeder.send(batch(number), number.to_string()).await?;
+        Ok(number)
+    }
+
+    async fn report(&self) -> Outcome<Report> {
+        let mut deliveries = self.deliveries.lock().await;
+        let query = self.feed(|number| Signals::of(self.grid.queries, [number])).await?;
+        // The reports that a dead shop had asked for come first.
+        while let Some(mut delivery) = deliveries.recv().await? {
+            deliveries.acknowledge(delivery.number).await?;
+            if let Some((_, report)) = delivery.signals.take(self.grid.reports).into_iter().find(|it| it.0 == query) {
+                return Ok(report);
+            }
+        }
+        Err("the grid has ended".into())
     }
 }

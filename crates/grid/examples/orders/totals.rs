@@ -19,9 +19,9 @@ pub(crate) type Report = BTreeMap<String, Total>;
 pub(crate) struct Grid {
     pub(crate) system: StaticSystem,
     pub(crate) orders: Port<Order>,
-    /// Each is answered by a report of all orders that were sent before it.
-    pub(crate) queries: Port<()>,
-    pub(crate) reports: Port<Report>,
+    /// Each is answered by a report of all orders that were sent before it, which has the query's number.
+    pub(crate) queries: Port<u64>,
+    pub(crate) reports: Port<(u64, Report)>,
 }
 
 pub(crate) fn grid() -> Result<Grid, Faults> {
@@ -31,7 +31,7 @@ pub(crate) fn grid() -> Result<Grid, Faults> {
 
     let sales = orders.through(system.inner("unique", unique)).through(system.inner("price", price));
     sales.update(sums, |sums, (customer, cents)| sums.entry(customer).or_default().add(cents));
-    queries.map_with(sums, |sums, ()| sums.clone()).to(reports);
+    queries.map_with(sums, |sums, query| (query, sums.clone())).to(reports);
 
     let (orders, queries, reports) = (orders.port(), queries.port(), reports.port());
     Ok(Grid { system: system.build()?, orders, queries, reports })
