@@ -11,11 +11,14 @@ import time
 from broker import PASSWORD, SECONDS_MAX, Broker
 from confluent_kafka.admin import NewPartitions
 from lib.checks import run_all, same
+from lib.tools import run
 from relay import Relay
 from server import exit_on_sigterm
 
 KILLS = int(os.environ.get("KILLS", "40" if os.environ.get("LONG") else "5"))
 MINUTE_MS = 60_000
+# Enough to keep all stages busy. Without a bound, a slow machine would never catch up.
+BACKLOG_MINUTES = 8
 
 
 def records_arrive_unchanged_with_each_compression(broker: Broker) -> None:
@@ -57,11 +60,17 @@ def kills_of_the_process_and_of_the_broker_double_and_lose_nothing(broker: Broke
         minutes += 1
         for second in range(minutes * 60, (minutes + 1) * 60):
             producer.produce(relay.source, str(second), partition=second % 3, timestamp=second * 1_000)
-        producer.poll(0.05)
+        producer.poll(0)
+
+    def has_closed(target: int) -> bool:
+        closed = len(relay.lines("minutes.csv"))
+        if minutes - closed < BACKLOG_MINUTES:
+            add_minute()
+        return closed >= target
 
     def feed_until_it_writes() -> None:
         target = minutes + random.randint(1, 4)
-        relay.wait_until(lambda: add_minute() or len(relay.lines("minutes.csv")) >= target, "minutes close")
+        relay.wait_until(lambda: has_closed(target), "minutes close")
 
     for kill in range(KILLS):
         with relay.running("--follow", "reconnect.backoff.max.ms=500"):
@@ -130,6 +139,26 @@ def deleted_records_stop_it_unless_they_may_be_skipped(broker: Broker) -> None:
     broker.admin.delete_topics([relay.source])[relay.source].result()
     broker.create(relay.source, 2)
     relay.fail("truncated or created anew", "--skip-lost")
+    broker.write(relay.source, *"abcdefghi", partition=0)
+    relay.fail("the last record that was read has changed", "--skip-lost")
+
+
+def a_journal_from_a_backup_does_not_make_sinks_skip_outputs(broker: Broker) -> None:
+    relay = Relay(broker, "backup")
+    relay.finish()
+    backup = (relay.directory / "relay.redb").read_bytes()
+    broker.write(relay.source, "first")
+    relay.finish()
+    (relay.directory / "relay.redb").write_bytes(backup)
+    broker.write(relay.source, "second")
+    relay.fail("sink 1 of the pipeline is ahead of the journal")
+
+
+def a_header_name_need_not_be_utf8(broker: Broker) -> None:
+    relay = Relay(broker, "latin1")
+    run("kcat", "-P", "-b", broker.address, "-t", relay.source, "-H", os.fsdecode(b"caf\xe9=yes"), broker.certificate)
+    relay.finish("--no-journal")
+    same([record.headers()[0] for record in broker.read(relay.target, 1)], [("caf\ufffd", b"yes")])
 
 
 def new_partitions_are_read_and_quiet_ones_let_windows_close(broker: Broker) -> None:
@@ -187,6 +216,8 @@ STORIES = [
     a_transaction_that_was_not_acknowledged_is_not_repeated,
     a_log_is_rotated_while_its_reader_is_dead,
     deleted_records_stop_it_unless_they_may_be_skipped,
+    a_journal_from_a_backup_does_not_make_sinks_skip_outputs,
+    a_header_name_need_not_be_utf8,
     new_partitions_are_read_and_quiet_ones_let_windows_close,
     a_record_that_the_broker_refuses_is_kept,
     a_sink_that_was_replaced_is_fenced,

@@ -59,13 +59,10 @@ async fn shop(address: &str, quorate: Client) -> Outcome {
     // A member without kinds calls actors, but runs none.
     let cluster = Cluster::builder(&for_actors, Consul::with_client(quorate.clone(), CLUSTER)).start().await?;
     let host = Host::builder("shop", &grid.system).start_in_quorate(&for_grid, &quorate).await?;
-    let serve = async {
-        let shop = Shop::new(cluster, grid, host.feeder("shop").await?);
-        shop.serve(TcpListener::bind(address).await?).await
-    };
+    let (shop, listener) = (Shop::new(cluster, grid, &host), TcpListener::bind(address).await?);
     tokio::select! {
         never = host.follow_kv(&quorate) => match never {},
-        outcome = serve => outcome,
+        outcome = shop.serve(listener) => outcome,
     }
 }
 

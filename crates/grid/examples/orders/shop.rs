@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures_util::{TryStreamExt as _, stream};
 use quorate_actor::cluster::Cluster;
 use quorate_grid::Signals;
-use quorate_grid::hosts::{Deliveries, Feeder};
+use quorate_grid::hosts::{Deliveries, Feeder, Host};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -43,16 +43,16 @@ enum Request {
     Report,
 }
 
-pub(crate) struct Shop {
+pub(crate) struct Shop<'a> {
     cluster: Cluster,
     grid: Grid,
-    feeder: Mutex<Feeder>,
-    deliveries: Mutex<Deliveries>,
+    host: &'a Host,
+    feeder: Mutex<Option<(Feeder, Deliveries)>>,
 }
 
-impl Shop {
-    pub(crate) fn new(cluster: Cluster, grid: Grid, (feeder, deliveries): (Feeder, Deliveries)) -> Self {
-        Self { cluster, grid, feeder: Mutex::new(feeder), deliveries: Mutex::new(deliveries) }
+impl<'a> Shop<'a> {
+    pub(crate) fn new(cluster: Cluster, grid: Grid, host: &'a Host) -> Self {
+        Self { cluster, grid, host, feeder: Mutex::default() }
     }
 
     pub(crate) async fn serve(&self, listener: TcpListener) -> Outcome {
@@ -76,25 +76,31 @@ impl Shop {
             Request::Place(order) => {
                 let placed = CustomerClient::new(&self.cluster, &order.customer).place(order.clone());
                 let host = placed.await.map_err(|error| error.to_string())?;
-                self.feed(|_| Signals::of(self.grid.orders, [order])).await?;
+                self.with_feeder(async |feeder, _| feed(feeder, |_| Signals::of(self.grid.orders, [order])).await)
+                    .await?;
                 json!(host)
             }
             Request::Total(customer) => json!(CustomerClient::new(&self.cluster, &customer).total().await?),
-            Request::Report => json!(self.report().await?),
+            Request::Report => {
+                json!(self.with_feeder(async |feeder, deliveries| self.report(feeder, deliveries).await).await?)
+            }
         })
     }
 
-    /// Returns the number of the batch when the grid has stored it. The numbers go on after a restart.
-    async fn feed(&self, batch: impl FnOnce(u64) -> Signals) -> Outcome<u64> {
-        let mut feeder = self.feeder.lock().await;
-        let number = str::from_utf8(feeder.position().unwrap_or(b"0"))?.parse::<u64>()? + 1;
-        feeder.send(batch(number), number.to_string()).await?;
-        Ok(number)
+    /// A feeder that has failed is dropped, and the next request opens it again.
+    async fn with_feeder<T>(&self, work: impl AsyncFnOnce(&mut Feeder, &mut Deliveries) -> Outcome<T>) -> Outcome<T> {
+        let mut open = self.feeder.lock().await;
+        let (mut feeder, mut deliveries) = match open.take() {
+            Some(ends) => ends,
+            None => self.host.feeder("shop").await?,
+        };
+        let result = work(&mut feeder, &mut deliveries).await?;
+        *open = Some((feeder, deliveries));
+        Ok(result)
     }
 
-    async fn report(&self) -> Outcome<Report> {
-        let mut deliveries = self.deliveries.lock().await;
-        let query = self.feed(|number| Signals::of(self.grid.queries, [number])).await?;
+    async fn report(&self, feeder: &mut Feeder, deliveries: &mut Deliveries) -> Outcome<Report> {
+        let query = feed(feeder, |number| Signals::of(self.grid.queries, [number])).await?;
         // The reports that a dead shop had asked for come first.
         while let Some(mut delivery) = deliveries.recv().await? {
             deliveries.acknowledge(delivery.number).await?;
@@ -104,4 +110,11 @@ impl Shop {
         }
         Err("the grid has ended".into())
     }
+}
+
+/// Returns the number of the batch when the grid has stored it. The numbers go on after a restart.
+async fn feed(feeder: &mut Feeder, batch: impl FnOnce(u64) -> Signals) -> Outcome<u64> {
+    let number = str::from_utf8(feeder.position().unwrap_or(b"0"))?.parse::<u64>()? + 1;
+    feeder.send(batch(number), number.to_string()).await?;
+    Ok(number)
 }

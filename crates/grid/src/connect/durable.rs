@@ -1,18 +1,20 @@
 //! Runs a pipeline with a feeder, so that a crash doubles and loses nothing.
 
+use std::fmt::Display;
 use std::hash::{BuildHasher as _, RandomState};
 use std::mem;
 use std::pin::pin;
 
+use quorate_actor::persistence::Stored as _;
 use serde::{Deserialize, Serialize};
 
 use super::pipeline::read_and_write;
 use super::writer::{DELIVERIES_MAX, Writer};
-use super::{Blocking, ConnectError, Pipeline, Source};
+use super::{Blocking, Checkpoint, ConnectError, Pipeline, Source};
 use crate::Signals;
 use crate::hosts::{Deliveries, Feeder};
 
-/// The feeder's position, as JSON.
+/// The feeder's position.
 #[derive(Serialize, Deserialize)]
 struct Position<P> {
     pipeline: u64,
@@ -26,18 +28,18 @@ impl<S: Source> Pipeline<S> {
     /// To stop it, drop the future.
     ///
     /// # Errors
-    /// The source, a sink, the system or the feeder has failed; or a sink belongs to a different feeder.
+    /// The source, a sink, the system or the feeder has failed; or a sink belongs to a different feeder, or is ahead of it.
     ///
     /// # Panics
     /// If a port is not one of this system.
     pub async fn run_exactly_once(self, mut feeder: Feeder, deliveries: Deliveries) -> Result<(), ConnectError> {
         let (mut reader, writer) = (self.reader, Blocking::new(self.writer));
-        let stored =
-            feeder.position().map(serde_json::from_slice::<Position<S::Position>>).transpose().map_err(unfit)?;
+        let stored = feeder.position().map(Position::<S::Position>::from_bytes).transpose().map_err(unfit)?;
         let pipeline = stored.as_ref().map_or_else(|| RandomState::new().hash_one(()), |stored| stored.pipeline);
-        let encode = move |source| serde_json::to_vec(&Position { pipeline, source }).map_err(unfit);
+        let encode = move |source: S::Position| Position { pipeline, source }.to_bytes().map_err(unfit);
 
-        writer.call(move |writer| writer.open(Some(pipeline))).await?;
+        let newest = Checkpoint { pipeline, delivery: deliveries.last_at_opening };
+        writer.call(move |writer| writer.open(Some(newest))).await?;
         let read = async move {
             // The start is stored too, because it can depend on the time, like the end of a topic.
             let mut next = Some((Signals::new(), reader.open(stored.map(|stored| stored.source)).await?));
@@ -80,6 +82,6 @@ async fn write(mut deliveries: Deliveries, writer: Blocking<Writer>) -> Result<(
     }
 }
 
-fn unfit(error: serde_json::Error) -> ConnectError {
+fn unfit(error: impl Display) -> ConnectError {
     ConnectError::Mismatch(format!("the feeder's position does not fit this source: {error}"))
 }

@@ -37,7 +37,7 @@ use crate::{Value, lock};
 pub trait Source: Send + 'static {
     /// What it reads.
     type Item: Value;
-    /// How far it has read. It is stored as JSON, and must stay below 60 KiB.
+    /// How far it has read. Its JSON must stay below 60 KiB.
     type Position: Serialize + DeserializeOwned + Send + 'static;
 
     /// Starts reading, or continues at a position. It is called once, and returns where it starts.

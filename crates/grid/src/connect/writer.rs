@@ -43,16 +43,16 @@ impl Writer {
         self.routes.push(Route { contact: output.contact, sink: Box::new((output, sink)), committed: 0 });
     }
 
-    pub(super) fn open(&mut self, pipeline: Option<u64>) -> Result<(), ConnectError> {
-        self.pipeline = pipeline;
+    /// `newest` is the checkpoint of a sink that has all that the feeder has ever delivered.
+    pub(super) fn open(&mut self, newest: Option<Checkpoint>) -> Result<(), ConnectError> {
+        self.pipeline = newest.map(|newest| newest.pipeline);
         for (number, route) in (1..).zip(&mut self.routes) {
             let Some(checkpoint) = route.sink.open()? else { continue };
-            if Some(checkpoint.pipeline) != pipeline {
-                return Err(ConnectError::Mismatch(format!(
-                    "sink {number} of the pipeline was written by a different feeder, or with a different journal; \
-                     use a new sink, or delete its checkpoint"
-                )));
-            }
+            check_fit(checkpoint, newest).map_err(|problem| {
+                ConnectError::Mismatch(format!(
+                    "sink {number} of the pipeline {problem}; use a new sink, or delete its checkpoint"
+                ))
+            })?;
             route.committed = checkpoint.delivery;
         }
         Ok(())
@@ -78,5 +78,14 @@ impl Writer {
                 Err(ConnectError::Mismatch(format!("the pipeline has no sink for the output {value:.200}")))
             }
         }
+    }
+}
+
+/// A sink whose checkpoint does not fit would skip outputs that it has never seen.
+fn check_fit(found: Checkpoint, newest: Option<Checkpoint>) -> Result<(), &'static str> {
+    match newest.filter(|newest| newest.pipeline == found.pipeline) {
+        None => Err("was written by a different feeder, or with a different journal"),
+        Some(newest) if newest.delivery < found.delivery => Err("is ahead of the journal, which may be from a backup"),
+        Some(_) => Ok(()),
     }
 }

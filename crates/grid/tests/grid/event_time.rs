@@ -110,6 +110,16 @@ fn windows_agree_with_a_model_that_keeps_all_events() {
 }
 
 #[test]
+fn a_session_ends_one_gap_after_its_last_event_whichever_arrives_first() {
+    for times in [[10, 11], [11, 10]] {
+        let mut step = listing(Windows::session(ms(60)), 10);
+        assert!(times.into_iter().all(|time| step(Event(time, (0, time))).is_empty()));
+        assert_eq!(step(Watermark(70)), []);
+        assert_eq!(step(Watermark(71)), [Ok(Window { key: 0, start: 10, end: 71, value: vec![10, 11] })]);
+    }
+}
+
+#[test]
 fn extreme_times_are_in_their_windows_or_rejected() {
     let sliding = [(10, 3), (END, END / 2), (END, END)].map(|(size, step)| Windows::sliding(ms(size), ms(step)));
     for windows in sliding.map(|it| it.offset(ms(END - 1))).into_iter().chain([1, END].map(ms).map(Windows::session)) {

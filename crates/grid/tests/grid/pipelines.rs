@@ -7,7 +7,7 @@ use quorate_grid::connect::files::{FileSink, FileSource, Line};
 use quorate_grid::connect::{Batch, Checkpoint, ConnectError, Pipeline, Sink, Source};
 use quorate_grid::hosts::{Descriptor, OnDeath};
 use quorate_grid::time::Progress;
-use quorate_grid::{Builder, Error, StaticSystem};
+use quorate_grid::{Builder, Error, Signals, StaticSystem};
 
 use crate::files::Directory;
 use crate::machines::{Machines, in_time};
@@ -99,7 +99,7 @@ impl Sink for Crash {
 async fn a_death_between_the_commits_of_two_sinks_doubles_and_loses_nothing() {
     let (directory, system) = (Directory::new(), sums());
     let mut machines = Machines::start(&system, 0, &["a", "b"]).await;
-    machines.apply(Descriptor::new(1, "b", OnDeath::Restore).snapshots(Duration::from_secs(1))).await;
+    machines.apply(Descriptor::new(1, "b", OnDeath::Restore).spare("a").snapshots(Duration::from_secs(1))).await;
     let out = system.port("/out").unwrap();
     let first = || reading(&directory, &system).sink(out, directory.sink("first"));
     let run = async |machines: &Machines, host, name, pipeline: Pipeline<_>| {
@@ -119,4 +119,19 @@ async fn a_death_between_the_commits_of_two_sinks_doubles_and_loses_nothing() {
     run(&machines, "a", "lines", first()).await.unwrap();
     assert!(run(&machines, "a", "other", first()).await.unwrap_err().contains("written by a different feeder"));
     assert_eq!([directory.text("first"), directory.text("second")], ["1\n3\n6\n"; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_position_of_the_first_version_is_resumed() {
+    const POSITION: &str = r#"{"pipeline":7,"source":{"inode":1,"modified":[1,0],"offset":2,"lines":1,
+        "is_in_long_line":false,"head":{"start":0,"len":2,"crc":1733426259},"tail":{"start":0,"len":2,"crc":1733426259}}}"#;
+    let (directory, system) = (Directory::new(), sums());
+    directory.append("in", 2, "1\n20\n");
+    let machines = Machines::start(&system, 0, &["a"]).await;
+    machines.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_secs(1))).await;
+    let (mut feeder, deliveries) = in_time(machines.host("a").feeder("lines")).await.unwrap();
+    feeder.send(Signals::new(), POSITION).await.unwrap();
+    let pipeline = reading(&directory, &system).sink(system.port("/out").unwrap(), directory.sink("out"));
+    in_time(pipeline.run_exactly_once(feeder, deliveries)).await.unwrap();
+    assert_eq!(directory.text("out"), "20\n");
 }

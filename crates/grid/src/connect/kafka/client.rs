@@ -160,8 +160,14 @@ impl ConsumerContext for Events {}
 impl ProducerContext for Events {
     type DeliveryOpaque = ();
 
-    // A record that fails makes its transaction fail.
-    fn delivery(&self, _: &DeliveryResult<'_>, (): ()) {}
+    // A record that fails makes its transaction fail, but often with the error "Erroneous state".
+    fn delivery(&self, outcome: &DeliveryResult<'_>, (): ()) {
+        if let Err((error, _)) = outcome
+            && !matches!(error.rdkafka_error_code(), Some(Code::PurgeQueue | Code::PurgeInflight))
+        {
+            *lock(&self.0) = Some(error.to_string());
+        }
+    }
 }
 
 impl fmt::Debug for Kafka {

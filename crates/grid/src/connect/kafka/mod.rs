@@ -19,6 +19,8 @@
 //! ```
 
 mod client;
+mod fingerprint;
+mod headers;
 mod partitions;
 mod sink;
 mod source;
@@ -38,7 +40,7 @@ pub struct Record {
     pub key: Option<Bytes>,
     /// `None` is a tombstone, which differs from an empty value.
     pub value: Option<Bytes>,
-    /// Names can repeat.
+    /// Names can repeat. Bytes in them that are not UTF-8 are read as U+FFFD.
     pub headers: Vec<(String, Option<Bytes>)>,
     /// For `None` or 0, a sink writes the current time.
     pub timestamp: Option<Time>,

@@ -5,11 +5,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
-use rdkafka::message::{BorrowedMessage, Headers as _};
+use rdkafka::message::BorrowedMessage;
 use rdkafka::{Message as _, Offset, TopicPartitionList};
 use tokio::time::Instant;
 
 use super::client::{Consumer, Outcome, is_transient, partition_count};
+use super::headers::headers;
 use super::{Message, Record};
 
 const BATCH_BYTES: usize = 1 << 20;
@@ -139,11 +140,10 @@ impl Partitions {
 
 fn owned(message: &BorrowedMessage<'_>) -> Message {
     let copy = |bytes: Option<&[u8]>| bytes.map(Bytes::copy_from_slice);
-    let headers = message.headers().into_iter().flat_map(|headers| headers.iter());
     let record = Record {
         key: copy(message.key()),
         value: copy(message.payload()),
-        headers: headers.map(|header| (header.key.to_owned(), copy(header.value))).collect(),
+        headers: headers(message),
         timestamp: message.timestamp().to_millis(),
     };
     Message { partition: message.partition() as u16, offset: message.offset(), record }

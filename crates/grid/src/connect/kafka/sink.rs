@@ -79,10 +79,11 @@ impl Transactions {
             // abort one that may have been committed.
             self.producer.purge(PurgeConfig::default().queue());
             self.drain();
+            let error = self.producer.context().explain(&error);
             if self.producer.abort_transaction(TIMEOUT).is_err() || attempts == ATTEMPTS_MAX {
-                return Err(self.producer.context().explain(&error).into());
+                return Err(error.into());
             }
-            tracing::warn!(topic = self.topic, %error, "a transaction was aborted, and is tried again");
+            tracing::warn!(topic = self.topic, error, "a transaction was aborted, and is tried again");
             attempts += 1;
         }
         Ok(())

@@ -8,6 +8,7 @@ use rdkafka::error::RDKafkaErrorCode as Code;
 use serde::{Deserialize, Serialize};
 
 use super::client::{Consumer, Outcome, TIMEOUT, retry};
+use super::fingerprint::Fingerprint;
 use super::partitions::{Partitions, offsets};
 use super::{Kafka, Message};
 use crate::connect::{Batch, ConnectError, Source};
@@ -23,6 +24,7 @@ pub struct KafkaSource {
     follows: bool,
     skips_lost: bool,
     partitions: Option<Partitions>,
+    last: Option<Fingerprint>,
 }
 
 /// How far a [`KafkaSource`] has read.
@@ -30,13 +32,14 @@ pub struct KafkaSource {
 pub struct KafkaPosition {
     topic: String,
     next: Vec<i64>,
+    last: Option<Fingerprint>,
 }
 
 impl KafkaSource {
     /// Reads at least what the topic has when it is opened, and ends.
     pub fn new(kafka: &Kafka, topic: &str) -> Self {
         let (kafka, topic) = (kafka.clone(), topic.to_owned());
-        Self { kafka, topic, start: Offset::Beginning, follows: false, skips_lost: false, partitions: None }
+        Self { kafka, topic, start: Offset::Beginning, follows: false, skips_lost: false, partitions: None, last: None }
     }
 
     /// Also reads the records and partitions that are added. It never ends.
@@ -61,8 +64,8 @@ impl KafkaSource {
         let (consumer, count) = self.kafka.connect(&self.topic, &[])?;
         let mut next = match position {
             None => retry(|| offsets(&consumer, &self.topic, count, self.start, TIMEOUT))?,
-            Some(KafkaPosition { topic, next }) if topic == self.topic && next.len() <= count => next,
-            Some(KafkaPosition { topic, next }) => {
+            Some(KafkaPosition { topic, next, .. }) if topic == self.topic && next.len() <= count => next,
+            Some(KafkaPosition { topic, next, .. }) => {
                 return Err(
                     format!("the feeder has read {} partitions of {topic:?}; use a new feeder", next.len()).into()
                 );
@@ -73,6 +76,9 @@ impl KafkaSource {
         if let Some(partition) = next.iter().zip(&ends).position(|(next, end)| next > end) {
             let (next, end) = (next[partition], ends[partition]);
             return Err(format!("partition {partition} was read to offset {next}, but ends at {end}: {REWOUND}").into());
+        }
+        if self.last.map_or(Ok(false), |last| last.is_replaced(&self.kafka, &self.topic))? {
+            return Err(format!("the last record that was read has changed: {REWOUND}").into());
         }
         self.pass_deleted(&consumer, &mut next)?;
         Partitions::new(consumer, &self.topic, next, ends)
@@ -104,7 +110,7 @@ impl KafkaSource {
                 Some(Code::AutoOffsetReset) if self.pass_deleted(&partitions.consumer, &mut partitions.next)? => {
                     partitions.assign()?;
                 }
-                Some(Code::AutoOffsetReset) => return Err(format!("{REWOUND}: {cause}").into()),
+                Some(Code::AutoOffsetReset) => return Err(format!("{cause}: {REWOUND}").into()),
                 Some(Code::NotImplemented) => {
                     return Err(format!("{cause}; zstd needs the feature `kafka-zstd`").into());
                 }
@@ -119,7 +125,11 @@ impl KafkaSource {
     }
 
     fn keep(&mut self, partitions: Partitions) -> KafkaPosition {
-        KafkaPosition { topic: self.topic.clone(), next: self.partitions.insert(partitions).next.clone() }
+        KafkaPosition {
+            topic: self.topic.clone(),
+            next: self.partitions.insert(partitions).next.clone(),
+            last: self.last,
+        }
     }
 
     fn error(&self, error: Box<dyn std::error::Error>) -> ConnectError {
@@ -127,13 +137,14 @@ impl KafkaSource {
     }
 }
 
-const REWOUND: &str = "the topic was truncated or created anew";
+const REWOUND: &str = "the topic was truncated or created anew; use a new feeder";
 
 impl Source for KafkaSource {
     type Item = Message;
     type Position = KafkaPosition;
 
     fn open(&mut self, position: Option<KafkaPosition>) -> Result<KafkaPosition, ConnectError> {
+        self.last = position.as_ref().and_then(|position| position.last);
         let partitions = self.connect(position).map_err(|error| self.error(error))?;
         Ok(self.keep(partitions))
     }
@@ -141,6 +152,7 @@ impl Source for KafkaSource {
     fn read(&mut self) -> Result<(Batch<Message>, KafkaPosition), ConnectError> {
         let mut partitions = self.partitions.take().ok_or_else(|| ConnectError::new(&self.topic, "it is not open"))?;
         let batch = self.fetch(&mut partitions).map_err(|error| self.error(error))?;
+        self.last = batch.items.last().map(|(_, message)| Fingerprint::of(message)).or(self.last);
         Ok((batch, self.keep(partitions)))
     }
 }

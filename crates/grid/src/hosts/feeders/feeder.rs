@@ -38,6 +38,8 @@ pub struct Deliveries {
     end: End,
     batches: watch::Receiver<u64>,
     next: u64,
+    /// No earlier holder of the name has received a later delivery.
+    pub(crate) last_at_opening: u64,
 }
 
 /// Some outputs. Until they are [acknowledged](Deliveries::acknowledge), the next feeder of that name gets them again,
@@ -100,14 +102,17 @@ impl Host {
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
             return Err(session.failed(&format!("a name must have 1 to {NAME_BYTES_MAX} bytes")));
         }
-        let (batches, position) = loop {
+        let (batches, last_at_opening, position) = loop {
             match session.ask(Action::Join).await? {
-                Response::Joined { batches, position } => break (watch::Sender::new(batches), position),
+                Response::Joined { batches, last_delivery, position } => {
+                    break (watch::Sender::new(batches), last_delivery, position);
+                }
                 Response::Replaced(term) => session.holder.term = term + 1,
                 other => return Err(session.refusal(other)),
             }
         };
-        let deliveries = Deliveries { end: End::new(session.clone()), batches: batches.subscribe(), next: 1 };
+        let deliveries =
+            Deliveries { end: End::new(session.clone()), batches: batches.subscribe(), next: 1, last_at_opening };
         Ok((Feeder { end: End::new(session), batches, position, is_in_doubt: false }, deliveries))
     }
 }

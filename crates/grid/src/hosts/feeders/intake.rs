@@ -206,8 +206,9 @@ impl<'a> Intake<'a> {
             holder: holder.clone(),
             lineage: self.caller.channel.ledger.lineage,
         });
-        let Account { batches, position, .. } = &self.accounts.feeders[name];
-        Response::Joined { batches: *batches, position: position.clone() }
+        let Account { batches, position, acknowledged, deliveries, .. } = &self.accounts.feeders[name];
+        let last_delivery = acknowledged + deliveries.len() as u64;
+        Response::Joined { batches: *batches, last_delivery, position: position.clone() }
     }
 
     fn take_piece(&mut self, name: &str, piece: &Piece, position: &Bytes) -> Response {

@@ -57,6 +57,7 @@ pub(super) enum Action {
 pub(super) enum Response {
     Joined {
         batches: u64,
+        last_delivery: u64,
         position: Option<Bytes>,
     },
     Done,
