@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use crate::link::AnyState;
+use crate::link::lane::Lane;
 use crate::lock;
 use crate::slots::{AnySlots, Owner, Signal, Slots};
 use crate::value::Value;
@@ -49,6 +50,10 @@ pub(crate) trait Coder: Send {
     /// Takes a signal's value, and appends it.
     fn write(&self, owner: &mut Owner, slot: u32, bytes: &mut Vec<u8>) -> Result<(), String>;
     fn read(&self, owner: &mut Owner, bytes: &[u8]) -> Result<Signal, String>;
+    /// Empties a lane into one item for each value. If one fails, it returns false and leaves the lane as it was.
+    fn write_row(&self, number: u16, lane: &mut Lane, bytes: &mut Vec<u8>) -> bool;
+    /// Fills a lane from such items, up to the first that is different or fails. Returns their size.
+    fn read_row(&self, number: u16, bytes: &[u8], items_max: usize, lane: &mut Lane) -> usize;
 }
 
 pub(crate) struct StateCodec {
@@ -61,6 +66,7 @@ pub(crate) use self::formats::{from_message_pack, protobuf_coder, serde_coder};
 
 #[cfg(feature = "hosts")]
 mod formats {
+    use std::fmt::Display;
     use std::sync::{Arc, Mutex};
 
     use quorate_actor::encoding::{self, Encoder};
@@ -68,25 +74,47 @@ mod formats {
     use serde::de::DeserializeOwned;
 
     use super::{Coder, StateCodec};
+    use crate::hosts::items::{read_row, write_row};
     use crate::link::AnyState;
+    use crate::link::lane::Lane;
     use crate::lock;
     use crate::slots::{AnySlots, Owner, Signal, Slots};
     use crate::value::Value;
 
-    struct Typed<T> {
+    struct Typed<T, W, R> {
         slots: Arc<Slots<T>>,
-        encoder: Encoder<T>,
-        write: fn(&Encoder<T>, &T, &mut Vec<u8>) -> Result<(), encoding::Error>,
-        read: fn(&[u8]) -> Result<T, String>,
+        write: W,
+        read: R,
     }
 
-    impl<T: Value> Coder for Typed<T> {
+    impl<T: Value, W, R, E: Display> Coder for Typed<T, W, R>
+    where
+        W: Fn(&T, &mut Vec<u8>) -> Result<(), encoding::Error> + Send,
+        R: Fn(&[u8]) -> Result<T, E> + Send,
+    {
         fn write(&self, owner: &mut Owner, slot: u32, bytes: &mut Vec<u8>) -> Result<(), String> {
-            (self.write)(&self.encoder, &self.slots.take(owner, slot), bytes).map_err(|error| error.to_string())
+            (self.write)(&self.slots.take(owner, slot), bytes).map_err(|error| error.to_string())
         }
 
         fn read(&self, owner: &mut Owner, bytes: &[u8]) -> Result<Signal, String> {
-            Ok(self.slots.put(owner, (self.read)(bytes)?))
+            Ok(self.slots.put(owner, (self.read)(bytes).map_err(|error| error.to_string())?))
+        }
+
+        fn write_row(&self, number: u16, lane: &mut Lane, bytes: &mut Vec<u8>) -> bool {
+            let (tags, values) = lane.open::<T>();
+            let is_written = write_row(number, values, bytes, |value, bytes| (self.write)(value, bytes).is_ok());
+            if is_written {
+                tags.clear();
+                values.clear();
+            }
+            is_written
+        }
+
+        fn read_row(&self, number: u16, bytes: &[u8], items_max: usize, lane: &mut Lane) -> usize {
+            let (tags, values) = lane.open::<T>();
+            let size = read_row(number, bytes, items_max, values, |value| (self.read)(value).ok());
+            tags.extend(0..values.len() as u32);
+            size
         }
     }
 
@@ -95,18 +123,14 @@ mod formats {
     }
 
     pub(crate) fn serde_coder<T: Value + Serialize + DeserializeOwned>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
-        Box::new(Typed::<T> {
-            slots: Slots::of(slots),
-            encoder: Encoder::new(),
-            write: Encoder::append,
-            read: from_message_pack,
-        })
+        let encoder = Encoder::new();
+        let write = move |value: &T, bytes: &mut Vec<u8>| encoder.append(value, bytes);
+        Box::new(Typed { slots: Slots::<T>::of(slots), write, read: encoding::decode::<T> })
     }
 
     pub(crate) fn protobuf_coder<T: Value + prost::Message + Default>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
-        let write = |_: &Encoder<T>, value: &T, bytes: &mut Vec<u8>| encoding::append_protobuf(value, bytes);
-        let read = |bytes: &[u8]| T::decode(bytes).map_err(|error| error.to_string());
-        Box::new(Typed { slots: Slots::of(slots), encoder: Encoder::new(), write, read })
+        let read = |bytes: &[u8]| T::decode(bytes);
+        Box::new(Typed { slots: Slots::<T>::of(slots), write: encoding::append_protobuf::<T>, read })
     }
 
     impl StateCodec {

@@ -33,18 +33,24 @@ pub(crate) trait Link: Send {
     fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota);
 }
 
-/// How much a link may make of a lane, if it can make several signals of one.
-pub(crate) struct Quota {
+/// Whether the time for a piece of work is up.
+pub(crate) type IsLate = dyn Fn() -> bool + Send;
+
+/// How much a link may make of a lane, and for how long.
+pub(crate) struct Quota<'a> {
     /// Once it has made more than this, it takes no further signal.
     pub(crate) piece_len: usize,
     /// Once it has made more than this of one signal, it drops the iterator.
     pub(crate) signals_max: usize,
     /// For lower tags, it does so after the first item.
     pub(crate) wanted_from: u32,
+    /// It asks now and then, and takes no further signal once it is late.
+    pub(crate) is_late: Option<&'a IsLate>,
 }
 
-impl Quota {
-    pub(crate) const UNLIMITED: Self = Self { piece_len: usize::MAX, signals_max: usize::MAX, wanted_from: 0 };
+impl Quota<'_> {
+    pub(crate) const UNLIMITED: Self =
+        Self { piece_len: usize::MAX, signals_max: usize::MAX, wanted_from: 0, is_late: None };
 }
 
 /// What a link has to know about its place among the links of a contact.

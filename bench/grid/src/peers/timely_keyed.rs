@@ -72,8 +72,8 @@ fn work(process: usize, addresses: &[String], requests: mpsc::Receiver<Request>)
         });
         let mut time = 0_u64;
         for request in requests.lock().unwrap().iter() {
-            for list in lists() {
-                list.into_iter().for_each(|key| input.send(key));
+            for mut list in lists() {
+                input.send_batch(&mut list);
                 time += 1;
                 input.advance_to(time);
                 worker.step();

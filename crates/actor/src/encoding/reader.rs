@@ -90,6 +90,24 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// The same as [`value`](Self::value), with the usual integers in code that is small enough to be inlined.
+    #[inline]
+    fn integer<V: Visitor<'a>>(&mut self, visitor: V) -> Result<V::Value> {
+        let value;
+        (value, self.rest) = match *self.rest {
+            [number @ 0x00..=0x7f, ref rest @ ..] | [0xcc, number, ref rest @ ..] => (visitor.visit_u8(number), rest),
+            [0xcd, a, b, ref rest @ ..] => (visitor.visit_u16(u16::from_be_bytes([a, b])), rest),
+            [0xce, a, b, c, d, ref rest @ ..] => (visitor.visit_u32(u32::from_be_bytes([a, b, c, d])), rest),
+            _ => return self.other_value(visitor),
+        };
+        value
+    }
+
+    #[inline(never)]
+    fn other_value<V: Visitor<'a>>(&mut self, visitor: V) -> Result<V::Value> {
+        self.value(visitor)
+    }
+
     fn some<V: Visitor<'a>>(&mut self, visitor: V) -> Result<V::Value> {
         let outer = self.descend(0, 1)?;
         let value = visitor.visit_some(&mut *self);
@@ -136,10 +154,10 @@ impl<'a> Reader<'a> {
 }
 
 macro_rules! by_token {
-    ($($method:ident)*) => {$(
+    ($read:ident: $($method:ident)*) => {$(
         #[inline]
         fn $method<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
-            self.value(visitor)
+            self.$read(visitor)
         }
     )*};
 }
@@ -153,8 +171,12 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
     }
 
     by_token! {
-        deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_f32 deserialize_f64
-        deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64 deserialize_bool deserialize_unit
+        integer: deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64
+        deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64
+    }
+
+    by_token! {
+        value: deserialize_f32 deserialize_f64 deserialize_bool deserialize_unit
         deserialize_char deserialize_str deserialize_string deserialize_bytes deserialize_byte_buf
         deserialize_map deserialize_identifier
     }

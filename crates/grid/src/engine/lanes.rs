@@ -19,7 +19,7 @@ pub(crate) type Payload = Box<dyn Any + Send>;
 impl Machine {
     /// An empty lane.
     #[inline]
-    pub(super) fn lane(&mut self, contact: u32) -> Lane {
+    pub(crate) fn lane(&mut self, contact: u32) -> Lane {
         self.spare_lanes[contact as usize].pop().unwrap_or_else(|| self.slots[contact as usize].new_lane())
     }
 
@@ -68,7 +68,7 @@ impl Machine {
         link: usize,
         from: &mut Lane,
         to: &mut [Lane],
-        quota: &Quota,
+        quota: &Quota<'_>,
     ) -> Result<(), (u32, Payload)> {
         let outcome = panic::catch_unwind(AssertUnwindSafe(|| self.links[link].fire_lane(from, to, quota)));
         let last = from.finish_reading(to.first_mut());

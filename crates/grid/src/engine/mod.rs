@@ -15,13 +15,17 @@ mod stage;
 use std::sync::Arc;
 
 pub(crate) use self::batch::{BATCH_LEN, BATCH_LEN_MIN, Batch, Plan};
+#[cfg(feature = "hosts")]
+pub(crate) use self::batch::{List, Piece, Row};
 pub(crate) use self::lanes::Pipeline;
 pub(crate) use self::reach::{Reach, Resources};
 pub(crate) use self::run::{Alone, Progress, Run, Surroundings};
+#[cfg(feature = "hosts")]
+pub(crate) use self::stage::Outgoing;
 #[cfg(feature = "actors")]
 pub(crate) use self::stage::{Call, Stage, TURN};
 use crate::link::lane::Lane;
-use crate::link::{AnyState, Link, Wiring};
+use crate::link::{AnyState, IsLate, Link, Wiring};
 use crate::signals::Signals;
 use crate::slots::{AnySlots, Owner, Signal};
 use crate::system::StaticSystem;
@@ -38,6 +42,8 @@ pub(crate) struct Machine {
     /// Empty lanes by contact, and a finished run. Batches use their allocations again.
     spare_lanes: Vec<Vec<Lane>>,
     spare_run: Run,
+    /// Once this returns true, batches go on in small pieces, so that their owner can stop soon.
+    pub(crate) is_late: Option<Box<IsLate>>,
 }
 
 impl Machine {
@@ -48,7 +54,17 @@ impl Machine {
         let links = schema.links.iter().zip(&code.links);
         let links = links.map(|(link, new)| new(&Wiring { schema, link, slots: &slots, states })).collect();
         let (counts, spare_lanes) = slots.iter().map(|_| (0, Vec::new())).unzip();
-        Self { system: system.clone(), owner, counts, batched: 0, spare_lanes, spare_run: Run::default(), slots, links }
+        Self {
+            system: system.clone(),
+            owner,
+            counts,
+            batched: 0,
+            spare_lanes,
+            spare_run: Run::default(),
+            is_late: None,
+            slots,
+            links,
+        }
     }
 
     pub(crate) fn system(&self) -> &StaticSystem {

@@ -1,5 +1,7 @@
 //! What a signal can still lead to. A *resource* is what runs must use in their order: a state, or a detached system.
 
+use std::collections::BTreeSet;
+
 use crate::link::FOR_EACH;
 use crate::schema::{Link, LinkKind, ROOT, Role, Schema};
 
@@ -36,9 +38,14 @@ impl Reach {
         let is_here = |system| schema.outwards(system).find(|it| *it == top || detached.contains(it)) == Some(top);
         let bit = |resource: usize| 1 << (resource % Resources::BITS as usize);
         let mut call_uses = vec![0; schema.systems.len()];
-        detached.iter().zip(schema.states.len()..).for_each(|(system, resource)| call_uses[*system] = bit(resource));
+        // Only what is used here gets a bit. Key groups have many states, and would make the others share theirs.
+        let state_of = |link: &Link| state_of(link).filter(|_| is_here(link.system));
+        let states = Vec::from_iter(BTreeSet::from_iter(schema.links.iter().filter_map(state_of)));
+        let called = detached.iter().filter(|system| schema.systems[**system].parent.is_some_and(is_here));
+        called.zip(states.len()..).for_each(|(system, resource)| call_uses[*system] = bit(resource));
+        let uses = |link| state_of(link).map_or(0, |state| bit(states.partition_point(|it| *it < state)));
         let mut reach = Self {
-            link_uses: schema.links.iter().map(|link| state_of(link).map_or(0, bit)).collect(),
+            link_uses: schema.links.iter().map(uses).collect(),
             call_uses,
             links: vec![0; schema.links.len()],
             contacts: vec![0; schema.contacts.len()],

@@ -7,11 +7,15 @@
 
 #[cfg(feature = "hosts")]
 mod guard;
+#[cfg(feature = "hosts")]
+mod waves;
 
 use std::collections::VecDeque;
 use std::mem;
 use std::time::Duration;
 
+#[cfg(feature = "hosts")]
+pub(crate) use self::waves::Outgoing;
 use super::Machine;
 use super::reach::{Reach, Resources};
 use super::run::{Progress, Run, Surroundings, discard};
@@ -30,6 +34,8 @@ pub(crate) struct Stage {
     reach: Reach,
     /// The oldest first.
     runs: VecDeque<Admitted>,
+    /// How many runs those are.
+    len: usize,
     spare: Vec<Run>,
     calls: Calls,
     effort: Effort,
@@ -39,6 +45,8 @@ pub(crate) struct Stage {
     advancing: Option<usize>,
     #[cfg(feature = "hosts")]
     guard: Option<std::sync::Arc<std::sync::Mutex<guard::Guard>>>,
+    #[cfg(feature = "hosts")]
+    waves: waves::Waves,
 }
 
 #[derive(Default)]
@@ -59,11 +67,44 @@ pub(crate) struct Call {
 }
 
 struct Admitted {
-    run: Run,
+    runs: Runs,
     /// What it may still touch.
     reach: Resources,
     /// `None` once it has finished.
     awaits: Option<Awaited>,
+}
+
+impl Admitted {
+    fn new(runs: Runs) -> Self {
+        Self { runs, reach: Resources::MAX, awaits: Some(Awaited::Turn(0)) }
+    }
+}
+
+enum Runs {
+    One(Run),
+    #[cfg(feature = "hosts")]
+    Wave(Box<super::batch::StagedWave>),
+    #[cfg(feature = "hosts")]
+    Finished(Box<super::batch::Piece>),
+}
+
+impl Runs {
+    fn single(&mut self) -> Option<&mut Run> {
+        match self {
+            Self::One(run) => Some(run),
+            #[cfg(feature = "hosts")]
+            Self::Wave(_) | Self::Finished(_) => None,
+        }
+    }
+
+    #[cfg(feature = "hosts")]
+    fn len(&self) -> usize {
+        match self {
+            Self::One(_) => 1,
+            Self::Wave(wave) => wave.len(),
+            Self::Finished(piece) => piece.runs.len(),
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -97,7 +138,10 @@ impl Stage {
         let reach = Reach::new(machine.system().schema(), top, &detached);
         let (runs, spare, calls, effort) = Default::default();
         Self {
+            #[cfg(feature = "hosts")]
+            waves: waves::Waves::new(&machine, &reach),
             machine,
+            len: 0,
             top,
             reach,
             runs,
@@ -113,34 +157,42 @@ impl Stage {
 
     /// How many runs have been admitted, and not taken by [`take_finished`](Self::take_finished).
     pub(crate) fn len(&self) -> usize {
-        self.runs.len()
+        self.len
     }
 
     /// Adds a run for a signal on an input of its system. The owner limits how many there are.
     pub(crate) fn admit(&mut self, signal: Signal) {
         let mut run = self.spare.pop().unwrap_or_default();
         run.begin(self.top, signal);
-        self.runs.push_back(Admitted { run, reach: Resources::MAX, awaits: Some(Awaited::Turn(0)) });
+        self.runs.push_back(Admitted::new(Runs::One(run)));
+        self.len += 1;
     }
 
     /// Lets each run go as far as it can. If it has stopped because it was late, it returns how many have gone on, and
     /// must be called again.
     pub(crate) fn work(&mut self, is_late: impl Fn() -> bool) -> Option<usize> {
         let (mut blocked, mut gone_on, mut is_oldest) = (0, 0_usize, true);
-        for (position, admitted) in self.runs.iter_mut().enumerate() {
-            if self.calls.unanswered >= UNANSWERED_MAX && !is_oldest {
-                break;
+        let mut position = 0;
+        while position < self.runs.len() && (is_oldest || self.calls.unanswered < UNANSWERED_MAX) {
+            #[cfg(feature = "hosts")]
+            if matches!(self.runs[position].runs, Runs::Wave(_)) {
+                let runs = self.advance_wave(position, (blocked, is_oldest), &is_late);
+                gone_on += runs;
+                if runs > 0 && is_late() {
+                    return Some(gone_on);
+                }
             }
+            let admitted = &mut self.runs[position];
             let may_go_on = match admitted.awaits {
                 Some(Awaited::Turn(needed)) => needed & blocked == 0,
                 Some(Awaited::Answer(call)) => self.calls.answers[call as usize].is_known,
-                None => continue,
+                None => false,
             };
-            if may_go_on {
+            if may_go_on && let Some(run) = admitted.runs.single() {
                 (self.effort.has_worked, self.advancing) = (true, Some(position));
                 let mut order = InOrder { reach: &self.reach, blocked, calls: &mut self.calls, awaits: None };
-                (admitted.awaits, admitted.reach) = match admitted.run.advance(&mut self.machine, &mut order) {
-                    Progress::Paused => (order.awaits, admitted.run.reach(&self.machine, &self.reach)),
+                (admitted.awaits, admitted.reach) = match run.advance(&mut self.machine, &mut order) {
+                    Progress::Paused => (order.awaits, run.reach(&self.machine, &self.reach)),
                     Progress::Finished => (None, 0),
                 };
                 self.advancing = None;
@@ -152,6 +204,7 @@ impl Stage {
             }
             blocked |= admitted.reach;
             is_oldest &= admitted.awaits.is_none();
+            position += 1;
         }
         None
     }
@@ -179,7 +232,7 @@ impl Stage {
     #[cold]
     fn trim(&mut self) {
         self.untrimmed = 0;
-        for calls in self.runs.iter().flat_map(|admitted| admitted.run.calls()) {
+        for calls in self.runs.iter_mut().filter_map(|admitted| admitted.runs.single()).flat_map(|run| run.calls()) {
             let mut before = 0;
             for call in calls {
                 let outputs = &mut self.calls.answers[call as usize].outputs;
@@ -197,7 +250,9 @@ impl Stage {
         &mut self,
         mut take: impl FnMut(&mut Machine, &mut dyn ExactSizeIterator<Item = Signal>),
     ) {
-        while let Some(Admitted { mut run, .. }) = self.runs.pop_front_if(|first| first.awaits.is_none()) {
+        let is_finished = |first: &mut Admitted| first.awaits.is_none() && matches!(first.runs, Runs::One(_));
+        while let Some(Admitted { runs: Runs::One(mut run), .. }) = self.runs.pop_front_if(is_finished) {
+            self.len -= 1;
             take(&mut self.machine, &mut run.outputs());
             self.effort.ticks += run.ticks_taken() as u64;
             self.spare.push(run);

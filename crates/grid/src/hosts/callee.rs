@@ -13,7 +13,7 @@ use super::channel::Channel;
 use super::items::Items;
 use super::messages::{Generation, Lineage, Routers};
 use crate::deployment::{Spread, instance_name};
-use crate::engine::{Call, Machine, Stage};
+use crate::engine::{Call, List, Machine, Row, Stage};
 
 pub(super) struct Callee {
     pub(super) subsystem: usize,
@@ -33,8 +33,10 @@ struct Lane {
 
 #[derive(Clone, Copy)]
 struct Waiting {
-    /// The stage's number of the call.
+    /// The stage's number of the call, or of the row.
     number: u32,
+    /// For a row, how many of its calls have no answer yet. They all go to one instance.
+    row_len: Option<usize>,
     key: Option<u64>,
 }
 
@@ -60,8 +62,10 @@ impl Callee {
         let caller = |number| first.successor(instance_name(&first.channel.theirs, number), lineage, tries);
         self.lanes = (0..instances).map(|number| Lane { caller: caller(number), waiting: VecDeque::new() }).collect();
         for Lane { mut caller, waiting } in old {
-            for (call, item) in waiting.into_iter().zip(caller.channel.unanswered()) {
-                self.deal(call).write_again(&item);
+            let mut items = caller.channel.unanswered().into_iter();
+            for call in waiting {
+                let channel = self.deal(call);
+                items.by_ref().take(call.row_len.unwrap_or(1)).for_each(|item| channel.write_again(&item));
             }
         }
     }
@@ -89,7 +93,14 @@ impl Callee {
     pub(super) fn call(&mut self, items: &Items, machine: &mut Machine, call: Call) -> usize {
         let key = machine.system().0.code.codecs.keys.get(&(call.signal.contact as usize));
         let key = key.map(|key| key(&machine.slots[call.signal.contact as usize], &machine.owner, call.signal.slot));
-        self.deal(Waiting { number: call.number, key }).write(items, machine, once(call.signal))
+        self.deal(Waiting { number: call.number, row_len: None, key }).write(items, machine, once(call.signal))
+    }
+
+    /// Writes a row of calls. Returns their size.
+    pub(super) fn call_row(&mut self, items: &Items, machine: &mut Machine, row: Row) -> usize {
+        let (len, calls) = (row.calls.len(), List::of(machine, row.calls));
+        let channel = self.deal(Waiting { number: row.number, row_len: Some(len), key: None });
+        channel.write_list(items, machine, 0..len as u32, calls)
     }
 
     pub(super) fn has_answer(&self) -> bool {
@@ -101,7 +112,16 @@ impl Callee {
         let (mut bytes, is_spread) = (0, self.is_spread());
         for Lane { caller: Caller { channel, .. }, waiting } in &mut self.lanes {
             while let Some(call) = waiting.pop_front_if(|_| channel.has_item()) {
-                stage.answer(call.number, |machine, made| bytes += channel.read(items, machine, made));
+                let Some(len) = call.row_len else {
+                    stage.answer(call.number, |machine, made| bytes += channel.read(items, machine, made));
+                    continue;
+                };
+                let (outputs, read) = channel.read_list(items, &mut stage.machine, len);
+                stage.answer_row(call.number, read.items, outputs);
+                bytes += read.bytes;
+                if read.items < len {
+                    waiting.push_front(Waiting { row_len: Some(len - read.items), ..call });
+                }
             }
             if is_spread {
                 channel.ledger.released = channel.ledger.read;

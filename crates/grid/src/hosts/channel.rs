@@ -8,19 +8,19 @@ mod replay;
 mod track;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::iter::successors;
 use std::mem;
+use std::ops::Range;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::track::Track;
 use super::digest::{Digest, hash_paths};
-use super::items::{ITEM_BYTES_MAX, Items, LENGTH_BYTES, first_len};
+use super::items::{Extent, ITEM_BYTES_MAX, Items, LENGTH_BYTES, each_item, first_len};
 use super::messages::{Body, Data, Frame, Generation, Lineage, Progress, Route, SessionId};
 #[cfg(feature = "sabotage")]
 use super::sabotage::Sabotage;
-use crate::engine::Machine;
+use crate::engine::{List, Machine};
 use crate::schema::Schema;
 use crate::slots::Signal;
 
@@ -260,6 +260,15 @@ impl Channel {
         self.draft.len() - before
     }
 
+    /// Adds an item for each of these tags of a sorted list. Returns their size.
+    pub(super) fn write_list(&mut self, items: &Items, machine: &mut Machine, tags: Range<u32>, list: List) -> usize {
+        let (before, count) = (self.draft.len(), tags.len() as u64);
+        items.write_list(machine, &self.numbers, (tags, list), &mut self.draft);
+        self.draft_count += count;
+        self.ledger.written += count;
+        self.draft.len() - before
+    }
+
     /// Adds an item that a [sibling](Self::sibling) has written.
     pub(super) fn write_again(&mut self, item: &[u8]) {
         self.draft.extend_from_slice(item);
@@ -285,8 +294,7 @@ impl Channel {
 
     /// How many whole items have arrived, and were not read.
     pub(super) fn items_len(&self) -> usize {
-        let unread = self.session.as_ref().map(|session| &session.unread[..]);
-        successors(unread, |rest| rest.get(first_len(rest)?..)).skip(1).count()
+        each_item(self.unread()).count()
     }
 
     /// Makes the signals of the next item, if there [is one](Self::has_item). Returns its size.
@@ -306,18 +314,35 @@ impl Channel {
 
     /// Passes the next item with its length to `take`, with [their contacts](Self::their_contacts). Returns its size.
     pub(super) fn read_with(&mut self, take: impl FnOnce(&[u8], &[Option<u32>])) -> usize {
+        let Some(item) = each_item(self.unread()).next() else { return 0 };
+        take(item, self.their_contacts());
+        self.consume(Extent { items: 1, bytes: item.len() })
+    }
+
+    /// Makes the signals of some items, and of one at least if there [is one](Self::has_item).
+    pub(super) fn read_list(&mut self, items: &Items, machine: &mut Machine, items_max: usize) -> (List, Extent) {
+        let (list, extent) = items.read_list(machine, self.their_contacts(), self.unread(), items_max);
+        self.consume(extent);
+        (list, extent)
+    }
+
+    /// The items that have arrived. The last may be incomplete.
+    pub(super) fn unread(&self) -> &[u8] {
+        self.session.as_ref().map_or(&[], |session| &session.unread)
+    }
+
+    /// Notes that the first of those have been read. Returns their size.
+    pub(super) fn consume(&mut self, extent: Extent) -> usize {
         let Some(session) = &mut self.session else { return 0 };
-        let Some(item) = first_len(&session.unread).and_then(|len| session.unread.get(..len)) else { return 0 };
-        let len = item.len();
-        take(item, &session.contacts);
-        self.track.iter_mut().for_each(|track| track.read.extend_from_slice(item));
+        let items = &session.unread[..extent.bytes];
+        self.track.iter_mut().for_each(|track| track.read.extend_from_slice(items));
         if let Some(digest) = &mut self.ledger.read_digest {
-            digest.add(&session.path_hashes, self.ledger.read, item);
+            digest.add(&session.path_hashes, self.ledger.read, items);
         }
-        session.unread.advance(len);
-        session.bytes_read += len as u64;
-        self.ledger.read += 1;
-        len
+        session.unread.advance(extent.bytes);
+        session.bytes_read += extent.bytes as u64;
+        self.ledger.read += extent.items as u64;
+        extent.bytes
     }
 
     fn seal(&mut self) {

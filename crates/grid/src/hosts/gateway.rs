@@ -10,7 +10,7 @@ use super::items::Items;
 use super::messages::{FEEDERS, GATEWAY, Generation};
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
 use super::troubles::stall;
-use crate::engine::Machine;
+use crate::engine::{BATCH_LEN_MIN, List, Machine};
 use crate::flow::{Failed, Feed, Inlet, Outlet, boundary};
 use crate::schema::ROOT;
 use crate::signals::Signals;
@@ -96,6 +96,12 @@ impl Gateway {
     fn call(&mut self, batch: Signals) {
         self.batches.push_back(batch.len());
         for (contact, count) in self.machine.load(batch) {
+            if count >= BATCH_LEN_MIN {
+                let lane = self.machine.admit_lane(contact, count);
+                let calls = List::of(&mut self.machine, lane);
+                self.caller.channel.write_list(&self.items, &mut self.machine, 0..count as u32, calls);
+                continue;
+            }
             for _ in 0..count {
                 let signal = self.machine.admit(contact);
                 self.caller.channel.write(&self.items, &mut self.machine, once(signal));
@@ -104,13 +110,13 @@ impl Gateway {
     }
 
     fn deliver(&mut self) {
-        let (channel, mut signals) = (&mut self.caller.channel, Vec::new());
+        let channel = &mut self.caller.channel;
         while let Some(unanswered) = self.batches.front_mut().filter(|_| channel.has_item() && self.feed.has_room()) {
             let (mut outputs, mut runs) = (Signals::new(), 0);
             while runs < *unanswered && channel.has_item() {
-                channel.read(&self.items, &mut self.machine, &mut signals);
-                signals.drain(..).for_each(|signal| self.machine.gather(signal, &mut outputs));
-                runs += 1;
+                let (answers, read) = channel.read_list(&self.items, &mut self.machine, *unanswered - runs);
+                answers.gather(&mut self.machine, &mut outputs);
+                runs += read.items;
             }
             *unanswered -= runs;
             self.batches.pop_front_if(|unanswered| *unanswered == 0);

@@ -7,8 +7,12 @@
 //!
 //! All numbers are little-endian. The sender's numbers of contacts are explained at the start of each session.
 
+mod rows;
+
 use std::collections::BTreeMap;
 
+pub(super) use self::rows::Extent;
+pub(crate) use self::rows::{read_row, write_row};
 use crate::codec::{Coder, serde_coder};
 use crate::engine::Machine;
 use crate::schema::{Role, UNHANDLED};

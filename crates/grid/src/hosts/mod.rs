@@ -91,7 +91,7 @@ mod gateway;
 mod handshake;
 mod host;
 mod image;
-mod items;
+pub(crate) mod items;
 #[cfg(feature = "consul")]
 mod kv;
 mod messages;

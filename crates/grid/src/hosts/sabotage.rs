@@ -21,6 +21,8 @@ pub enum Sabotage {
     StaysWithoutStates,
     /// Each turn ends after one run. That must do no harm, and would never happen on a simulated clock.
     Hurries,
+    /// Even a single call runs as a wave. That must do no harm either.
+    BatchesAll,
     /// Any build repeats the signals since a snapshot, and nothing compares the results.
     IgnoresAuthor,
     /// The intake confirms batches without logging them.

@@ -35,17 +35,22 @@ impl<T: Value, U: Value, F: Fn(T) -> Result<U, Error> + Send> Link for Attempt<T
         });
     }
 
-    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], _: &Quota) {
-        divide(from, to, &self.step);
+    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota<'_>) {
+        divide(from, to, quota, &self.step);
     }
 }
 
 /// Sends each `Ok` to the first of two lanes, and each `Err` to the second.
 #[inline]
-fn divide<T: Value, U: Value, E: Value>(from: &mut Lane, to: &mut [Lane], pick: impl Fn(T) -> Result<U, E>) {
+fn divide<T: Value, U: Value, E: Value>(
+    from: &mut Lane,
+    to: &mut [Lane],
+    quota: &Quota<'_>,
+    pick: impl Fn(T) -> Result<U, E>,
+) {
     let [first, second] = to else { unreachable!("the link has two targets") };
     let (mut first, mut second) = (first.open(), second.open());
-    for (tag, value) in from.read() {
+    for (tag, value) in from.read(quota) {
         match pick(value) {
             Ok(made) => push(&mut first, tag, made),
             Err(made) => push(&mut second, tag, made),
@@ -74,7 +79,7 @@ impl<T: Value, F: Fn(&T) -> bool + Send + Sync + 'static> Condition<T> for F {
 
     fn before(self: Box<Self>, others: Vec<Box<dyn Condition<T>>>) -> Blueprint {
         if others.is_empty() {
-            return route(move |value| (usize::from(!self(&value)), value));
+            return fork::<_, _, true>(move |value| (usize::from(!self(&value)), value));
         }
         let later_side = move |value: &T| 1 + others.iter().take_while(|it| !it.holds(value)).count();
         route(move |value| (if self(&value) { 0 } else { later_side(&value) }, value))
@@ -88,34 +93,43 @@ pub(crate) fn switch<T: Value>(mut conditions: Vec<Box<dyn Condition<T>>>) -> Bl
 
 /// Makes one signal of each, on the target whose position `pick` returns.
 pub(crate) fn route<T: Value, U: Value>(pick: impl Fn(T) -> (usize, U) + Send + Sync + 'static) -> Blueprint {
+    fork::<_, _, false>(pick)
+}
+
+/// The two sides of a condition are picked by a branch. For a hash, the processor would guess that wrong half the time.
+fn fork<T: Value, U: Value, const BRANCHES: bool>(pick: impl Fn(T) -> (usize, U) + Send + Sync + 'static) -> Blueprint {
     let pick = Arc::new(pick);
     Box::new(move |wiring| {
-        Box::new(Route { from: wiring.source(), sides: wiring.targets().collect(), pick: pick.clone() })
+        Box::new(Route::<_, _, _, BRANCHES> {
+            from: wiring.source(),
+            sides: wiring.targets().collect(),
+            pick: pick.clone(),
+        })
     })
 }
 
-struct Route<T, U, F> {
+struct Route<T, U, F, const BRANCHES: bool> {
     from: Arc<Slots<T>>,
     sides: Vec<Arc<Slots<U>>>,
     pick: Arc<F>,
 }
 
-impl<T: Value, U: Value, F: Fn(T) -> (usize, U) + Send + Sync> Link for Route<T, U, F> {
+impl<T: Value, U: Value, F: Fn(T) -> (usize, U) + Send + Sync, const BRANCHES: bool> Link for Route<T, U, F, BRANCHES> {
     fn fire(&self, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>) {
         let (side, made) = (self.pick)(turn.value(&self.from, owner, slot));
         next.push(self.sides[side].put(owner, made));
     }
 
-    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], _: &Quota) {
+    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota<'_>) {
         let pick = &*self.pick;
-        if to.len() == 2 {
-            return divide(from, to, |value| match pick(value) {
+        if BRANCHES {
+            return divide(from, to, quota, |value| match pick(value) {
                 (0, made) => Ok(made),
                 (_, made) => Err(made),
             });
         }
         let mut sides = Vec::from_iter(to.iter_mut().map(Lane::open));
-        for (tag, value) in from.read() {
+        for (tag, value) in from.read(quota) {
             let (side, made) = pick(value);
             push(&mut sides[side], tag, made);
         }

@@ -4,9 +4,16 @@ use std::any::Any;
 use std::collections::VecDeque;
 use std::{mem, vec};
 
+use super::{IsLate, Quota};
 use crate::value::Value;
 
 const ONE_TYPE: &str = "a contact has one type";
+
+/// A link takes so many signals between two looks at the clock. A look costs as much as dozens of cheap signals.
+pub(crate) const STRIDE_MIN: usize = 64;
+
+/// A longer lane has longer strides, because each pause moves the rest of it.
+const STRIDES_MAX: usize = 64;
 
 /// Values, each with a *tag*: a number that says what it has come of. What a link makes of a value gets the same tag.
 pub(crate) struct Lane {
@@ -35,9 +42,11 @@ impl Lane {
     }
 
     #[inline]
-    pub(crate) fn read<T: Value>(&mut self) -> Reader<'_, T> {
+    pub(crate) fn read<'a, T: Value>(&'a mut self, quota: &Quota<'a>) -> Reader<'a, T> {
         let (tags, home) = self.open();
-        Reader { tags, values: mem::take(home).into_iter(), home }
+        let stride = if quota.is_late.is_some() { STRIDE_MIN.max(tags.len() / STRIDES_MAX) } else { usize::MAX };
+        let (tags, later) = tags.split_at(stride.min(tags.len()));
+        Reader { tags, later, stride, is_late: quota.is_late, values: mem::take(home).into_iter(), home }
     }
 
     /// Drops the tags of the values that have been [read](Self::read), and returns the last of them. If the values in
@@ -77,7 +86,14 @@ impl Lane {
 
     /// Sorts by tag. Signals with the same tag keep their order.
     pub(crate) fn sort(&mut self) {
-        if !self.tags.is_sorted() {
+        if self.tags.is_sorted() {
+            return;
+        }
+        if let Some(least) = least_of_range(&self.tags) {
+            self.retag(|tag| tag - least);
+            self.values.arrange(&self.tags);
+            self.tags.iter_mut().enumerate().for_each(|(rank, tag)| *tag = least + rank as u32);
+        } else {
             let ranks = ranks(&self.tags);
             self.tags = arranged(self.tags.iter().copied(), &ranks);
             self.values.arrange(&ranks);
@@ -91,9 +107,22 @@ impl Lane {
 
 /// Takes values from the front of a lane. The others stay there, even after a panic.
 pub(crate) struct Reader<'a, T> {
+    /// Those of this stride, and of the later ones.
     pub(crate) tags: &'a [u32],
+    later: &'a [u32],
+    stride: usize,
+    is_late: Option<&'a IsLate>,
     pub(crate) values: vec::IntoIter<T>,
     home: &'a mut Vec<T>,
+}
+
+impl<T> Reader<'_, T> {
+    /// Begins the next stride, which is empty at the end and when it is late.
+    #[inline]
+    pub(crate) fn next_stride(&mut self) {
+        let goes_on = !self.later.is_empty() && self.is_late.is_some_and(|is_late| !is_late());
+        (self.tags, self.later) = self.later.split_at(if goes_on { self.stride.min(self.later.len()) } else { 0 });
+    }
 }
 
 impl<T> Iterator for Reader<'_, T> {
@@ -101,6 +130,9 @@ impl<T> Iterator for Reader<'_, T> {
 
     #[inline]
     fn next(&mut self) -> Option<(u32, T)> {
+        if self.tags.is_empty() {
+            self.next_stride();
+        }
         Some((*self.tags.split_off_first()?, self.values.next()?))
     }
 }
@@ -135,16 +167,19 @@ impl<T: Value> Values for Vec<T> {
     }
 
     fn arrange(&mut self, ranks: &[u32]) {
-        let mut ranks = ranks.to_vec();
-        for position in 0..ranks.len() {
-            while let rank = ranks[position] as usize
-                && rank != position
-            {
-                self.swap(position, rank);
-                ranks.swap(position, rank);
-            }
-        }
+        let mut places = Vec::from_iter(ranks.iter().map(|_| None));
+        self.drain(..).zip(ranks).for_each(|(value, rank)| places[*rank as usize] = Some(value));
+        self.extend(places.into_iter().map(|place| place.expect("each rank comes once")));
     }
+}
+
+/// The least tag, if they are a range in any order. That is usual where the sides of a switch meet again.
+fn least_of_range(tags: &[u32]) -> Option<u32> {
+    let (least, mut seen) = (tags.iter().fold(u32::MAX, |least, tag| least.min(*tag)), vec![0_u8; tags.len()]);
+    for tag in tags {
+        *seen.get_mut((tag - least) as usize)? = 1;
+    }
+    (!seen.contains(&0)).then_some(least)
 }
 
 /// Where a stable sort would put each tag.

@@ -38,11 +38,14 @@ impl<C: Cell, T: Value, U: Value, F: Fn(&mut C::State, T) -> U + Send + Sync> Li
         cell.with(|state| next.push(to.put(owner, step(state, value))));
     }
 
-    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], _: &Quota) {
+    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota<'_>) {
         let (step, (_, made)) = (&*self.0.step, to[0].open::<U>());
         self.0.cell.with(|state| {
-            let mut from = from.read();
-            made.extend((0..from.values.len()).map(|_| step(state, from.values.next().expect("it was counted"))));
+            let mut from = from.read(quota);
+            while let len @ 1.. = from.tags.len() {
+                made.extend((0..len).map(|_| step(state, from.values.next().expect("it was counted"))));
+                from.next_stride();
+            }
         });
     }
 }
@@ -74,10 +77,10 @@ where
         });
     }
 
-    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota) {
+    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota<'_>) {
         let (step, (tags, values)) = (&*self.0.step, to[0].open());
         self.0.cell.with(|state| {
-            for (tag, value) in from.read() {
+            for (tag, value) in from.read(quota) {
                 let mut room = if tag < quota.wanted_from { 0 } else { quota.signals_max };
                 for made in step(state, value) {
                     tags.push(tag);
@@ -109,7 +112,7 @@ impl<T: Value> Link for Pass<T> {
         next.push(self.to.put(owner, value));
     }
 
-    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], _: &Quota) {
+    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], _: &Quota<'_>) {
         from.swap(&mut to[0]);
     }
 }
@@ -132,9 +135,9 @@ impl<C: Cell, T: Value, F: Fn(&mut C::State, T) + Send + Sync> Link for Sink<C, 
         self.cell.with(|state| (self.step)(state, value));
     }
 
-    fn fire_lane(&self, from: &mut Lane, _: &mut [Lane], _: &Quota) {
+    fn fire_lane(&self, from: &mut Lane, _: &mut [Lane], quota: &Quota<'_>) {
         self.cell.with(|state| {
-            for (_, value) in from.read() {
+            for (_, value) in from.read(quota) {
                 (self.step)(state, value);
             }
         });

@@ -24,3 +24,4 @@ mod regressions;
 mod stalls;
 mod store;
 mod values;
+mod waves;

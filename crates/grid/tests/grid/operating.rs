@@ -44,7 +44,7 @@ fn sums_after(links: usize) -> (StaticSystem, Port<u64>) {
     (system.build().unwrap(), numbers)
 }
 
-async fn start(name: &str, system: &StaticSystem, provider: &Test) -> Host {
+pub(crate) async fn start(name: &str, system: &StaticSystem, provider: &Test) -> Host {
     let remote = Remote::builder(&System::new()).start().await.unwrap();
     Host::builder(name, system).settings(patient()).start(&remote, provider.clone()).await.unwrap()
 }

@@ -130,7 +130,8 @@ fn case(seed: u64) -> Case {
         drop(runner.run(case.inputs()));
         runner.counts().iter().sum::<u64>() <= WORK_MAX
     };
-    (seed << 16..).map(Case::new).filter(is_rich).find(is_short).unwrap()
+    let new = if seed % 5 < 2 { Case::for_batches } else { Case::new };
+    (seed << 16..).map(new).filter(is_rich).find(is_short).unwrap()
 }
 
 async fn outputs_on_hosts(case: &Case, seed: u64) -> Signals {

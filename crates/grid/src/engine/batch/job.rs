@@ -85,7 +85,12 @@ impl Jobs {
         }
         let signals_max = machine.system.0.limits.signals_max;
         // A pause moves the rest of the lane, so a piece is no shorter than that.
-        let quota = Quota { piece_len: PIECE_LEN.min(signals_max).max(lane.len()), signals_max, wanted_from };
+        let quota = Quota {
+            piece_len: PIECE_LEN.min(signals_max).max(lane.len()),
+            signals_max,
+            wanted_from,
+            is_late: machine.is_late.as_deref(),
+        };
         let fired = machine.fire_lane(link, &mut lane, &mut self.targets, &quota);
         self.targets.drain(..).for_each(|made| next.push(machine, made));
         let outcome = lane.tags.first().map_or(Outcome::Done, |tag| Outcome::Paused(*tag));

@@ -169,7 +169,7 @@ impl List {
     }
 
     /// The opposite of [`into_slots`](Self::into_slots).
-    pub(super) fn from_slots(machine: &mut Machine, signals: &[(u32, Signal)]) -> Self {
+    pub(crate) fn from_slots(machine: &mut Machine, signals: &[(u32, Signal)]) -> Self {
         let mut list = Self { len: signals.len(), ..Self::default() };
         for row in signals.chunk_by(|(_, first), (_, second)| first.contact == second.contact) {
             let contact = row[0].1.contact;
@@ -181,6 +181,27 @@ impl List {
             list.note(position as u32, row.len() as u32);
         }
         list
+    }
+}
+
+#[cfg(feature = "hosts")]
+impl List {
+    pub(crate) fn of(machine: &mut Machine, lane: Lane) -> Self {
+        let mut list = Self::default();
+        list.push(machine, lane);
+        list
+    }
+
+    /// Its only lane, if that has one signal for each of these tags.
+    pub(crate) fn as_row(&mut self, tags: std::ops::Range<u32>) -> Option<&mut Lane> {
+        let [lane] = &mut self.lanes[..] else { return None };
+        let differences = lane.tags.iter().zip(tags.clone()).fold(0, |all, (tag, expected)| all | (tag ^ expected));
+        (lane.len() == tags.len() && differences == 0).then_some(lane)
+    }
+
+    /// Keeps the allocations of its lanes, which have been emptied.
+    pub(crate) fn recycle(self, machine: &mut Machine) {
+        self.lanes.into_iter().for_each(|lane| machine.recycle(lane));
     }
 }
 

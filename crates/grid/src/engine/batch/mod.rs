@@ -20,10 +20,17 @@ mod wave;
 
 use std::ops::Range;
 
-use self::list::List;
+pub(crate) use self::list::List;
 pub(crate) use self::plan::Plan;
 use self::spill::Spill;
 use self::wave::Wave;
+#[cfg(feature = "hosts")]
+pub(crate) use self::wave::rows::Row;
+#[cfg(feature = "hosts")]
+pub(super) use self::wave::{
+    rows::Rows,
+    staged::{Context, Fragment, StagedWave},
+};
 use super::Machine;
 use super::lanes::Payload;
 use crate::link::lane::Lane;
@@ -41,6 +48,7 @@ const PIECE_LEN: usize = 4 * BATCH_LEN;
 pub(super) const WIDTH_MAX: usize = 1 << 15;
 
 /// Runs that begin on one input of a system, numbered from 0. No system within that may be detached.
+#[derive(Default)]
 pub(crate) struct Batch {
     /// Each has a range of the runs. The earliest is the last.
     parts: Vec<Part>,

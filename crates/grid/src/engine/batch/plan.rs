@@ -27,9 +27,23 @@ pub(super) struct Step {
 impl Plan {
     pub(crate) fn new(schema: &Schema, junctions: &[Junction]) -> Self {
         let reach = Reach::with_effects(schema);
-        let entries = entries(schema, &reach);
+        Self::with_entries(schema, junctions, &reach, &entries(schema, &reach))
+    }
+
+    /// For the waves of a stage. They can call detached systems, but not from within an inner system.
+    #[cfg(feature = "hosts")]
+    pub(in crate::engine) fn for_stage(schema: &Schema, junctions: &[Junction], reach: &Reach) -> Self {
+        let mut entries = entries(schema, reach);
+        for system in (0..entries.len()).filter(|system| reach.used_by_call(*system) != 0) {
+            entries[system] = Step { uses: reach.used_by_call(system), multiplies: false, ..entries[system] };
+            schema.outwards(system).skip(1).for_each(|around| entries[around].is_serial = true);
+        }
+        Self::with_entries(schema, junctions, reach, &entries)
+    }
+
+    fn with_entries(schema: &Schema, junctions: &[Junction], reach: &Reach, entries: &[Step]) -> Self {
         let steps = |junction: &Junction| {
-            let fire = junction.reader.map(|reader| (reader, firing(schema, &reach, &junction.links)));
+            let fire = junction.reader.map(|reader| (reader, firing(schema, reach, &junction.links)));
             [fire, junction.entered_from.zip(junction.reader.map(|inner| entries[inner]))]
         };
         Self { steps: junctions.iter().map(steps).collect() }
@@ -39,6 +53,12 @@ impl Plan {
     #[inline]
     pub(super) fn step(&self, system: usize, contact: u32) -> Option<&Step> {
         self.steps[contact as usize].iter().flatten().find(|it| it.0 == system).map(|it| &it.1)
+    }
+
+    /// What a tick with signals on these contacts uses.
+    #[cfg(feature = "hosts")]
+    pub(super) fn uses(&self, system: usize, contacts: impl Iterator<Item = u32>) -> Resources {
+        contacts.filter_map(|contact| self.step(system, contact)).fold(0, |all, step| all | step.uses)
     }
 
     /// Whether runs with signals on these contacts may take their next tick together.

@@ -6,7 +6,8 @@ use std::{mem, vec};
 
 use super::list::List;
 use super::{Batch, PIECE_LEN, Panic, Part, Piece};
-use crate::engine::{Alone, Machine};
+use crate::engine::{Alone, Machine, Run};
+use crate::link::lane::STRIDE_MIN;
 use crate::slots::Signal;
 
 /// Signals in order, each with the number of its run.
@@ -31,6 +32,21 @@ impl Spill {
         self.next.len() + self.outputs.len()
     }
 
+    /// Leaves its runs to a stage.
+    #[cfg(feature = "hosts")]
+    pub(super) fn into_runs(mut self, spare: &mut Vec<Run>) -> impl Iterator<Item = Run> {
+        self.runs.clone().map(move |number| {
+            let mut run = spare.pop().unwrap_or_default();
+            self.resume(&mut run, number);
+            run
+        })
+    }
+
+    #[inline]
+    fn resume(&mut self, run: &mut Run, number: u32) {
+        run.resume(self.system, self.next_tick, take(&mut self.next, number), take(&mut self.outputs, number));
+    }
+
     /// Finishes runs until they have made a piece, and leaves that and the rest to its batch.
     pub(super) fn advance(mut self, machine: &mut Machine, batch: &mut Batch) {
         let (mut run, mut outputs) =
@@ -40,10 +56,17 @@ impl Spill {
             while outputs.len() < PIECE_LEN
                 && let Some(number) = self.runs.next()
             {
-                run.resume(self.system, self.next_tick, take(&mut self.next, number), take(&mut self.outputs, number));
+                self.resume(&mut run, number);
                 run.advance(machine, &mut Alone);
                 outputs.extend(run.outputs().map(|signal| (number, signal)));
                 finished.end += 1;
+                if machine
+                    .is_late
+                    .as_ref()
+                    .is_some_and(|is_late| finished.len().is_multiple_of(STRIDE_MIN) && is_late())
+                {
+                    break;
+                }
             }
         }));
         if !self.runs.is_empty() {

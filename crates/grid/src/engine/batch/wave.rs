@@ -3,13 +3,18 @@
 //! At first, a signal's tag is the number of its run. That tells the order of a tick as long as each run has one signal,
 //! or all signals are in one lane. Otherwise, the signals are renumbered before the tick, and a table tells their runs.
 
+#[cfg(feature = "hosts")]
+pub(super) mod rows;
+#[cfg(feature = "hosts")]
+pub(super) mod staged;
+
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::job::{Job, Jobs, Outcome};
 use super::list::List;
 use super::spill::Spill;
-use super::{Batch, Panic, Part, Piece, WIDTH_MAX};
+use super::{Batch, Panic, Part, Piece, Plan, WIDTH_MAX};
 use crate::engine::Machine;
 use crate::link::lane::Lane;
 use crate::schema::ROOT;
@@ -67,11 +72,21 @@ impl Wave {
     /// Takes as many ticks as it can, and leaves what becomes of it to its batch.
     pub(super) fn advance(mut self, machine: &mut Machine, batch: &mut Batch) {
         self.finish_tick(machine, batch);
-        while self.next.len() > 0 && self.is_economical(batch) && self.may_tick(machine) {
+        while self.goes_on(machine, &machine.system.0.plan, batch) {
             self.restore_order(machine);
             self.begin_tick(machine);
             self.finish_tick(machine, batch);
         }
+        self.end(machine, batch);
+    }
+
+    /// Whether its runs take the next tick together.
+    #[inline]
+    fn goes_on(&mut self, machine: &Machine, plan: &Plan, batch: &Batch) -> bool {
+        self.next.len() > 0 && self.is_economical(batch) && self.may_tick(machine, plan)
+    }
+
+    fn end(self, machine: &mut Machine, batch: &mut Batch) {
         let Self { system, runs, origins, mut next, next_tick, mut outputs, .. } = self;
         outputs.sort();
         if next.len() > 0 {
@@ -90,8 +105,8 @@ impl Wave {
             && (self.runs.len() == 1 || self.width() + batch.width() <= WIDTH_MAX)
     }
 
-    fn may_tick(&self, machine: &Machine) -> bool {
-        let (limits, plan) = (machine.system.0.limits, &machine.system.0.plan);
+    fn may_tick(&self, machine: &Machine, plan: &Plan) -> bool {
+        let limits = machine.system.0.limits;
         let fits =
             |list: &List, origins| list.len() <= limits.signals_max || self.widest(list, origins) <= limits.signals_max;
         self.next_tick <= limits.ticks_max

@@ -121,8 +121,10 @@ fn discard(slots: &[Arc<dyn AnySlots>], owner: &mut Owner, signals: impl IntoIte
 
 impl Stage {
     /// From now on, a signal that panics is set aside. `states` are those of its machine.
+    ///
+    /// A guarded link takes no lanes, so this does nothing while a wave is in the middle of a tick.
     pub(crate) fn guard(&mut self, states: &[AnyState]) {
-        if self.guard.is_none() {
+        if self.guard.is_none() && self.is_between_ticks() {
             let Machine { system, slots, links, .. } = &mut self.machine;
             let undo = |state| Undo { state, copy: None, log: Vec::new(), log_len_max: 0 };
             let (undos, len) = (states.iter().cloned().map(undo).collect(), links.len());
@@ -158,6 +160,9 @@ impl Stage {
     /// After a panic in [`work`](Self::work), drops the run that has panicked and all after it. Those before it can
     /// still finish: it has touched nothing that they need. Returns false if no run has panicked.
     pub(crate) fn cut_at_panic(&mut self) -> bool {
-        self.advancing.take().map(|position| self.runs.truncate(position)).is_some()
+        let Some(position) = self.advancing.take() else { return false };
+        self.runs.truncate(position);
+        self.len = self.runs.iter().map(|admitted| admitted.runs.len()).sum();
+        true
     }
 }

@@ -52,6 +52,10 @@ pub(super) struct Part {
     callees: Vec<Callee>,
     /// How many runs may be under way, by the size and the speed of the last ones.
     runs_max: usize,
+    /// How many of them may begin as one wave, by the speed of the last ones.
+    wave_len_max: usize,
+    /// Whether its links and callees allow waves.
+    suits_waves: bool,
     /// Whether the last turn has ended before its work did.
     is_cut_short: bool,
     saves: Saves,
@@ -95,6 +99,7 @@ impl Part {
             poison: Poison::default(),
             recovery: Recovery::new(image.author, BuildId::of(schema), image.is_recovering),
             is_plain_function,
+            suits_waves: turn::suits_waves(system, &layout, subsystem),
             layout,
             subsystem,
             generation,
@@ -106,6 +111,7 @@ impl Part {
             opening: None,
             saves: Saves { is_uncovered: image.needs_storing, is_required: image.needs_storing, ..Saves::default() },
             runs_max: 1,
+            wave_len_max: 1,
             is_cut_short: false,
             pause_ticks: 0,
             is_leaving: false,
@@ -154,7 +160,8 @@ impl Part {
     }
 
     /// Works until there is nothing to do for the stage, or it is late. Returns the frames to send.
-    pub(super) fn work(&mut self, is_late: impl Fn() -> bool) -> Outbox {
+    pub(super) fn work(&mut self, is_late: impl Fn() -> bool + Copy + Send + 'static) -> Outbox {
+        self.stage.machine.is_late = Some(Box::new(is_late));
         if !self.is_halted() {
             self.keep_digests();
             self.answer_opening();

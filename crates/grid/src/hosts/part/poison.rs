@@ -1,5 +1,6 @@
 //! What a subsystem does after a panic: it answers the calls before that signal, and takes no more.
 
+use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::Part;
@@ -17,8 +18,10 @@ const LINGER_TICKS: u32 = 3;
 #[derive(Default)]
 pub(super) struct Poison {
     policy: OnPoison,
-    /// The calls of the runs under way, to name the one that panics.
-    pub(super) calls: Vec<u8>,
+    /// The calls of the runs under way, to name the one that panics: how many each turn has admitted, and their items.
+    pub(super) calls: VecDeque<(usize, Vec<u8>)>,
+    /// How many of the first of those have finished.
+    finished: usize,
     undo_bytes: usize,
     pub(super) panic: Option<Panic>,
 }
@@ -41,8 +44,15 @@ impl Part {
         }
     }
 
+    pub(super) fn sets_poison_aside(&self) -> bool {
+        self.poison.policy == OnPoison::SetAside
+    }
+
     /// A [`turn`](Self::turn) that does not unwind.
     pub(super) fn careful_turn(&mut self, is_late: impl Fn() -> bool) {
+        if self.sets_poison_aside() {
+            self.stage.guard(&self.states);
+        }
         let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.turn(is_late))) else { return };
         let is_from_link = self.stage.cut_at_panic();
         let source = if is_from_link { "a link" } else { "a key function or a codec" };
@@ -50,13 +60,15 @@ impl Part {
         let mut problem =
             Problem::new(TroubleKind::Poison, format!("{source} has panicked: {}{loss}", panic_text(&*panic)));
         problem.signal = is_from_link.then(|| self.show_call(self.stage.len())).flatten();
-        self.poison.panic = Some(Panic { problem, policy: self.poison.policy, is_from_link, ticks: 0 });
+        let policy = if self.stage.is_guarded() { OnPoison::SetAside } else { OnPoison::Stop };
+        self.poison.panic = Some(Panic { problem, policy, is_from_link, ticks: 0 });
         self.is_cut_short = is_from_link;
     }
 
     fn show_call(&mut self, position: usize) -> Option<String> {
-        let (call, machine, mut made) =
-            (each_item(&self.poison.calls).nth(position)?, &mut self.stage.machine, Vec::new());
+        let call =
+            self.poison.calls.iter().flat_map(|(_, items)| each_item(items)).nth(self.poison.finished + position)?;
+        let (machine, mut made) = (&mut self.stage.machine, Vec::new());
         self.items.read(machine, self.upstream.their_contacts(), &call[LENGTH_BYTES..], &mut made);
         let signal = made.pop()?;
         Some(format!("{} = {}", self.layout.schema().contacts[signal.contact as usize].path, machine.show(signal)))
@@ -64,8 +76,11 @@ impl Part {
 
     /// Drops what was kept in case of a panic, after a turn in which so many runs have finished.
     pub(super) fn forget_finished(&mut self, runs: usize, bytes: usize) {
-        let (is_idle, Poison { calls, undo_bytes, .. }) = (self.is_idle(), &mut self.poison);
-        calls.drain(..if is_idle { calls.len() } else { each_item(calls).take(runs).map(<[u8]>::len).sum() });
+        let Poison { calls, finished, undo_bytes, .. } = &mut self.poison;
+        *finished += runs;
+        while let Some((count, _)) = calls.pop_front_if(|(count, _)| count <= finished) {
+            *finished -= count;
+        }
         *undo_bytes += bytes;
         if *undo_bytes > UNDO_BYTES_MAX {
             *undo_bytes = 0;

@@ -4,6 +4,7 @@
 //! deterministic makes a move slower but never wrong.
 
 use super::Part;
+use crate::deployment::Layout;
 use crate::hosts::callee::Callee;
 use crate::hosts::channel::Track;
 use crate::hosts::transfer::Tracks;
@@ -11,11 +12,16 @@ use crate::hosts::transfer::Tracks;
 /// A recording that grows beyond this is given up. The copy would take long to catch up, or its host is gone.
 const RECORDING_BYTES_MAX: usize = 64 << 20;
 
+/// Whether a subsystem has links that exist for their side effects.
+pub(super) fn has_side_effects(layout: &Layout, subsystem: usize) -> bool {
+    let mut links = layout.schema().links.iter().filter(|it| layout.around(it.system) == subsystem);
+    links.any(|it| matches!(&*it.label, "for_each" | "inspect"))
+}
+
 impl Part {
-    /// Links that exist for their side effects must not run twice, and calls to several instances have no fixed way.
+    /// Side effects must not happen twice, and calls to several instances have no fixed way.
     pub(in crate::hosts) fn can_be_replayed(&self) -> bool {
-        let mut links = self.layout.schema().links.iter().filter(|it| self.layout.around(it.system) == self.subsystem);
-        !links.any(|it| matches!(&*it.label, "for_each" | "inspect")) && !self.callees.iter().any(Callee::is_spread)
+        !has_side_effects(&self.layout, self.subsystem) && !self.callees.iter().any(Callee::is_spread)
     }
 
     /// Begins a new recording. Returns the last one, if that is complete. It must be idle.

@@ -1,10 +1,15 @@
 //! One turn of work, and how many runs it admits.
 
 use super::Part;
-use crate::hosts::items::{LENGTH_BYTES, error_at};
+use super::replay::has_side_effects;
+use crate::deployment::Layout;
+use crate::engine::{Call, Outgoing, Piece, Row};
+use crate::hosts::callee::Callee;
+use crate::hosts::items::{Extent, LENGTH_BYTES, each_item, error_at};
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
 use crate::schema::UNHANDLED;
+use crate::system::StaticSystem;
 
 /// How many runs may be under way. At a million per second, that covers a round trip of four milliseconds.
 const RUNS_MAX: usize = 4_096;
@@ -15,24 +20,20 @@ const RUN_BYTES_MAX: usize = 4 << 20;
 /// If links are slow, the runs under way must be done after so many turns. A move and a snapshot wait for them.
 const TURNS_MAX: usize = 16;
 
+/// How many runs may begin as one wave. With 64 key groups, each still gets a lane that is worth its cost.
+const WAVE_LEN_MAX: usize = 2_048;
+
+/// A wave would have side effects for the signals after a panic, and its calls can't be dealt out by their keys.
+pub(super) fn suits_waves(system: &StaticSystem, layout: &Layout, subsystem: usize) -> bool {
+    let mut inputs = layout.callees(subsystem).flat_map(|callee| layout.inputs(callee));
+    !has_side_effects(layout, subsystem) && !inputs.any(|input| system.0.code.codecs.keys.contains_key(&input))
+}
+
 impl Part {
     /// Takes answers and calls, and runs them.
     pub(super) fn turn(&mut self, is_late: impl Fn() -> bool) {
         let mut bytes: usize = self.callees.iter_mut().map(|callee| callee.answer(&self.items, &mut self.stage)).sum();
-        let mut signals = Vec::new();
-        for _ in 0..self.room() {
-            if !self.upstream.has_item() {
-                break;
-            }
-            bytes += self.upstream.read_with(|call, contacts| {
-                self.poison.calls.extend_from_slice(call);
-                self.items.read(&mut self.stage.machine, contacts, &call[LENGTH_BYTES..], &mut signals);
-            });
-            let problem = "a signal has come for an input that this build does not have";
-            let unknown = || error_at(&mut self.stage.machine, UNHANDLED as u32, problem.into());
-            let signal = signals.drain(..).next().unwrap_or_else(unknown);
-            self.stage.admit(signal);
-        }
+        bytes += self.admit();
         if bytes == 0 && !self.is_cut_short {
             return;
         }
@@ -40,23 +41,70 @@ impl Part {
         let is_late = || is_late() || Sabotage::Hurries.is_on();
         let gone_on = self.stage.work(is_late);
         self.is_cut_short = gone_on.is_some();
-        for call in self.stage.take_calls() {
-            let callee = self.callees.iter_mut().find(|it| it.subsystem == call.system);
-            bytes += callee.expect("only callees are detached").call(&self.items, &mut self.stage.machine, call);
-        }
         let before = self.stage.len();
-        self.stage.take_finished(|machine, outputs| bytes += self.upstream.write(&self.items, machine, outputs));
+        bytes += self.write_calls() + self.write_answers();
         self.forget_finished(before - self.stage.len(), bytes);
         if let finished @ 1.. = before - self.stage.len() {
             // It grows only while it is used, or the first burst after a quiet time would be let in at once.
             let grown = (self.runs_max + finished).min(2 * before).max(self.runs_max);
             self.runs_max = (RUN_BYTES_MAX * finished / bytes).min(grown).clamp(1, RUNS_MAX);
+            self.wave_len_max = WAVE_LEN_MAX.min(self.wave_len_max + finished);
         }
         if let Some(runs) = gone_on {
             // By half at most, because a turn is also late if the thread was kept waiting.
             self.runs_max = (TURNS_MAX * runs).clamp(self.runs_max / 2, self.runs_max);
+            self.wave_len_max = self.wave_len_max.min(runs / 2);
         }
         self.saves.bytes += bytes;
+    }
+
+    /// Begins a run for each call that there is room for. Returns their size.
+    fn admit(&mut self) -> usize {
+        let has_waves = self.suits_waves && !self.sets_poison_aside() && !self.callees.iter().any(Callee::is_spread);
+        let (room, wave_len_max) = (self.room(), if has_waves { self.wave_len_max } else { 0 });
+        let (calls, contacts) = (self.upstream.unread(), self.upstream.their_contacts());
+        let (mut count, mut rest, mut signals) = (0, calls, Vec::new());
+        while let Some(call) = each_item(rest).next().filter(|_| count < room) {
+            let machine = &mut self.stage.machine;
+            if let Some((inputs, row)) = self.items.read_row(machine, contacts, rest, wave_len_max.min(room - count)) {
+                self.stage.admit_wave(inputs);
+                (count, rest) = (count + row.items, &rest[row.bytes..]);
+                continue;
+            }
+            self.items.read(machine, contacts, &call[LENGTH_BYTES..], &mut signals);
+            let problem = "a signal has come for an input that this build does not have";
+            let signal =
+                signals.drain(..).next().unwrap_or_else(|| error_at(machine, UNHANDLED as u32, problem.into()));
+            self.stage.admit(signal);
+            (count, rest) = (count + 1, &rest[call.len()..]);
+        }
+        let bytes = calls.len() - rest.len();
+        self.poison.calls.extend((count > 0).then(|| (count, calls[..bytes].to_vec())));
+        self.upstream.consume(Extent { items: count, bytes })
+    }
+
+    /// Returns their size.
+    fn write_calls(&mut self) -> usize {
+        let mut bytes = 0;
+        self.stage.take_outgoing(|machine, outgoing| {
+            let (Outgoing::Call(Call { system, .. }) | Outgoing::Row(Row { system, .. })) = outgoing;
+            let callee = self.callees.iter_mut().find(|it| it.subsystem == system).expect("only callees are detached");
+            bytes += match outgoing {
+                Outgoing::Call(call) => callee.call(&self.items, machine, call),
+                Outgoing::Row(row) => callee.call_row(&self.items, machine, row),
+            };
+        });
+        bytes
+    }
+
+    /// Returns their size.
+    fn write_answers(&mut self) -> usize {
+        let mut bytes = 0;
+        loop {
+            self.stage.take_finished(|machine, outputs| bytes += self.upstream.write(&self.items, machine, outputs));
+            let Some(Piece { runs, outputs }) = self.stage.take_finished_wave() else { return bytes };
+            bytes += self.upstream.write_list(&self.items, &mut self.stage.machine, runs, outputs);
+        }
     }
 
     /// How many more runs it admits now.

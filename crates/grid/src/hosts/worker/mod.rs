@@ -160,7 +160,7 @@ impl Worker {
 
     async fn work(&self, part: &mut Part) {
         let start = Instant::now();
-        let frames = part.work(|| start.elapsed() > TURN);
+        let frames = part.work(move || start.elapsed() > TURN);
         part.charge(start.elapsed());
         self.post.send(frames).await;
         if part.has_backlog() {
