@@ -8,6 +8,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 use crate::address::Address;
 use crate::delivery::SendError;
 use crate::envelope::{Envelope, Label};
+use crate::system::shutdown::Timers;
 
 /// A message that was scheduled. Dropping this does not cancel it.
 #[derive(Clone, Debug)]
@@ -39,7 +40,7 @@ impl<M: Send + 'static> Address<M> {
     }
 
     /// Sends what `message` returns once in each `period`, first after one period, until the actor stops or the
-    /// system begins to shut down. While the mailbox is full, no messages pile up.
+    /// system [shuts down](crate::System::try_shutdown). While the mailbox is full, no messages pile up.
     ///
     /// # Panics
     /// If `period` is zero.
@@ -61,10 +62,12 @@ impl<M: Send + 'static> Address<M> {
             ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
             loop {
                 ticks.tick().await;
-                if target.system().is_shutting_down()
-                    || target.send(Envelope { message: message(), label: label.clone() }).await
-                        == Err(SendError::Stopped)
-                {
+                let envelope = match target.system().timers() {
+                    Timers::Running => Envelope { message: message(), label: label.clone() },
+                    Timers::Paused => continue,
+                    Timers::Ended => return,
+                };
+                if target.send(envelope).await == Err(SendError::Stopped) {
                     return;
                 }
             }

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::pin::pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, Either, join_all, select};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -42,8 +43,18 @@ pub(crate) trait Transport: Send + Sync {
 /// What runs between the drain and the stop of the actors.
 pub(crate) type Hook = dyn Fn() -> BoxFuture<'static, ()> + Send + Sync;
 
+/// What repeating timers do during a shutdown.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Timers {
+    #[default]
+    Paused,
+    Running,
+    Ended,
+}
+
 #[derive(Default)]
 pub(super) struct Shutdown {
+    timers: Mutex<Timers>,
     has_begun: AtomicBool,
     transports: Mutex<Vec<Weak<dyn Transport>>>,
     hooks: Mutex<Vec<Weak<Hook>>>,
@@ -96,10 +107,11 @@ impl System {
 
     /// Lets the actors finish their work and stops them, within `timeout`.
     ///
-    /// 1. Repeating timers end. From now on, only actors, their futures, [tasks](Self::spawn_task) and other nodes can
+    /// 1. Repeating timers pause. From now on, only actors, their futures, [tasks](Self::spawn_task) and other nodes can
     ///    send and spawn. Other senders get [`SendError::Stopped`](crate::SendError::Stopped).
     /// 2. It waits until all actors are idle, with nothing in a mailbox or a stash, and no future to re-enter from. This
-    ///    may take 70% of the time. So stop an actor that is never idle before you call this.
+    ///    may take 70% of the time. So stop an actor that is never idle before you call this. If no actor takes a
+    ///    message for 5% of the time, the timers run again, since the remaining work may be waiting for a tick.
     /// 3. It [poisons](Pid::poison) the actors that have no parent, one by one and the youngest first. So an actor's
     ///    [`stopping`](crate::Actor::stopping) can still send to older actors, and to its children. When that has taken
     ///    10% of the time, it poisons the rest together. Children are stopped at 90%, and all are killed at the end.
@@ -113,12 +125,13 @@ impl System {
         self.0.shutdown.has_begun.store(true, SeqCst);
         let hooks: Vec<_> = lock(&self.0.shutdown.hooks).iter().filter_map(Weak::upgrade).collect();
         if !hooks.is_empty() {
-            timeout_at(half, self.drain()).await.ok();
+            timeout_at(half, self.drain(tenth / 2)).await.ok();
             timeout_at(left_by, OwnTask { task: join_all(hooks.into_iter().map(|hook| hook())) }).await.ok();
         }
-        if timeout_at(drained_by, self.drain()).await.is_err() {
+        if timeout_at(drained_by, self.drain(tenth / 2)).await.is_err() {
             tracing::warn!("some actors are still busy after {:?}, and the shutdown goes on", began.elapsed());
         }
+        self.set_timers(Timers::Ended);
         self.0.directory.close();
         let roots: Vec<_> = self.actors().into_iter().filter(is_root).collect();
         poison_youngest_first(roots.clone(), drained_by, tenth).await;
@@ -134,15 +147,43 @@ impl System {
     }
 
     /// Actors are idle at different moments. So it takes a round in which each was idle once, and none got a message.
-    async fn drain(&self) {
+    async fn drain(&self, stall_time: Duration) {
         loop {
+            self.set_timers(Timers::Paused);
             let before = self.progress();
-            until(|| !self.transports().any(|it| it.has_parked())).await;
-            idle(&self.actors()).await;
+            let round = pin!(async {
+                until(|| !self.transports().any(|it| it.has_parked())).await;
+                idle(&self.actors()).await;
+            });
+            if let Either::Right(((), round)) = select(round, pin!(self.stalled(stall_time))).await {
+                self.set_timers(Timers::Running);
+                round.await;
+                continue;
+            }
             if before.is_some() && self.progress() == before {
                 return;
             }
         }
+    }
+
+    /// Waits until no actor has taken a message for this long.
+    async fn stalled(&self, time: Duration) {
+        let mut before = None;
+        loop {
+            let received = self.actors().iter().filter_map(Pid::status).map(|it| it.received).sum::<u64>();
+            if before.replace(received) == Some(received) {
+                return;
+            }
+            sleep(time.max(POLL_INTERVAL)).await;
+        }
+    }
+
+    fn set_timers(&self, timers: Timers) {
+        *lock(&self.0.shutdown.timers) = timers;
+    }
+
+    pub(crate) fn timers(&self) -> Timers {
+        if self.is_shutting_down() { *lock(&self.0.shutdown.timers) } else { Timers::Running }
     }
 
     /// Changes whenever an actor starts, takes a message or ends. `None` while a message is waiting.

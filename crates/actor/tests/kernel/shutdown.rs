@@ -105,6 +105,17 @@ fn producers_and_tickers_do_not_keep_it_busy() {
 }
 
 #[test]
+fn work_that_waits_for_a_tick_is_finished() {
+    play(async |stage| {
+        let a = stage.puppet("a").await;
+        within(&a, |cx| cx.schedule_repeatedly(SECOND, || run(|_, cx| cx.unstash_all()))).await;
+        within(&a, |cx| cx.stash(Order::Note(1)).unwrap()).await;
+        assert_eq!(stage.system.try_shutdown(10 * SECOND).await, Ok(()));
+        assert_eq!(stage.seen().await, "a 1, a stopping, a stopped, a dropped");
+    });
+}
+
+#[test]
 fn what_could_not_be_finished_is_reported() {
     play(async |stage| {
         let stuck = stage.system.spawn_named("stuck", stage.props("stuck")).unwrap();
