@@ -21,6 +21,11 @@ use crate::pid::{Signal, Terminated};
 const BATCH_MAX: usize = 64;
 /// An idle actor keeps room for so many letters, and gives back what a burst needed beyond that.
 const IDLE_ROOM_MAX: usize = 16;
+/// An actor is busy when it has had so many letters. It keeps room for a default mailbox, but gives that back about once
+/// in so many pauses. Growing anew for each burst would cost more than the letters do.
+const BUSY_AFTER: u64 = 16_384;
+const BUSY_ROOM_MAX: usize = 1_024;
+const BUSY_PAUSES: u64 = 61;
 
 /// What waits in a mailbox.
 pub(crate) enum Letter<M> {
@@ -111,6 +116,11 @@ impl<M> State<M> {
 
     fn len(&self) -> usize {
         self.letters.len() + self.taken as usize
+    }
+
+    fn keeps_room(&self) -> bool {
+        let is_busy = self.received >= BUSY_AFTER && !self.received.is_multiple_of(BUSY_PAUSES);
+        is_busy && self.letters.capacity() <= BUSY_ROOM_MAX
     }
 
     fn reader(&mut self) -> Option<Waker> {
@@ -334,10 +344,12 @@ impl<M> Inbox<M> {
                 Poll::Ready(Next::Letter(letter))
             }
             None => {
-                if state.letters.capacity() > IDLE_ROOM_MAX {
-                    state.letters = VecDeque::new();
+                if !state.keeps_room() {
+                    if state.letters.capacity() > IDLE_ROOM_MAX {
+                        state.letters = VecDeque::new();
+                    }
+                    batch.0 = None;
                 }
-                batch.0 = None;
                 state.wants_letters = true;
                 state.wait(waker);
                 if state.door == Door::Open { Poll::Pending } else { Poll::Ready(Next::Drained) }

@@ -118,16 +118,15 @@ impl Remote {
     /// Answers a request that came as a [`Packet`], or fails it. It never waits.
     pub fn answer(&self, to: ReplyTo, answer: Result<Payload, AskError>) {
         let (node, ask) = (&to.asker.node, Ask { incarnation: to.asker.incarnation, request: to.request });
-        if node != self.node()
-            && let Some(wire) = self.second_wire(node)
-        {
+        let is_own = node.is(self.node());
+        if !is_own && let Some(wire) = self.second_wire(node) {
             return wire.answer(to, answer);
         }
         let frame = Frame::Answer(ask, answer);
         if frame.cost() > self.settings().message_bytes_max {
             return self.refuse_frame(node, frame, SendError::TooLarge);
         }
-        self.send_answer(node, frame);
+        if is_own { self.send_answer(node, frame) } else { endpoint::answer(self, node, frame) }
     }
 
     /// Sends an answer to a node, which may be this one.

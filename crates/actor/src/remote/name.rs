@@ -26,6 +26,12 @@ impl Name {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+
+    /// Like `==`, and faster for short names.
+    #[inline]
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
 }
 
 /// Names an actor on some node. It is plain data: put it into a message to tell another node about an actor.

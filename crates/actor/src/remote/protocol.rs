@@ -240,7 +240,7 @@ impl<'a> Incoming<'a> {
 
     /// The value, or `None` if the payload has a different name.
     pub fn read<T>(&self, codec: &Codec<T>) -> Result<Option<T>, CodecError> {
-        (self.payload.type_name == *codec.name()).then(|| codec.decode(self.payload)).transpose()
+        self.payload.type_name.is(codec.name()).then(|| codec.decode(self.payload)).transpose()
     }
 
     /// The way back to the asker. If nobody waits for an answer, it leads nowhere.

@@ -13,7 +13,7 @@ use super::protocol::{PayloadType, Protocol};
 use crate::{Delivery, Pid, SendError};
 
 /// Hands a packet to a local actor of one message type.
-pub(super) type Deliver = fn(&Remote, &Pid, Packet) -> Delivery;
+pub(super) type Deliver = fn(&Remote, &Pid, &Packet) -> Delivery;
 
 type Convert = Arc<dyn Fn(&Payload) -> Result<Payload, CodecError> + Send + Sync>;
 
@@ -93,8 +93,8 @@ impl Registry {
         }
         self.types = types;
         self.protocols.insert(TypeId::of::<M>(), |remote, pid, packet| match pid.address::<M>() {
-            Some(address) => remote.deliver_to(&address, packet),
-            None => Delivery::done(Err(remote.refuse(packet, SendError::Undecodable))),
+            Some(address) => remote.decode_and_send(&address, packet),
+            None => Delivery::done(Err(remote.refuse(packet.clone(), SendError::Undecodable))),
         });
         Ok(())
     }

@@ -36,7 +36,7 @@ impl Remote {
         self.encode_for(None, target.into(), envelope)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn encode_for<M: Protocol>(
         &self,
         node: Option<&Name>,
@@ -59,7 +59,7 @@ impl Remote {
         })
     }
 
-    #[inline]
+    #[inline(always)]
     fn pack<M: Protocol>(
         &self,
         target: Name,
@@ -78,17 +78,17 @@ impl Remote {
 
     /// Turns a packet into a message, whose `Reply` leads to the asker. On an error, the packet has been refused.
     pub fn decode<M: Protocol>(&self, packet: Packet) -> Result<Envelope<M>, SendError> {
-        self.open(packet).map(|(envelope, _)| envelope)
+        self.open(&packet).map(|(envelope, _)| envelope)
     }
 
     #[inline]
-    fn open<M: Protocol>(&self, packet: Packet) -> Result<(Envelope<M>, Option<Arc<Debt>>), SendError> {
+    fn open<M: Protocol>(&self, packet: &Packet) -> Result<(Envelope<M>, Option<Arc<Debt>>), SendError> {
         let decoded = self.attempt(|| {
             let upgraded = self.upgraded(&packet.payload)?;
-            let incoming = Incoming::new(self, &packet, upgraded.as_ref().unwrap_or(&packet.payload));
+            let incoming = Incoming::new(self, packet, upgraded.as_ref().unwrap_or(&packet.payload));
             Ok((M::decode(&incoming)?, incoming.into_debt()))
         });
-        let Some((message, debt)) = decoded else { return Err(self.refuse(packet, SendError::Undecodable)) };
+        let Some((message, debt)) = decoded else { return Err(self.refuse(packet.clone(), SendError::Undecodable)) };
         let mut envelope = Envelope::new(message);
         if let Some(sender) = &packet.sender {
             envelope = envelope.with_sender(self.pid(sender));
@@ -116,9 +116,9 @@ impl Remote {
         self.send_in(Lane::Ordinary, &node, packet)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn send_in(&self, lane: Lane, node: &Name, packet: Packet) -> Delivery {
-        if node == self.node() {
+        if node.is(self.node()) {
             return self.deliver(node, packet);
         }
         let cost = packet.cost();
@@ -138,22 +138,21 @@ impl Remote {
             .unwrap_or_else(|failure| Delivery::done(Err(self.report_panic(&target, &type_name, &failure))))
     }
 
-    /// Like [`deliver`](Self::deliver), for a packet that continues a streak.
+    /// Like [`deliver`](Self::deliver), if the packet continues a streak for a plain actor.
     #[inline]
-    pub(super) fn deliver_in(&self, streak: &Streak, from: &Name, packet: Packet) -> Delivery {
+    pub(super) fn deliver_in(&self, streak: &Streak, packet: &Packet) -> Option<Delivery> {
+        let Packet { target, incarnation, payload, .. } = packet;
+        if !streak.target.is(target) || !self.is_meant(*incarnation) || payload.type_name == POISON {
+            return None;
+        }
         let actor = streak.actor.get_or_init(|| {
             let pid = self.service(&streak.target).is_none().then(|| self.system().lookup(&streak.target))??;
             let deliver = self.tables().registry.deliverer(pid.message_type()?)?;
             Some((pid, deliver))
         });
-        let type_name = packet.payload.type_name.clone();
-        match actor {
-            Some((pid, deliver)) if self.is_meant(packet.incarnation) && type_name != POISON => caught(|| {
-                deliver(self, pid, packet)
-            })
-            .unwrap_or_else(|failure| Delivery::done(Err(self.report_panic(&streak.target, &type_name, &failure)))),
-            _ => self.deliver(from, packet),
-        }
+        let (pid, deliver) = actor.as_ref()?;
+        let report = |failure| Delivery::done(Err(self.report_panic(target, &payload.type_name, &failure)));
+        Some(caught(|| deliver(self, pid, packet)).unwrap_or_else(report))
     }
 
     /// A user's code has panicked while a packet was being delivered. That harms only this packet.
@@ -186,7 +185,7 @@ impl Remote {
             self.warn(format_args!("{pid} can't be reached from other nodes: {protocol} is not registered"));
             return refuse(packet, SendError::Undecodable);
         };
-        deliver(self, &pid, packet)
+        deliver(self, &pid, &packet)
     }
 
     /// Whether something for this incarnation is meant for the running one.
@@ -196,6 +195,10 @@ impl Remote {
 
     /// Decodes a packet and sends it to an address. If that refuses it, the asker learns why.
     pub fn deliver_to<M: Protocol>(&self, address: &Address<M>, packet: Packet) -> Delivery {
+        self.decode_and_send(address, &packet)
+    }
+
+    pub(super) fn decode_and_send<M: Protocol>(&self, address: &Address<M>, packet: &Packet) -> Delivery {
         let (delivery, debt) = match self.open(packet) {
             Ok((envelope, debt)) => (address.send(envelope), debt),
             Err(error) => return Delivery::done(Err(error)),
@@ -210,7 +213,7 @@ impl Remote {
             return Err(Box::new(packet));
         }
         let (target, failed) = (packet.target.clone(), |error| Ok(Delivery::done(Err(error))));
-        let offered = self.open(packet).map(|(envelope, debt)| (address.send_unless_closed(envelope), debt));
+        let offered = self.open(&packet).map(|(envelope, debt)| (address.send_unless_closed(envelope), debt));
         match offered {
             Ok((Ok(delivery), debt)) => Ok(explained(delivery, debt)),
             // It has closed at this very moment.

@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use super::Peer;
 use super::framed::Framed;
 use super::machine::Event;
+use super::outbox::Batch;
 use crate::remote::Remote;
 use crate::remote::name::Name;
 use crate::remote::network::Stream;
@@ -42,7 +43,7 @@ pub(super) struct Connection {
     has_yielded: bool,
     has_read_goodbye: bool,
     /// Kept for its allocation.
-    batch: Vec<Frame>,
+    batch: Batch,
 }
 
 impl Connection {
@@ -73,7 +74,7 @@ impl Connection {
             has_heard: false,
             has_yielded: false,
             has_read_goodbye: false,
-            batch: Vec::new(),
+            batch: Batch::default(),
         }
     }
 
@@ -214,18 +215,32 @@ impl Connection {
         if credit > 0 || self.is_status_due {
             self.put_status(credit);
         }
-        let mut oversized = Vec::new();
-        lock(&self.peer.shared).outbox.fill(&mut self.batch, self.cost_max, &mut oversized);
+        lock(&self.peer.shared).outbox.fill(&mut self.batch, self.cost_max);
         let before = self.sent;
-        for frame in &self.batch {
-            self.sent += u64::from(frame.is_message());
-            self.framed.put(frame);
-        }
-        self.batch.clear();
+        let oversized = self.encode_batch();
         self.remote.0.counters.sent.fetch_add(self.sent - before, Ordering::Relaxed);
         for frame in oversized {
             self.remote.refuse_frame(&self.peer.node, frame, SendError::TooLarge);
         }
+    }
+
+    /// Returns what is too large for the peer.
+    fn encode_batch(&mut self) -> Vec<Frame> {
+        let Self { batch, framed, sent, cost_max, .. } = self;
+        let urgent = batch.urgent.consume(*cost_max, |packet| {
+            *sent += 1;
+            framed.put(&Frame::Urgent(packet.clone()));
+        });
+        let ordinary = batch.ordinary.consume(*cost_max, |packet| {
+            *sent += 1;
+            framed.put_message(packet);
+        });
+        let answers = batch.answers.consume(*cost_max, |frame| {
+            *sent += u64::from(frame.is_message());
+            framed.put(frame);
+        });
+        batch.signals.drain(..).for_each(|signal| framed.put(&signal));
+        urgent.into_iter().chain(ordinary).map(Frame::Message).chain(answers).collect()
     }
 
     fn put_pauses(&mut self) {

@@ -7,6 +7,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::remote::network::Stream;
+use crate::remote::packet::Packet;
 use crate::remote::wire::{Decoder, Encoder, Frame, WireError};
 
 /// The read buffer of a new connection. Most connections of a cluster are quiet and never need more.
@@ -69,7 +70,7 @@ impl Framed {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn next_frame(&mut self) -> Result<Option<Frame>, WireError> {
         let Some((frame, length)) = self.decoder.read(&self.input[self.start..self.end])? else { return Ok(None) };
         self.start += length;
@@ -78,6 +79,10 @@ impl Framed {
 
     pub(super) fn put(&mut self, frame: &Frame) {
         self.encoder.put(&mut self.output, frame);
+    }
+
+    pub(super) fn put_message(&mut self, packet: &Packet) {
+        self.encoder.put_message(&mut self.output, packet);
     }
 
     /// Writes all that has been put.

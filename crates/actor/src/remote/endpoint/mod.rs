@@ -16,6 +16,7 @@ mod handshake;
 mod inbox;
 mod machine;
 mod outbox;
+mod queue;
 mod signals;
 mod ticket;
 
@@ -132,7 +133,7 @@ fn wake(mut shared: MutexGuard<'_, Shared>) {
 
 /// Calls `change` on the endpoint of a node, and wakes its task. Starts the endpoint if there is none. Gives `item`
 /// back if there can't be one.
-#[inline]
+#[inline(always)]
 fn update<I, T>(
     remote: &Remote,
     node: &str,
@@ -141,9 +142,7 @@ fn update<I, T>(
     change: impl FnOnce(&Arc<Peer>, &mut Shared, I) -> T,
 ) -> Result<T, I> {
     let owner = Arc::as_ptr(&remote.0).addr();
-    let last_used = LAST_USED.try_with(Cell::take).ok().flatten();
-    let mut cached = last_used.and_then(|(its_owner, peer)| (its_owner == owner && peer.node == node).then_some(peer));
-    while let Some(peer) = cached.take().or_else(|| find_or_start(remote, node, source)) {
+    while let Some(peer) = take_last_used(owner, node).or_else(|| find_or_start(remote, node, source)) {
         let mut shared = lock(&peer.shared);
         if shared.stage != Stage::Retired {
             let outcome = change(&peer, &mut shared, item);
@@ -155,6 +154,11 @@ fn update<I, T>(
         remote.0.endpoints.remove(&peer);
     }
     Err(item)
+}
+
+fn take_last_used(owner: usize, node: &str) -> Option<Arc<Peer>> {
+    let (its_owner, peer) = LAST_USED.try_with(Cell::take).ok()??;
+    (its_owner == owner && peer.node == node).then_some(peer)
 }
 
 fn find_or_start(remote: &Remote, node: &str, source: Source) -> Option<Arc<Peer>> {
@@ -209,7 +213,7 @@ pub(super) fn send(remote: &Remote, node: &str, lane: Lane, packet: Packet, cost
     });
     match offered {
         Ok(Ok(delivery)) => delivery,
-        Ok(Err(packet)) => refuse(packet, SendError::Full),
+        Ok(Err(packet)) => refuse(*packet, SendError::Full),
         Err(packet) => refuse(packet, SendError::Unreachable),
     }
 }
@@ -218,7 +222,7 @@ pub(super) fn send(remote: &Remote, node: &str, lane: Lane, packet: Packet, cost
 pub(super) fn answer(remote: &Remote, node: &str, frame: Frame) {
     match update(remote, node, Source::Hearsay, frame, |_, shared, frame| shared.outbox.push_answer(frame)) {
         Ok(Ok(())) => {}
-        Ok(Err(frame)) => remote.refuse_frame(node, frame, SendError::Full),
+        Ok(Err(frame)) => remote.refuse_frame(node, *frame, SendError::Full),
         Err(frame) => remote.refuse_frame(node, frame, SendError::Unreachable),
     }
 }
@@ -358,15 +362,17 @@ impl Peer {
     }
 
     /// Delivers a packet from the peer, or parks it.
-    #[inline]
+    #[inline(always)]
     fn receive(self: &Arc<Self>, remote: &Remote, packet: Packet, cost: usize, streak: &mut Option<Streak>) {
-        let type_name = packet.payload.type_name.clone();
-        let delivery = match streak {
-            Some(streak) if streak.target == packet.target => remote.deliver_in(streak, &self.node, packet),
-            _ => {
+        let (delivery, type_name) = match streak.as_ref().and_then(|streak| remote.deliver_in(streak, &packet)) {
+            Some(delivery) => (delivery, packet.payload.type_name),
+            None => {
                 let Some(packet) = lock(&self.inbox).follow(packet, cost) else { return };
-                *streak = Some(Streak::new(packet.target.clone()));
-                remote.deliver(&self.node, packet)
+                if streak.as_ref().is_none_or(|streak| streak.target != packet.target) {
+                    *streak = Some(Streak::new(packet.target.clone()));
+                }
+                let type_name = packet.payload.type_name.clone();
+                (remote.deliver(&self.node, packet), type_name)
             }
         };
         if let Some(Streak { target, .. }) = streak.take_if(|_| delivery.outcome().is_none()) {

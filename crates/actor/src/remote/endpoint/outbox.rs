@@ -7,20 +7,18 @@
 //! A packet for which there is no room waits with a ticket. Tickets keep the order of sending, and are bounded by the
 //! senders: each belongs to a `Delivery` that somebody holds.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::mem::take;
 
 use tokio::sync::oneshot;
 
+use super::queue::{Queue, SHARE_BYTES};
 use super::signals::Signals;
 use crate::remote::backlog::Followers;
 use crate::remote::name::Name;
 use crate::remote::packet::{PACKET_COST, Packet, Signal};
 use crate::remote::settings::Settings;
 use crate::remote::wire::{Frame, PAUSED_MAX, WireError};
-
-/// How much one batch takes from one lane. More would delay the other lanes, and save no system calls worth having.
-const SHARE_BYTES: usize = 256 << 10;
 
 /// How many queues' worth may be held back for paused targets, before senders to all targets have to wait.
 const HELD_QUEUES_MAX: usize = 32;
@@ -43,36 +41,13 @@ pub(crate) enum Lane {
     Urgent,
 }
 
-/// A queue that knows what its items cost.
-struct Queue<T> {
-    items: VecDeque<(T, usize)>,
-    bytes: usize,
-}
-
-impl<T> Default for Queue<T> {
-    fn default() -> Self {
-        Self { items: VecDeque::new(), bytes: 0 }
-    }
-}
-
-impl<T> Queue<T> {
-    fn push(&mut self, item: T, cost: usize) {
-        self.bytes += cost;
-        self.items.push_back((item, cost));
-    }
-
-    fn pop(&mut self) -> Option<(T, usize)> {
-        self.items.pop_front().inspect(|(_, cost)| self.bytes -= cost)
-    }
-
-    fn share(&mut self) -> impl Iterator<Item = T> {
-        let floor = self.bytes.saturating_sub(SHARE_BYTES);
-        std::iter::from_fn(move || if self.bytes > floor { self.pop().map(|(item, _)| item) } else { None })
-    }
-
-    fn take(&mut self) -> impl Iterator<Item = T> + use<T> {
-        take(self).items.into_iter().map(|(item, _)| item)
-    }
+/// What is written together, in this order. It is encoded outside of the lock.
+#[derive(Default)]
+pub(super) struct Batch {
+    pub(super) urgent: Queue<Packet>,
+    pub(super) ordinary: Queue<Packet>,
+    pub(super) answers: Queue<Frame>,
+    pub(super) signals: Vec<Frame>,
 }
 
 /// A packet whose sender waits for room. Dropping it tells the sender that the peer is unreachable.
@@ -105,7 +80,7 @@ pub(super) enum Admission {
     /// It has this ticket and this target. The receiver completes when it is queued.
     Waiting(u64, Name, oneshot::Receiver<()>),
     /// There is no room, and its lane does not wait.
-    Full(Packet),
+    Full(Box<Packet>),
 }
 
 pub(super) struct Outbox {
@@ -158,13 +133,14 @@ impl Outbox {
     }
 
     /// A lane that has room has no waiters, except for paused targets. So nothing overtakes a waiter here.
+    #[inline(always)]
     pub(super) fn offer(&mut self, lane: Lane, packet: Packet, cost: usize) -> Admission {
         let has_room = self.has_room(lane);
         if lane == Lane::Reserved && has_room {
             self.admit_all_for(&packet.target);
         }
         let (queue, waiters) = match (lane, self.held.get_mut(&packet.target)) {
-            (Lane::Reserved, _) if !has_room => return Admission::Full(packet),
+            (Lane::Reserved, _) if !has_room => return Admission::Full(Box::new(packet)),
             (Lane::Urgent, _) => (Some(&mut self.urgent), &mut self.urgent_waiters),
             (Lane::Ordinary, Some(held)) => (None, &mut held.waiters),
             (Lane::Ordinary | Lane::Reserved, _) => (Some(&mut self.ordinary), &mut self.ordinary_waiters),
@@ -212,9 +188,10 @@ impl Outbox {
     }
 
     /// Gives the frame back if there is no room.
-    pub(super) fn push_answer(&mut self, frame: Frame) -> Result<(), Frame> {
+    #[inline(always)]
+    pub(super) fn push_answer(&mut self, frame: Frame) -> Result<(), Box<Frame>> {
         if self.answers.bytes >= self.answer_bytes_max {
-            return Err(frame);
+            return Err(Box::new(frame));
         }
         let cost = frame.cost();
         self.answers.push(frame, cost);
@@ -270,13 +247,22 @@ impl Outbox {
         has_ordinary || self.urgent.bytes > 0 || self.answers.bytes > 0 || self.signals.has_unwritten()
     }
 
-    /// Takes the next batch. Packets that cost more than `cost_max` go to `oversized`, and use no credit.
-    pub(super) fn fill(&mut self, batch: &mut Vec<Frame>, cost_max: usize, oversized: &mut Vec<Frame>) {
-        let mut add = |frame: Frame, cost| if cost > cost_max { oversized.push(frame) } else { batch.push(frame) };
-        for packet in self.urgent.share() {
-            let cost = packet.cost();
-            add(Frame::Urgent(packet), cost);
+    /// Fills an empty batch. Packets that cost more than `cost_max` will be refused, and use no credit.
+    pub(super) fn fill(&mut self, batch: &mut Batch, cost_max: usize) {
+        self.urgent.share(&mut batch.urgent);
+        let do_all_fit = self.ordinary.bytes <= cost_max && self.ordinary.bytes as i64 <= self.credit;
+        if do_all_fit && self.held.is_empty() && self.deferred.is_empty() {
+            self.ordinary.share(&mut batch.ordinary);
+            self.credit -= batch.ordinary.bytes as i64;
+        } else {
+            self.share_one_by_one(&mut batch.ordinary, cost_max);
         }
+        self.answers.share(&mut batch.answers);
+        batch.signals.extend(std::iter::from_fn(|| self.signals.next_frame()).take(SHARE_BYTES / PACKET_COST));
+        self.admit();
+    }
+
+    fn share_one_by_one(&mut self, share: &mut Queue<Packet>, cost_max: usize) {
         let floor = self.ordinary.bytes.saturating_sub(SHARE_BYTES);
         while self.credit > 0
             && self.ordinary.bytes > floor
@@ -288,15 +274,9 @@ impl Outbox {
             } else {
                 self.credit -= if cost > cost_max { 0 } else { cost as i64 };
                 self.release_signals(&packet.target, 1);
-                add(Frame::Message(packet), cost);
+                share.push(packet, cost);
             }
         }
-        for frame in self.answers.share() {
-            let cost = frame.cost();
-            add(frame, cost);
-        }
-        batch.extend(std::iter::from_fn(|| self.signals.next_frame()).take(SHARE_BYTES / PACKET_COST));
-        self.admit();
     }
 
     pub(super) fn grant(&mut self, credit: u64) {

@@ -18,6 +18,12 @@ const DEFINED: u64 = 1;
 /// This number and those after it are places in the table.
 const FIRST_PLACE: u64 = 2;
 
+/// Enough for 64 bits.
+const NUMBER_BYTES_MAX: usize = 10;
+
+/// How many names a packet has, if it has no headers.
+const PACKET_NAMES_MAX: usize = 6;
+
 /// Seven bits per byte, lowest first. The top bit says that more follow.
 #[inline]
 pub(super) fn put_number(out: &mut Vec<u8>, mut number: u64) {
@@ -35,20 +41,42 @@ pub(super) fn put_bytes(out: &mut Vec<u8>, bytes: impl AsRef<[u8]>) {
 
 /// The names that have been sent on a connection.
 #[derive(Default)]
-pub(super) struct SentNames(HashMap<Name, u64>);
+pub(super) struct SentNames {
+    places: HashMap<Name, u64>,
+    /// The name that was last at each position in a frame, with its place. Most frames repeat the one before.
+    recent: [Option<(Name, u64)>; PACKET_NAMES_MAX],
+    position: usize,
+}
 
 impl SentNames {
+    pub(super) fn begin_frame(&mut self) {
+        self.position = 0;
+    }
+
+    #[inline]
     pub(super) fn put(&mut self, out: &mut Vec<u8>, name: &Name) {
-        if let Some(place) = self.0.get(name) {
+        match self.recent.get(self.position) {
+            Some(Some((recent, place))) if recent.is(name) => put_number(out, FIRST_PLACE + place),
+            _ => self.look_up_and_put(out, name),
+        }
+        self.position += 1;
+    }
+
+    fn look_up_and_put(&mut self, out: &mut Vec<u8>, name: &Name) {
+        if let Some(&place) = self.places.get(name) {
+            if let Some(recent) = self.recent.get_mut(self.position) {
+                *recent = Some((name.clone(), place));
+            }
             return put_number(out, FIRST_PLACE + place);
         }
         if name.len() > NAME_BYTES_MAX {
             put_number(out, SPELLED);
         } else {
-            if self.0.len() == NAMES_MAX {
-                self.0.clear();
+            if self.places.len() == NAMES_MAX {
+                self.places.clear();
+                self.recent.fill(None);
             }
-            self.0.insert(name.clone(), self.0.len() as u64);
+            self.places.insert(name.clone(), self.places.len() as u64);
             put_number(out, DEFINED);
         }
         put_bytes(out, name.as_str());
@@ -80,13 +108,15 @@ impl<'a> Fields<'a> {
 
     fn long_number(&mut self) -> Result<u64, WireError> {
         let mut number = 0;
-        for shift in (0..u64::BITS).step_by(7) {
-            let byte = self.byte()?;
+        for index in 0..NUMBER_BYTES_MAX {
+            let Some(&byte) = self.rest.get(index) else { return Err(WireError::Malformed("a frame ends too early")) };
+            let shift = 7 * index;
             if shift == 63 && byte > 1 {
                 break;
             }
             number |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
+                self.rest = &self.rest[index + 1..];
                 return Ok(number);
             }
         }
@@ -102,24 +132,27 @@ impl<'a> Fields<'a> {
         str::from_utf8(self.bytes()?).map_err(|_| WireError::Malformed("a text is not UTF-8"))
     }
 
+    #[inline(always)]
     pub(super) fn name(&mut self) -> Result<Name, WireError> {
         match self.number()? {
             SPELLED => Ok(self.text()?.into()),
-            DEFINED => {
-                let name = Name::from(self.text()?);
-                if name.len() > NAME_BYTES_MAX {
-                    return Err(WireError::Malformed("a name is too long for the table"));
-                }
-                if self.names.len() == NAMES_MAX {
-                    self.names.clear();
-                }
-                self.names.push(name.clone());
-                Ok(name)
-            }
+            DEFINED => self.define_name(),
             place => {
                 let name = usize::try_from(place - FIRST_PLACE).ok().and_then(|place| self.names.get(place));
                 name.cloned().ok_or(WireError::Malformed("a name has not been defined"))
             }
         }
+    }
+
+    fn define_name(&mut self) -> Result<Name, WireError> {
+        let name = Name::from(self.text()?);
+        if name.len() > NAME_BYTES_MAX {
+            return Err(WireError::Malformed("a name is too long for the table"));
+        }
+        if self.names.len() == NAMES_MAX {
+            self.names.clear();
+        }
+        self.names.push(name.clone());
+        Ok(name)
     }
 }

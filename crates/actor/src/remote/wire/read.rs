@@ -1,4 +1,6 @@
 //! Bytes to frames. The bytes are not trusted.
+//!
+//! A frame is large, so the functions that build one are inlined. Otherwise each of them would copy it.
 
 use std::time::Duration;
 
@@ -23,7 +25,7 @@ impl Decoder {
     }
 
     /// The first frame and the bytes that it took, or `None` if it is not complete yet.
-    #[inline]
+    #[inline(always)]
     pub fn read(&mut self, bytes: &[u8]) -> Result<Option<(Frame, usize)>, WireError> {
         let Some((length, rest)) = bytes.split_first_chunk() else { return Ok(None) };
         let length = u32::from_be_bytes(*length) as usize;
@@ -40,6 +42,7 @@ impl Decoder {
 }
 
 impl Fields<'_> {
+    #[inline(always)]
     fn frame(&mut self, headers_max: usize) -> Result<Frame, WireError> {
         Ok(match self.byte()? {
             kind::HELLO => Frame::Hello(self.hello()?),
@@ -83,6 +86,7 @@ impl Fields<'_> {
         Ok(text[..text.floor_char_boundary(REASON_BYTES_MAX)].to_owned())
     }
 
+    #[inline(always)]
     fn packet(&mut self, headers_max: usize) -> Result<Packet, WireError> {
         let parts = self.byte()?;
         let has = |part| parts & part != 0;
@@ -97,6 +101,7 @@ impl Fields<'_> {
     }
 
     /// The body is copied. A slice would keep the whole read buffer alive for as long as the message waits.
+    #[inline(always)]
     fn payload(&mut self) -> Result<Payload, WireError> {
         let type_name = self.name()?;
         let format = match self.byte()? {
@@ -108,10 +113,12 @@ impl Fields<'_> {
         Ok(Payload { type_name, format, body: Bytes::copy_from_slice(self.bytes()?) })
     }
 
+    #[inline(always)]
     fn actor(&mut self) -> Result<ActorId, WireError> {
         Ok(ActorId { node: self.name()?, incarnation: self.number()?, name: self.name()? })
     }
 
+    #[inline(always)]
     fn reply_to(&mut self) -> Result<ReplyTo, WireError> {
         Ok(ReplyTo { asker: self.actor()?, request: self.number()? })
     }

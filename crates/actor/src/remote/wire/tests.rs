@@ -114,9 +114,22 @@ fn a_damaged_frame_is_an_error_or_a_frame_that_can_be_written() {
 fn both_ends_agree_on_names_when_the_table_fills_up() {
     let (mut encoder, mut decoder) = (Encoder::default(), Decoder::new(4096));
     let names = (0..10_000).flat_map(|number| [number.to_string(), (number / 2).to_string(), "x".repeat(number % 300)]);
-    for frame in names.map(|name| Frame::Pause(name.into())) {
+    // No frame in between has a second name, so the encoder still knows the place that the type once had.
+    let message = Frame::Message(Packet::new("echo", payload("Add", Format::Json, b"2")));
+    let pauses = names.map(|name| Frame::Pause(name.into()));
+    for frame in [message.clone(), message.clone()].into_iter().chain(pauses).chain([message]) {
         let mut bytes = Vec::new();
         encoder.put(&mut bytes, &frame);
         assert_eq!(decoder.read(&bytes), Ok(Some((frame, bytes.len()))));
+    }
+}
+
+#[test]
+fn numbers_of_every_length_are_read_back() {
+    for number in (0..64).map(|shift| u64::MAX >> shift) {
+        let frame = Frame::Status { credit: number, signals: number.wrapping_add(1), messages: number / 3 };
+        let mut bytes = Vec::new();
+        Encoder::default().put(&mut bytes, &frame);
+        assert_eq!(Decoder::new(4096).read(&bytes), Ok(Some((frame, bytes.len()))));
     }
 }

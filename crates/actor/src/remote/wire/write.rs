@@ -15,9 +15,19 @@ pub struct Encoder {
 impl Encoder {
     /// Appends a frame.
     pub fn put(&mut self, out: &mut Vec<u8>, frame: &Frame) {
+        self.put_with_length(out, |this, out| this.put_fields(out, frame));
+    }
+
+    /// Appends a [`Frame::Message`], without moving the packet into one.
+    pub(crate) fn put_message(&mut self, out: &mut Vec<u8>, packet: &Packet) {
+        self.put_with_length(out, |this, out| this.put_packet(out, kind::MESSAGE, packet));
+    }
+
+    fn put_with_length(&mut self, out: &mut Vec<u8>, put_fields: impl FnOnce(&mut Self, &mut Vec<u8>)) {
         let start = out.len();
         out.extend([0; 4]);
-        self.put_fields(out, frame);
+        self.names.begin_frame();
+        put_fields(self, out);
         // The settings keep every frame under 4 GiB.
         let length = (out.len() - start - 4) as u32;
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
