@@ -106,7 +106,7 @@ pub use quorate_api::{self as api, client::Client};
 pub use rustls;
 #[cfg(any(feature = "persistence", feature = "remote"))]
 pub use serde;
-pub use tokio;
+pub use {futures_util, tokio};
 #[cfg(feature = "remote")]
 pub use {bytes, prost};
 
