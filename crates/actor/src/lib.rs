@@ -106,9 +106,9 @@ pub use quorate_api::{self as api, client::Client};
 pub use rustls;
 #[cfg(any(feature = "persistence", feature = "remote"))]
 pub use serde;
-pub use {futures_util, tokio};
 #[cfg(feature = "remote")]
 pub use {bytes, prost};
+pub use {futures_util, tokio};
 
 /// Locks a mutex even after a panic. No lock of this crate is held while its data is half changed and foreign code
 /// runs.

@@ -57,6 +57,14 @@ pub use signals::{Port, Signals};
 pub use system::{Limits, NoSuchPort, StaticSystem};
 pub use value::{Error, Value};
 
+// Their types appear in this crate's functions, so a program need not match their versions.
+#[cfg(feature = "consul")]
+#[doc(no_inline)]
+pub use quorate_actor::{Client, api};
+pub use serde;
+#[cfg(feature = "actors")]
+pub use {futures_util, quorate_actor as actor};
+
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;

@@ -23,7 +23,6 @@ use std::io::stdin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_actor::System;
 use quorate_actor::admin::Admin;
 use quorate_actor::cluster::Cluster;
 use quorate_actor::cluster::grain::CallError;
@@ -31,7 +30,7 @@ use quorate_actor::cluster::providers::Consul;
 use quorate_actor::cluster::reminders::Reminders;
 use quorate_actor::persistence::KvJournal;
 use quorate_actor::remote::Remote;
-use quorate_api::client::Client;
+use quorate_actor::{Client, System};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 

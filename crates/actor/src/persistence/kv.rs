@@ -47,7 +47,7 @@ const PAGE_DIGITS: usize = PAGE_EVENTS_MAX.ilog10() as usize;
 ///
 /// ```
 /// # use quorate_actor::persistence::KvJournal;
-/// let client = quorate_api::client::Client::new("127.0.0.1:8500".parse()?);
+/// let client = quorate_actor::Client::new("127.0.0.1:8500".parse()?);
 /// let journal = KvJournal::new(client, "bank/journal");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```

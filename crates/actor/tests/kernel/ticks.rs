@@ -37,3 +37,18 @@ fn a_stashed_tick_ends_with_its_state_and_a_forwarded_one_does_not() {
         assert_eq!(stage.seen().await, "a restarting (oops), a dropped, a started, a 2");
     });
 }
+
+#[test]
+fn futures_that_have_finished_do_not_reach_the_new_state() {
+    play(async |stage| {
+        let a = stage.puppet("a").await;
+        let start = run(|_, cx| {
+            cx.reenter(async { Err("oops") }, |_, _, outcome| Ok(outcome?));
+            cx.reenter(async { Err("too late") }, |_, _, outcome| Ok(outcome?));
+            cx.pipe_to_self(async { Order::Note(1) });
+        });
+        give(&a, [start]);
+        drop(hold(&a).await);
+        assert_eq!(stage.seen().await, "a restarting (oops), lost 1 (stopped), a dropped, a started");
+    });
+}

@@ -26,8 +26,8 @@ use std::time::Duration;
 
 use quorate_actor::System;
 use quorate_actor::remote::Remote;
-use quorate_api::client::{Client, ClientSettings};
 use quorate_grid::actors::Actors;
+use quorate_grid::api::client::{Client, ClientSettings};
 use quorate_grid::flow::{Inlet, Outlet};
 use quorate_grid::hosts::{Descriptor, Host};
 use quorate_grid::{Runner, Signals};

@@ -20,7 +20,7 @@ use quorate_actor::cluster::Cluster;
 use quorate_actor::cluster::providers::Consul;
 use quorate_actor::persistence::KvJournal;
 use quorate_actor::remote::Remote;
-use quorate_api::client::Client;
+use quorate_grid::Client;
 use quorate_grid::hosts::Host;
 use tokio::net::TcpListener;
 

@@ -72,7 +72,7 @@ impl Host {
     /// # use quorate_actor::remote::Remote;
     /// # use quorate_grid::{StaticSystem, hosts::Host};
     /// # async fn serve(system: StaticSystem, remote: Remote) -> Result<(), Box<dyn std::error::Error>> {
-    /// let client = quorate_api::client::Client::new("127.0.0.1:8500".parse()?);
+    /// let client = quorate_grid::Client::new("127.0.0.1:8500".parse()?);
     /// let host = Host::builder("front", &system).start_in_quorate(&remote, &client).await?;
     /// tokio::select! {
     ///     never = host.follow_kv(&client) => match never {},
