@@ -29,6 +29,13 @@ pub enum AskError {
     Activation(Detail),
 }
 
+impl AskError {
+    /// Whether the time ran out, in a [cycle](Self::Cycle) or not.
+    pub fn is_timeout(&self) -> bool {
+        matches!(self, Self::TimedOut | Self::Cycle(_))
+    }
+}
+
 /// Where the answer to a request goes. A message that is a request carries one.
 ///
 /// It can be kept for later, or passed on to another actor. Dropping it fails the request at once with

@@ -257,11 +257,8 @@ impl Cluster {
         let hook = self.system().on_shutdown(move || {
             let leave = member.upgrade().map(|shared| Self(shared).leave());
             Box::pin(async {
-                if let Some(leave) = leave
-                    && let Err(error) = leave.await
-                {
-                    tracing::warn!("{error}");
-                }
+                let Some(leave) = leave else { return Ok(()) };
+                leave.await.map_err(|error| error.to_string())
             })
         });
         // The node drops its tasks when it shuts down.

@@ -42,9 +42,12 @@ impl Credentials {
     }
 
     pub(super) fn check(&self, node: &str) -> Result<(), String> {
-        self.0(node)
-            .then_some(())
-            .ok_or_else(|| format!("the caller's certificate is not for the host of {}", node.escape_debug()))
+        self.0(node).then_some(()).ok_or_else(|| {
+            format!(
+                "the caller's certificate is not for the host of {}; see Tls::allow_any_caller_name",
+                node.escape_debug()
+            )
+        })
     }
 }
 

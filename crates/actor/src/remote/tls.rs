@@ -84,7 +84,7 @@ impl Tls {
     }
 
     /// Expects this name in the certificate of every node, in place of its host. For nodes whose addresses change.
-    /// Nodes that share the name can pass for each other.
+    /// Nodes that share the name can pass for each other. If their certificates also name their hosts, leave this out.
     pub fn server_name(mut self, name: &str) -> Result<Self, TlsError> {
         self.server_name = Some(name.to_owned().try_into().map_err(about("server name"))?);
         Ok(self)

@@ -1,7 +1,8 @@
 //! Ends a system without losing what its actors have accepted: drain, stop, kill, flush.
 //!
-//! Nobody knows who sends to whom, so no actor stops until all are idle. That needs an end to new work, and so only the
-//! system's [own tasks](super::inside) may send.
+//! Nobody knows who sends to whom, so no actor stops until all are idle. That may need an end to new work, and so
+//! after a while only the system's [own tasks](super::inside) may send. Until then all may, because a task that a handler
+//! has spawned with tokio looks like any other.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -27,6 +28,9 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a shutdown looks at the queues of a node. Waking it instead would cost every message something.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
+/// How many rounds of the drain take messages from everybody. A pipeline needs one for each of its stages.
+const OPEN_ROUNDS_MAX: usize = 32;
+
 /// How many targets and actors a report names.
 const NAMES_MAX: usize = 16;
 
@@ -41,7 +45,8 @@ pub(crate) trait Transport: Send + Sync {
 }
 
 /// What runs between the drain and the stop of the actors.
-pub(crate) type Hook = dyn Fn() -> BoxFuture<'static, ()> + Send + Sync;
+pub(crate) type Hook = dyn Fn() -> HookFuture + Send + Sync;
+type HookFuture = BoxFuture<'static, Result<(), String>>;
 
 /// What repeating timers do during a shutdown.
 #[derive(Clone, Copy, Default)]
@@ -56,6 +61,7 @@ pub(crate) enum Timers {
 pub(super) struct Shutdown {
     timers: Mutex<Timers>,
     has_begun: AtomicBool,
+    is_closed: AtomicBool,
     transports: Mutex<Vec<Weak<dyn Transport>>>,
     hooks: Mutex<Vec<Weak<Hook>>>,
     report: Mutex<ShutdownError>,
@@ -73,6 +79,10 @@ pub struct ShutdownError {
     pub killed: Vec<String>,
     /// The nodes that have not taken all that was sent to them.
     pub unflushed: Vec<String>,
+    /// How many messages from outside it refused, if the actors were still busy when it began to.
+    pub refused: u64,
+    /// What went wrong while its members left their clusters.
+    pub leave_errors: Vec<String>,
 }
 
 impl fmt::Display for ShutdownError {
@@ -81,7 +91,14 @@ impl fmt::Display for ShutdownError {
         if self.undelivered > 0 {
             write!(f, "; messages not delivered: {} {:?}", self.undelivered, self.targets)?;
         }
-        let lists = [("actors killed", &self.killed), ("nodes with messages still queued", &self.unflushed)];
+        if self.refused > 0 {
+            write!(f, "; messages refused: {}", self.refused)?;
+        }
+        let lists = [
+            ("actors killed", &self.killed),
+            ("nodes with messages still queued", &self.unflushed),
+            ("leaving the cluster", &self.leave_errors),
+        ];
         lists
             .iter()
             .filter(|(_, names)| !names.is_empty())
@@ -107,28 +124,29 @@ impl System {
 
     /// Lets the actors finish their work and stops them, within `timeout`.
     ///
-    /// 1. Repeating timers pause. From now on, only actors, their futures, [tasks](Self::spawn_task) and other nodes can
-    ///    send and spawn. Other senders get [`SendError::Stopped`](crate::SendError::Stopped).
-    /// 2. It waits until all actors are idle, with nothing in a mailbox or a stash, and no future to re-enter from. This
-    ///    may take 70% of the time. So stop an actor that is never idle before you call this. If no actor takes a
-    ///    message for 5% of the time, the timers run again, since the remaining work may be waiting for a tick.
+    /// 1. It waits until all actors are idle, with nothing in a mailbox or a stash, and no future to re-enter from. This
+    ///    may take 70% of the time. So stop your producers first, and any actor that is never idle. Repeating timers
+    ///    pause, unless no actor takes a message for 5% of the time: the remaining work may be waiting for a tick.
+    /// 2. Once they are idle, and at the latest after 30% of the time, only actors, their futures,
+    ///    [tasks](Self::spawn_task) and other nodes can send. Others get
+    ///    [`SendError::Stopped`](crate::SendError::Stopped). A member leaves its cluster, from 50% on even if it is busy.
     /// 3. It [poisons](Pid::poison) the actors that have no parent, one by one and the youngest first. So an actor's
     ///    [`stopping`](crate::Actor::stopping) can still send to older actors, and to its children. When that has taken
     ///    10% of the time, it poisons the rest together. Children are stopped at 90%, and all are killed at the end.
     /// 4. It waits until other nodes have received what was sent to them.
     ///
     /// # Errors
-    /// If a message was not delivered, or an actor had to be killed.
+    /// If a message was not delivered, an actor had to be killed, or a member could not hand its actors over.
     pub async fn try_shutdown(&self, timeout: Duration) -> Result<(), ShutdownError> {
         let (began, tenth) = (Instant::now(), timeout.min(NEVER) / 10);
-        let [half, drained_by, left_by, children_by, deadline] = [5, 7, 8, 9, 10].map(|tenths| began + tenth * tenths);
+        let [drained_by, children_by, deadline] = [7, 9, 10].map(|tenths| began + tenth * tenths);
         self.0.shutdown.has_begun.store(true, SeqCst);
-        let hooks: Vec<_> = lock(&self.0.shutdown.hooks).iter().filter_map(Weak::upgrade).collect();
-        if !hooks.is_empty() {
-            timeout_at(half, self.drain(tenth / 2)).await.ok();
-            timeout_at(left_by, OwnTask { task: join_all(hooks.into_iter().map(|hook| hook())) }).await.ok();
-        }
-        if timeout_at(drained_by, self.drain(tenth / 2)).await.is_err() {
+        let drain = |tenths: u32, rounds_max| timeout_at(began + tenth * tenths, self.drain(tenth / 2, rounds_max));
+        let was_idle = drain(3, OPEN_ROUNDS_MAX).await == Ok(true);
+        self.0.shutdown.is_closed.store(true, SeqCst);
+        drain(5, usize::MAX).await.ok();
+        let leave_errors = self.run_hooks(began + tenth * 8).await;
+        if drain(7, usize::MAX).await.is_err() {
             tracing::warn!("some actors are still busy after {:?}, and the shutdown goes on", began.elapsed());
         }
         self.set_timers(Timers::Ended);
@@ -142,13 +160,23 @@ impl System {
         }
         let killed = self.kill_all().await;
         let unflushed = timeout_at(deadline, self.flush()).await.map_or_else(|_| self.unflushed(), |()| Vec::new());
-        let report = ShutdownError { killed, unflushed, ..lock(&self.0.shutdown.report).clone() };
+        let report = lock(&self.0.shutdown.report).clone();
+        let refused = if was_idle { 0 } else { report.refused };
+        let report = ShutdownError { killed, unflushed, refused, leave_errors, ..report };
         if report == ShutdownError::default() { Ok(()) } else { Err(report) }
     }
 
+    async fn run_hooks(&self, deadline: Instant) -> Vec<String> {
+        let hooks: Vec<_> = lock(&self.0.shutdown.hooks).iter().filter_map(Weak::upgrade).collect();
+        let task = join_all(hooks.into_iter().map(|hook| timeout_at(deadline, hook())));
+        let outcomes = OwnTask { task }.await.into_iter();
+        outcomes.filter_map(|outcome| outcome.map_or_else(|_| Some("the time ran out".into()), Result::err)).collect()
+    }
+
     /// Actors are idle at different moments. So it takes a round in which each was idle once, and none got a message.
-    async fn drain(&self, stall_time: Duration) {
-        loop {
+    /// Returns whether there was one.
+    async fn drain(&self, stall_time: Duration, rounds_max: usize) -> bool {
+        for _ in 0..rounds_max {
             self.set_timers(Timers::Paused);
             let before = self.progress();
             let round = pin!(async {
@@ -161,9 +189,10 @@ impl System {
                 continue;
             }
             if before.is_some() && self.progress() == before {
-                return;
+                return true;
             }
         }
+        false
     }
 
     /// Waits until no actor has taken a message for this long.
@@ -218,7 +247,7 @@ impl System {
 
     /// Has a shutdown await `hook` when the actors are idle, or after half of its time. Dropping the result cancels that.
     #[cfg(feature = "cluster")]
-    pub(crate) fn on_shutdown(&self, hook: impl Fn() -> BoxFuture<'static, ()> + Send + Sync + 'static) -> Arc<Hook> {
+    pub(crate) fn on_shutdown(&self, hook: impl Fn() -> HookFuture + Send + Sync + 'static) -> Arc<Hook> {
         let (hook, mut hooks) = (Arc::new(hook) as Arc<Hook>, lock(&self.0.shutdown.hooks));
         hooks.retain(|it| it.strong_count() > 0);
         hooks.push(Arc::downgrade(&hook));
@@ -240,12 +269,14 @@ impl System {
     /// Whether it is too late for the calling task to send or spawn.
     #[inline]
     pub(crate) fn refuses_caller(&self) -> bool {
-        self.is_shutting_down() && !is_inside()
+        self.0.shutdown.is_closed.load(Relaxed) && !is_inside()
     }
 
     /// Adds dead letters to the report of a shutdown, if there is one.
     pub(crate) fn note_undelivered(&self, target: &str, count: u64) {
-        if count > 0 && self.is_shutting_down() && !self.refuses_caller() {
+        if self.refuses_caller() {
+            lock(&self.0.shutdown.report).refused += count;
+        } else if count > 0 && self.is_shutting_down() {
             let mut report = lock(&self.0.shutdown.report);
             report.undelivered += count;
             if report.targets.len() < NAMES_MAX || report.targets.contains_key(target) {

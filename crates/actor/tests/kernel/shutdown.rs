@@ -93,14 +93,51 @@ fn what_an_actor_sends_while_it_stops_reaches_older_actors_and_their_children() 
 }
 
 #[test]
-fn producers_and_tickers_do_not_keep_it_busy() {
+fn tickers_do_not_keep_it_busy() {
     play(async |stage| {
         let relay = slow(&stage.puppet("sink").await);
         let pool = stage.system.spawn_pool(Routing::round_robin(), 1, relay).await.unwrap();
         let entry = stage.system.spawn(slow(pool.address())).unwrap();
         entry.tell_every(SECOND / 1_000, || Order::Tick);
-        let late = async { assert_eq!(pool.address().tell(Order::Note(100)).await, Err(SendError::Stopped)) };
-        tokio::join!(biased; expect_all(&stage, &entry), late);
+        expect_all(&stage, &entry).await;
+    });
+}
+
+#[test]
+fn a_relay_may_send_from_a_task_of_tokio() {
+    struct Spawner(Address<Order>);
+
+    impl Actor for Spawner {
+        type Message = Order;
+
+        async fn receive(&mut self, _: &mut Context<Self>, order: Order) -> Result<(), Failure> {
+            let target = self.0.clone();
+            Ok(tokio::spawn(async move { target.tell(order).await }).await??)
+        }
+    }
+    play(async |stage| {
+        let sink = stage.puppet("sink").await;
+        let last = stage.system.spawn(Props::new(move || Spawner(sink.clone()))).unwrap();
+        expect_all(&stage, &stage.system.spawn(slow(&last)).unwrap()).await;
+    });
+}
+
+#[test]
+fn a_producer_that_goes_on_is_refused_and_loses_nothing_that_was_accepted() {
+    play(async |stage| {
+        let sink = stage.puppet("sink").await;
+        let relay = stage.system.spawn(slow(&sink)).unwrap();
+        let producer = async {
+            let mut accepted = 0;
+            while relay.tell(Order::Tick).await.is_ok() {
+                accepted += 1;
+                sleep(SECOND / 200).await;
+            }
+            accepted
+        };
+        let (accepted, outcome) = tokio::join!(biased; producer, stage.system.try_shutdown(10 * SECOND));
+        assert_eq!(outcome.unwrap_err().to_string(), "the shutdown left work undone; messages refused: 1");
+        assert_eq!(sink.pid().status().unwrap().received, accepted);
     });
 }
 
@@ -121,10 +158,12 @@ fn what_could_not_be_finished_is_reported() {
         let stuck = stage.system.spawn_named("stuck", stage.props("stuck")).unwrap();
         let _held = hold(&stuck).await;
         give(&stuck, (0..3).map(Order::Note));
-        let (outcome, late) =
-            tokio::join!(biased; stage.system.try_shutdown(SECOND), async { stuck.try_tell(Order::Tick) });
-        let expected =
-            r#"the shutdown left work undone; messages not delivered: 3 {"stuck": 3}; actors killed: ["stuck"]"#;
+        let late = async {
+            sleep(SECOND / 2).await;
+            stuck.try_tell(Order::Tick)
+        };
+        let (outcome, late) = tokio::join!(biased; stage.system.try_shutdown(SECOND), late);
+        let expected = r#"the shutdown left work undone; messages not delivered: 3 {"stuck": 3}; messages refused: 1; actors killed: ["stuck"]"#;
         assert_eq!((&*outcome.unwrap_err().to_string(), late), (expected, Err(SendError::Stopped)));
     });
 }

@@ -27,7 +27,7 @@ async fn pass(from: &Remote, to: &Remote, address: Address<Note>) -> Result<Addr
 }
 
 /// The second member hosts the kind `echo`.
-async fn cluster(a: &Remote, b: &Remote) -> [Cluster; 2] {
+pub(super) async fn cluster(a: &Remote, b: &Remote) -> [Cluster; 2] {
     let provider = providers::Test::new();
     let host = Cluster::builder(b, provider.clone()).kind(Kind::new("echo", |_| Echo)).start().await.unwrap();
     let client = Cluster::builder(a, provider).start().await.unwrap();

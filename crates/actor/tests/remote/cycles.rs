@@ -76,6 +76,7 @@ fn a_cycle_is_named_to_its_members_and_to_those_who_wait_for_them() {
     for (path, cycle) in cases {
         with_callers(async |a| {
             let error = through(&find(&a, path[0]), &path[1..]).timeout(SECOND).await.unwrap_err();
+            assert!(error.is_timeout());
             assert_eq!(error.to_string(), format!("no answer came in time, because of a cycle of asks: {cycle}"));
         });
     }

@@ -110,3 +110,11 @@ fn a_shutdown_delivers_what_is_parked() {
         assert_eq!((busy.status().unwrap().received, count_dead_letters(&a)), (200, 0));
     });
 }
+
+#[test]
+fn a_shutdown_reports_a_member_that_has_not_finished_leaving() {
+    with_two_nodes(async |_, a, b| {
+        let _members = super::addresses::cluster(&a, &b).await;
+        assert_eq!(b.system().try_shutdown(SECOND / 100).await.unwrap_err().leave_errors, ["the time ran out"]);
+    });
+}
