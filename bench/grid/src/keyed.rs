@@ -10,12 +10,12 @@ use std::collections::HashMap;
 use quorate_grid::flow::{Inlet, Outlet};
 use quorate_grid::hosts::{Descriptor, OnDeath};
 use quorate_grid::{Builder, KeyHash, Signals, StaticSystem};
-use tokio::runtime::Runtime;
+use tokio::runtime::{self, Runtime};
 
 use self::processes::{Outcome, Parent};
 use crate::measure::{LIST_LEN, compare};
 
-const INPUTS: u64 = 500_000;
+const INPUTS: u64 = 1_000_000;
 const KEYS: u64 = 10_000;
 
 /// The keys of one round.
@@ -39,15 +39,21 @@ fn system() -> StaticSystem {
     system.build().unwrap()
 }
 
-/// One thread in each process, as timely has one worker.
-fn runtime() -> Runtime {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
+/// The names of the second host. They tell its process how many threads to use.
+const ONE_THREAD: &str = "one";
+const TWO_THREADS: &str = "two";
+
+fn runtime(name: &str) -> Runtime {
+    match name {
+        ONE_THREAD => runtime::Builder::new_current_thread().enable_all().build().unwrap(),
+        _ => runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap(),
+    }
 }
 
 /// Runs the second process, if these are its arguments.
 pub fn serve(arguments: &[String]) -> bool {
     match arguments {
-        [name, support] if name == "child" => runtime().block_on(processes::child(name, &system(), support)).unwrap(),
+        [name, support] if name == ONE_THREAD || name == TWO_THREADS => runtime(name).block_on(processes::child(name, &system(), support)).unwrap(),
         #[cfg(feature = "timely")]
         [name, addresses @ ..] if name == crate::peers::timely_keyed::CHILD => {
             crate::peers::timely_keyed::serve(addresses)
@@ -78,25 +84,37 @@ async fn round(system: &StaticSystem, inlet: &Inlet, outlet: &mut Outlet) -> Out
     Ok(tokio::try_join!(send, receive)?.1)
 }
 
+/// Starts both hosts, and returns what runs a round on them.
+fn hosts(name: &str) -> impl FnMut() -> u64 {
+    let (runtime, system) = (runtime(name), system());
+    let (parent, child, (inlet, mut outlet)) = runtime.block_on(async {
+        let parent = Parent::new(&system).await.unwrap();
+        let child = parent.spawn(name).await.unwrap();
+        let descriptor = Descriptor::new(1, "parent", OnDeath::Wait).partition("/count", ["parent", name], OnDeath::Wait);
+        parent.host.apply(descriptor).await.unwrap();
+        let flow = parent.host.open();
+        (parent, child, flow)
+    });
+    move || {
+        // The closure has to own the whole of both, or their support node and process would end.
+        let (parent, child) = (&parent, &child);
+        let sum = runtime.block_on(round(&system, &inlet, &mut outlet)).unwrap();
+        assert_eq!(parent.host.routers().values().filter(|node| **node == child.node).count(), 1);
+        sum
+    }
+}
+
 pub fn run() {
     #[cfg(feature = "timely")]
     let mut timely = crate::peers::timely_keyed::Pair::start();
-    let (runtime, system) = (runtime(), system());
-    let _context = runtime.enter();
-    let parent = runtime.block_on(Parent::new(&system)).unwrap();
-    let child = runtime.block_on(parent.spawn("child")).unwrap();
-    let descriptor =
-        Descriptor::new(1, "parent", OnDeath::Wait).partition("/count", ["parent", "child"], OnDeath::Wait);
-    runtime.block_on(parent.host.apply(descriptor)).unwrap();
-    let (inlet, mut outlet) = parent.host.open();
     compare(
         "keyed count over two processes",
         INPUTS as usize,
         &mut [
-            ("hosts", &mut || runtime.block_on(round(&system, &inlet, &mut outlet)).unwrap()),
             #[cfg(feature = "timely")]
             ("timely", &mut || timely.round()),
+            ("hosts, 1 thread", &mut hosts(ONE_THREAD)),
+            ("hosts, 2 threads", &mut hosts(TWO_THREADS)),
         ],
     );
-    assert_eq!(parent.host.routers().values().filter(|node| **node == child.node).count(), 1);
 }

@@ -123,6 +123,13 @@ impl<'b, T: Value> Contact<'b, T> {
     pub fn for_each(self, take: impl Fn(T) + Send + Sync + 'static) {
         let blueprint = link::sink::<(), T>(move |(), value| take(value));
         self.link_to(link::FOR_EACH, LinkKind::Map, None::<Self>, None, blueprint);
+        self.note_effect();
+    }
+
+    /// Notes that the link that was just made exists for its side effect.
+    pub(super) fn note_effect(self) {
+        let draft = &mut *self.builder.0.borrow_mut();
+        draft.code.systems_with_effects.extend(draft.schema.links.last().map(|link| link.system));
     }
 
     /// Drops its signals. A contact that leads nowhere by mistake is a fault; this says that it is none.

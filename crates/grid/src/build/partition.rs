@@ -49,8 +49,8 @@ impl<'b, T: Value> Contact<'b, T> {
     /// can change while the system runs, and the outputs don't depend on them.
     ///
     /// There can be 1 to 64 `groups`. Choose as many as the cores that you may ever want to use for this system.
-    /// **Keep that number and the key for as long as you keep the states.** With a different number, the groups start
-    /// with initial states. With a different key, signals reach groups that don't have their history.
+    /// **Keep that number and the key for as long as you keep the states.** Hosts refuse to go on with a different
+    /// number. With a different key, signals reach groups that don't have their history.
     ///
     /// For several inputs or outputs, use [`Builder::partitioned`].
     pub fn partition<U: Value>(

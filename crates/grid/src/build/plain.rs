@@ -17,7 +17,9 @@ impl<'b, T: Value> Contact<'b, T> {
     /// Calls `look` for each signal, and passes it on. This is for logs: the calls of different links can come in any
     /// order.
     pub fn inspect(self, look: impl Fn(&T) + Send + Sync + 'static) -> Self {
-        self.stateless("inspect", LinkKind::Map, move |value| Some(value).inspect(&look))
+        let seen = self.stateless("inspect", LinkKind::Map, move |value| Some(value).inspect(&look));
+        self.note_effect();
+        seen
     }
 
     /// Passes each signal on so many ticks later, to let a longer way finish first. It adds one link for each tick, so

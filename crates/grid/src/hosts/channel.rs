@@ -348,13 +348,21 @@ impl Channel {
     fn seal(&mut self) {
         if self.draft_count > 0 {
             let (end, count) = (self.ledger.written, mem::take(&mut self.draft_count));
-            let chunk = Chunk { first: end - count, end, bytes: Bytes::copy_from_slice(&self.draft) };
-            self.track.iter_mut().for_each(|track| track.written.extend_from_slice(&self.draft));
-            self.draft.clear();
+            let chunk = Chunk { first: end - count, end, bytes: self.take_draft() };
+            self.track.iter_mut().for_each(|track| track.written.extend_from_slice(&chunk.bytes));
             self.ledger.written_digest.iter_mut().for_each(|it| it.add(&self.path_hashes, chunk.first, &chunk.bytes));
             self.session.iter_mut().for_each(|session| session.queue(&chunk));
             self.ledger.kept.push_back(chunk);
         }
+    }
+
+    /// Chunks can be kept for long, so a draft with much spare room is copied.
+    fn take_draft(&mut self) -> Bytes {
+        let capacity = self.draft.capacity();
+        if 2 * self.draft.len() >= capacity {
+            return mem::replace(&mut self.draft, Vec::with_capacity(capacity.min(WINDOW_BYTES))).into();
+        }
+        Bytes::copy_from_slice(self.draft.drain(..).as_slice())
     }
 
     /// Its ledger with all that was written.

@@ -82,7 +82,7 @@ impl Gateway {
             self.caller.channel.is_closing = has_drained && self.batches.is_empty();
             let mut outbox = Outbox::new();
             self.caller.flush(&mut outbox);
-            self.post.send(outbox).await;
+            self.post.dispatch(outbox).await;
         }
         self.feed.end();
     }

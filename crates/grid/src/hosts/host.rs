@@ -14,8 +14,8 @@ use tokio::time::timeout;
 
 use super::control::{Command, Control};
 use super::handshake::{Refusal, hosts_in, kind, meet_other_builds};
-use super::messages::{Body, FEEDERS, Frame, GATEWAY, Generation, Registration, Route};
-use super::post::{FRAMES, Guidance, HOST, Letter, Post};
+use super::messages::{FEEDERS, Frame, GATEWAY, Generation, Registration, Route};
+use super::post::{FRAMES, Guidance, HOST, Post};
 use super::{feeders, gateway, readings};
 use crate::deployment::{Descriptor, OnPoison, Plan, Trouble, check, check_marks};
 use crate::flow::{Inlet, Outlet};
@@ -123,14 +123,7 @@ fn serve(post: &Arc<Post>, commands: mpsc::Sender<Command>) -> Option<[Serving; 
         Delivery::done(message.and_then(|message| commands.try_send(message).map_err(|_| SendError::Full)))
     });
     let frames = post.remote.clone().serve(FRAMES, move |node: &Name, packet: Packet| {
-        Delivery::done(post.remote.decode::<Frame>(packet).map(|envelope| {
-            let frame = envelope.message;
-            // From now on the callee ignores earlier starts of its caller, so they must learn that they are replaced.
-            if matches!(frame.body, Body::Open(_)) {
-                post.register(&frame.from, &Route { generation: frame.session.caller, node: node.to_string() });
-            }
-            post.deliver(&frame.to.clone(), Letter::Frame(node.to_string(), frame));
-        }))
+        Delivery::done(post.remote.decode::<Frame>(packet).map(|it| post.accept(node.to_string(), it.message)))
     });
     Some([messages.ok()?, frames.ok()?])
 }

@@ -86,6 +86,7 @@ mod digest;
 mod failed_moves;
 mod feeders;
 mod follow;
+mod frames;
 mod fuzzing;
 mod gateway;
 mod handshake;

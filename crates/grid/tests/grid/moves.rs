@@ -4,6 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use quorate_actor::Epoch;
+use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, MemoryJournal, Opened};
 use quorate_grid::deployment::{Trouble, TroubleKind};
 use quorate_grid::flow::{Inlet, Outlet};
 use quorate_grid::hosts::{Descriptor, OnDeath};
@@ -195,6 +197,47 @@ async fn a_copy_that_gives_different_results_is_thrown_away() {
 async fn a_move_repeats_no_side_effect() {
     let seen = Arc::new(Mutex::new(Vec::new()));
     let log = seen.clone();
-    Flow::move_busily(&around(|numbers| enlarge(numbers).inspect(move |it| log.lock().unwrap().push(*it)))).await;
+    Flow::move_busily(&around(|numbers| {
+        enlarge(numbers).inspect(move |it| log.lock().unwrap().push(*it)).labelled("audit")
+    }))
+    .await;
     assert_eq!(*seen.lock().unwrap(), Vec::from_iter(1..=BUSY_SIGNALS));
+}
+
+/// It holds a lock through each write, as a transaction does.
+#[derive(Default)]
+struct Locking(tokio::sync::Mutex<MemoryJournal>);
+
+impl Journal for Locking {
+    fn open<'a>(&'a self, stream: &'a str, epoch: Epoch) -> JournalFuture<'a, Opened> {
+        Box::pin(async move { self.0.lock().await.open(stream, epoch).await })
+    }
+
+    fn write<'a>(&'a self, stream: &'a str, epoch: Epoch, last: u64, change: Change) -> JournalFuture<'a, Head> {
+        Box::pin(async move {
+            let journal = self.0.lock().await;
+            pass(100).await;
+            journal.write(stream, epoch, last, change).await
+        })
+    }
+
+    fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
+        Box::pin(async move { self.0.lock().await.read(stream, after).await })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subsystem_that_stops_during_a_snapshot_leaves_the_journal_to_its_successor() {
+    let (mut machines, journal) = (Machines::start(&around(add), 0, &[]).await, Arc::new(Locking::default()));
+    for name in ["a", "b"] {
+        machines.boot_with(name, Some(journal.clone())).await;
+    }
+    machines.apply(on(1, "b").snapshots(Duration::ZERO)).await;
+    let (inlet, outlet) = machines.host("a").open();
+    let mut flow = Flow { machines, inlet, outlet };
+    assert_eq!(flow.ask(1).await, 1);
+    flow.machines.apply(on(2, "a").snapshots(Duration::ZERO)).await;
+    pass(3_000).await;
+    assert!(flow.machines.runs_on("/inner", "a"));
+    assert_eq!(flow.ask(1).await, 2);
 }

@@ -155,3 +155,22 @@ async fn counts_stay_exact_through_repartitioning_and_deaths() {
     let expected = Vec::from_iter(keys.cycle().take(1_000).map(|key| count(&mut counts, key)));
     assert_eq!(in_time(outlet.collect()).await.unwrap().on(output), expected);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_with_a_different_number_of_groups_is_refused_and_loses_nothing() {
+    let mut machines = Machines::start(&counters(2), 0, &[]).await;
+    for (groups, count) in [(2, Some(1_u64)), (3, None), (2, Some(2))] {
+        machines.system = counters(groups);
+        machines.boot("a").await;
+        machines.apply(Descriptor::new(1, "a", OnDeath::Wait).snapshots(Duration::ZERO)).await;
+        let (inlet, outlet) = machines.host("a").open();
+        inlet.send(machines.system.port("/in").unwrap(), 7_u64).await.unwrap();
+        drop(inlet);
+        let outputs = in_time(outlet.collect()).await;
+        match count {
+            Some(count) => assert_eq!(outputs.unwrap().on::<u64>(machines.system.port("/out").unwrap()), [count]),
+            None => assert!(outputs.unwrap_err().message.contains("in 2 key groups, but this build has 3")),
+        }
+        machines.stop("a").await;
+    }
+}

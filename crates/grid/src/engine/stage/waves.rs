@@ -41,6 +41,10 @@ impl Stage {
         self.guard.is_some()
     }
 
+    pub(crate) fn is_mostly_waves(&self) -> bool {
+        self.len > 2 * self.runs.len()
+    }
+
     /// Whether no wave is in the middle of a tick.
     pub(super) fn is_between_ticks(&self) -> bool {
         !self.runs.iter().any(|it| matches!(&it.runs, Runs::Wave(wave) if wave.has_jobs()))

@@ -79,6 +79,7 @@ impl Part {
     ) -> Result<Self, String> {
         let (schema, own_shape) = (layout.schema(), shape(&layout, subsystem));
         let mut image = image.unwrap_or_else(|| Image::new(generation, own_shape));
+        moves::check_key_groups(&image, &layout, subsystem)?;
         let states = image.restore(system, layout.states(subsystem))?;
         let machine = Machine::new(system, &states);
         let callee = |callee: usize| {

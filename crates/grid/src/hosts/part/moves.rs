@@ -1,12 +1,32 @@
 //! Following the descriptor, and making an image to move or to store.
 
 use super::Part;
-use crate::deployment::{Place, Spread};
+use crate::deployment::{Layout, Place, Spread};
 use crate::hosts::image::Image;
 use crate::hosts::messages::Routers;
+use crate::schema::KeyGroup;
 
 /// For how many ticks no image is taken after a state could not be encoded. Signals may mend the state meanwhile.
 const ENCODING_PAUSE_TICKS: u32 = 10;
+
+/// A different number of groups would find no states, and each key would silently begin again.
+pub(super) fn check_key_groups(image: &Image, layout: &Layout, subsystem: usize) -> Result<(), String> {
+    /// The partitioned system that a callee is in, or is a group of.
+    fn group_of(path: &str) -> Option<KeyGroup<'_>> {
+        let at = path.rfind('@')?;
+        KeyGroup::at(&path[..path[at..].find('/').map_or(path.len(), |len| at + len)])
+    }
+    let before = Vec::from_iter(image.downstream.keys().filter_map(|path| group_of(path)));
+    for KeyGroup { whole, count, .. } in layout.callees(subsystem).filter_map(|it| group_of(layout.path(it))) {
+        if let Some(KeyGroup { count: old, .. }) = before.iter().find(|it| it.whole == whole && it.count != count) {
+            return Err(format!(
+                "{whole} has its states in {old} key groups, but this build has {count}; keep the number, or rename \
+                 it to begin with initial states"
+            ));
+        }
+    }
+    Ok(())
+}
 
 impl Part {
     pub(in crate::hosts) fn configure<'a>(

@@ -8,20 +8,21 @@ use crate::deployment::Layout;
 use crate::hosts::callee::Callee;
 use crate::hosts::channel::Track;
 use crate::hosts::transfer::Tracks;
+use crate::system::StaticSystem;
 
 /// A recording that grows beyond this is given up. The copy would take long to catch up, or its host is gone.
 const RECORDING_BYTES_MAX: usize = 64 << 20;
 
 /// Whether a subsystem has links that exist for their side effects.
-pub(super) fn has_side_effects(layout: &Layout, subsystem: usize) -> bool {
-    let mut links = layout.schema().links.iter().filter(|it| layout.around(it.system) == subsystem);
-    links.any(|it| matches!(&*it.label, "for_each" | "inspect"))
+pub(super) fn has_side_effects(system: &StaticSystem, layout: &Layout, subsystem: usize) -> bool {
+    system.0.code.systems_with_effects.iter().any(|it| layout.around(*it) == subsystem)
 }
 
 impl Part {
     /// Side effects must not happen twice, and calls to several instances have no fixed way.
     pub(in crate::hosts) fn can_be_replayed(&self) -> bool {
-        !has_side_effects(&self.layout, self.subsystem) && !self.callees.iter().any(Callee::is_spread)
+        !has_side_effects(self.stage.machine.system(), &self.layout, self.subsystem)
+            && !self.callees.iter().any(Callee::is_spread)
     }
 
     /// Begins a new recording. Returns the last one, if that is complete. It must be idle.
@@ -32,8 +33,12 @@ impl Part {
 
     pub(super) fn bound_recording(&mut self) {
         if self.channels().flat_map(|it| &it.track).map(Track::bytes).sum::<usize>() > RECORDING_BYTES_MAX {
-            self.channels().for_each(|channel| channel.track = None);
+            self.stop_recording();
         }
+    }
+
+    pub(in crate::hosts) fn stop_recording(&mut self) {
+        self.channels().for_each(|channel| channel.track = None);
     }
 
     /// Returns whether it has done the same as the original.

@@ -14,6 +14,9 @@ use crate::system::StaticSystem;
 /// How many runs may be under way. At a million per second, that covers a round trip of four milliseconds.
 const RUNS_MAX: usize = 4_096;
 
+/// How many if most are in waves. A turn looks at each single run that waits, but only once at a wave.
+const RUNS_IN_WAVES_MAX: usize = 2 * RUNS_MAX;
+
 /// How many bytes the runs under way may make, if they are like the last ones. Their number starts at one and doubles.
 const RUN_BYTES_MAX: usize = 4 << 20;
 
@@ -26,7 +29,7 @@ const WAVE_LEN_MAX: usize = 2_048;
 /// A wave would have side effects for the signals after a panic, and its calls can't be dealt out by their keys.
 pub(super) fn suits_waves(system: &StaticSystem, layout: &Layout, subsystem: usize) -> bool {
     let mut inputs = layout.callees(subsystem).flat_map(|callee| layout.inputs(callee));
-    !has_side_effects(layout, subsystem) && !inputs.any(|input| system.0.code.codecs.keys.contains_key(&input))
+    !has_side_effects(system, layout, subsystem) && !inputs.any(|input| system.0.code.codecs.keys.contains_key(&input))
 }
 
 impl Part {
@@ -42,12 +45,13 @@ impl Part {
         let gone_on = self.stage.work(is_late);
         self.is_cut_short = gone_on.is_some();
         let before = self.stage.len();
+        let bound = if self.stage.is_mostly_waves() { RUNS_IN_WAVES_MAX } else { RUNS_MAX };
         bytes += self.write_calls() + self.write_answers();
         self.forget_finished(before - self.stage.len(), bytes);
         if let finished @ 1.. = before - self.stage.len() {
             // It grows only while it is used, or the first burst after a quiet time would be let in at once.
             let grown = (self.runs_max + finished).min(2 * before).max(self.runs_max);
-            self.runs_max = (RUN_BYTES_MAX * finished / bytes).min(grown).clamp(1, RUNS_MAX);
+            self.runs_max = (RUN_BYTES_MAX * finished / bytes).min(grown).clamp(1, bound);
             self.wave_len_max = WAVE_LEN_MAX.min(self.wave_len_max + finished);
         }
         if let Some(runs) = gone_on {

@@ -26,6 +26,9 @@ const PAGE_BYTES: usize = 256 << 10;
 /// Smaller states are sent and decoded in about the time that the extra round trips of a copy would take.
 const COPIED_BYTES_MIN: usize = 64 << 10;
 
+/// After so many ticks without a demand, a copy counts as abandoned. Decoding a large one can take many seconds.
+const ABANDONED_TICKS: u32 = 600;
+
 /// What a later start wants from this one.
 pub(in crate::hosts) enum Demand {
     Page(Request, Reply<Response>),
@@ -54,6 +57,7 @@ pub(super) struct Handover {
     parcel: Option<(ParcelId, Parcel)>,
     /// The size of the last recording of this copy.
     recorded_bytes: Option<usize>,
+    ticks_since_demand: u32,
     pub(super) has_stopped: bool,
 }
 
@@ -78,6 +82,15 @@ impl Parcel {
 }
 
 impl Handover {
+    /// Frees what a running start keeps for a move that has failed. A successor that was only slow gets a new image.
+    pub(super) fn tick(&mut self, part: &mut Part) {
+        self.ticks_since_demand = self.ticks_since_demand.saturating_add(1);
+        if let Some((_, parcel)) = self.parcel.as_mut().filter(|_| self.ticks_since_demand == ABANDONED_TICKS) {
+            *parcel = Parcel::new(parcel.content, || Err("its states were not fetched in time".into()));
+            part.stop_recording();
+        }
+    }
+
     fn packed_for(&self, request: &Request) -> Option<&Parcel> {
         let (id, parcel) = self.parcel.as_ref()?;
         (*id == request.id || parcel.content == Content::Image).then_some(parcel)
@@ -145,6 +158,7 @@ impl Worker {
     }
 
     fn parcel_for(&mut self, part: &mut Part, request: Request) -> Result<Parcel, String> {
+        self.handover.ticks_since_demand = 0;
         if let Some(parcel) = self.handover.packed_for(&request) {
             return Ok(parcel.clone());
         }

@@ -130,6 +130,7 @@ impl Worker {
                 }
                 _ = ticks.tick() => {
                     part.tick();
+                    self.handover.tick(&mut part);
                     self.check_health(&part)?;
                 }
                 _ = self.inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
@@ -154,6 +155,8 @@ impl Worker {
                 self.meet_demand(&mut part);
             }
         }
+        // A write that is no longer polled may hold a lock of the journal, which the successor needs.
+        drop(saving);
         self.hand_over(part).await;
         Ok(())
     }
@@ -162,7 +165,7 @@ impl Worker {
         let start = Instant::now();
         let frames = part.work(move || start.elapsed() > TURN);
         part.charge(start.elapsed());
-        self.post.send(frames).await;
+        self.post.dispatch(frames).await;
         if part.has_backlog() {
             yield_now().await;
         }
