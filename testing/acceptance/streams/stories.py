@@ -173,6 +173,27 @@ def new_partitions_are_read_and_quiet_ones_let_windows_close(broker: Broker) -> 
         relay.wait_until(lambda: "Late" in str(relay.lines("rejected.log")), "the late record is reported")
 
 
+def records_that_wait_after_an_open_transaction_do_not_become_late(broker: Broker) -> None:
+    held, free = Relay(broker, "held"), Relay(broker, "free")
+    for relay in (held, free):
+        broker.write(relay.source, "before", timestamp=MINUTE_MS)
+    producer = broker.producer({"transactional.id": "slow", "transaction.timeout.ms": "900000"})
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.produce(held.source, "aborted")
+    same(producer.flush(SECONDS_MAX), 0)
+    broker.write(held.source, "after", timestamp=MINUTE_MS)
+    options = ("--follow", "--heartbeat", "--no-journal")
+    with held.running(*options):
+        held.expect("before")
+        # This one starts later, so its heartbeat shows that the other has had time for one.
+        with free.running(*options):
+            free.wait_until(lambda: free.lines("minutes.csv"), "the minute closes")
+        producer.abort_transaction()
+        held.wait_until(lambda: held.lines("minutes.csv"), "the minute closes")
+    same(held.lines("minutes.csv"), ["60000,2"])
+
+
 def a_record_that_the_broker_refuses_is_kept(broker: Broker) -> None:
     relay = Relay(broker, "large", target={"max.message.bytes": "2000"})
     broker.write(relay.source, "small", "x" * 5_000)
@@ -219,6 +240,7 @@ STORIES = [
     a_journal_from_a_backup_does_not_make_sinks_skip_outputs,
     a_header_name_need_not_be_utf8,
     new_partitions_are_read_and_quiet_ones_let_windows_close,
+    records_that_wait_after_an_open_transaction_do_not_become_late,
     a_record_that_the_broker_refuses_is_kept,
     a_sink_that_was_replaced_is_fenced,
     tls_and_sasl_work_and_wrong_settings_are_named,

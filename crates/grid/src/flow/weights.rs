@@ -23,7 +23,15 @@ pub(super) fn weigh_on(system: &StaticSystem, contact: u32, values: &dyn Any) ->
 
 #[inline]
 pub(crate) fn weigh_plain(values: &dyn Any) -> Option<usize> {
-    weigh_as(values, String::len).or_else(|| weigh_as(values, Vec::<u8>::len))
+    let weight = weigh_as(values, String::len).or_else(|| weigh_as(values, Vec::<u8>::len));
+    #[cfg(all(feature = "files", unix))]
+    let weight = weight.or_else(|| weigh_as(values, crate::connect::files::size));
+    #[cfg(feature = "kafka")]
+    let weight = {
+        use crate::connect::kafka::{Message, Record};
+        weight.or_else(|| weigh_as(values, Record::size)).or_else(|| weigh_as(values, |it: &Message| it.record.size()))
+    };
+    weight
 }
 
 /// `None` unless it is a `T` or a `Vec<T>`. No value counts for more than a window, so sums don't overflow.

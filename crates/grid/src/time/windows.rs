@@ -101,7 +101,8 @@ impl<'b, T: Value> Contact<'b, Timed<T>> {
 
 impl<'b, T: Value, K: Stored + Ord> Windowed<'b, T, K> {
     /// How many windows may be open, over all keys; the default is 1,000,000. An event that would open more is rejected.
-    /// They may all close in one tick, so stay within the system's [limits](crate::Limits).
+    /// They may all close in one tick, so those of all key groups together must stay within the system's
+    /// [limits](crate::Limits). On hosts, their results must also stay below 128 MiB.
     pub fn open_max(self, open_max: usize) -> Self {
         Self { open_max, ..self }
     }

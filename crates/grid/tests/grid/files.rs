@@ -181,6 +181,50 @@ fn lines_that_are_gone_are_an_error_unless_they_may_be_skipped() {
     }
 }
 
+#[test]
+fn a_rotated_file_that_grows_again_is_continued() {
+    for second in [3, 5] {
+        let directory = Directory::new();
+        directory.append("log", 1, "a\n");
+        let mut source = directory.follow(None);
+        directory.rename("log", "log-20250130");
+        directory.append("log", 4, "b\n");
+        let (lines, position) = drain(&mut source);
+        assert_eq!(lines, ["a", "b"]);
+        directory.append("log-20250130", second, "straggler\n");
+        directory.rename("log", "log-20250131");
+        directory.append("log", 6, "c\n");
+        assert_eq!(drain(&mut directory.follow(Some(position))).0, ["straggler", "c"]);
+    }
+}
+
+#[test]
+fn a_reader_that_rotation_has_overtaken_reports_it() {
+    let directory = Directory::new();
+    directory.append("log", 1, "a\n");
+    let mut source = directory.follow(None);
+    assert_eq!(drain(&mut source).0, ["a"]);
+    fs::remove_file(directory.path("log")).unwrap();
+    directory.append("log.1", 3, "c\n");
+    directory.append("log", 4, "d\n");
+    assert!(matches!(source.read(), Err(ConnectError::Lost { .. })));
+}
+
+#[test]
+fn an_interrupted_first_commit_is_not_repeated_in_a_new_file() {
+    let directory = Directory::new();
+    let mut sink = directory.sink("out");
+    sink.open().unwrap();
+    sink.commit(vec!["a".into()], THIRD).unwrap();
+    drop(sink);
+    directory.append("out.checkpoint", 1, "a\n");
+    directory.rename("out", "out.1");
+    assert!(directory.sink("out").open().unwrap_err().to_string().ends_with("put it back"));
+    directory.rename("out.1", "out");
+    File::create(directory.path("out")).unwrap();
+    assert_eq!((directory.sink("out").open().unwrap(), &*directory.text("out")), (THIRD, "a\n"));
+}
+
 const THIRD: Option<Checkpoint> = Some(Checkpoint { pipeline: 7, delivery: 3 });
 
 #[test]

@@ -46,6 +46,21 @@ async fn each_output_and_each_error_needs_a_sink() {
     assert_eq!([directory.text("out"), directory.text("errors")], ["1\n3\n", "/in\n"]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn long_lines_fill_the_queues_sooner() {
+    let (system, actors) = (Builder::new("echo"), quorate_actor::System::new());
+    let lines = system.input::<Line>("in");
+    lines.to(system.output("out"));
+    let (lines, mut taken) = (lines.port(), 0);
+    let (inlet, _unread, _) = Actors::new(&system.build().unwrap()).start(&actors).unwrap();
+    while let Ok(sent) = tokio::time::timeout(Duration::from_secs(1), inlet.send(lines, Ok("x".repeat(1 << 20)))).await
+    {
+        sent.unwrap();
+        taken += 1;
+        assert!(taken < 128);
+    }
+}
+
 /// Three partitions: the first is empty but for one item, the second has two items, and the third is out of reach.
 struct Scripted(u32);
 

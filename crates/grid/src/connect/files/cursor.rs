@@ -16,6 +16,8 @@ const BYTES_MAX: u64 = 1 << 20;
 const LINES_MAX: usize = 16_384;
 /// How many bytes each checksum covers: several lines of a log, and so several timestamps.
 const SAMPLE_BYTES: u64 = 1_024;
+/// How many rotated files are remembered. Each adds about 200 bytes to every position.
+const FINISHED_MAX: usize = 16;
 
 /// A line without its `\n` or `\r\n`. [`split`](crate::Contact::split) separates the good ones from the bad.
 pub type Line = Result<String, BadLine>;
@@ -53,6 +55,9 @@ pub struct FilePosition {
     is_in_long_line: bool,
     head: Sample,
     tail: Sample,
+    /// Where the last files were left, newest first.
+    #[serde(default)]
+    pub(super) finished: Vec<FilePosition>,
 }
 
 /// Seconds and nanoseconds.
@@ -112,6 +117,14 @@ impl Cursor {
     pub(super) fn resume(file: File, position: &FilePosition) -> io::Result<Option<Self>> {
         let cursor = Self { position: FilePosition { inode: file.metadata()?.ino(), ..position.clone() }, file };
         Ok(cursor.is_intact()?.then_some(cursor))
+    }
+
+    /// Goes on in a different file, and remembers this one.
+    pub(super) fn switch_to(&mut self, next: Self) {
+        let mut left = std::mem::replace(self, next).position;
+        let (earlier, inode) = (std::mem::take(&mut left.finished), self.position.inode);
+        let finished = [left].into_iter().chain(earlier).filter(|it| it.offset > 0 && it.inode != inode);
+        self.position.finished = finished.take(FINISHED_MAX).collect();
     }
 
     /// The next lines. `None` if the file has been truncated or overwritten.

@@ -21,7 +21,7 @@ pub(super) struct Generation {
     count: Reverse<Option<u32>>,
     pub(super) path: PathBuf,
     pub(super) inode: u64,
-    pub(super) is_empty: bool,
+    pub(super) len: u64,
     pub(super) is_compressed: bool,
 }
 
@@ -72,7 +72,7 @@ fn generations(log: &Path) -> io::Result<Vec<Generation>> {
             count: Reverse(stamp.parse().ok().filter(|count| *count < COUNT_MAX)),
             path: entry.path(),
             inode: metadata.ino(),
-            is_empty: metadata.len() == 0,
+            len: metadata.len(),
             is_compressed: unpacked.is_some(),
         });
     }

@@ -1,7 +1,7 @@
 //! Appends lines to a file, exactly once.
 //!
 //! ```text
-//! NAME.checkpoint    {"checkpoint":{"pipeline":7,"delivery":3},"offset":120}\n    the lines that belong at the offset
+//! NAME.checkpoint    {"checkpoint":{"pipeline":7,"delivery":3},"offset":120,"inode":9}\n    the lines that belong at the offset
 //! ```
 //!
 //! A commit replaces that file atomically, appends the lines to `NAME`, and then cuts them off the checkpoint. After a
@@ -10,6 +10,7 @@
 use std::fmt;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,7 @@ pub struct FileSink<T> {
 struct Header {
     checkpoint: Option<Checkpoint>,
     offset: u64,
+    inode: Option<u64>,
 }
 
 impl<T> FileSink<T> {
@@ -57,11 +59,13 @@ impl<T> FileSink<T> {
             stored => stored?,
         };
         let (header, lines) = stored.split_at(stored.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1));
-        let Header { checkpoint, offset } = serde_json::from_slice(header)
+        let Header { checkpoint, offset, inode } = serde_json::from_slice(header)
             .map_err(|error| io::Error::other(format!("its checkpoint is damaged: {error}")))?;
         if !lines.is_empty() {
             let (len, written) = (file.metadata()?.len(), read_at(&file, offset, lines.len() as u64)?);
-            let missing = lines.strip_prefix(&written[..]).filter(|_| len >= offset).ok_or_else(|| {
+            // Only its inode tells an empty file from one that has replaced it.
+            let is_same = len >= offset && (len > 0 || inode == Some(file.metadata()?.ino()));
+            let missing = lines.strip_prefix(&written[..]).filter(|_| is_same).ok_or_else(|| {
                 io::Error::other(format!("it was changed or moved after a crash at byte {offset}; put it back"))
             })?;
             self.complete(&file, missing, header.len())?;
@@ -72,8 +76,8 @@ impl<T> FileSink<T> {
     fn append(&self, items: Vec<T>, checkpoint: Option<Checkpoint>) -> io::Result<()> {
         self.lock.as_ref().ok_or_else(|| io::Error::other("it is not open"))?;
         let file = self.file()?;
-        let offset = file.metadata()?.len();
-        let mut stored = serde_json::to_string(&Header { checkpoint, offset })? + "\n";
+        let (offset, inode) = file.metadata().map(|it| (it.len(), Some(it.ino())))?;
+        let mut stored = serde_json::to_string(&Header { checkpoint, offset, inode })? + "\n";
         let header_len = stored.len();
         if offset > 0 && read_at(&file, offset - 1, 1)? != b"\n" {
             stored.push('\n');

@@ -32,7 +32,8 @@ impl FileSource {
     ///
     /// The log may be rotated, also several times while nothing reads it. Rotated files must stay uncompressed in its
     /// directory until they are read, with a number or date after its name: `app.log.1`, `app.log-20250131`. One is left
-    /// when it has been unchanged for five seconds and a newer one has data.
+    /// when it has been unchanged for five seconds and a newer one has data. Lines that are added to one of the last 16
+    /// later are read at the next rotation.
     ///
     /// Prefer renaming to logrotate's `copytruncate`, which itself loses what is written during the copy.
     pub fn follow(path: impl Into<PathBuf>) -> Self {
@@ -72,7 +73,7 @@ impl FileSource {
                 // A copy that was made just before the last lines were read must not be read again.
                 newer += usize::from(position.began_like(&copy.open()?)?);
             }
-            let next = if self.growth == Growth::Growing { self.first_of(&all[newer..])? } else { None };
+            let next = if self.growth == Growth::Growing { self.first_of(&all[newer..], position)? } else { None };
             next.map_or_else(|| self.start(), Ok)
         })
     }
@@ -87,17 +88,26 @@ impl FileSource {
                 Some(own) => own + 1,
                 None => all.partition_point(|it| !it.is_live && it.modified <= position.modified),
             };
-            self.first_of(&all[newer..])
+            for older in &all[..newer] {
+                if let Some(grown) = reopen(older, position)?.filter(|it| it.position.offset < older.len) {
+                    return Ok(Some(grown));
+                }
+            }
+            let next = self.first_of(&all[newer..], position)?;
+            if next.is_some() && newer == 0 && !all[0].is_live {
+                self.lose(format!("files before {} may have been deleted unread", all[0].path.display()))?;
+            }
+            Ok(next)
         })
     }
 
     /// The first of these files that has lines.
-    fn first_of(&self, newer: &[Generation]) -> io::Result<Option<Cursor>> {
-        let Some(next) = newer.iter().position(|it| !it.is_empty && !it.is_compressed) else { return Ok(None) };
+    fn first_of(&self, newer: &[Generation], position: &FilePosition) -> io::Result<Option<Cursor>> {
+        let Some(next) = newer.iter().position(|it| it.len > 0 && !it.is_compressed) else { return Ok(None) };
         for skipped in newer[..next].iter().filter(|it| it.is_compressed) {
             self.lose(format!("{} was compressed before it was read", skipped.path.display()))?;
         }
-        Cursor::at_start(newer[next].open()?).map(Some)
+        reopen(&newer[next], position)?.map_or_else(|| Cursor::at_start(newer[next].open()?), Ok).map(Some)
     }
 
     /// The next lines. `None` if there is nothing to read, in this file or in a newer one.
@@ -121,7 +131,7 @@ impl FileSource {
         let Some(next) = self.successor(cursor)? else { return Ok(live.filter(|it| it.len() > 0).map(|_| lines)) };
         let rest = cursor.read(Growth::Complete)?;
         if rest.as_ref().is_some_and(Vec::is_empty) {
-            *cursor = next;
+            cursor.switch_to(next);
         }
         Ok(Some(rest.unwrap_or_default()))
     }
@@ -136,6 +146,14 @@ impl FileSource {
 
     fn error(&self, error: io::Error) -> ConnectError {
         error.downcast().unwrap_or_else(|error| ConnectError::new(self.path.display(), error))
+    }
+}
+
+/// Continues a rotated file where it was left, if it has been read before.
+fn reopen(file: &Generation, position: &FilePosition) -> io::Result<Option<Cursor>> {
+    match position.finished.iter().find(|it| it.inode == file.inode && !file.is_live) {
+        Some(left) => Cursor::resume(file.open()?, left),
+        None => Ok(None),
     }
 }
 

@@ -19,6 +19,7 @@
 //! ```
 
 mod client;
+mod ends;
 mod fingerprint;
 mod headers;
 mod partitions;
@@ -58,7 +59,7 @@ impl Record {
     }
 
     /// About what it takes in memory.
-    fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         let size = |bytes: &Option<Bytes>| size_of::<Bytes>() + bytes.as_ref().map_or(0, Bytes::len);
         let headers: usize = self.headers.iter().map(|(name, value)| name.len() + size(value)).sum();
         size(&self.key) + size(&self.value) + headers

@@ -7,19 +7,15 @@ use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use rdkafka::message::BorrowedMessage;
 use rdkafka::{Message as _, Offset, TopicPartitionList};
-use tokio::time::Instant;
 
-use super::client::{Consumer, Outcome, is_transient, partition_count};
+use super::client::{Consumer, Outcome, is_transient};
+use super::ends::Ends;
 use super::headers::headers;
 use super::{Message, Record};
 
 const BATCH_BYTES: usize = 1 << 20;
 /// So many offsets of 14 digits fit into a feeder's position.
 const PARTITIONS_MAX: usize = 4_000;
-/// How often it asks for new partitions, and for the ends of all.
-const REFRESH: Duration = Duration::from_secs(1);
-/// Nothing is read meanwhile, so a broker that is down must not hold up the others for long.
-const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Partitions {
     pub(super) consumer: Consumer,
@@ -28,9 +24,9 @@ pub(super) struct Partitions {
     pub(super) next: Vec<i64>,
     /// Where each ended at the start.
     first_ends: Vec<FirstEnd>,
-    /// Where each ended at the last refresh. Empty if that failed.
+    /// Where each ended at the last refresh. Empty if that is not known.
     ends: Vec<i64>,
-    refreshed: Instant,
+    watched: Ends,
 }
 
 struct FirstEnd {
@@ -39,7 +35,7 @@ struct FirstEnd {
     is_reached: bool,
 }
 
-/// Where each partition begins or ends. The end is before any transaction that is still open.
+/// Where each partition begins or ends. With `read_committed`, the end is before any open transaction.
 pub(super) fn offsets(
     consumer: &Consumer,
     topic: &str,
@@ -63,9 +59,9 @@ fn list(topic: &str, offsets: impl IntoIterator<Item = Offset>) -> KafkaResult<T
 }
 
 impl Partitions {
-    pub(super) fn new(consumer: Consumer, topic: &str, next: Vec<i64>, ends: Vec<i64>) -> Outcome<Self> {
+    pub(super) fn new(consumer: Consumer, topic: &str, next: Vec<i64>, ends: &[i64], watched: Ends) -> Outcome<Self> {
         let first_ends = ends.iter().map(|&offset| FirstEnd { offset, is_reached: false }).collect();
-        let partitions = Self { consumer, topic: topic.to_owned(), next, first_ends, ends, refreshed: Instant::now() };
+        let partitions = Self { consumer, topic: topic.to_owned(), next, first_ends, ends: Vec::new(), watched };
         partitions.assign()?;
         Ok(partitions)
     }
@@ -79,13 +75,7 @@ impl Partitions {
     }
 
     pub(super) fn refresh(&mut self) -> Outcome<()> {
-        if self.refreshed.elapsed() < REFRESH {
-            return Ok(());
-        }
-        let ends = partition_count(&self.consumer, &self.topic, REFRESH_TIMEOUT)
-            .and_then(|count| offsets(&self.consumer, &self.topic, count, Offset::End, REFRESH_TIMEOUT));
-        // An error that lasts also comes out of `poll`.
-        (self.ends, self.refreshed) = (ends.unwrap_or_default(), Instant::now());
+        self.ends = self.watched.current();
         if self.ends.len() > self.next.len() {
             self.next.resize(self.ends.len(), 0);
             self.assign()?;

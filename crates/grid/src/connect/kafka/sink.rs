@@ -23,6 +23,8 @@ const STEP: Duration = Duration::from_millis(2);
 /// Writes a record for each item to a topic, which must exist. Consumers with `isolation.level=read_committed` see each
 /// once. It waits some minutes for brokers that are down, and then fails.
 ///
+/// With ACLs, it needs `Write` and `Read` on the topic, `Write` on its transactional id, and `Read` on its group.
+///
 /// Kafka forgets the checkpoint after the brokers' `offsets.retention.minutes`, by default seven days. Restart a pipeline
 /// that has crashed within that time, or its last transaction may be repeated.
 pub struct KafkaSink<T> {

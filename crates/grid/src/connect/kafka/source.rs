@@ -8,6 +8,7 @@ use rdkafka::error::RDKafkaErrorCode as Code;
 use serde::{Deserialize, Serialize};
 
 use super::client::{Consumer, Outcome, TIMEOUT, retry};
+use super::ends::Ends;
 use super::fingerprint::Fingerprint;
 use super::partitions::{Partitions, offsets};
 use super::{Kafka, Message};
@@ -81,7 +82,7 @@ impl KafkaSource {
             return Err(format!("the last record that was read has changed: {REWOUND}").into());
         }
         self.pass_deleted(&consumer, &mut next)?;
-        Partitions::new(consumer, &self.topic, next, ends)
+        Partitions::new(consumer, &self.topic, next, &ends, Ends::watch(&self.kafka, &self.topic)?)
     }
 
     /// Moves offsets past deleted records, if that is allowed. Returns whether there were any.
