@@ -165,8 +165,12 @@ fn main() -> ExitCode {
 }
 
 fn run_here(run: &Run, plan: Plan) -> ExitCode {
-    let hurry = (plan.seed % 7 == 3).then_some(Sabotage::Hurries);
-    plan.variant.sabotage().or(hurry).into_iter().for_each(Sabotage::commit);
+    let harmless = match plan.seed % 7 {
+        3 => Some(Sabotage::Hurries),
+        0 | 2 | 5 => Some(Sabotage::BatchesAll),
+        _ => None,
+    };
+    plan.variant.sabotage().or(harmless).into_iter().for_each(Sabotage::commit);
     let problem =
         match run.simulate(move || paused_runtime().block_on(async { timeout(RUN_MAX, simulate(plan)).await })) {
             Ok(Ok(Ok(()))) => return ExitCode::SUCCESS,
