@@ -66,7 +66,6 @@ pub(crate) use self::formats::{from_message_pack, protobuf_coder, serde_coder};
 
 #[cfg(feature = "hosts")]
 mod formats {
-    use std::convert::identity;
     use std::fmt::Display;
     use std::sync::{Arc, Mutex};
 
@@ -126,12 +125,7 @@ mod formats {
     pub(crate) fn serde_coder<T: Value + Serialize + DeserializeOwned>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
         let encoder = Encoder::new();
         let write = move |value: &T, bytes: &mut Vec<u8>| encoder.append(value, bytes);
-        // Without the hint, a row of numbers spends more on the calls than on decoding.
-        let read = identity(
-            #[inline(always)]
-            |bytes: &[u8]| encoding::decode::<T>(bytes),
-        );
-        Box::new(Typed { slots: Slots::<T>::of(slots), write, read })
+        Box::new(Typed { slots: Slots::<T>::of(slots), write, read: encoding::decode::<T> })
     }
 
     pub(crate) fn protobuf_coder<T: Value + prost::Message + Default>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
