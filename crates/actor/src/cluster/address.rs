@@ -4,6 +4,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use futures_util::future::BoxFuture;
+
 use super::host::homes::{PREFIX, identity_in, kind_in};
 use super::{Cluster, Shared};
 use crate::address::Route;
@@ -34,6 +36,10 @@ impl VirtualActors for Shared {
 
     fn send(&self, packet: Packet) -> Delivery {
         self.host.send(packet)
+    }
+
+    fn arrival(&self, name: &Name) -> Option<BoxFuture<'static, ()>> {
+        Some(Box::pin(name.starts_with(PREFIX).then(|| self.host.arrival(name))??))
     }
 }
 

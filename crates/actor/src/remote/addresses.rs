@@ -4,6 +4,7 @@
 
 use std::sync::{Arc, Weak};
 
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
 use super::{ActorId, Name, Packet, Protocol, Remote};
@@ -16,6 +17,8 @@ pub(crate) trait VirtualActors: Send + Sync {
     /// `None` if no virtual actor can have this name.
     fn pid(self: Arc<Self>, name: &Name) -> Option<Pid>;
     fn send(&self, packet: Packet) -> Delivery;
+    /// Ends when what this node has sent to the actor is in its mailbox, or lost. `None` if it is not virtual.
+    fn arrival(&self, name: &Name) -> Option<BoxFuture<'static, ()>>;
 }
 
 fn with_node<T>(call: impl FnOnce(&Remote) -> Result<T, String>) -> Result<T, String> {

@@ -5,6 +5,7 @@
 //! it has written them, and the watching node until they are in the mailbox.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Weak;
 
 use super::name::{ActorId, Name};
 use super::packet::{Signal, TARGET_BYTES_MAX};
@@ -106,7 +107,7 @@ impl Remote {
         match signal {
             Signal::Watch { watch, target, incarnation, watcher } => match find(target, incarnation) {
                 Some(pid) => self.watch_for(node, watch, &pid, watcher),
-                None => self.signal_after(node, Signal::Terminated { watch, reason: Reason::NotFound }, watcher),
+                None => self.report_end(node, Signal::Terminated { watch, reason: Reason::NotFound }, watcher),
             },
             Signal::Unwatch { watch, .. } => {
                 let local = lock(&self.0.watches).watched.remove(&(node.clone(), watch));
@@ -125,6 +126,19 @@ impl Remote {
         }
     }
 
+    /// The messages for a virtual actor may take a longer way than the signal, so the cluster has to confirm them.
+    fn report_end(&self, node: &Name, terminated: Signal, watcher: Option<Name>) {
+        let cluster = self.tables().virtual_actors.as_ref().and_then(Weak::upgrade);
+        let Some(arrival) = cluster.and_then(|cluster| cluster.arrival(watcher.as_ref()?)) else {
+            return self.signal_after(node, terminated, watcher);
+        };
+        let (remote, node) = (self.clone(), node.clone());
+        self.spawn_task(async move {
+            arrival.await;
+            remote.signal_after(&node, terminated, watcher);
+        });
+    }
+
     /// Watches a local actor on behalf of a node.
     fn watch_for(&self, node: &Name, watch: u64, pid: &Pid, watcher: Option<Name>) {
         let key = (node.clone(), watch);
@@ -140,7 +154,7 @@ impl Remote {
         let mut local = Some(pid.watch(move |terminated| {
             let entry = lock(&remote.0.watches).watched.remove(&own_key);
             if entry.is_some() {
-                remote.signal_after(&own_key.0, Signal::Terminated { watch, reason: terminated.reason }, watcher);
+                remote.report_end(&own_key.0, Signal::Terminated { watch, reason: terminated.reason }, watcher);
             }
         }));
         // The entry is gone if the actor has ended meanwhile. Whatever is left in `local` is dropped without the lock.

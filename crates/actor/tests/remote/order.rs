@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 
+use quorate_actor::cluster::{Cluster, Kind, LocalAffinity, providers};
 use quorate_actor::remote::Settings;
 use quorate_actor::{Mailbox, Overflow, Pid, Terminated};
 
@@ -74,6 +75,38 @@ fn terminated_follows_the_messages_for_its_watcher_and_waits_for_no_others() {
         send_notes(&b, "busy");
         b.system().lookup("echo").unwrap().stop();
         assert_eq!((idle.expect().await, busy.expect().await), (0, 200));
+    });
+}
+
+#[test]
+fn terminated_follows_the_messages_that_pass_the_home_of_a_virtual_watcher() {
+    with_two_nodes(async |world, a, b| {
+        let (c, provider, mut probe) = (start(world.node("c:1")).await, providers::Test::new(), Probe::new(a.system()));
+        let mut hosts = Vec::new();
+        for node in [&a, &c] {
+            let (watched, report) = (echo_on(node, "b:1").pid(), probe.address());
+            let kind = Kind::new("tally", move |_| Tally::<Note> {
+                message: PhantomData,
+                watched: watched.clone(),
+                notes: 0,
+                report: report.clone(),
+            });
+            hosts.push(
+                Cluster::builder(node, provider.clone()).kind(kind.placement(LocalAffinity)).start().await.unwrap(),
+            );
+        }
+        let client = Cluster::builder(&b, provider).start().await.unwrap();
+        testkit::advance(5 * SECOND).await;
+        let identity =
+            (0..100).map(|it| it.to_string()).find(|it| client.home("tally", it).unwrap().node == "c:1").unwrap();
+        hosts[0].address("tally", &identity).tell(Note::Number(0)).await.unwrap();
+        testkit::advance(SECOND).await;
+        assert!(a.system().lookup(&format!("$virtual/tally/{identity}")).is_some());
+
+        world.set_latency(SECOND / 50);
+        (1..20).for_each(|number| client.address("tally", &identity).try_tell(Note::Number(number)).unwrap());
+        b.system().lookup("echo").unwrap().stop();
+        assert_eq!(probe.expect().await, 20);
     });
 }
 

@@ -151,6 +151,15 @@ impl Host {
         }
     }
 
+    /// Sends a marker after this node's messages for an actor. The future ends when they are in its mailbox, or lost.
+    pub(in crate::cluster) fn arrival(self: &Arc<Self>, name: &Name) -> Option<impl Future<Output = ()> + use<>> {
+        let (reply, answer) = Reply::channel();
+        let packet = self.remote.encode(name, Envelope::new(Marker::Flush(reply))).ok()?;
+        let (trail, lane) = (Trail::new(self.remote.node().clone()), Lane { name: name.clone(), hops: 0 });
+        let sent = self.route(lock(&self.state), Parcel { packet, trail, lane });
+        Some(async { _ = timeout(FLUSH_TIMEOUT, futures_util::future::join(sent, answer)).await })
+    }
+
     async fn send_markers(&self, lane: &Lane) {
         let (mut markers, mut interval) = (FuturesUnordered::new(), MARKER_INTERVAL_MIN);
         loop {
