@@ -5,11 +5,11 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::fingerprint::Fingerprint;
+use super::fingerprint::{self, Fingerprint};
 use super::reader::{Nesting, Reader};
 use super::token::Form;
 use super::writer::{self, Written};
-use super::{Error, Result};
+use super::{Error, Result, is_plain_only};
 use crate::failure::caught;
 
 /// A value that is being encoded, without its type.
@@ -19,6 +19,9 @@ pub(super) trait Subject {
 
     /// Reads a value of the same type. Returns its fingerprint, unless there is no reason to doubt it.
     fn read_back(&self, reader: &mut Reader<'_>, written: Written) -> Result<Option<Fingerprint>>;
+
+    /// Reads a value of the same type. Returns whether that is [a subset](fingerprint::is_subset) of this one.
+    fn reads_as_subset(&self, reader: &mut Reader<'_>) -> Result<bool>;
 }
 
 impl<T: Serialize + DeserializeOwned> Subject for T {
@@ -35,6 +38,10 @@ impl<T: Serialize + DeserializeOwned> Subject for T {
         let copy = reading(|| T::deserialize(&mut *reader))??;
         let is_doubtful = written.is_doubtful || written.is_flattened || reader.has_guessed;
         if is_doubtful { Fingerprint::of(&copy).map(Some) } else { Ok(None) }
+    }
+
+    fn reads_as_subset(&self, reader: &mut Reader<'_>) -> Result<bool> {
+        fingerprint::is_subset(&T::deserialize(reader)?, self)
     }
 }
 
@@ -53,7 +60,7 @@ pub(super) fn settle(
 ) -> Result<()> {
     let copy = value.read_back(&mut Reader::new(&bytes[start..], nesting)?, written);
     let Some(copy) = copy.transpose() else { return Ok(()) };
-    if let Some(extended) = replacement(value, value.fingerprint()?, copy.ok(), nesting)? {
+    if let Some(extended) = replacement(value, value.fingerprint()?, copy, nesting)? {
         bytes.truncate(start);
         bytes.extend(extended);
     }
@@ -64,11 +71,11 @@ pub(super) fn settle(
 pub(super) fn replacement(
     value: &dyn Subject,
     sent: Fingerprint,
-    plain: Option<Fingerprint>,
+    plain: Result<Fingerprint>,
     nesting: Nesting,
 ) -> Result<Option<Vec<u8>>> {
-    if plain == Some(sent) {
-        return Ok(None);
+    if plain == Ok(sent) || is_plain_only() {
+        return plain.map(|_| None).map_err(|error| Error::unreadable(&error));
     }
     let mut bytes = Vec::new();
     let written = value.write(Form::Extended, &mut bytes)?;
@@ -78,12 +85,16 @@ pub(super) fn replacement(
     if extended == Some(sent) {
         return Ok(Some(bytes));
     }
-    // The extended form loses nothing, so the type itself makes the change: by a wrong guess, or on purpose.
+    // The extended form loses nothing, so the type itself makes the change: by a wrong guess, or on purpose. A wrong
+    // guess puts one type in the place of another.
     let shape = extended.map(|copy| copy.shape);
-    if shape != Some(sent.shape) && (reader.has_guessed || written.is_flattened) {
+    if shape != Some(sent.shape)
+        && (reader.has_guessed || written.is_flattened)
+        && !value.reads_as_subset(&mut Reader::new(&bytes, nesting)?)?
+    {
         return Err(Error::new(
             &"it would be read as a different value; check its untagged enums and flattened fields",
         ));
     }
-    Ok((plain.map(|copy| copy.shape) != shape).then_some(bytes))
+    Ok((plain.ok().map(|copy| copy.shape) != shape).then_some(bytes))
 }

@@ -3,7 +3,8 @@
 //! Each part is hashed with its path, and the hashes are added up. Positions in sequences and maps are not part of the
 //! path, because a `HashSet` and its copy have different orders. No format reorders anything.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
 
 use serde::{Serialize, Serializer, ser};
 
@@ -21,9 +22,43 @@ pub(super) struct Fingerprint {
 
 impl Fingerprint {
     pub(super) fn of<T: Serialize + ?Sized>(value: &T) -> Result<Self> {
-        let sum = Cell::default();
-        value.serialize(Part { sum: &sum, path: 0, depth: 0 })?;
-        Ok(sum.get())
+        Ok(Sum::default().of(value)?.fingerprint.get())
+    }
+}
+
+/// Whether `copy` has the shape of `value`, except that some collections have fewer items or some options are `None`.
+pub(super) fn is_subset<T: Serialize>(copy: &T, value: &T) -> Result<bool> {
+    let counts = |value: &T| {
+        let sum = Sum { counts: Some(RefCell::default()), ..Sum::default() };
+        sum.of(value).map(|sum| sum.counts.unwrap_or_default().into_inner())
+    };
+    let sent = counts(value)?;
+    Ok(counts(copy)?.iter().all(|(path, count)| sent.get(path) >= Some(count)))
+}
+
+#[derive(Default)]
+struct Sum {
+    fingerprint: Cell<Fingerprint>,
+    /// Whether the next part has asked which form to write. That tells an `IpAddr` from a `String` with the same text.
+    has_two_forms: Cell<bool>,
+    /// How many parts have each path, if that is wanted.
+    counts: Option<RefCell<HashMap<u64, usize>>>,
+}
+
+impl Sum {
+    fn of<T: Serialize + ?Sized>(self, value: &T) -> Result<Self> {
+        value.serialize(Part { sum: &self, path: 0, depth: 0, fields: None })?;
+        Ok(self)
+    }
+
+    fn add(&self, path: u64, content: &[u8]) {
+        let (path, mut sum) = (mix(path, self.has_two_forms.take().into()), self.fingerprint.get());
+        sum.shape = sum.shape.wrapping_add(path);
+        sum.content = sum.content.wrapping_add(hash(path, content));
+        self.fingerprint.set(sum);
+        if let Some(counts) = &self.counts {
+            *counts.borrow_mut().entry(path).or_default() += 1;
+        }
     }
 }
 
@@ -46,9 +81,11 @@ type IsNull = bool;
 
 #[derive(Clone, Copy)]
 struct Part<'s> {
-    sum: &'s Cell<Fingerprint>,
+    sum: &'s Sum,
     path: u64,
     depth: u32,
+    /// In a struct: the sum of the paths of its fields so far. With a different set of them, it is a different type.
+    fields: Option<u64>,
 }
 
 impl Part<'_> {
@@ -57,10 +94,8 @@ impl Part<'_> {
     }
 
     fn add(self, kind: &str, content: &[u8]) -> Self {
-        let (part, mut sum) = (self.at(kind), self.sum.get());
-        sum.shape = sum.shape.wrapping_add(part.path);
-        sum.content = sum.content.wrapping_add(hash(part.path, content));
-        self.sum.set(sum);
+        let part = self.at(kind);
+        self.sum.add(part.path, content);
         part
     }
 
@@ -75,7 +110,7 @@ impl Part<'_> {
     }
 
     fn false_null_if(self, is_null: IsNull) -> Result<IsNull> {
-        self.sum.update(|sum| Fingerprint { has_false_null: sum.has_false_null || is_null, ..sum });
+        self.sum.fingerprint.update(|sum| Fingerprint { has_false_null: sum.has_false_null || is_null, ..sum });
         Ok(is_null)
     }
 
@@ -83,7 +118,17 @@ impl Part<'_> {
         if self.depth >= RECURSION_MAX {
             return Err(Error::too_deep());
         }
-        Ok(Self { depth: self.depth + 1, ..self.add(kind, &[]) })
+        Ok(Self { depth: self.depth + 1, fields: None, ..self.add(kind, &[]) })
+    }
+
+    fn inside_struct(self, kind: &str) -> Result<Self> {
+        Ok(Self { fields: Some(0), ..self.inside(kind)? })
+    }
+
+    fn field(&mut self, name: &str) -> Self {
+        let field = self.at(name);
+        self.fields = self.fields.map(|sum| sum.wrapping_add(field.path));
+        field
     }
 
     /// The next field of a tuple.
@@ -112,9 +157,8 @@ impl Serializer for Part<'_> {
     type SerializeStruct = Self;
     type SerializeStructVariant = Self;
 
-    /// The question itself tells an `IpAddr` from a `String` with the same text.
     fn is_human_readable(&self) -> bool {
-        self.add("asked", &[]);
+        self.sum.has_two_forms.set(true);
         true
     }
 
@@ -146,11 +190,11 @@ impl Serializer for Part<'_> {
     }
 
     fn serialize_none(self) -> Result<IsNull> {
-        self.null("none")
+        self.null("option")
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<IsNull> {
-        self.false_null_if(value.serialize(self.inside("some")?)?)
+        self.false_null_if(value.serialize(self.inside("option")?)?)
     }
 
     fn serialize_unit(self) -> Result<IsNull> {
@@ -192,21 +236,22 @@ impl Serializer for Part<'_> {
         self.at(name).inside(variant)
     }
 
-    fn serialize_map(self, _: Option<usize>) -> Result<Self> {
-        self.inside("map")
+    /// A struct with a flattened field shows itself as a map of unknown length.
+    fn serialize_map(self, length: Option<usize>) -> Result<Self> {
+        if length.is_some() { self.inside("map") } else { self.inside_struct("map") }
     }
 
     fn serialize_struct(self, name: &str, _: usize) -> Result<Self> {
-        self.inside(name)
+        self.inside_struct(name)
     }
 
     fn serialize_struct_variant(self, name: &str, _: u32, variant: &str, _: usize) -> Result<Self> {
-        self.at(name).inside(variant)
+        self.at(name).inside_struct(variant)
     }
 }
 
 macro_rules! container {
-    ($name:ident: $($method:ident($outer:ident $(, $field:ident)?) => $inner:expr),+) => {
+    ($name:ident: $($method:ident($outer:ident $(, $field:ident)?) => $inner:expr),+ $(; $skip:ident)?) => {
         impl ser::$name for Part<'_> {
             type Ok = IsNull;
             type Error = Error;
@@ -216,7 +261,15 @@ macro_rules! container {
                 value.serialize($inner).map(drop)
             })+
 
+            $(fn $skip(&mut self, name: &str) -> Result<()> {
+                self.field(name);
+                Ok(())
+            })?
+
             fn end(self) -> Result<IsNull> {
+                if let Some(fields) = self.fields {
+                    self.sum.add(mix(self.path, fields), &[]);
+                }
                 Ok(false)
             }
         }
@@ -227,6 +280,6 @@ container!(SerializeSeq: serialize_element(part) => *part);
 container!(SerializeTuple: serialize_element(part) => part.advance());
 container!(SerializeTupleStruct: serialize_field(part) => part.advance());
 container!(SerializeTupleVariant: serialize_field(part) => part.advance());
-container!(SerializeMap: serialize_key(part) => part.at("key"), serialize_value(part) => *part);
-container!(SerializeStruct: serialize_field(part, name) => part.at(name));
-container!(SerializeStructVariant: serialize_field(part, name) => part.at(name));
+container!(SerializeMap: serialize_key(part) => part.field("key"), serialize_value(part) => *part);
+container!(SerializeStruct: serialize_field(part, name) => part.field(name); skip_field);
+container!(SerializeStructVariant: serialize_field(part, name) => part.field(name); skip_field);

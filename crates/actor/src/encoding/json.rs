@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 
 use super::fingerprint::Fingerprint;
 use super::token::{ESCAPE, Form};
-use super::{Error, Nesting, Result, check, decode_next, writer};
+use super::{Error, Nesting, Result, check, decode_next, is_plain_only, writer};
 
 pub(crate) enum Encoded<T> {
     /// With the value as it was read back.
@@ -21,7 +21,7 @@ pub(crate) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Encod
     let read_back = |text: String| Ok((serde_json::from_slice::<T>(text.as_bytes())?, text));
     let json = serde_json::to_string(value);
     let json = check::reading(|| json.and_then(read_back)).map_err(|panic| Error::unreadable(&panic))?;
-    let plain = json.as_ref().ok().and_then(|(copy, _)| Fingerprint::of(copy).ok());
+    let plain = json.as_ref().map_err(|error| Error::new(error)).and_then(|(copy, _)| Fingerprint::of(copy));
     match check::replacement(value, sent, plain, Nesting::Containers)? {
         Some(bytes) => Ok(Encoded::Extended(bytes)),
         None => json.map(|(copy, text)| Encoded::Json(text, copy)).map_err(|error| Error::new(&error)),
@@ -47,7 +47,7 @@ pub(crate) fn to_text_unread<T: Serialize + ?Sized>(value: &T) -> Result<String>
     let json = serde_json::to_string(value).map_err(|error| Error::new(&error))?;
     // This enforces the limit on nesting.
     serde_json::from_str::<serde_json::Value>(&json).map_err(|error| Error::new(&error))?;
-    if !has_false_null {
+    if !has_false_null || is_plain_only() {
         return Ok(json);
     }
     let mut bytes = Vec::new();

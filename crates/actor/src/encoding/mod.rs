@@ -20,8 +20,7 @@
 //! *extended form* of MessagePack instead, which only this library reads. Reading back costs about as much as
 //! receiving. MessagePack skips it for types that consist of numbers, strings and standard collections.
 //!
-//! A release without this module can't read the extended form. During an upgrade, it reports such a value as
-//! undecodable. All other values keep their bytes.
+//! Releases without this module can't read the extended form. To upgrade from one, see [`set_plain_only`].
 //!
 //! # What is refused
 //!
@@ -39,7 +38,8 @@
 //!
 //! A value is what its `Serialize` shows. So a `#[serde(skip)]` field is not sent, and untagged variants that show the
 //! same, such as `A(String)` and `B(String)`, both arrive as the first. A `Deserialize` may also normalise what it
-//! reads. Both traits can run several times on the sender, so they must have no side effects.
+//! reads. But if a value has tagged, untagged or flattened parts, adding items or changing a variant looks like a wrong
+//! guess, and is refused. Both traits can run several times on the sender, so they must have no side effects.
 
 mod addresses;
 mod check;
@@ -52,6 +52,7 @@ mod writer;
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -69,6 +70,23 @@ const WRAPPERS_MAX: u32 = 4 * DEPTH_MAX;
 
 /// Where writing gives up, to protect the stack. Reading back enforces the exact limits.
 const RECURSION_MAX: u32 = DEPTH_MAX + WRAPPERS_MAX + 1;
+
+static IS_PLAIN_ONLY: AtomicBool = AtomicBool::new(false);
+
+/// Keeps this process from writing the extended form, for a rolling upgrade from a release that can't read it.
+///
+/// Such a release drops a message in that form as undecodable, and can't open a stream or a snapshot that has one. So
+/// if your values can hold `Some(None)`, `Some(())` or an infinite float, turn this on at the start of `main`. Turn it
+/// off once all nodes are upgraded and you won't roll back.
+///
+/// While it is on, values change as they do in that release, and those that can't be read back are refused.
+pub fn set_plain_only(is_on: bool) {
+    IS_PLAIN_ONLY.store(is_on, Relaxed);
+}
+
+fn is_plain_only() -> bool {
+    IS_PLAIN_ONLY.load(Relaxed)
+}
 
 /// Why a value did not become bytes, or the reverse.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -157,7 +157,10 @@ impl<S: EventSourced> Persistent<S> {
         }
         if matches!(outcome, Err(PersistenceError::Apply { .. } | PersistenceError::TooLarge { .. })) {
             // The state need not be `Clone`, so only a replay can undo the events.
-            Box::pin(self.open(self.writer.stream().to_owned(), self.head().fence)).await?;
+            let replayed = Box::pin(self.open(self.writer.stream().to_owned(), self.head().fence)).await;
+            if let Err(error) = replayed {
+                tracing::warn!(stream = self.writer.stream(), %error, "can't rebuild the state after a refused event");
+            }
         }
         outcome?;
         self.writer.confirm();

@@ -6,7 +6,7 @@ use quorate_actor::persistence::PersistenceError::{Apply, Decode, Encode, NotOpe
 use quorate_actor::persistence::{Change, EventSourced, Journal, MemoryJournal, Persistent};
 use serde::{Deserialize, Serialize};
 
-use crate::persistence::conformance::ZERO;
+use crate::persistence::conformance::{LATER, ZERO};
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Shares {
@@ -33,6 +33,16 @@ async fn an_event_that_panics_is_not_stored_and_changes_nothing() {
     assert_eq!(shares.persist(2).await, Ok(&Shares { count: 2, total: 150 }));
     shares.open("shares", ZERO).await.unwrap();
     assert_eq!(shares.state(), Ok(&Shares { count: 2, total: 150 }));
+}
+
+#[tokio::test]
+async fn the_panic_is_reported_even_if_the_state_can_not_be_rebuilt() {
+    let journal = Arc::new(MemoryJournal::new());
+    let mut shares = Persistent::<Shares>::new(journal.clone());
+    shares.open("shares", ZERO).await.unwrap();
+    journal.open("shares", LATER).await.unwrap();
+    assert!(matches!(shares.persist(0).await, Err(Apply { number: 1, .. })));
+    assert_eq!(shares.state(), Err(NotOpen));
 }
 
 #[tokio::test]

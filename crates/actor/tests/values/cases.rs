@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
 use bytes::Bytes;
+use quorate_actor::encoding::set_plain_only;
 use quorate_actor::persistence::Stored;
 use quorate_actor::remote::{Codec, CodecError, Format, Payload};
 use serde::de::DeserializeOwned;
@@ -153,6 +154,39 @@ fn types_with_conventions_of_their_own_keep_them() {
     assert_refused(&patch(Some(None), Some(1)), "it can't be read back");
     let raw = serde_json::value::RawValue::from_string("[1, 2]".into()).unwrap();
     assert_eq!(sent_plainly(&raw).get(), "[1, 2]");
+}
+
+#[test]
+fn a_type_may_drop_items_on_purpose_but_that_hides_no_wrong_guess() {
+    data! {
+        struct Order { sizes: Vec<Loose>, #[serde(skip_deserializing)] cache: (Vec<IpAddr>, Option<u8>) }
+        struct Bill { #[serde(flatten)] total: Option<Total> }
+        struct Total { amount: u128 }
+    }
+    let order = |size, cache| Order { sizes: vec![Loose::Small(1), Loose::Large(256), Loose::Large(size)], cache };
+    let cache = || (vec![HOST.into()], Some(1));
+    assert_eq!(sent_plainly(&order(300, cache())), order(300, Default::default()));
+    assert_refused(&order(1, cache()), "it would be read as a different value");
+    // serde turns a flattened option that it can't read into `None`.
+    assert_refused(&Bill { total: Some(Total { amount: 1 }) }, "it would be read as a different value");
+}
+
+#[test]
+fn during_an_upgrade_only_plain_forms_are_written() {
+    // The switch is for a whole process, so the test runs itself in one of its own.
+    if std::env::var_os("PLAIN_ONLY").is_none() {
+        let mut test = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = test.arg("during_an_upgrade_only_plain_forms").env("PLAIN_ONLY", "1").output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
+        return;
+    }
+    let extended = Some(()).to_bytes().unwrap();
+    set_plain_only(true);
+    assert_eq!(sent_plainly(&Some(())), None);
+    assert!(f64::NAN.to_bytes().is_err());
+    assert_eq!(Stored::from_bytes(&extended).ok(), Some(Some(())));
+    set_plain_only(false);
+    assert_eq!(Some(()).to_bytes().unwrap(), extended);
 }
 
 #[test]
