@@ -69,6 +69,7 @@
 //! | [`MemoryJournal`] | `persistence` | restarts of actors | one process |
 //! | `RedbJournal` | `redb` | restarts of the process, loss of power | one process |
 //! | `KvJournal` | `consul` | the loss of a minority of the servers of Quorate or Consul | a cluster |
+//! | `SqlJournal` | `postgres`, `mysql` | whatever your PostgreSQL, MySQL or MariaDB survives | a cluster |
 //!
 //! For another store, implement [`Journal`]. [`Head`] has the rules, so that a journal only has to keep bytes.
 //!
@@ -94,7 +95,8 @@
 //! # When `apply` panics
 //!
 //! An event is applied before it is stored. If that panics, [`persist`](Persistent::persist) stores nothing, rebuilds
-//! the state from the journal, and returns [an error](PersistenceError::Apply).
+//! the state from the journal, and returns [an error](PersistenceError::Apply). If the journal fails meanwhile, the
+//! holder closes.
 //!
 //! A stored event can still panic, for example after you change `apply`. Then `open` fails, and names the stream and
 //! the event. Fix `apply`, or leave the event out with [`skip_event`](Persistent::skip_event).
@@ -108,6 +110,8 @@ mod memory;
 mod persistent;
 #[cfg(feature = "redb")]
 mod redb;
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+mod sql;
 mod stored;
 mod writer;
 
@@ -121,6 +125,8 @@ pub use journal::{
 pub use kv::KvJournal;
 pub use memory::MemoryJournal;
 pub use persistent::{EventSourced, Persistent};
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+pub use sql::{SqlJournal, SqlJournalBuilder, SqlSetupError};
 pub use stored::Stored;
 
 #[cfg(feature = "redb")]

@@ -1,0 +1,114 @@
+//! Connections, their timeouts, and the pauses between attempts.
+//!
+//! **Invariant:** an idle connection has no transaction and no statement under way. A session that fails or is dropped
+//! closes its connection.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::builder::Limits;
+use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError};
+use crate::lock;
+use crate::persistence::PersistenceError;
+
+/// Short, because the first failure is usually just a connection that the server has closed.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+
+/// How late a call may notice that the server is back.
+const PAUSE_MAX: Duration = Duration::from_millis(500);
+
+pub(super) struct Pool {
+    driver: Box<dyn Driver>,
+    dialect: Dialect,
+    limits: Limits,
+    permits: Semaphore,
+    idle: Mutex<Vec<Box<dyn Connection>>>,
+}
+
+impl Pool {
+    pub(super) fn new(driver: Box<dyn Driver>, limits: Limits) -> Self {
+        let (dialect, permits) = (driver.dialect(), Semaphore::new(limits.connections));
+        Self { driver, dialect, limits, permits, idle: Mutex::default() }
+    }
+
+    pub(super) async fn session(&self) -> Result<Session<'_>, SqlError> {
+        let Limits { connections, call } = self.limits;
+        let Ok(Ok(_permit)) = timeout(call, self.permits.acquire()).await else {
+            return Err(SqlError::transient(format_args!("all {connections} connections were busy for {call:?}")));
+        };
+        let idle = lock(&self.idle).pop();
+        let connection = match idle {
+            Some(connection) => connection,
+            None => self.in_time(self.driver.connect()).await?,
+        };
+        Ok(Session { pool: self, connection, _permit })
+    }
+
+    pub(super) fn retries(&self) -> Retries<'_> {
+        Retries { pool: self, deadline: Instant::now() + self.limits.call, pause: PAUSE_MIN }
+    }
+
+    async fn in_time<T>(&self, step: Pending<'_, T>) -> Result<T, SqlError> {
+        let limit = self.limits.step();
+        let late = |_| SqlError::transient(format_args!("the database did not answer within {limit:?}"));
+        timeout(limit, step).await.map_err(late)?
+    }
+}
+
+/// A connection that is in use.
+pub(super) struct Session<'p> {
+    pool: &'p Pool,
+    connection: Box<dyn Connection>,
+    _permit: SemaphorePermit<'p>,
+}
+
+impl<'p> Session<'p> {
+    pub(super) fn dialect(&self) -> &'p Dialect {
+        &self.pool.dialect
+    }
+
+    pub(super) async fn run(&mut self, script: &str) -> Result<(), SqlError> {
+        self.pool.in_time(self.connection.run(script)).await
+    }
+
+    pub(super) async fn query(&mut self, statement: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>, SqlError> {
+        self.pool.in_time(self.connection.query(statement, parameters)).await
+    }
+
+    pub(super) async fn commit(mut self) -> Result<(), SqlError> {
+        self.run(self.dialect().commit).await.map(|()| self.release())
+    }
+
+    pub(super) async fn roll_back(mut self) -> Result<(), SqlError> {
+        self.run(self.dialect().roll_back).await.map(|()| self.release())
+    }
+
+    pub(super) fn release(self) {
+        lock(&self.pool.idle).push(self.connection);
+    }
+}
+
+/// The attempts of one call.
+pub(super) struct Retries<'p> {
+    pool: &'p Pool,
+    deadline: Instant,
+    pause: Duration,
+}
+
+impl Retries<'_> {
+    /// Waits for the next attempt, or gives up.
+    pub(super) async fn back_off(&mut self, error: SqlError) -> Result<(), PersistenceError> {
+        // After a restart or a failover the others are stale too, and each would cost an attempt.
+        lock(&self.pool.idle).clear();
+        if error.is_permanent || Instant::now() + self.pause >= self.deadline {
+            return Err(PersistenceError::Storage(error.message));
+        }
+        tracing::debug!(error = error.message, "a call to the journal's database failed; trying again");
+        sleep(self.pause).await;
+        self.pause = PAUSE_MAX.min(2 * self.pause);
+        Ok(())
+    }
+}
