@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
+use quorate_grid::connect::{Batch, ConnectError, Pipeline, Source};
 use quorate_grid::hosts::{Descriptor, OnDeath};
 use quorate_grid::{Signals, StaticSystem};
 use serde::{Deserialize, Serialize};
@@ -85,6 +86,35 @@ async fn a_feeders_values_and_deliveries_survive_restarts() {
         arrived.extend(delivery.signals.take(system.port::<Any>("/out").unwrap()));
     }
     assert_eq!(arrived, sent);
+}
+
+/// A source without items. It must be opened at the first position, and ends at the second.
+struct Bookmark(Option<Vec<Any>>, Vec<Any>);
+
+impl Source for Bookmark {
+    type Item = Option<Any>;
+    type Position = Vec<Any>;
+
+    fn open(&mut self, position: Option<Vec<Any>>) -> Result<Vec<Any>, ConnectError> {
+        assert_eq!(position, self.0);
+        Ok(position.unwrap_or_default())
+    }
+
+    fn read(&mut self) -> Result<(Batch<Option<Any>>, Vec<Any>), ConnectError> {
+        Ok((Batch { items: Vec::new(), caught_up: vec![true], is_last: true }, self.1.clone()))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_gets_its_position_back() {
+    let (system, mut last) = (keeper(Arc::default()), None);
+    let machines = Machines::start(&system, 0, &["a"]).await;
+    machines.apply(on(1, "a")).await;
+    for position in Vec::from_iter(values(100)).chunks(4) {
+        let source = Bookmark(last.replace(position.to_vec()), position.to_vec());
+        let (feeder, deliveries) = in_time(machines.host("a").feeder("feeder")).await.unwrap();
+        in_time(Pipeline::new(source, system.port("/in").unwrap()).run_exactly_once(feeder, deliveries)).await.unwrap();
+    }
 }
 
 /// `Large(1)` would be read as `Small(1)`.
