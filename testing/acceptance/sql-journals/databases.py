@@ -74,8 +74,10 @@ class Postgres(Database):
         self.run("chown", "-R", "postgres", ".")
         self.run(*user, f"{programs}/initdb", "--no-sync", "--no-locale", "data")
         (home / "data/pg_hba.conf").write_text(
-            "local all postgres trust\nhost shop shop,limited,clerk 127.0.0.1/32 scram-sha-256\n"
+            "local all postgres trust\nhost shop shop,clerk 127.0.0.1/32 scram-sha-256\n"
             "hostssl shop secure 127.0.0.1/32 scram-sha-256 clientcert=verify-ca\n"
+            # It logs in often, and SCRAM is slow in a debug build.
+            "host shop limited 127.0.0.1/32 password\n"
         )
         self.server = [
             *user, f"{programs}/postgres", "-D", "data", "-h", "127.0.0.1", "-p", str(self.port), "-k", str(home),

@@ -47,8 +47,13 @@ impl Pool {
         Ok(Session { pool: self, connection, _permit })
     }
 
-    pub(super) fn retries(&self) -> Retries<'_> {
-        Retries { pool: self, deadline: Instant::now() + self.limits.call, pause: PAUSE_MIN }
+    pub(super) fn retries(&self) -> Retries {
+        Retries { deadline: Instant::now() + self.limits.call, pause: PAUSE_MIN }
+    }
+
+    async fn statement<T>(&self, step: Pending<'_, T>) -> Result<T, SqlError> {
+        // After a restart or a failover the other connections are stale too, and each would cost an attempt.
+        self.in_time(step).await.inspect_err(|_| lock(&self.idle).clear())
     }
 
     async fn in_time<T>(&self, step: Pending<'_, T>) -> Result<T, SqlError> {
@@ -71,11 +76,11 @@ impl<'p> Session<'p> {
     }
 
     pub(super) async fn run(&mut self, script: &str) -> Result<(), SqlError> {
-        self.pool.in_time(self.connection.run(script)).await
+        self.pool.statement(self.connection.run(script)).await
     }
 
     pub(super) async fn query(&mut self, statement: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>, SqlError> {
-        self.pool.in_time(self.connection.query(statement, parameters)).await
+        self.pool.statement(self.connection.query(statement, parameters)).await
     }
 
     pub(super) async fn commit(mut self) -> Result<(), SqlError> {
@@ -92,17 +97,14 @@ impl<'p> Session<'p> {
 }
 
 /// The attempts of one call.
-pub(super) struct Retries<'p> {
-    pool: &'p Pool,
+pub(super) struct Retries {
     deadline: Instant,
     pause: Duration,
 }
 
-impl Retries<'_> {
+impl Retries {
     /// Waits for the next attempt, or gives up.
     pub(super) async fn back_off(&mut self, error: SqlError) -> Result<(), PersistenceError> {
-        // After a restart or a failover the others are stale too, and each would cost an attempt.
-        lock(&self.pool.idle).clear();
         if error.is_permanent || Instant::now() + self.pause >= self.deadline {
             return Err(PersistenceError::Storage(error.message));
         }
