@@ -4,6 +4,7 @@ use std::any::{TypeId, type_name};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::pin::Pin;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker, ready};
@@ -24,6 +25,8 @@ pub(crate) struct Cell<M> {
     pub(crate) system: System,
     pub(crate) parent: Option<Pid>,
     pub(crate) is_traced: bool,
+    /// It is starting and has a keeper, so what it sends itself is marked.
+    pub(crate) marks_own: AtomicBool,
     id: u64,
     /// `None` if it is anonymous.
     name: Option<Arc<str>>,
@@ -65,7 +68,16 @@ impl<M: Send + 'static> Cell<M> {
         system.0.directory.insert(name, parent, |id, name| {
             let life = Mutex::new(Life { stage: Stage::Spawning, watchers: None });
             let (system, parent) = (system.clone(), parent.cloned());
-            Self { inbox: Inbox::new(mailbox), system, parent, is_traced, id, name, life }
+            Self {
+                inbox: Inbox::new(mailbox),
+                system,
+                parent,
+                is_traced,
+                marks_own: AtomicBool::new(false),
+                id,
+                name,
+                life,
+            }
         })
     }
 
@@ -89,7 +101,15 @@ impl<M: Send + 'static> Cell<M> {
         if self.is_traced {
             envelope.label.note_current_span();
         }
+        if self.marks_own.load(Relaxed) && self.is_caller() {
+            envelope.label.mark_as_from_start();
+        }
         self.inbox.offer(envelope)
+    }
+
+    #[cold]
+    fn is_caller(&self) -> bool {
+        self.task().is_some_and(|own| tokio::task::try_id() == Some(own))
     }
 
     #[inline]

@@ -7,6 +7,7 @@ use std::task::{Context, Poll, Waker, ready};
 
 use tokio::task::coop;
 
+use crate::actor::keeper;
 use crate::recipient::{Explained, Recipient};
 
 /// Why a message was not delivered. Each is counted, and published as a [`DeadLetter`](crate::DeadLetter).
@@ -239,7 +240,13 @@ impl Future for Delivery {
                 ready!(coop::poll_proceed(task)).made_progress();
                 return Poll::Ready(*outcome);
             }
-            Progress::Pending(waiting) => ready!(waiting.as_mut().poll(task)),
+            Progress::Pending(waiting) => {
+                let Poll::Ready(outcome) = waiting.as_mut().poll(task) else {
+                    keeper::note_in_task(keeper::Progress::Waiting(task.waker()));
+                    return Poll::Pending;
+                };
+                outcome
+            }
         };
         self.0 = Progress::Done(outcome);
         Poll::Ready(outcome)

@@ -38,6 +38,8 @@ struct Fields {
     span: Option<Span>,
     /// If the receiver's own timer has sent it: how many of its states had ended when the timer was set.
     generation: Option<u64>,
+    /// The receiver has sent it to itself while it was starting.
+    is_from_start: bool,
 }
 
 impl Label {
@@ -70,9 +72,21 @@ impl Label {
         self.0.as_ref()?.generation
     }
 
+    pub(crate) fn mark_as_from_start(&mut self) {
+        self.fields().is_from_start = true;
+    }
+
+    pub(crate) fn is_from_start(&self) -> bool {
+        self.0.as_ref().is_some_and(|fields| fields.is_from_start)
+    }
+
     /// The label for a different message, which follows from this one.
     pub(crate) fn passed_on(&self) -> Self {
-        Self(self.0.as_deref().map(|fields| Box::new(Fields { generation: None, ..fields.clone() })))
+        Self(
+            self.0
+                .as_deref()
+                .map(|fields| Box::new(Fields { generation: None, is_from_start: false, ..fields.clone() })),
+        )
     }
 
     fn fields(&mut self) -> &mut Fields {

@@ -36,6 +36,8 @@ pub(super) struct Extras<A: Actor> {
     pub(super) restarts: Option<Box<Restarts>>,
     /// It stops as soon as it has nothing to do.
     pub(super) is_finishing: bool,
+    /// How many letters it had taken when it last asked its children whether they are idle.
+    pub(super) children_asked_at: Option<u64>,
     /// Why it ends, once it has begun to.
     pub(super) reason: Option<Reason>,
 }
@@ -56,6 +58,7 @@ impl<A: Actor> Default for Extras<A> {
             passivation,
             restarts,
             is_finishing: false,
+            children_asked_at: None,
             reason,
         }
     }

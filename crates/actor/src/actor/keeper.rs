@@ -1,15 +1,22 @@
 //! What lets a mailbox outlive its actor. A cluster gives each virtual actor a [`Keeper`].
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Waker;
 
+use futures_util::future::BoxFuture;
+use tokio::sync::mpsc;
+
+use super::extras::Sequel;
 use super::{Actor, Context};
 use crate::envelope::Envelope;
 use crate::epoch::Epoch;
 use crate::failure::{Failure, caught, guarded};
 use crate::mailbox::inbox::Letter;
+use crate::pid::{Pid, Signal};
 
 tokio::task_local! {
-    /// That of the actor which is starting in this task.
+    /// That of the actor which runs in this task.
     static OBSERVER: Arc<dyn Observer>;
 }
 
@@ -37,24 +44,53 @@ pub(crate) enum Progress<'a> {
     FailedToStart(&'a Failure),
     /// It waits for its restart.
     BackingOff,
+    /// It is held up by a full queue or by an ask, and so does not hang itself. It says so again when it is woken.
+    Waiting(&'a Waker),
     /// The answer to a ping.
     Pong,
     /// It stops, and cancels so many futures that it wanted to re-enter from.
     Stopping(usize),
+    /// It would stop, but lets these children finish their work.
+    AwaitsChildren(Vec<Pid>),
+    /// It stops its children, which still have so many messages.
+    StopsChildren(usize),
 }
 
-/// Does nothing, unless an actor with a keeper is starting in this task.
-#[cfg(feature = "persistence")]
-pub(crate) fn note_during_start(progress: Progress<'_>) {
+/// Runs an actor's task, so that what it calls can reach its observer.
+pub(super) fn observed(observer: Arc<dyn Observer>, actor: BoxFuture<'static, ()>) -> impl Future<Output = ()> {
+    OBSERVER.scope(observer, actor)
+}
+
+/// Does nothing, unless an actor with a keeper runs in this task.
+#[cold]
+pub(crate) fn note_in_task(progress: Progress<'_>) {
     let _ = OBSERVER.try_with(|observer| observer.note(progress));
 }
 
 impl<A: Actor> Context<A> {
     pub(super) async fn call_started(&mut self, actor: &mut A) -> Result<(), Failure> {
-        match self.options().and_then(|options| options.keeper.clone()) {
-            Some(keeper) => OBSERVER.scope(keeper, guarded(|| actor.started(self))).await,
-            None => guarded(|| actor.started(self)).await,
+        self.cell.marks_own.store(self.keeper().is_some(), Relaxed);
+        let outcome = guarded(|| actor.started(self)).await;
+        self.cell.marks_own.store(false, Relaxed);
+        outcome
+    }
+
+    /// It is idle and wants to stop. Its mailbox stays open until its children are idle too, since they may answer it.
+    #[cold]
+    pub(super) fn finish(&mut self, task: &Waker) {
+        let (received, children) = (self.cell.inbox.counts().1, Vec::from_iter(self.children().cloned()));
+        if children.is_empty() || self.extras().children_asked_at.replace(received) == Some(received) {
+            // This wakes the task again.
+            return self.cell.inbox.drain();
         }
+        let (token, mut tokens) = mpsc::channel(1);
+        children.iter().for_each(|child| child.signal(Signal::ReportIdle(token.clone())));
+        self.note_progress(Progress::AwaitsChildren(children));
+        self.extras().awaited.get_or_insert_default().push(Box::pin(async move {
+            tokens.recv().await;
+            Sequel::Nothing
+        }));
+        task.wake_by_ref();
     }
 
     pub(super) fn keeper(&self) -> Option<&dyn Keeper<A::Message>> {
@@ -77,9 +113,11 @@ impl<A: Actor> Context<A> {
         // Senders that wait for room must hear that their messages were accepted.
         self.cell.inbox.drain();
         let letters = std::iter::from_fn(|| self.batch.pop()).chain(self.cell.inbox.close());
-        // Ticks end with the state that has scheduled them.
+        // Ticks end with the state that has scheduled them, and a successor sends itself its own first messages.
         let messages = letters.filter_map(|letter| match letter {
-            Letter::Message(envelope) if envelope.label.generation().is_none() => Some(envelope),
+            Letter::Message(envelope) if envelope.label.generation().is_none() && !envelope.label.is_from_start() => {
+                Some(envelope)
+            }
             other => {
                 drop(caught(|| drop(other)));
                 None
@@ -87,4 +125,9 @@ impl<A: Actor> Context<A> {
         });
         keeper.keep(messages.collect());
     }
+}
+
+/// How many messages wait for these actors.
+pub(crate) fn queued<'a>(actors: impl Iterator<Item = &'a Pid>) -> usize {
+    actors.filter_map(Pid::status).map(|it| it.mailbox_len).sum()
 }

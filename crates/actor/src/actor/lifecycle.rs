@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 use tracing::{Instrument as _, Span, error, info_span, warn};
 
 use super::extras::{Sequel, Silence};
-use super::keeper::Progress;
+use super::keeper::{Progress, queued};
 use super::middleware::Next;
 use super::props::CHILD_STOP_TIMEOUT_DEFAULT;
 use super::{Actor, Context};
@@ -312,6 +312,7 @@ impl<A: Actor> Context<A> {
         }
         if self.system().is_shutting_down() || self.is_finishing() {
             timeout(self.child_stop_timeout(), self.drain_children()).await.ok();
+            self.note_progress(Progress::StopsChildren(queued(self.children())));
         }
         self.stop_children().await;
         if let Some(actor) = actor {

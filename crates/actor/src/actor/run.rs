@@ -95,8 +95,7 @@ impl<A: Actor> Context<A> {
             () => {
                 self.extras.iter_mut().for_each(|extras| extras.report_if_idle());
                 if awaited == 0 && self.is_finishing() {
-                    // This wakes the task again.
-                    self.cell.inbox.drain();
+                    self.finish(task.waker());
                 }
                 return Poll::Pending;
             }

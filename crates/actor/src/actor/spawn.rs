@@ -1,5 +1,6 @@
 //! Starts actors, with and without a parent.
 
+use super::keeper::observed;
 use super::run::run;
 use super::{Actor, Context, Props};
 use crate::address::Address;
@@ -76,6 +77,9 @@ fn spawn<A: Actor>(
     };
     let cell = Cell::register(system, parent, name, mailbox, spawning.is_traced)?;
     let cx = Context { cell: cell.clone(), props, label: Label::default(), batch: Batch::new(), extras: None };
-    cell.runs_as(system.spawn_task(run(cx)));
+    cell.runs_as(match cx.options().and_then(|options| options.keeper.clone()) {
+        Some(keeper) => system.spawn_task(observed(keeper, Box::pin(run(cx)))),
+        None => system.spawn_task(run(cx)),
+    });
     Ok(Address::local(cell))
 }

@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
 use self::cycles::Overdue;
+use crate::actor::keeper;
 use crate::delivery::Delivery;
 use crate::recipient::{Explained, Recipient};
 use crate::reply::AskError;
@@ -89,7 +90,13 @@ impl<T> Ask<T> {
         let slow_after = SLOW_AFTER.min(*this.timeout / 4);
         loop {
             match (&mut *this.overdue, this.until_slow.as_mut().as_pin_mut()) {
-                (Some(overdue), _) => return overdue.poll(task),
+                (Some(overdue), _) => {
+                    let polled = overdue.poll(task);
+                    if polled.is_pending() {
+                        keeper::note_in_task(keeper::Progress::Waiting(task.waker()));
+                    }
+                    return polled;
+                }
                 (None, None) => this.until_slow.set(Some(sleep(slow_after))),
                 (None, Some(mut timer)) => {
                     ready!(timer.as_mut().poll(task));

@@ -14,8 +14,8 @@ use crate::remote::{Name, Protocol};
 
 /// Long enough to span a user's pauses, short enough that memory follows the load.
 const PASSIVATE_AFTER_DEFAULT: Duration = Duration::from_secs(120);
-/// Six times as long as an ask waits, so that a handler can make a few that time out.
-pub(super) const HANG_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+/// A kill loses a message, so this is well above the usual time-outs of databases and HTTP clients.
+pub(super) const HANG_TIMEOUT_DEFAULT: Duration = Duration::from_secs(120);
 
 type Produce<A> = Arc<dyn Fn(&Activation) -> A + Send + Sync>;
 type Configure<A> = Box<dyn Fn(Props<A>) -> Props<A> + Send + Sync>;
@@ -115,11 +115,14 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
         Self { passivate_after: None, ..self }
     }
 
-    /// Sets how long a handler or a hook may take: 30 seconds by default, and for ever with [`Duration::MAX`].
+    /// Sets how long a handler or a hook may take: 2 minutes by default, and for ever with [`Duration::MAX`].
     ///
     /// An actor that takes longer is killed, and a new activation gets its mailbox and its stash. The message that it
     /// hung on is not handled again. A handler is left alone until a message waits for it, or the actor has to move. One
-    /// that blocks its thread can't be killed. The replay of a journal may take longer, as long as pages keep coming.
+    /// that blocks its thread can't be killed.
+    ///
+    /// The time starts anew with each page of a journal's replay, and while the actor waits in a `tell` or an `ask`. A
+    /// member that [leaves](Cluster::leave) has a limit of its own.
     pub fn hang_timeout(self, timeout: Duration) -> Self {
         Self { hang_timeout: timeout, ..self }
     }

@@ -57,7 +57,10 @@
 //!
 //! Messages outlive an activation. When it moves, stops, fails for good or is killed, the next one gets its stash and its
 //! mailbox, in order and before all later messages. Requests among them are still answered. Timers don't move, and
-//! `#[protocol(local)]` messages become dead letters.
+//! `#[protocol(local)]` messages become dead letters. What `started` sends to [its own address](crate::Context::address) does
+//! not move either, but what a handler sends there does. So drive a loop with a timer, or each move would add one.
+//!
+//! A member that is evicted counts as crashed: its actors go on elsewhere, and their old messages are dead letters.
 //!
 //! | if an actor | then |
 //! |---|---|
@@ -226,6 +229,9 @@ impl Cluster {
     /// Hands this member's virtual actors over to the others, with their mailboxes and stashes, and leaves. Actors that no
     /// other member can host work off their mailboxes here. It takes at least half a lease, since it passes on the
     /// messages of members that have not noticed yet. The node and the system go on running.
+    ///
+    /// A handler may hold it up for 20 seconds, or 5 in a shutdown, and is then killed. A longer
+    /// [hand-over time-out](ClusterBuilder::handover_timeout) extends both.
     ///
     /// Leaving goes on if this future is dropped. A virtual actor that calls it should not await it.
     ///

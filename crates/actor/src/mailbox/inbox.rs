@@ -420,6 +420,12 @@ impl<M> Inbox<M> {
         state.wants_letters && state.waker.is_some()
     }
 
+    /// Whether it would refuse a message as full, and holds less than `extra` more than its capacity.
+    pub(crate) fn fails_within(&self, extra: usize) -> bool {
+        self.overflow == Overflow::Fail
+            && self.counts().0.checked_sub(self.capacity as usize).is_some_and(|it| it < extra)
+    }
+
     /// Adds messages whatever the capacity. Gives them back if the mailbox has closed.
     pub(crate) fn refill(&self, messages: Vec<Envelope<M>>) -> Result<(), Vec<Envelope<M>>> {
         let mut state = lock(&self.state);

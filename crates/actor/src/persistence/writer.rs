@@ -6,7 +6,7 @@ use super::error::PersistenceError;
 use super::journal::{Change, Head, Journal};
 use super::stored::{Stored, decode};
 use crate::Epoch;
-use crate::actor::keeper::{Progress, note_during_start};
+use crate::actor::keeper::{Progress, note_in_task};
 
 /// The one writer of a stream.
 pub(super) struct Writer {
@@ -33,7 +33,7 @@ impl Writer {
         self.stream = stream;
         let opened = self.journal.open(&self.stream, epoch).await.inspect_err(|error| {
             if let PersistenceError::Fenced { fence, .. } = error {
-                note_during_start(Progress::Fenced(*fence));
+                note_in_task(Progress::Fenced(*fence));
             }
         })?;
         self.head = opened.head;
@@ -43,7 +43,7 @@ impl Writer {
     /// The next page of events, of which there must be one.
     pub(super) async fn read(&self, after: u64) -> Result<Vec<Vec<u8>>, PersistenceError> {
         let page = self.journal.read(&self.stream, after).await?;
-        note_during_start(Progress::Replayed);
+        note_in_task(Progress::Replayed);
         if page.is_empty() { Err(PersistenceError::Missing(after + 1)) } else { Ok(page) }
     }
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use quorate_actor::cluster::{Cluster, Placing};
-use quorate_actor::{Mailbox, Overflow};
+use quorate_actor::cluster::{Cluster, LocalAffinity, Placing};
+use quorate_actor::{Mailbox, Overflow, SendError};
 use tokio::time::sleep;
 
 use crate::cluster::members::{node, until};
-use crate::cluster::workers::{Job, LONG, SECOND, count, give, setup, worker};
+use crate::cluster::workers::{Job, LONG, SECOND, Start, count, give, setup, worker};
 
 async fn exit(member: &Cluster) {
     member.leave().await.unwrap();
@@ -83,7 +83,7 @@ async fn a_stash_moves_to_where_the_placement_says_even_if_it_exceeds_the_mailbo
 async fn a_moving_actor_finishes_a_long_handler_and_can_send_to_itself() {
     let (world, shop) = setup();
     let a = shop.join(&world).await;
-    for job in [Job::Sleep(2 * SECOND), Job::Defer(0), Job::Sleep(20 * SECOND)] {
+    for job in [Job::Sleep(2 * SECOND), Job::Defer(0), Job::Sleep(15 * SECOND)] {
         worker(&a, 0).tell(job).await.unwrap();
     }
     let b = shop.join(&world).await;
@@ -163,7 +163,7 @@ async fn a_member_leaves_and_is_freed_when_its_system_shuts_down() {
 
 #[tokio::test(start_paused = true)]
 async fn a_successor_waits_for_a_slow_last_hook_and_a_leave_reports_one_that_hangs() {
-    for (time, is_saved) in [(20 * SECOND, true), (LONG, false)] {
+    for (time, is_saved) in [(15 * SECOND, true), (LONG, false)] {
         let (world, shop) = setup();
         let a = shop.join(&world).await;
         worker(&a, 0).tell(Job::Linger(time)).await.unwrap();
@@ -173,4 +173,70 @@ async fn a_successor_waits_for_a_slow_last_hook_and_a_leave_reports_one_that_han
         let (left, count) = tokio::join!(a.leave(), count(&b, 0));
         assert_eq!((left.is_ok(), count), (is_saved, if is_saved { 103 } else { 3 }));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_moving_actor_waits_for_the_results_of_its_children() {
+    let (world, shop) = setup();
+    let a = shop.join(&world).await;
+    worker(&a, 0).tell(Job::Delegate(18)).await.unwrap();
+    let _b = shop.join(&world).await;
+    exit(&a).await;
+    shop.assert_done(0, 18);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_evicted_member_does_not_replay_its_mailbox_after_later_messages() {
+    let (world, shop) = setup();
+    let kind = || shop.kind().placement(LocalAffinity);
+    let a = world.member().await.kind(kind()).start().await.unwrap();
+    worker(&a, 0).tell(Job::Sleep(LONG)).await.unwrap();
+    give(&a, 0, 0..3).await;
+    let b = world.member().await.kind(kind()).start().await.unwrap();
+    world.provider.cut_off(&node(&a));
+    until("it is evicted", || b.membership().view().members.len() == 1).await;
+    give(&b, 0, 0..5).await;
+    assert_eq!(count(&b, 0).await, 5);
+    world.provider.reconnect(&node(&a));
+    until("it is back", || b.membership().view().members.len() == 2).await;
+    assert_eq!(count(&a, 0).await, 5);
+    assert_eq!(a.system().metrics().dead_letters.get(&SendError::NoRoute), Some(&3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_was_accepted_during_a_move_enters_a_mailbox_that_fails_when_full() {
+    let (world, shop) = setup();
+    let kind = || shop.kind().props(|it| it.mailbox(Mailbox::bounded(2, Overflow::Fail)));
+    let a = world.member().await.kind(kind()).start().await.unwrap();
+    worker(&a, 0).tell(Job::Sleep(3 * SECOND)).await.unwrap();
+    let _b = world.member().await.kind(kind()).start().await.unwrap();
+    let left = a.leave();
+    sleep(SECOND).await;
+    give(&a, 0, 0..20).await;
+    left.await.unwrap();
+    shop.assert_done(0, 20);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_hands_over_the_mailbox_of_an_actor_that_hangs() {
+    let (world, shop) = setup();
+    let a = shop.join(&world).await;
+    worker(&a, 0).tell(Job::Sleep(LONG)).await.unwrap();
+    give(&a, 0, 0..3).await;
+    let b = shop.join(&world).await;
+    a.system().shutdown().await;
+    a.remote().shutdown().await;
+    assert_eq!(count(&b, 0).await, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_shutdown_of_the_last_member_waits_for_the_next_activation() {
+    let (world, shop) = setup();
+    let a = shop.join(&world).await;
+    shop.set_start(Start::Fails);
+    give(&a, 0, 0..3).await;
+    sleep(SECOND).await;
+    shop.set_start(Start::Works);
+    a.system().shutdown().await;
+    shop.assert_done(0, 3);
 }

@@ -24,7 +24,7 @@ async fn failing_requests_and_stops_do_not_discard_what_follows() {
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_start_reaches_the_asker_and_tells_wait_for_the_next() {
-    for start in [Start::Fails, Start::FailsSlowly] {
+    for start in [Start::Fails, Start::FailsSlowly, Start::DefersAndFails] {
         let (world, shop) = setup();
         let (a, client) = (shop.join(&world).await, world.client().await);
         shop.set_start(start);
@@ -128,4 +128,14 @@ async fn a_fence_that_no_epoch_can_pass_is_reported() {
     let error = worker(&a, 0).ask(Job::Count).await.unwrap_err().to_string();
     assert!(error.contains(&u64::MAX.to_string()), "{error}");
     assert_eq!(count(&a, 1).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actor_that_waits_for_room_or_an_answer_does_not_hang() {
+    let (world, shop) = setup();
+    let a = shop.join(&world).await;
+    worker(&a, 0).tell(Job::Feed(3)).await.unwrap();
+    let epoch = a.activations()[0].epoch;
+    count(&a, 0).await;
+    assert_eq!((count(&a, 0).await, a.activations()[0].epoch), (3, epoch));
 }

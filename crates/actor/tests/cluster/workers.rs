@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_actor::cluster::{Cluster, Kind};
 use quorate_actor::persistence::{Durable, MemoryJournal};
 use quorate_actor::remote::Protocol;
-use quorate_actor::{Actor, Address, Context, Failure, Reply};
+use quorate_actor::{Actor, Address, Context, Failure, Mailbox, Overflow, Props, Reply};
 use tokio::time::sleep;
 
 use crate::cluster::members::World;
@@ -31,6 +31,10 @@ pub(crate) enum Job {
     Stop,
     /// Its hook `stopping` will take this long, and then add 100 to the count.
     Linger(Duration),
+    /// It passes so many jobs to a slow child, which passes them back.
+    Delegate(u64),
+    /// It gives so many jobs to a child with a small mailbox, and then asks it. The child takes 40 s for each.
+    Feed(u64),
 }
 
 #[derive(Clone, Copy, Default)]
@@ -41,6 +45,8 @@ pub(crate) enum Start {
     FailsSlowly,
     Hangs,
     Stops,
+    /// It sends itself a job first.
+    DefersAndFails,
 }
 
 #[derive(Default)]
@@ -64,6 +70,7 @@ impl Shop {
             linger: None,
             shop: shop.clone(),
         })
+        .hang_timeout(30 * SECOND)
     }
 
     pub(crate) async fn join(self: &Arc<Self>, world: &World) -> Cluster {
@@ -103,6 +110,10 @@ impl Actor for Worker {
                 sleep(2 * SECOND).await;
                 return Err(Failure::new("the database is away"));
             }
+            Start::DefersAndFails => {
+                cx.address().try_tell(Job::Do(9))?;
+                return Err(Failure::new("the database is away"));
+            }
             Start::Hangs => pending().await,
             Start::Stops => cx.stop(),
         }
@@ -123,6 +134,17 @@ impl Actor for Worker {
             Job::Stash => self.is_stashing = true,
             Job::Sleep(time) => sleep(time).await,
             Job::Fail(_) => return Err(Failure::new("on purpose")),
+            Job::Delegate(jobs) => {
+                let echo = cx.spawn(echo(cx.address(), SECOND))?;
+                (0..jobs).try_for_each(|it| echo.try_tell(Job::Do(it)))?;
+            }
+            Job::Feed(jobs) => {
+                let echo = cx.spawn(echo(cx.address(), 40 * SECOND).mailbox(Mailbox::bounded(1, Overflow::Wait)))?;
+                for number in 0..jobs {
+                    echo.tell(Job::Do(number)).await?;
+                }
+                echo.ask(Job::Count).timeout(LONG).await?;
+            }
             Job::Linger(time) => self.linger = Some(time),
             Job::Stop => cx.stop(),
         }
@@ -133,6 +155,25 @@ impl Actor for Worker {
         let Some(time) = self.linger else { return Ok(()) };
         sleep(time).await;
         self.count.save(self.count.state()? + 100).await?;
+        Ok(())
+    }
+}
+
+struct Echo(Address<Job>, Duration);
+
+fn echo(parent: Address<Job>, delay: Duration) -> Props<Echo> {
+    Props::new(move || Echo(parent.clone(), delay))
+}
+
+impl Actor for Echo {
+    type Message = Job;
+
+    async fn receive(&mut self, _: &mut Context<Self>, job: Job) -> Result<(), Failure> {
+        sleep(self.1).await;
+        match job {
+            Job::Count(reply) => reply.send(0),
+            job => self.0.tell(job).await?,
+        }
         Ok(())
     }
 }

@@ -44,7 +44,10 @@ impl Host {
         let (has_failed, cancelled) = (vitals.failure.is_some() || vitals.fence.is_some(), vitals.cancelled);
         drop(vitals);
         self.note_loss(remains.unencodable, format_args!("a message for {} can't be encoded", shown(&name)));
-        self.note_loss(cancelled, format_args!("{} stopped before a future of its own had ended", shown(&name)));
+        self.note_loss(
+            cancelled,
+            format_args!("{} stopped before its futures or its children had finished", shown(&name)),
+        );
         let mut state = lock(&self.state);
         if remains.packets.is_empty() && !has_failed {
             state.table.remove(&name);
@@ -86,7 +89,11 @@ impl Host {
                     Verdict::OneByOne => return self.send_one_by_one(backlog, &node, note).await,
                     Verdict::Unknown => return self.give_up(backlog, SendError::ConnectionLost),
                     Verdict::StaleGrant => lock(&self.state).table.release(&name, offer.entry.epoch()),
-                    Verdict::NotNow => {}
+                    // After a partition there can be two, and each would wait for the other. The home's goes first.
+                    Verdict::Occupied if offer.grantee.is_none() && pause == PAUSE_MAX => {
+                        return self.send_one_by_one(backlog, &node, note).await;
+                    }
+                    Verdict::NotNow | Verdict::Occupied => {}
                 }
             }
             drop(timeout(pause, changed.changed()).await);

@@ -93,7 +93,8 @@ impl Held {
 }
 
 impl Host {
-    pub(super) fn hold(self: &Arc<Self>, mut state: MutexGuard<'_, State>, parcel: Parcel) -> Delivery {
+    pub(super) fn hold(self: &Arc<Self>, mut state: MutexGuard<'_, State>, mut parcel: Parcel) -> Delivery {
+        parcel.trail.note_delay();
         let (held, lane) = (&mut state.held, parcel.lane.clone());
         let is_first = !held.has(&lane);
         held.last_ticket += 1;

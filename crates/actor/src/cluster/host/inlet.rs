@@ -26,6 +26,8 @@ pub(in crate::cluster) trait Inlet: Send + Sync {
     fn actor_type(&self) -> &'static str;
     /// Gives the packet back if the actor is stopping.
     fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>>;
+    /// The same for a message that was accepted earlier, so that its sender would not learn of a full mailbox.
+    fn offer_delayed(&self, packet: Packet) -> Result<Delivery, Box<Packet>>;
     /// Lets in the messages that wait for room.
     fn overfill(&self);
     /// Gives it the messages of its predecessor, whatever the size of its mailbox.
@@ -120,6 +122,22 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
 
     fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>> {
         self.cluster.remote().offer_to(&self.address, packet).inspect(|_| _ = self.given.fetch_add(1, Relaxed))
+    }
+
+    fn offer_delayed(&self, packet: Packet) -> Result<Delivery, Box<Packet>> {
+        if !self.inbox().fails_within(OVERFILL_MAX) {
+            return self.offer(packet);
+        }
+        let (remote, name, failed) =
+            (self.cluster.remote(), packet.target.clone(), |error| Ok(Delivery::done(Err(error))));
+        match remote.decode(packet).map(|message| self.inbox().refill(vec![message])) {
+            Ok(Ok(())) => {
+                self.given.fetch_add(1, Relaxed);
+                Ok(Delivery::done(Ok(())))
+            }
+            Ok(Err(mut refused)) => remote.repack(name, refused.remove(0)).map_or_else(failed, |it| Err(Box::new(it))),
+            Err(error) => failed(error),
+        }
     }
 
     fn overfill(&self) {

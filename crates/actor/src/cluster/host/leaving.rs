@@ -34,7 +34,7 @@ impl Host {
         let homes = lock(&self.state).table.homes().clone();
         let has_no_heir = |kind: &str| !homes.has_heir(kind, self.remote.node());
         // While these actors can still be activated, and reach each other.
-        if membership.me().kinds.iter().any(|kind| has_no_heir(kind)) && !self.remote.system().is_shutting_down() {
+        if membership.me().kinds.iter().any(|kind| has_no_heir(kind)) {
             self.work_off(has_no_heir).await;
         }
         let begun = membership.begin_leave().await;
@@ -63,6 +63,11 @@ impl Host {
 
     async fn work_off(&self, is_wanted: impl Fn(&str) -> bool) {
         let work = || {
+            // A shutdown has waited for the mailboxes already, but can't see these.
+            if self.remote.system().is_shutting_down() {
+                let state = lock(&self.state);
+                return state.table.backlogs() + state.held.bytes();
+            }
             let busy = lock(&self.busy).clone();
             let loads = busy.iter().filter(|it| is_wanted(kind_in(&it.pid().name()))).map(|it| it.load());
             let messages: usize = loads.map(|it| it.messages + usize::from(it.is_open && !it.is_idle)).sum();

@@ -54,6 +54,8 @@ pub(super) struct Offer {
 pub(super) enum Verdict {
     Taken,
     NotNow,
+    /// The taker has a backlog of this actor too. Mostly it is the same one, and a verdict on it is under way.
+    Occupied,
     /// The grant will never be accepted.
     StaleGrant,
     /// It can't move as a whole, or its actor is running again already. Send its messages like any others.

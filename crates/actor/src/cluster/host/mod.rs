@@ -280,6 +280,7 @@ impl Host {
                 Ok(Delivery::done(Ok(())))
             }
             ACTIVATE => Ok(Delivery::done(Ok(()))),
+            _ if trail.is_delayed() => actor.offer_delayed(packet),
             _ => actor.offer(packet),
         };
         // Its sender is about to flush this detour, and a member on it may be waiting to leave.

@@ -11,12 +11,17 @@ use super::homes::shown;
 use super::inlet::Inlet;
 use super::messages::{DIRECTORY, Directory, Whereabouts};
 use super::vitals::{Finding, Phase};
+use crate::actor::keeper::queued;
 use crate::pid::Signal;
 use crate::remote::{ActorId, Name, Packet};
 use crate::{Ask, Failure, lock};
 
 /// The shortest time between two steps of a move.
 const STEP_MIN: Duration = Duration::from_millis(10);
+/// How long a handler may hold up a leave, unless the hand-over time-out is longer. Orchestrators usually wait 30 s.
+const LEAVE_HANG_TIMEOUT: Duration = Duration::from_secs(20);
+/// The same for a shutdown, which begins to leave after so long by default.
+const SHUTDOWN_HANG_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often and how far apart a kill asks a home that does not know yet. A view settles sooner.
 const KILL_TRIES: usize = 50;
 const KILL_PAUSE: Duration = Duration::from_millis(100);
@@ -25,6 +30,25 @@ const KILL_PAUSE: Duration = Duration::from_millis(100);
 struct Mover {
     actor: Arc<dyn Inlet>,
     has_mailbox: bool,
+    /// The fewest messages that its children have had, and since when.
+    children_load: (usize, Instant),
+}
+
+impl Mover {
+    fn new(actor: Arc<dyn Inlet>) -> Self {
+        Self { actor, has_mailbox: true, children_load: (usize::MAX, Instant::now()) }
+    }
+
+    /// Their mailboxes can't move, so they get time for as long as those shrink. That shows only batch by batch.
+    fn has_working_children(&mut self) -> bool {
+        let children = self.actor.vitals().children.clone();
+        let (load, (lowest, since)) = (queued(children.iter()), self.children_load);
+        if load < lowest {
+            self.children_load = (load, Instant::now());
+            return !children.is_empty();
+        }
+        load > 0 && since.elapsed() < LEAVE_HANG_TIMEOUT
+    }
 }
 
 impl Host {
@@ -34,12 +58,15 @@ impl Host {
             return;
         }
         for actor in &actors {
+            if !self.remote.system().is_shutting_down() {
+                actor.vitals().silence = None;
+            }
             let is_backing_off = actor.vitals().phase == Phase::BackingOff;
             actor.pid().signal(if is_backing_off { Signal::Stop } else { Signal::Finish });
             self.watch_for_hangs(actor);
         }
         let (host, step) = (self.clone(), self.limits.handover_timeout.max(STEP_MIN));
-        let mut movers: Vec<_> = actors.into_iter().map(|actor| Mover { actor, has_mailbox: true }).collect();
+        let mut movers: Vec<_> = actors.into_iter().map(Mover::new).collect();
         // A shutdown has let them work already, and has little time left.
         let mut time = if self.remote.system().is_shutting_down() { STEP_MIN } else { step };
         self.remote.system().spawn_task(async move {
@@ -50,7 +77,11 @@ impl Host {
         });
     }
 
-    fn hurry(&self, Mover { actor, has_mailbox }: &mut Mover, is_more_coming: bool) {
+    fn hurry(&self, mover: &mut Mover, is_more_coming: bool) {
+        if !self.remote.system().is_shutting_down() && mover.has_working_children() {
+            return;
+        }
+        let Mover { actor, has_mailbox, .. } = mover;
         let (pid, phase) = (actor.pid(), actor.vitals().phase);
         let has_successor = lock(&self.state).table.homes().of(&pid.name()).is_some();
         if !*has_mailbox || phase == Phase::BackingOff {
@@ -74,27 +105,29 @@ impl Host {
 
     /// `pause` is the time since the last call.
     pub(super) fn kill_what_hangs(&self, pause: Duration) {
+        let limit = if self.remote.system().is_shutting_down() { SHUTDOWN_HANG_TIMEOUT } else { LEAVE_HANG_TIMEOUT };
+        let limit = lock(&self.state).table.is_leaving().then_some(limit.max(self.limits.handover_timeout));
         let busy = std::mem::take(&mut *lock(&self.busy));
         for actor in busy {
             // First, so that a message that arrives during the check lists it again.
             actor.is_listed().store(false, SeqCst);
             let load = actor.load();
-            let finding = actor.vitals().check(load, pause);
+            let finding = actor.vitals().check(load, pause, limit);
             match finding {
                 Finding::Idle => continue,
                 Finding::Busy => {}
+                Finding::Waiting(waker) => waker.wake(),
                 Finding::NeedsPing => actor.pid().signal(Signal::Ping),
-                Finding::Silent => self.replace_if_in_the_way(&*actor),
+                Finding::Silent(limit) => self.replace_if_in_the_way(&*actor, limit),
             }
             self.watch_for_hangs(&actor);
         }
     }
 
-    fn replace_if_in_the_way(&self, actor: &dyn Inlet) {
+    fn replace_if_in_the_way(&self, actor: &dyn Inlet, limit: Duration) {
         let (name, load) = (Name::from(&*actor.pid().name()), actor.load());
         let is_going = lock(&self.state).table.hosted().get(&name).is_some_and(|it| it.is_going);
         let mut vitals = actor.vitals();
-        let limit = vitals.hang_timeout;
         if vitals.phase == Phase::Starting {
             vitals.failure = Some(Failure::new(format!("it did not start within {limit:?}")));
         } else if load.messages == 0 && load.is_open && !is_going {

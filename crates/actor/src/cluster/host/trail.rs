@@ -36,6 +36,15 @@ impl Trail {
         self.hops == 0 && self.origin == node
     }
 
+    /// Whether it was held or passed on. Only then does it have a view.
+    pub(super) fn is_delayed(&self) -> bool {
+        self.view > 0
+    }
+
+    pub(super) fn note_delay(&mut self) {
+        self.view = self.view.max(1);
+    }
+
     /// Takes the trail off a packet that came from another node.
     pub(super) fn take(packet: &mut Packet, from: &Name) -> Self {
         let header = packet.headers.pop_if(|(name, _)| *name == HEADER);

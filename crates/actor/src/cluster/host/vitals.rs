@@ -3,27 +3,33 @@
 //! A busy actor is pinged through its system lane, and answers between two messages. So finding a hang costs a message
 //! nothing. Time is counted in checks, so that a process that was frozen does not take all its actors for hung.
 
+use std::task::Waker;
 use std::time::Duration;
 
 use crate::actor::keeper::Progress;
 use crate::epoch::Epoch;
 use crate::failure::Failure;
+use crate::pid::Pid;
 
 #[derive(Default)]
 pub(in crate::cluster) struct Vitals {
     pub(super) phase: Phase,
-    pub(super) hang_timeout: Duration,
+    hang_timeout: Duration,
     is_pinged: bool,
+    /// Set if a different actor has held it up since the last check.
+    waiting: Option<Waker>,
     /// For how long it has made no progress. `None` if it has since the last check.
-    silence: Option<Duration>,
+    pub(super) silence: Option<Duration>,
     /// For how long it has been trying to start.
     pub(super) starting_for: Duration,
     /// Why it could not start, unless it has since.
     pub(super) failure: Option<Failure>,
     /// The fence above its epoch that a journal has refused it with.
     pub(super) fence: Option<Epoch>,
-    /// How many futures its end has cancelled.
+    /// How many futures, and messages of its children, its end has cancelled.
     pub(super) cancelled: usize,
+    /// Those that it waits for before it moves.
+    pub(super) children: Vec<Pid>,
     /// That of the backlog which it has started with.
     pub(super) paused: Duration,
 }
@@ -52,8 +58,10 @@ pub(super) enum Finding {
     Idle,
     Busy,
     NeedsPing,
-    /// It has made no progress for the hang time-out.
-    Silent,
+    /// Wake it, to learn whether it still waits.
+    Waiting(Waker),
+    /// It has made no progress for this long, which is too long.
+    Silent(Duration),
 }
 
 impl Vitals {
@@ -62,8 +70,11 @@ impl Vitals {
     }
 
     pub(super) fn note(&mut self, progress: Progress<'_>, epoch: Epoch) {
-        self.silence = None;
+        if !matches!(progress, Progress::Waiting(_)) {
+            self.silence = None;
+        }
         match progress {
+            Progress::Waiting(waker) => self.waiting = Some(waker.clone()),
             Progress::Starting => self.phase = Phase::Starting,
             Progress::Started => {
                 (self.phase, self.failure, self.fence, self.starting_for) = (Phase::Running, None, None, Duration::ZERO)
@@ -72,25 +83,32 @@ impl Vitals {
             Progress::Fenced(fence) => self.fence = Some(fence).filter(|fence| *fence > epoch),
             Progress::FailedToStart(failure) => self.failure = Some(failure.clone()),
             Progress::BackingOff => self.phase = Phase::BackingOff,
+            Progress::AwaitsChildren(children) => self.children = children,
+            Progress::StopsChildren(messages) => self.cancelled += messages,
             Progress::Pong => self.is_pinged = false,
             Progress::Stopping(cancelled) => (self.phase, self.cancelled) = (Phase::Stopping, cancelled),
         }
     }
 
-    /// `pause` is the time since the last check.
-    pub(super) fn check(&mut self, load: Load, pause: Duration) -> Finding {
+    /// `pause` is the time since the last check. A member that leaves has a `limit` of its own, which includes waits.
+    pub(super) fn check(&mut self, load: Load, pause: Duration, limit: Option<Duration>) -> Finding {
         if self.phase == Phase::Ended || (load.is_idle && load.is_open) {
-            self.silence = None;
+            (self.silence, self.waiting) = (None, None);
             return Finding::Idle;
         }
         if self.phase == Phase::Starting {
             self.starting_for += pause;
         }
+        if let Some(waker) = self.waiting.take().filter(|_| limit.is_none()) {
+            self.silence = None;
+            return Finding::Waiting(waker);
+        }
+        let limit = self.hang_timeout.min(limit.unwrap_or(Duration::MAX));
         let silence = *self.silence.insert(self.silence.map_or(Duration::ZERO, |it| it + pause));
         match self.phase {
             Phase::BackingOff => Finding::Busy,
             Phase::Running if !load.is_idle && !std::mem::replace(&mut self.is_pinged, true) => Finding::NeedsPing,
-            _ if silence >= self.hang_timeout => Finding::Silent,
+            _ if silence >= limit => Finding::Silent(limit),
             _ => Finding::Busy,
         }
     }

@@ -110,7 +110,7 @@ impl Host {
         let (view, is_relayed) = (homes.view.number, lane.hops > 0 && homes.keeps_order(node));
         drop(state);
         // The receiver can tell all else about a message that comes straight from its sender.
-        if lane.hops > 0 || note != Note::None {
+        if lane.hops > 0 || note != Note::None || trail.is_delayed() {
             Trail { origin: trail.origin, view, hops: lane.hops, note }.put(&mut packet);
         }
         if is_relayed {

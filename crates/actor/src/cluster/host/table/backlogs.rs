@@ -41,7 +41,11 @@ impl<A: Clone> Table<A> {
     /// Where a backlog goes next. To a placement, `caller` is the sender.
     pub(in crate::cluster::host) fn decide_backlog(&mut self, name: &Name, caller: &Name, now: Instant) -> Decision<A> {
         let homes = self.homes.clone();
-        match homes.of(name).zip(self.backlogs.get(name).copied()) {
+        let epoch = self.backlogs.get(name).copied();
+        match homes.of(name).zip(epoch) {
+            // This member was evicted. A successor may have handled later messages, and repetitions of these.
+            _ if epoch.is_some_and(|epoch| epoch.view < self.member_since) => Decision::NoRoute,
+            _ if now >= self.lease_until => Decision::AwaitChange,
             Some((home, _)) if home.member().id == self.me.id => {
                 self.decide_as_home(name, home, &Trail::new(caller.clone()), now)
             }
@@ -49,7 +53,6 @@ impl<A: Clone> Table<A> {
                 Decision::Forward(home.node().clone(), Note::Released(epoch))
             }
             None if self.me.is_leaving => Decision::NoRoute,
-            // This member was evicted, and will be back.
             _ => Decision::AwaitChange,
         }
     }
@@ -60,8 +63,11 @@ impl<A: Clone> Table<A> {
         now: Instant,
     ) -> Result<Acceptance, Verdict> {
         let (name, epoch, homes) = (&offer.entry.0, offer.entry.epoch(), self.homes.clone());
-        let is_ready = offer.view == homes.view.epoch && now < self.lease_until && !self.backlogs.contains_key(name);
+        let is_ready = offer.view == homes.view.epoch && now < self.lease_until;
         let home = homes.of(name).filter(|_| is_ready).ok_or(Verdict::NotNow)?.member();
+        if self.backlogs.contains_key(name) {
+            return Err(Verdict::Occupied);
+        }
         if self.hosted.contains_key(name) {
             return Err(Verdict::OneByOne);
         }

@@ -41,6 +41,8 @@ const CACHE_MAX: usize = 100_000;
 /// The hash maps are only iterated where the result is sorted, or the order does not matter.
 pub(super) struct Table<A> {
     me: Member,
+    /// The epoch of the first view that it has seen under its present id.
+    member_since: u64,
     lease_until: Instant,
     homes: Arc<Homes>,
     settling: views::Settling,
@@ -112,6 +114,7 @@ impl<A: Clone> Table<A> {
         let settling = views::Settling::new(now);
         Self {
             me,
+            member_since: 0,
             lease_until: now,
             homes,
             settling,

@@ -85,6 +85,9 @@ impl<A: Clone> Table<A> {
             1..EARLIER_MAX if is_successor => settling.earlier.push(old),
             _ => settling.earlier.clear(),
         }
+        if self.me.id != standing.me.id {
+            self.member_since = view.epoch;
+        }
         self.me = view.member(&standing.me.id).unwrap_or(&standing.me).clone();
         let may_host = |member: &&Member| !member.kinds.is_empty() && member.id != self.me.id;
         settling.awaited = view.natives().filter(may_host).map(|member| member.id.clone()).collect();
