@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use quorate_actor::cluster::Cluster;
 use quorate_actor::{Address, AskError};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::counter::{Add, identities};
 use crate::history::{Call, Event, Identity, ProcessId};
@@ -22,6 +23,16 @@ const PAUSE_MS_MAX: u64 = 400;
 /// How many calls follow a pause. A burst makes messages queue up. With none, the counter is only activated.
 const CALLS: [usize; 8] = [0, 0, 1, 1, 1, 1, 2, 6];
 
+/// More failures than a counter is restarted after.
+const POISON_BURST: usize = 12;
+
+/// The longest that a counter stashes. Several such pauses fit into the time-out of an ask.
+const STASH_MS_MAX: u64 = 500;
+
+/// How many tells a member sends when its view changes, and the longest pause between two. They outlast a hand-over.
+const STREAM: usize = 12;
+const STREAM_PAUSE_MS_MAX: u64 = 8;
+
 #[derive(Clone)]
 pub(crate) struct Client {
     pub(crate) world: Arc<World>,
@@ -32,16 +43,36 @@ pub(crate) struct Client {
 impl Client {
     /// Makes calls until `stop`, and then waits for the answers.
     pub(crate) async fn work(&self, stop: impl Future) {
-        let (mut stop, mut asks) = (std::pin::pin!(stop), FuturesUnordered::new());
+        let mut asks = FuturesUnordered::new();
+        tokio::select! {
+            biased;
+            _ = stop => {}
+            () = self.make_calls(&mut asks) => {}
+        }
+        asks.count().await;
+    }
+
+    async fn make_calls<'a>(&'a self, asks: &mut FuturesUnordered<BoxFuture<'a, Result<u64, AskError>>>) {
         let (identities, mut next_at) = (identities(), Instant::now());
+        let (is_busy, mut standing) = (self.world.plan.is_busy(), self.cluster.membership().standing());
+        let mut view = 0;
         loop {
             tokio::select! {
                 biased;
-                _ = &mut stop => break,
                 Some(_) = asks.next() => continue,
+                Ok(()) = standing.changed(), if is_busy => {
+                    let number = standing.borrow().view.number;
+                    if std::mem::replace(&mut view, number) != number {
+                        self.stream(*self.world.pick(&identities)).await;
+                    }
+                    continue;
+                }
                 () = sleep_until(next_at) => {}
             }
             let to = *self.world.pick(&identities);
+            if is_busy {
+                self.disturb(to).await;
+            }
             let calls = self.world.pick(CALLS);
             if calls == 0 {
                 // It may fail like a tell, but there is nothing to lose.
@@ -49,14 +80,33 @@ impl Client {
             }
             for _ in 0..calls {
                 if self.world.one_in(2) {
-                    asks.push(self.ask(to));
+                    asks.push(Box::pin(self.ask(to)));
                 } else {
                     self.tell(to).await;
                 }
             }
             next_at = Instant::now() + self.world.time(0..=PAUSE_MS_MAX);
         }
-        asks.count().await;
+    }
+
+    /// Sometimes makes a counter stash or fail, so that the calls after that are left when it ends.
+    async fn disturb(&self, to: Identity) {
+        let messages = match self.world.pick(0..16) {
+            0 => (0..POISON_BURST).map(|_| Add::Poison).collect(),
+            1 => vec![Add::Poison],
+            2..6 => vec![Add::Pause(self.world.time(0..=STASH_MS_MAX))],
+            _ => Vec::new(),
+        };
+        for message in messages {
+            let _ = self.cluster.address(to.kind, &to.number.to_string()).tell(message).await;
+        }
+    }
+
+    async fn stream(&self, to: Identity) {
+        for _ in 0..STREAM {
+            self.tell(to).await;
+            sleep(self.world.time(0..=STREAM_PAUSE_MS_MAX)).await;
+        }
     }
 
     pub(crate) async fn ask(&self, to: Identity) -> Result<u64, AskError> {

@@ -21,6 +21,11 @@ impl Plan {
     pub(crate) fn is_calm(&self) -> bool {
         self.seed.is_multiple_of(CALM_EVERY)
     }
+
+    /// Whether counters have full mailboxes and stashes when they move, and get poison. All calm runs are.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.seed.is_multiple_of(2)
+    }
 }
 
 /// Where the members keep their view.
@@ -51,6 +56,10 @@ pub enum Variant {
     LongLease,
     /// Members that should leave just exit.
     AbruptLeave,
+    /// Counters put messages aside in their state, which does not move.
+    PrivateStash,
+    /// The same, but when they stop they send those messages to their own virtual address.
+    ResentStash,
     /// Blocks last for hours.
     EndlessBlock,
 }

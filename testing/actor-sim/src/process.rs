@@ -26,6 +26,9 @@ const LINGER: Duration = Duration::from_millis(20);
 /// How long counters may be idle, in milliseconds: from passivation after most messages to none at all.
 const IDLE_MS: [u64; 4] = [20, 200, 1000, 60_000];
 
+/// The hand-over time-outs of a busy run, in milliseconds. With the short ones, a few messages are a long mailbox.
+const HANDOVER_MS: [u64; 3] = [0, 30, 5000];
+
 type Outcome = Result<(), Box<dyn Error + Send + Sync>>;
 
 pub(crate) struct Process {
@@ -83,6 +86,9 @@ impl Process {
     pub(crate) async fn member(self: Arc<Self>, provider: Box<dyn Provider>, home: Option<Home>) -> Outcome {
         let remote = self.listen().await?;
         let mut builder = Cluster::builder(&remote, provider).settings(self.settings());
+        if self.world.plan.is_busy() {
+            builder = builder.handover_timeout(Duration::from_millis(self.world.pick(HANDOVER_MS)));
+        }
         if let Some(home) = home {
             let idle = || Duration::from_millis(self.world.pick(IDLE_MS));
             builder = builder.kind(home.kind(HASHED, idle())).kind(home.kind(LOCAL, idle()).placement(LocalAffinity));

@@ -19,7 +19,10 @@ fn passes(arguments: &str) -> String {
 
 /// `control` is the variant that has the same faults and breaks nothing. It must pass, or the catch proves nothing.
 fn is_caught(variant: &str, property: &str, control: &str) {
-    let mut runs = (1..=SEEDS_MAX).map(|seed| (seed, simulate(&format!("--seed {seed} --variant {variant}"))));
+    // These two hold only in calm runs.
+    let step = if ["nothing-lost", "in-order"].contains(&property) { 4 } else { 1 };
+    let mut runs =
+        (1..=SEEDS_MAX).map(|it| it * step).map(|seed| (seed, simulate(&format!("--seed {seed} --variant {variant}"))));
     let caught = runs.find(|(_, (_, text))| text.contains(&format!(": {property} violated: ")));
     let (seed, (has_passed, text)) = caught.unwrap_or_else(|| panic!("{property} does not catch {variant}"));
     assert!(!has_passed);
@@ -79,4 +82,14 @@ fn a_member_that_exits_without_leaving_is_caught() {
 #[test]
 fn a_block_that_does_not_end_is_caught() {
     is_caught("endless-block", "recovery", "intact");
+}
+
+#[test]
+fn a_stash_that_stays_behind_is_caught() {
+    is_caught("private-stash", "nothing-lost", "intact");
+}
+
+#[test]
+fn a_stash_that_is_overtaken_is_caught() {
+    is_caught("resent-stash", "in-order", "intact");
 }

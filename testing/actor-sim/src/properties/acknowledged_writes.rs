@@ -25,6 +25,7 @@ pub(super) fn check(_: &Plan, history: &[Entry]) -> Result<(), String> {
             {
                 (call, None)
             }
+            Event::Asked(call, Err(AskError::Activation(_))) => (call, None),
             _ => continue,
         };
         let found = stored.get(&call.number).copied();

@@ -1,6 +1,7 @@
 //! What must hold in every history, with one file per property.
 
 mod acknowledged_writes;
+mod in_order;
 mod lost_view;
 mod nothing_lost;
 mod one_activation;
@@ -22,11 +23,12 @@ pub struct Violation {
 
 type Property = fn(&Plan, &[Entry]) -> Result<(), String>;
 
-const ALL: [(&str, Property); 6] = [
+const ALL: [(&str, Property); 7] = [
     ("one-writer", one_writer::check),
     ("one-activation", one_activation::check),
     ("acknowledged-writes", acknowledged_writes::check),
     ("nothing-lost", nothing_lost::check),
+    ("in-order", in_order::check),
     ("same-views", same_views::check),
     ("recovery", recovery::check),
 ];

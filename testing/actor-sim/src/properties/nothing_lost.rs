@@ -1,4 +1,4 @@
-//! While members only join and leave, and actors passivate, every tell is handled and every ask is answered.
+//! While members only join and leave, and actors passivate or fail, every tell is handled and every ask is answered.
 
 use std::collections::BTreeSet;
 
