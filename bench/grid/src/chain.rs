@@ -2,7 +2,7 @@
 
 use crate::measure::{LIST_LEN, Line, add, compare};
 
-const INPUTS: usize = 1_000_000;
+const INPUTS: usize = 250_000;
 
 /// Three instructions, which the compiler can't merge with those of the next step.
 fn step<const N: u64>(number: u64) -> u64 {
@@ -23,6 +23,11 @@ pub fn run() {
     let fused = Line::new(|input, output| ten_maps!(input.fuse()).link().to(output));
     // After a link that can make several signals, it is no pipeline.
     let spread = Line::new(|input, output| ten_maps!(input.flat_map(Some)).to(output));
+    // Each input uses one state at both ends, so it has to finish before the next begins.
+    let serial = Line::new(|input, output| {
+        let (state, touch) = (input.builder().state("shared", ()), |(): &mut (), number: u64| number);
+        ten_maps!(input.map_with(state, touch)).map_with(state, touch).to(output);
+    });
     let mut by_hand = || {
         let mut sum = 0;
         inputs.chunks(LIST_LEN).for_each(|list| add(&mut sum, ten_maps!(list.iter().copied()).collect()));
@@ -36,6 +41,7 @@ pub fn run() {
             ("chain", &mut || chain.sum(&inputs)),
             ("fused", &mut || fused.sum(&inputs)),
             ("after a flat_map", &mut || spread.sum(&inputs)),
+            ("tick by tick", &mut || serial.sum(&inputs)),
         ],
     );
 }

@@ -9,16 +9,17 @@ use crate::measure::{LIST_LEN, Line, add, compare};
 /// Times a job on the grid, and on the peers that are built. Each makes a checksum that ignores the order.
 macro_rules! job {
     ($title:literal, $job:ident, $inputs:expr) => {{
-        let inputs = $inputs;
+        let inputs = &*$inputs.leak();
         compare(
             $title,
             inputs.len(),
             &mut [
-                ("reference", &mut || $job(&inputs)),
+                ("reference", &mut || $job(inputs)),
                 #[cfg(feature = "timely")]
-                ("timely", &mut || crate::peers::timely::$job(inputs.clone())),
+                ("timely", &mut || crate::peers::timely::$job(inputs)),
                 #[cfg(feature = "dfir")]
-                ("DFIR", &mut || crate::peers::dfir::$job(&inputs)),
+                ("DFIR", &mut || crate::peers::dfir::$job(inputs)),
+                ("hand-written", &mut || crate::peers::by_hand::$job(inputs)),
             ],
         );
     }};

@@ -6,7 +6,7 @@ use std::time::Instant;
 use quorate_grid::{Builder, Contact, Port, Runner, StaticSystem, Value};
 
 /// How often each way is timed. The median counts.
-const ROUNDS: usize = 7;
+const ROUNDS: usize = 21;
 
 /// A name, and what does the work once.
 pub type Way<'a, R> = (&'a str, &'a mut dyn FnMut() -> R);
@@ -17,9 +17,12 @@ pub type Way<'a, R> = (&'a str, &'a mut dyn FnMut() -> R);
 /// If their results differ.
 pub fn compare<R: PartialEq>(title: &str, inputs: usize, ways: &mut [Way<'_, R>]) -> Vec<f64> {
     let mut times = vec![Vec::new(); ways.len()];
-    for _ in 0..ROUNDS {
+    for round in 0..ROUNDS {
         let mut first = None;
-        for ((name, work), times) in ways.iter_mut().zip(&mut times) {
+        for turn in 0..ways.len() {
+            // Every other round goes backwards, so that no way always gets the heap that a certain other has left.
+            let position = if round % 2 == 0 { turn } else { ways.len() - 1 - turn };
+            let ((name, work), times) = (&mut ways[position], &mut times[position]);
             #[allow(clippy::disallowed_methods, reason = "this measures real time")]
             let start = Instant::now();
             let result = black_box(work());
@@ -30,14 +33,20 @@ pub fn compare<R: PartialEq>(title: &str, inputs: usize, ways: &mut [Way<'_, R>]
             }
         }
     }
-    times.iter_mut().for_each(|times| times.sort_by(f64::total_cmp));
     println!("{title}");
     for ((name, _), own) in ways.iter().zip(&times) {
-        let (median, least, most) = (own[ROUNDS / 2], own[0], own[ROUNDS - 1]);
-        let ratio = median / times[0][ROUNDS / 2];
-        println!("  {name:<22}{median:>10.2} ns per input ({least:.2} to {most:.2}), {ratio:.2} times the first");
+        let [low, time, high] = quartiles(own.iter().copied());
+        print!("  {name:<18}{time:>10.2} ns per input ({low:.2} to {high:.2}), ");
+        let [low, ratio, high] = quartiles(own.iter().zip(&times[0]).map(|(own, first)| own / first));
+        println!("{ratio:.2} times the first ({low:.2} to {high:.2})");
     }
-    times.iter().map(|times| times[ROUNDS / 2]).collect()
+    times.into_iter().map(|times| quartiles(times)[1]).collect()
+}
+
+fn quartiles(numbers: impl IntoIterator<Item = f64>) -> [f64; 3] {
+    let mut numbers = Vec::from_iter(numbers);
+    numbers.sort_by(f64::total_cmp);
+    [1, 2, 3].map(|quarter| numbers[quarter * numbers.len() / 4])
 }
 
 /// A system with one input and one output.

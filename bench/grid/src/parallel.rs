@@ -3,9 +3,9 @@
 use std::hint::black_box;
 use std::time::Instant;
 
-use quorate_grid::{ParallelRunner, Runner};
+use quorate_grid::{Error, ParallelRunner, Runner};
 
-use crate::measure::{Line, compare};
+use crate::measure::{Line, add, compare};
 
 const INPUTS: u64 = 2_000;
 
@@ -24,9 +24,15 @@ fn rounds_per_microsecond() -> u64 {
     1_000_000 / (0..5).map(time).min().unwrap()
 }
 
+fn sum(mut sum: u64, outputs: Result<Vec<u64>, Error>) -> u64 {
+    add(&mut sum, outputs.unwrap());
+    sum
+}
+
 pub fn run() {
     let per_microsecond = rounds_per_microsecond();
-    for (micros, has_states) in [(10, false), (10, true), (1, false), (0, false)] {
+    let with_work = [(10, false, INPUTS), (10, true, INPUTS), (1, false, INPUTS)];
+    for (micros, has_states, len) in with_work.into_iter().chain([INPUTS, 40, 2].map(|len| (0, false, len))) {
         let rounds = micros * per_microsecond;
         let line = Line::<u64, u64>::new(|input, output| {
             let last = ["first", "second", "third"].into_iter().fold(input, |from, name| {
@@ -41,12 +47,14 @@ pub fn run() {
             last.to(output);
         });
         let (mut reference, mut parallel) = (Runner::new(&line.system), ParallelRunner::with_threads(&line.system, 2));
+        let lists = || (0..INPUTS).step_by(len as usize).map(|first| first..first + len);
+        let states = if has_states { "each with a state" } else { "without states" };
         let times = compare(
-            &format!("three links of {micros} µs, {}", if has_states { "each with a state" } else { "without states" }),
+            &format!("three links of {micros} µs, {states}, lists of {len}"),
             INPUTS as usize,
             &mut [
-                ("reference", &mut || reference.transduce(line.input, line.output, 0..INPUTS)),
-                ("two threads", &mut || parallel.transduce(line.input, line.output, 0..INPUTS)),
+                ("reference", &mut || lists().map(|it| reference.transduce(line.input, line.output, it)).fold(0, sum)),
+                ("two threads", &mut || lists().map(|it| parallel.transduce(line.input, line.output, it)).fold(0, sum)),
             ],
         );
         println!("  speed-up {:.2}", times[0] / times[1]);

@@ -3,6 +3,7 @@
 mod forks;
 pub(crate) mod lane;
 mod steps;
+mod writer;
 
 use std::any::Any;
 use std::sync::{Arc, Mutex};
@@ -30,7 +31,12 @@ pub(crate) trait Link: Send {
 
     /// Handles signals from the front of a lane, and adds what it makes to `to`, which has an empty lane for each
     /// target. A link that makes one signal of each on its only target may leave the tags to [`Lane::finish_reading`].
-    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota);
+    fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota<'_>);
+
+    /// Handles all values of a lane in a [pipeline](crate::engine::Pipeline), where they have no tags.
+    fn pour(&self, _from: &mut Lane, _to: &mut Lane) {
+        unreachable!("a pipeline has only links with one target");
+    }
 }
 
 /// Whether the time for a piece of work is up.
@@ -46,11 +52,6 @@ pub(crate) struct Quota<'a> {
     pub(crate) wanted_from: u32,
     /// It asks now and then, and takes no further signal once it is late.
     pub(crate) is_late: Option<&'a IsLate>,
-}
-
-impl Quota<'_> {
-    pub(crate) const UNLIMITED: Self =
-        Self { piece_len: usize::MAX, signals_max: usize::MAX, wanted_from: 0, is_late: None };
 }
 
 /// What a link has to know about its place among the links of a contact.

@@ -1,8 +1,11 @@
 //! The reference runner: the results of one signal after the other, on the caller's thread.
 
+mod throttle;
+
 use std::{fmt, mem, panic};
 
-use crate::engine::{Alone, BATCH_LEN, BATCH_LEN_MIN, Batch, Machine, Pipeline, Run, Surroundings};
+use self::throttle::Throttle;
+use crate::engine::{Alone, BATCH_LEN_MIN, Batch, Machine, Pipeline, Run, Surroundings};
 use crate::schema::ROOT;
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::slots::Signal;
@@ -28,7 +31,7 @@ pub struct Runner {
 /// How the signals of an input are run.
 enum Way {
     Pipeline(Pipeline),
-    Batches,
+    Batches(Throttle),
     OneByOne,
 }
 
@@ -41,8 +44,8 @@ impl Runner {
     pub(crate) fn on(machine: Machine) -> Self {
         let (system, schema) = (machine.system(), machine.system().schema());
         let way = |contact| match schema.writer(contact) {
-            None if let Some(pipeline) = machine.pipeline(contact) => Way::Pipeline(pipeline),
-            None if system.0.plan.allows(ROOT, [contact as u32]) => Way::Batches,
+            None if let Some(pipeline) = Pipeline::new(&machine, contact) => Way::Pipeline(pipeline),
+            None if system.0.plan.allows(ROOT, [contact as u32]) => Way::Batches(Throttle::new(&machine)),
             _ => Way::OneByOne,
         };
         let ways = (0..schema.contacts.len()).map(way).collect();
@@ -61,24 +64,15 @@ impl Runner {
     /// Runs the next `count` values that were loaded for a contact.
     pub(crate) fn run_loaded(&mut self, contact: u32, mut count: usize, outputs: &mut Signals) {
         match &mut self.ways[contact as usize] {
-            Way::Pipeline(pipeline) => return self.machine.pour(pipeline, count, outputs),
-            Way::Batches => {
-                while let len @ BATCH_LEN_MIN.. = count.min(BATCH_LEN) {
-                    self.run_batch(contact, len, outputs);
-                    count -= len;
+            Way::Pipeline(pipeline) => return pipeline.run(&mut self.machine, count, outputs),
+            Way::Batches(throttle) => {
+                while count >= BATCH_LEN_MIN {
+                    count -= throttle.run(count, |len| run_batch(&mut self.machine, contact, len, outputs));
                 }
             }
             Way::OneByOne => {}
         }
         (0..count).for_each(|_| self.run_next(contact, &mut Alone, outputs));
-    }
-
-    fn run_batch(&mut self, contact: u32, len: usize, outputs: &mut Signals) {
-        let inputs = self.machine.admit_lane(contact, len);
-        let mut batch = Batch::new(&mut self.machine, ROOT, inputs);
-        while let Some(piece) = batch.advance(&mut self.machine) {
-            piece.unwrap_or_else(|it| panic::resume_unwind(it.payload)).outputs.gather(&mut self.machine, outputs);
-        }
     }
 
     /// Runs one signal.
@@ -119,8 +113,11 @@ impl Runner {
     /// How many of the [counted](Self::counts) signals went in batches, where each costs a fraction.
     ///
     /// A dozen or more inputs in a row on one port take their ticks together. They go on one by one from a nested run,
-    /// and from a state that one input can reach through two links or in two ticks. All
-    /// [`for_each`](crate::Contact::for_each) links count as users of one state, so their calls stay in order.
+    /// from a state that one input can reach through two links or in two ticks, and from a
+    /// [`for_each`](crate::Contact::for_each) that is not all that is left to do.
+    ///
+    /// A batch holds the values of all its inputs at once. Where values may own memory, batches grow only while they
+    /// are quick, so this number can vary. [`send`](Self::send) holds the values of one input only.
     pub fn batched(&self) -> u64 {
         self.machine.batched()
     }
@@ -141,6 +138,14 @@ impl Runner {
     pub(crate) fn unload(&mut self, outputs: Signals) -> Signals {
         self.is_busy = false;
         self.machine.unload(outputs)
+    }
+}
+
+fn run_batch(machine: &mut Machine, contact: u32, len: usize, outputs: &mut Signals) {
+    let inputs = machine.admit_lane(contact, len);
+    let mut batch = Batch::new(machine, ROOT, inputs);
+    while let Some(piece) = batch.advance(machine) {
+        piece.unwrap_or_else(|it| panic::resume_unwind(it.payload)).outputs.gather(machine, outputs);
     }
 }
 

@@ -4,7 +4,7 @@
 //! and no value is boxed. A link knows the slots at both its ends with their types. All slots of one runner belong to
 //! one [`Owner`], which lets them be shared by links without a lock, and still move to a different thread.
 
-use std::any::Any;
+use std::any::{Any, TypeId};
 use std::sync::Arc;
 use std::{mem, vec};
 
@@ -13,7 +13,7 @@ pub(crate) use qcell::QCellOwner as Owner;
 
 use crate::link::lane::Lane;
 use crate::signals::{Column, values_of};
-use crate::value::Value;
+use crate::value::{Error, Value};
 
 /// A value on a contact.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +30,9 @@ pub(crate) struct Slots<T> {
 
 /// The number of the slot [`Values::first`].
 const FIRST: u32 = u32::MAX;
+
+/// A thousand values of this size fit into the second-level cache.
+const SMALL_BYTES_MAX: usize = 256;
 
 struct Values<T> {
     /// Mostly a contact has one signal at a time. This slot saves it the way through both lists.
@@ -94,6 +97,8 @@ pub(crate) trait AnySlots: Any + Send + Sync {
     fn load(&self, owner: &mut Owner, column: Box<dyn Column>);
     /// Makes a signal of the next value from outside.
     fn admit(&self, owner: &mut Owner) -> Signal;
+    /// Whether their type alone shows that a thousand values take little memory.
+    fn has_small_values(&self) -> bool;
     fn new_lane(&self) -> Lane;
     /// Moves so many values from outside to a lane, without tags.
     fn admit_lane(&self, owner: &mut Owner, count: usize, lane: &mut Lane);
@@ -122,6 +127,10 @@ impl<T: Value> AnySlots for Slots<T> {
     fn admit(&self, owner: &mut Owner) -> Signal {
         let value = owner.rw(&self.cell).arriving.next().expect("a list of signals has a value for each");
         self.put(owner, value)
+    }
+
+    fn has_small_values(&self) -> bool {
+        !mem::needs_drop::<T>() && size_of::<T>() <= SMALL_BYTES_MAX || TypeId::of::<T>() == TypeId::of::<Error>()
     }
 
     fn new_lane(&self) -> Lane {

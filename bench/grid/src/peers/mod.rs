@@ -1,5 +1,6 @@
-//! The [jobs](crate::jobs) on other dataflow crates. Each is built only with its feature.
+//! The [jobs](crate::jobs) without the grid. Each dataflow crate is built only with its feature.
 
+pub mod by_hand;
 #[cfg(feature = "dfir")]
 pub mod dfir;
 #[cfg(feature = "timely")]

@@ -24,7 +24,7 @@ macro_rules! run {
             });
             for (list, time) in $values.chunks(LIST_LEN).zip(1..) {
                 $(
-                    list.iter().for_each(|value| $input.send(*value));
+                    $input.send_batch(&mut list.to_vec());
                     $input.advance_to(time * $ticks);
                 )+
                 worker.step_while(|| probe.less_than(&(time * $ticks)));
@@ -34,7 +34,7 @@ macro_rules! run {
     };
 }
 
-pub fn word_count(lines: Vec<&'static str>) -> u64 {
+pub fn word_count(lines: &'static [&'static str]) -> u64 {
     run!(lines, 1, |scope, input| {
         let mut counts = Counts::new();
         input.flat_map(str::split_whitespace).map(move |word| count(&mut counts, word))
@@ -42,7 +42,7 @@ pub fn word_count(lines: Vec<&'static str>) -> u64 {
 }
 
 /// Each round takes a tick of timely's time, and none of these numbers needs 1,000 rounds.
-pub fn feedback(numbers: Vec<u64>) -> u64 {
+pub fn feedback(numbers: &'static [u64]) -> u64 {
     run!(numbers, 1_000, |scope, input| {
         let (handle, fed_back) = scope.feedback(1);
         let stepped = input.map(|number| (number, 0)).concat(fed_back).map(collatz);
@@ -52,7 +52,7 @@ pub fn feedback(numbers: Vec<u64>) -> u64 {
     })
 }
 
-pub fn join(rows: Vec<u64>) -> u64 {
+pub fn join(rows: &'static [u64]) -> u64 {
     run!(rows, 1, |scope, left, right| {
         let tables = Rc::new(RefCell::new(Tables::new()));
         let same_tables = tables.clone();

@@ -7,6 +7,7 @@
 
 mod batch;
 mod lanes;
+mod pipeline;
 mod reach;
 mod run;
 #[cfg(feature = "actors")]
@@ -14,10 +15,12 @@ mod stage;
 
 use std::sync::Arc;
 
-pub(crate) use self::batch::{BATCH_LEN, BATCH_LEN_MIN, Batch, Plan};
+#[cfg(feature = "hosts")]
+pub(crate) use self::batch::BATCH_LEN;
+pub(crate) use self::batch::{BATCH_LEN_MIN, Batch, Plan};
 #[cfg(feature = "hosts")]
 pub(crate) use self::batch::{List, Piece, Row};
-pub(crate) use self::lanes::Pipeline;
+pub(crate) use self::pipeline::Pipeline;
 pub(crate) use self::reach::{Reach, Resources};
 pub(crate) use self::run::{Alone, Progress, Run, Surroundings};
 #[cfg(feature = "hosts")]

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::link::FOR_EACH;
 use crate::schema::{Link, LinkKind, ROOT, Role, Schema};
 
 /// A set of resources. Each has one bit. Beyond 64 they share bits, which only makes runs wait more than they have to.
@@ -28,10 +27,9 @@ impl Reach {
         Self::of(schema, top, detached, |link| link.state)
     }
 
-    /// For the whole system, with the world outside as one more state, which each `for_each` uses.
-    pub(super) fn with_effects(schema: &Schema) -> Self {
-        let has_effect = |link: &Link| link.to.is_empty() && link.label == FOR_EACH;
-        Self::of(schema, ROOT, &[], |link| link.state.or(has_effect(link).then_some(schema.states.len())))
+    /// For the whole system, but only some of its states.
+    pub(super) fn of_states(schema: &Schema, counts: impl Fn(&usize) -> bool) -> Self {
+        Self::of(schema, ROOT, &[], |link| link.state.filter(&counts))
     }
 
     fn of(schema: &Schema, top: usize, detached: &[usize], state_of: impl Fn(&Link) -> Option<usize>) -> Self {

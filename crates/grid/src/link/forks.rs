@@ -3,8 +3,9 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
+use super::lane::Lane;
+use super::writer::Writer;
 use super::{Blueprint, Link, Quota, Turn};
-use crate::link::lane::Lane;
 use crate::slots::{Owner, Signal, Slots};
 use crate::value::{Error, Value};
 
@@ -49,19 +50,13 @@ fn divide<T: Value, U: Value, E: Value>(
     pick: impl Fn(T) -> Result<U, E>,
 ) {
     let [first, second] = to else { unreachable!("the link has two targets") };
-    let (mut first, mut second) = (first.open(), second.open());
+    let (mut first, mut second) = (Writer::new(first), Writer::new(second));
     for (tag, value) in from.read(quota) {
         match pick(value) {
-            Ok(made) => push(&mut first, tag, made),
-            Err(made) => push(&mut second, tag, made),
+            Ok(made) => first.push(tag, made),
+            Err(made) => second.push(tag, made),
         }
     }
-}
-
-#[inline]
-fn push<T>((tags, values): &mut (&mut Vec<u32>, &mut Vec<T>), tag: u32, value: T) {
-    tags.push(tag);
-    values.push(value);
 }
 
 /// The question of a switch.
@@ -128,10 +123,10 @@ impl<T: Value, U: Value, F: Fn(T) -> (usize, U) + Send + Sync, const BRANCHES: b
                 (_, made) => Err(made),
             });
         }
-        let mut sides = Vec::from_iter(to.iter_mut().map(Lane::open));
+        let mut sides = Vec::from_iter(to.iter_mut().map(Writer::new));
         for (tag, value) in from.read(quota) {
             let (side, made) = pick(value);
-            push(&mut sides[side], tag, made);
+            sides[side].push(tag, made);
         }
     }
 }

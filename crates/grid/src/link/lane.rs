@@ -31,6 +31,11 @@ impl Lane {
         self.tags.len()
     }
 
+    /// Its length while its values have no tags.
+    pub(crate) fn values_len(&self) -> usize {
+        self.values.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.tags.is_empty()
     }

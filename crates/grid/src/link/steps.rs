@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use super::lane::Lane;
+use super::writer::Writer;
 use super::{Blueprint, Cell, Link, Quota, Turn, Wiring};
-use crate::link::lane::Lane;
 use crate::slots::{Owner, Signal, Slots};
 use crate::value::Value;
 
@@ -48,6 +49,11 @@ impl<C: Cell, T: Value, U: Value, F: Fn(&mut C::State, T) -> U + Send + Sync> Li
             }
         });
     }
+
+    fn pour(&self, from: &mut Lane, to: &mut Lane) {
+        let (step, (_, from), (_, to)) = (&*self.0.step, from.open(), to.open::<U>());
+        self.0.cell.with(|state| to.extend(from.drain(..).map(|value| step(state, value))));
+    }
 }
 
 /// Makes any number of signals of each. Most verbs are one of these.
@@ -78,21 +84,26 @@ where
     }
 
     fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota<'_>) {
-        let (step, (tags, values)) = (&*self.0.step, to[0].open());
+        let (step, &Quota { piece_len, signals_max, wanted_from, .. }) = (&*self.0.step, quota);
         self.0.cell.with(|state| {
+            let mut to = Writer::new(&mut to[0]);
             for (tag, value) in from.read(quota) {
-                let mut room = if tag < quota.wanted_from { 0 } else { quota.signals_max };
+                let mut room = if tag < wanted_from { 0 } else { signals_max };
                 for made in step(state, value) {
-                    tags.push(tag);
-                    values.push(made);
+                    to.push(tag, made);
                     let Some(less) = room.checked_sub(1) else { break };
                     room = less;
                 }
-                if values.len() > quota.piece_len {
+                if to.len() > piece_len {
                     break;
                 }
             }
         });
+    }
+
+    fn pour(&self, from: &mut Lane, to: &mut Lane) {
+        let (step, (_, from), (_, to)) = (&*self.0.step, from.open(), to.open::<I::Item>());
+        self.0.cell.with(|state| to.extend(from.drain(..).flat_map(|value| step(state, value))));
     }
 }
 
@@ -114,6 +125,10 @@ impl<T: Value> Link for Pass<T> {
 
     fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], _: &Quota<'_>) {
         from.swap(&mut to[0]);
+    }
+
+    fn pour(&self, from: &mut Lane, to: &mut Lane) {
+        from.swap(to);
     }
 }
 

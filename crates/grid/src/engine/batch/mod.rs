@@ -1,11 +1,12 @@
 //! Many runs in step with each other, so that a link handles the signals of all of them in one call.
 //!
 //! A [`Batch`] gives the results of running its inputs one after the other. It begins as one [`Wave`], which takes all
-//! its runs through tick 0, then all through tick 1, and so on. Four things keep that from being observable:
+//! its runs through tick 0, then all through tick 1, and so on. Five things keep that from being observable:
 //!
 //! - **Order.** Each signal has a tag, by which a [`List`] restores the order of the reference.
 //! - **States.** A wave takes a tick only if the [`Plan`] proves that each state in it is used by one link, and never
 //!   again by these runs. So that link gets all uses of the state, in their order.
+//! - **Effects.** A wave calls a `for_each` only if its runs have nothing else left to do.
 //! - **Limits.** A wave takes no tick in which a run exceeds one.
 //! - **Memory.** When a link has made enough, the wave splits, and its later runs wait for the earlier ones to finish.
 //!
@@ -35,14 +36,15 @@ use super::Machine;
 use super::lanes::Payload;
 use crate::link::lane::Lane;
 
-/// How many inputs go together. With small values, the lanes of a tick fit into the first-level cache.
+/// How many calls between hosts are decoded together.
+#[cfg(feature = "hosts")]
 pub(crate) const BATCH_LEN: usize = 256;
 
 /// Fewer inputs are faster one by one.
 pub(crate) const BATCH_LEN_MIN: usize = 12;
 
 /// How many signals a link makes before the later runs have to wait.
-const PIECE_LEN: usize = 4 * BATCH_LEN;
+const PIECE_LEN: usize = 2_048;
 
 /// A batch with more signals than this takes no further tick with several runs.
 pub(super) const WIDTH_MAX: usize = 1 << 15;

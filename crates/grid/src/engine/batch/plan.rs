@@ -1,20 +1,29 @@
 //! What a tick does with the signals on each contact, as far as the shape of the system tells.
 
 use crate::engine::reach::{Reach, Resources};
-use crate::schema::{LinkKind, Role, Schema};
+use crate::link::FOR_EACH;
+use crate::schema::{Link, LinkKind, Role, Schema};
 use crate::system::Junction;
+
+/// A set of resources tells 64 states apart, so more are spread over up to so many plans. Beyond that, they share bits.
+const PLANS_MAX: usize = 8;
 
 pub(crate) struct Plan {
     /// For each contact, the systems that it does not leave, each with its step there.
     steps: Vec<[Option<(usize, Step)>; 2]>,
+    /// The plans for the states that this one leaves out.
+    others: Vec<Self>,
 }
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct Step {
     /// The inner system that runs the signals. Without one, the contact's links fire.
     pub(super) enters: Option<usize>,
-    /// Whether it starts a nested run, or two of its links use one resource.
+    /// Whether it starts a nested run, uses a resource in two links, or has a `for_each` beside other links.
     is_serial: bool,
+    /// Whether it has a `for_each`. That must be all that is left to do, because it can't be undone if an earlier run
+    /// panics afterwards.
+    has_effect: bool,
     uses: Resources,
     /// What the signals that it makes can lead to.
     leads_to: Resources,
@@ -26,8 +35,16 @@ pub(super) struct Step {
 
 impl Plan {
     pub(crate) fn new(schema: &Schema, junctions: &[Junction]) -> Self {
-        let reach = Reach::with_effects(schema);
-        Self::with_entries(schema, junctions, &reach, &entries(schema, &reach))
+        let count = schema.states.len().div_ceil(Resources::BITS as usize).clamp(1, PLANS_MAX);
+        let plan = |number| {
+            let reach = Reach::of_states(schema, |state| state % count == number);
+            let mut entries = entries(schema, &reach);
+            for link in schema.links.iter().filter(|link| is_for_each(link)) {
+                schema.outwards(link.system).for_each(|system| entries[system].is_serial = true);
+            }
+            Self::with_entries(schema, junctions, &reach, &entries)
+        };
+        Self { others: (1..count).map(plan).collect(), ..plan(0) }
     }
 
     /// For the waves of a stage. They can call detached systems, but not from within an inner system.
@@ -46,7 +63,7 @@ impl Plan {
             let fire = junction.reader.map(|reader| (reader, firing(schema, reach, &junction.links)));
             [fire, junction.entered_from.zip(junction.reader.map(|inner| entries[inner]))]
         };
-        Self { steps: junctions.iter().map(steps).collect() }
+        Self { steps: junctions.iter().map(steps).collect(), others: Vec::new() }
     }
 
     /// `None` if the signals are outputs of a run in this system.
@@ -63,16 +80,21 @@ impl Plan {
 
     /// Whether runs with signals on these contacts may take their next tick together.
     #[inline]
-    pub(crate) fn allows(&self, system: usize, contacts: impl IntoIterator<Item = u32>) -> bool {
-        let (mut used, mut later) = (0, 0);
-        for step in contacts.into_iter().filter_map(|contact| self.step(system, contact)) {
-            if step.is_serial || step.uses & used != 0 {
+    pub(crate) fn allows(&self, system: usize, contacts: impl IntoIterator<Item = u32> + Clone) -> bool {
+        let (mut used, mut later, mut has_effect) = (0, 0, false);
+        for (position, step) in contacts.clone().into_iter().filter_map(|it| self.step(system, it)).enumerate() {
+            has_effect |= step.has_effect;
+            if step.is_serial || step.uses & used != 0 || has_effect && position > 0 {
                 return false;
             }
             (used, later) = (used | step.uses, later | step.leads_to);
         }
-        used & later == 0
+        used & later == 0 && self.others.iter().all(|other| other.allows(system, contacts.clone()))
     }
+}
+
+fn is_for_each(link: &Link) -> bool {
+    link.to.is_empty() && link.label == FOR_EACH
 }
 
 fn firing(schema: &Schema, reach: &Reach, links: &[usize]) -> Step {
@@ -80,11 +102,13 @@ fn firing(schema: &Schema, reach: &Reach, links: &[usize]) -> Step {
     for &position in links {
         let (link, uses) = (&schema.links[position], reach.used_by_link(position));
         step.is_serial |= matches!(link.kind, LinkKind::Nested { .. }) || uses & step.uses != 0;
+        step.has_effect |= is_for_each(link);
         step.uses |= uses;
         step.leads_to = link.to.iter().fold(step.leads_to, |all, to| all | reach.of_contact(*to as u32));
         step.multiplies |= link.kind == LinkKind::FlatMap;
         (lanes, makers) = (lanes + link.to.len(), makers + link.to.len().min(1));
     }
+    step.is_serial |= step.has_effect && links.len() > 1;
     Step { multiplies: step.multiplies || makers > 1, forks: lanes > 1, ..step }
 }
 

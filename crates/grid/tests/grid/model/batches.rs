@@ -4,10 +4,15 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
 
-use quorate_grid::{Builder, Contact, Limits, Port, Runner, Signals, StaticSystem, Value};
+use quorate_grid::{Builder, Contact, KeyHash, Limits, Port, Runner, Signals, StaticSystem, Value};
 
 use crate::random::{Case, seeds};
+
+/// How many signals a random system may make. A few would take most of the time otherwise.
+const SIGNALS_MAX: u64 = 10_000;
 
 /// Compares outputs and counts, and returns the share of the signals that went in batches.
 fn compare<T: Value>(name: &str, system: &StaticSystem, signals: &[(Port<T>, T)]) -> f64 {
@@ -25,8 +30,13 @@ fn compare<T: Value>(name: &str, system: &StaticSystem, signals: &[(Port<T>, T)]
 #[test]
 fn random_systems_give_the_results_of_ticks() {
     let share = |seed| {
-        let case = Case::for_batches(seed);
-        compare(&format!("seed {seed}"), &case.system, &case.signals)
+        let Case { system, signals, .. } = Case::for_batches(seed);
+        let mut trial = Runner::new(&system);
+        let affordable = signals.into_iter().take_while(|(port, item)| {
+            trial.send(*port, *item);
+            trial.counts().iter().sum::<u64>() <= SIGNALS_MAX
+        });
+        compare(&format!("seed {seed}"), &system, &Vec::from_iter(affordable))
     };
     let shares = Vec::from_iter((0..seeds(200)).map(share));
     let [wholly, partly] = [1.0..2.0, 0.1..0.9].map(|range| shares.iter().filter(|it| range.contains(*it)).count());
@@ -65,6 +75,10 @@ fn digest(from: Numbers<'_>) -> Numbers<'_> {
 
 fn spread(from: Numbers<'_>) -> Numbers<'_> {
     from.flat_map(|count| 0..count)
+}
+
+fn refuse(from: Numbers<'_>, bad: u64) -> Numbers<'_> {
+    from.map(move |it| if it == bad { panic::resume_unwind(Box::new(it)) } else { it })
 }
 
 fn countdown(from: Numbers<'_>) -> Numbers<'_> {
@@ -145,9 +159,6 @@ fn for_each_is_called_in_the_order_of_ticks() {
 
 #[test]
 fn the_panic_of_the_earliest_input_reaches_the_caller() {
-    fn refuse(from: Numbers<'_>, bad: u64) -> Numbers<'_> {
-        from.map(move |it| if it == bad { panic::resume_unwind(Box::new(it)) } else { it })
-    }
     let shapes: [fn(Numbers<'_>) -> Numbers<'_>; _] = [
         |input| refuse(refuse(input, 30), 20),
         |input| refuse(refuse(input.merge(input), 30), 20),
@@ -159,4 +170,62 @@ fn the_panic_of_the_earliest_input_reaches_the_caller() {
         let run = AssertUnwindSafe(|| Runner::new(&system).run(Signals::of(input, 0..40)));
         assert_eq!(panic::catch_unwind(run).unwrap_err().downcast_ref(), Some(&20_u64));
     }
+}
+
+#[test]
+fn for_each_sees_nothing_of_the_inputs_after_a_panic() {
+    let shapes: [for<'b> fn(Numbers<'b>, &dyn Fn(Numbers<'b>)); _] = [
+        |input, pay| pay(input),
+        |input, pay| pay(input.delay()),
+        |input, pay| {
+            input.to(input.builder().inner("inner", |system| {
+                let input = system.input("in");
+                pay(input);
+                input
+            }));
+        },
+    ];
+    for shape in shapes {
+        let (payer, paid) = std::sync::mpsc::channel();
+        let pay = |from: Numbers<'_>| {
+            let payer = payer.clone();
+            from.for_each(move |number| payer.send(number).unwrap());
+        };
+        let (system, input) = line(1_000, |input| {
+            shape(input, &pay);
+            refuse(input.delay_by(3), 1)
+        });
+        assert!(panic::catch_unwind(AssertUnwindSafe(|| Runner::new(&system).run(Signals::of(input, 0..40)))).is_err());
+        assert_eq!(Vec::from_iter(paid.try_iter()), [0, 1]);
+    }
+}
+
+#[test]
+fn values_that_are_slow_to_make_do_not_pile_up() {
+    let token = Arc::new(());
+    let load = move |_| {
+        thread::sleep(Duration::from_millis(2));
+        token.clone()
+    };
+    let (system, input) =
+        line(1_000, |input| input.flat_map(Some).map(load).map(|it| Arc::strong_count(&it) as u64 - 1));
+    let alive: Vec<u64> = Runner::new(&system).transduce(input, system.port("/out").unwrap(), 0..40).unwrap();
+    assert_eq!((alive[0], &alive[16..]), (16, &[1; 24][..]));
+}
+
+#[test]
+fn more_than_64_states_go_in_batches_unless_one_is_used_twice() {
+    fn grouped(from: Numbers<'_>) -> Numbers<'_> {
+        digest(from).partition("groups", 64, KeyHash::of, |group| {
+            let (input, output) = (group.input("in"), group.output("out"));
+            digest(input).to(output);
+            (input, output)
+        })
+    }
+    assert!(share_of(line(1_000, grouped), 0..1_000) > 0.9);
+    let twice = line(1_000, |input| {
+        let (first, last) = (grouped(input), input.builder().state("last", 0));
+        first.map_with(last, std::mem::replace).map_with(last, std::mem::replace)
+    });
+    assert!(share_of(twice, 0..1_000) < 0.9);
 }
