@@ -51,7 +51,8 @@ use crate::value::{Error, Value};
 ///
 /// # When it helps
 /// - An input signal should cause several microseconds of work. The runner times its inputs, and stays on the caller's
-///   thread while that is faster. Only a first list that is too short to be timed gets threads on trust.
+///   thread while that is faster. Only its first list gets threads untimed, if it has fewer than eight inputs for
+///   each thread.
 /// - Pass many signals in one call. Each call starts its threads and ends them, and the caller's is one of them.
 /// - Work between the first and the last use of one state does not overlap. So keep those uses close together.
 ///

@@ -21,7 +21,7 @@ const SAMPLE_NS_MIN: f64 = 50_000.0;
 /// How long a stretch on threads should take. Starting them is then a small part of it.
 const STRETCH_NS: f64 = 20_000_000.0;
 
-/// The longest stretch alone, and so the most inputs that go without threads after links have become slow.
+/// The longest stretch alone. After links have become slow, two of them go without threads.
 const ALONE_LEN_MAX: usize = 1_024;
 
 /// How many inputs each thread gets at least before one is timed alone. The other threads are idle meanwhile.
@@ -46,6 +46,8 @@ pub(super) struct Pace {
     alone: Work,
     /// Their whole time.
     alone_ns: f64,
+    /// Whether the last of them was too quick for threads.
+    was_quick: bool,
     /// The stretches on threads before those.
     together: Work,
     /// Whether the last of these took so long that the cost of threads can't have mattered.
@@ -68,6 +70,11 @@ impl Work {
         }
     }
 
+    /// Whether two threads would add more time than they save.
+    fn is_quick(self) -> bool {
+        self.ns <= 2.0 * self.overhead_ns()
+    }
+
     fn overhead_ns(self) -> f64 {
         self.inputs * INPUT_NS + self.signals * SIGNAL_NS
     }
@@ -82,7 +89,7 @@ impl Pace {
             if is_first_and_short || self.was_slow && self.together.inputs < len_min as f64 {
                 return Stretch { len: left.min(len_min), threads: threads_max.min(left) };
             }
-        } else if self.alone_ns >= SAMPLE_NS_MIN && self.alone.ns > 2.0 * self.alone.overhead_ns() {
+        } else if self.alone_ns >= SAMPLE_NS_MIN && !self.alone.is_quick() {
             let input_ns = self.alone.ns / self.alone.inputs;
             let loss_ns = self.together.ns - self.together.inputs * input_ns;
             let len = ((STRETCH_NS * threads_max as f64 / input_ns) as usize).max(len_min).min(left);
@@ -98,7 +105,11 @@ impl Pace {
     pub(super) fn record(&mut self, stretch: Stretch, signals: u64, time: Duration) {
         let work = Work { inputs: stretch.len as f64, signals: signals as f64, ns: time.as_secs_f64() * 1e9 };
         if stretch.threads == 1 {
-            self.alone = work.plus(0.5, self.alone);
+            // One slow stretch after quick ones may only have lost its core for a moment.
+            if !self.was_quick || work.is_quick() {
+                self.alone = work.plus(0.5, self.alone);
+            }
+            self.was_quick = work.is_quick();
             self.alone_ns += work.ns;
         } else {
             let together = if self.alone.inputs == 0.0 { work.plus(1.0, self.together) } else { work };
@@ -137,6 +148,16 @@ mod tests {
                 assert!(ratio < ratio_max, "{ratio} with lists of {len} inputs of {alone_ns} ns");
             }
         }
+    }
+
+    #[test]
+    fn one_interruption_starts_no_threads() {
+        let mut pace = Pace::default();
+        let threads = [1, 4_000, 1, 4_000, 4_000].map(|micros| {
+            pace.record(Stretch { len: 2, threads: 1 }, 10, Duration::from_micros(micros));
+            pace.next(2, 2).threads
+        });
+        assert_eq!(threads, [1, 1, 1, 1, 2]);
     }
 
     #[test]
