@@ -34,7 +34,6 @@ pub(crate) struct Code {
     pub(crate) contacts: Vec<(TypeId, NewSlots)>,
     pub(crate) links: Vec<Blueprint>,
     pub(crate) states: Vec<Box<dyn Fn() -> AnyState + Send + Sync>>,
-    #[cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts encode values"))]
     pub(crate) codecs: Codecs,
     /// The system of each `for_each` and `inspect`. Labels would not tell, because they can be changed.
     pub(crate) systems_with_effects: Vec<usize>,

@@ -44,7 +44,7 @@ pub(crate) const BATCH_LEN: usize = 256;
 pub(crate) const BATCH_LEN_MIN: usize = 12;
 
 /// How many signals a link makes before the later runs have to wait.
-const PIECE_LEN: usize = 2_048;
+const PIECE_LEN: usize = 1_024;
 
 /// A batch with more signals than this takes no further tick with several runs.
 pub(super) const WIDTH_MAX: usize = 1 << 15;

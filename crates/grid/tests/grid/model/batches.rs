@@ -95,6 +95,7 @@ fn the_usual_shapes_go_wholly_in_batches() {
         |input| digest(spread(input).try_map(|it| it.checked_sub(1).ok_or("zero"))),
         |input| digest(spread(input).merge(input.delay())),
         |input| digest(inside(spread(input), |input| digest(spread(input)))),
+        |input| digest(inside(input, countdown)),
         countdown,
     ];
     for (position, shape) in shapes.into_iter().enumerate() {
