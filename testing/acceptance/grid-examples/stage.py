@@ -63,10 +63,10 @@ class Stage:
             command, environment = [*DIE_WITH_PARENT, *command], self._environment(token)
             self.processes[name] = subprocess.Popen(command, stdout=log, stderr=log, env=environment)
 
-    def start_host(self, name: str, *prefix: str) -> None:
+    def start_host(self, name: str, *prefix: str, program: str | None = None) -> None:
         """The host `c` has a server of its own. The command line asks the first."""
         server = self.servers[{"b": 1, "c": 2}.get(name, 0)]
-        self.start(name, [*prefix, self.program, "quorate", server.address, name], HOST_TOKEN)
+        self.start(name, [*prefix, program or self.program, "quorate", server.address, name], HOST_TOKEN)
 
     def _environment(self, token: str) -> dict[str, str]:
         return os.environ | {"CONSUL_HTTP_ADDR": self.servers[0].address, "CONSUL_HTTP_TOKEN": token, "NO_COLOR": "1"}

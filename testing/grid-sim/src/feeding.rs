@@ -18,7 +18,7 @@ use tracing::info;
 
 use crate::graph::{Build, Graph, graph};
 use crate::world::World;
-use crate::{Plan, ROUNDS, Variant, compare};
+use crate::{Plan, Variant, compare};
 
 const FEEDERS: u64 = 3;
 
@@ -142,7 +142,7 @@ pub(crate) async fn simulate(plan: Plan) -> Result<(), String> {
     let mut feeding = Feeding { world, random: Rng::with_seed(plan.seed), pipes, tasks: Vec::new() };
     feeding.start();
     feeding.world.meet_poison().await?;
-    for _ in 0..ROUNDS {
+    for _ in 0..plan.rounds {
         feeding.world.rage().await?;
         feeding.start();
     }

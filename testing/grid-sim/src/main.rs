@@ -25,8 +25,8 @@ use crate::graph::{Build, Graph, graph};
 use crate::poison::Poison;
 use crate::world::World;
 
-/// How many times faults happen and are mended.
-const ROUNDS: usize = 5;
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// How long a run may take in simulated time. Repeated evictions block a host for up to a minute.
 const RUN_MAX: Duration = Duration::from_secs(240);
@@ -39,6 +39,9 @@ struct Arguments {
     /// Breaks the deployment in this way, to prove that the check notices.
     #[arg(long, default_value = "intact")]
     variant: Variant,
+    /// How many times faults happen and are mended.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(..=10))]
+    rounds: u8,
     /// Prints the hosts' logs.
     #[arg(long)]
     verbose: bool,
@@ -97,6 +100,7 @@ impl Variant {
 #[derive(Clone, Copy)]
 struct Plan {
     seed: u64,
+    rounds: u8,
     variant: Variant,
 }
 
@@ -126,12 +130,12 @@ impl Plan {
         self.seed % 6 == 5
     }
 
-    /// Half of the seeds have poison signals, unless a panic would abort the simulator.
+    /// Half of the seeds have poison signals.
     fn poison(self) -> Poison {
         match self.variant {
             Variant::Fickle => Poison::Fickle,
             Variant::HalfChanged => Poison::PanicsLater,
-            _ if cfg!(panic = "unwind") && self.seed / 6 % 2 == 1 => Poison::Panics,
+            _ if self.seed / 6 % 2 == 1 => Poison::Panics,
             _ => Poison::None,
         }
     }
@@ -152,14 +156,18 @@ impl Plan {
 }
 
 fn main() -> ExitCode {
-    let Arguments { seeds, variant, verbose } = Arguments::parse();
+    let Arguments { seeds, variant, rounds, verbose } = Arguments::parse();
+    if cfg!(panic = "abort") {
+        eprintln!("Poison signals would abort this build. Use `--profile simulation` instead of `--release`.");
+        return ExitCode::from(2);
+    }
     if verbose {
         tracing_subscriber::fmt().without_time().init();
     }
-    let options = vec![option("variant", variant)];
+    let options = vec![option("variant", variant), format!("--rounds={rounds}")];
     let simulator = Simulator { package: env!("CARGO_PKG_NAME"), options, replay_options: &["--verbose"] };
     match seeds {
-        Seeds { seed, runs: 1 } => run_here(&simulator.run(seed), Plan { seed, variant }),
+        Seeds { seed, runs: 1 } => run_here(&simulator.run(seed).in_profile("simulation"), Plan { seed, rounds, variant }),
         _ => simulator.run_children(seeds).exit_code(),
     }
 }
@@ -193,7 +201,7 @@ async fn simulate(plan: Plan) -> Result<(), String> {
     let (probe, is_open) = (inlet.clone(), Cell::new(true));
     let rage = async {
         world.fail_moves(probe).await?;
-        for _ in 0..ROUNDS {
+        for _ in 0..plan.rounds {
             world.rage().await?;
             world.tend().await?;
         }

@@ -12,15 +12,23 @@ thread_local! {
     pub(crate) static REFUSING: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
+/// It is encoded with the machine that does so. Each machine can read its own, or it could not store snapshots.
 #[derive(Clone, Serialize, Deserialize)]
-#[serde(try_from = "u64")]
+#[serde(into = "(u64, usize)", try_from = "(u64, usize)")]
 pub(crate) struct Picky(pub(crate) u64);
 
-impl TryFrom<u64> for Picky {
+impl From<Picky> for (u64, usize) {
+    fn from(Picky(number): Picky) -> Self {
+        (number, CURRENT.get())
+    }
+}
+
+impl TryFrom<(u64, usize)> for Picky {
     type Error = &'static str;
 
-    fn try_from(number: u64) -> Result<Self, Self::Error> {
-        if REFUSING.get() == Some(CURRENT.get()) { Err("this machine refuses it") } else { Ok(Self(number)) }
+    fn try_from((number, writer): (u64, usize)) -> Result<Self, Self::Error> {
+        let refuses = REFUSING.get() == Some(CURRENT.get()) && writer != CURRENT.get();
+        if refuses { Err("this machine refuses it") } else { Ok(Self(number)) }
     }
 }
 

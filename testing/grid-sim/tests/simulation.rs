@@ -32,6 +32,34 @@ fn each_broken_variant_is_noticed() {
     }
 }
 
+/// Whether a seed of the same scenario as `first` shows the symptom.
+fn is_noticed(variant: &str, symptom: &str, first: u64, rounds: u8) -> bool {
+    let rounds = format!("--rounds={rounds}");
+    let run = |seed| simulate(&[&format!("--seed={seed}"), &rounds, "--variant", variant]);
+    (first..).step_by(6).take(100).map(run).any(|(has_passed, printed)| !has_passed && printed.contains(symptom))
+}
+
+#[test]
+fn broken_moves_feeders_and_undoing_are_noticed_in_short_runs() {
+    for (variant, first, rounds) in [
+        ("stays-without-states", 6, 0),
+        ("skips-replay", 6, 1),
+        ("half-changed", 6, 0),
+        ("skips-log", 11, 0),
+        ("ignores-position", 17, 2),
+        ("acknowledges-early", 17, 2),
+    ] {
+        assert!(is_noticed(variant, "the reference has", first, rounds), "{variant}");
+    }
+}
+
+#[test]
+#[ignore = "few seeds have a death at the right moment; the grid's `stalls` tests arrange both cases"]
+fn replays_that_differ_are_noticed() {
+    assert!(is_noticed("fickle", "it has made different signals", 3, 5));
+    assert!(is_noticed("ignores-author", "the reference has", 4, 5));
+}
+
 #[test]
 fn a_seed_gives_the_same_run() {
     assert!(simulate(&["--seed=6", "--verbose"]) == simulate(&["--seed=6", "--verbose"]));

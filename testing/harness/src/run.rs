@@ -14,6 +14,12 @@ pub struct Run {
 }
 
 impl Run {
+    /// Has its replay line name this Cargo profile instead of the release.
+    #[must_use]
+    pub fn in_profile(self, profile: &str) -> Self {
+        Self { replay: self.replay.replacen("--release", &format!("--profile {profile}"), 1), ..self }
+    }
+
     /// Seeds this process and runs a simulation. Fails if it panics.
     pub fn simulate<T: Send + 'static>(&self, simulation: impl FnOnce() -> T + Send + 'static) -> thread::Result<T> {
         seed_this_process(self.seed);

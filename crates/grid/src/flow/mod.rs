@@ -16,7 +16,8 @@
 //! Therefore read the outputs while you send, in a different task or with `join!`, or drop the outlet. For the same
 //! reason, a reader that sends what it reads to an inlet can wait for itself; [`AsyncLink::back_to`] can't.
 //!
-//! A queue is also full at 16 MiB, as far as the [size](crate::Contact::weighed_by) of its signals is known.
+//! A queue is also full at 16 MiB, as far as the [size](crate::Contact::weighed_by) of its signals is known. On actors, the
+//! signals that are being run still finish, so choose a smaller window if small inputs have very large outputs.
 //!
 //! # Stalls
 //!

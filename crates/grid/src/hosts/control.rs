@@ -1,6 +1,7 @@
 //! The task that runs a host: it registers with the others, coordinates when it is the first, and obeys orders.
 
 mod health;
+mod registrations;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tracing::{Instrument as _, info_span};
 
+use self::registrations::Published;
 use super::failed_moves::FailedMoves;
 use super::handshake::hosts_in;
 use super::messages::{Generation, Held, Introduction, Order, Orders, Phase, Registration, ToHost, WIRE};
@@ -20,9 +22,6 @@ use super::post::{Letter, Post, ticks};
 use super::transfer::Response;
 use super::worker::{Demand, Fate, Worker};
 use crate::deployment::{BuildId, Descriptor, subsystem_of};
-
-/// How often a registration is repeated when nothing changes.
-const REGISTER_EVERY: Duration = Duration::from_millis(500);
 
 /// How long a host that was never seen is waited for, before its subsystems are started elsewhere.
 const START_PATIENCE: Duration = Duration::from_secs(10);
@@ -37,8 +36,7 @@ pub(super) struct Control {
     post: Arc<Post>,
     membership: Membership,
     me: Registration,
-    /// What was last sent, and when.
-    published: (watch::Sender<Registration>, Instant),
+    published: Published,
     /// The hosts of the view by node, the coordinator first.
     nodes: Vec<String>,
     others: BTreeMap<String, Registration>,
@@ -68,7 +66,7 @@ impl Control {
         let (build, callees) = (post.build, callees.collect());
         post.guidance.send_modify(|guidance| guidance.descriptor.clone_from(&descriptor));
         let me = Registration { node, name, build, callees, since, descriptor, wire: WIRE, ..Registration::default() };
-        let published = (watch::Sender::new(me.clone()), now);
+        let published = Published::new(me.clone());
         let (nodes, others, last_builds, starts, failed_moves) = Default::default();
         Self {
             post,
@@ -86,7 +84,7 @@ impl Control {
     }
 
     pub(super) fn registration(&self) -> watch::Receiver<Registration> {
-        self.published.0.subscribe()
+        self.published.registration.subscribe()
     }
 
     pub(super) async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
@@ -125,6 +123,7 @@ impl Control {
     fn handle(&mut self, command: Command) {
         match command {
             Command::Message(ToHost::Register(other)) => self.hear(*other),
+Command::Message(ToHost::RegisterEncoded(envelope)) => self.hear_encoded(&envelope),
             Command::Message(ToHost::Introduce(reply)) => {
                 reply.send(Introduction {
                     schema: self.post.layout.schema().clone(),
@@ -149,25 +148,6 @@ impl Control {
         match demand {
             Demand::Page(_, reply) if !is_here => reply.send(Response::Gone),
             demand => self.post.deliver(&of, Letter::Demand(demand)),
-        }
-    }
-
-    fn hear(&mut self, other: Registration) {
-        if other.view > self.me.view {
-            self.membership.refresh();
-        }
-        if !self.nodes.contains(&other.node) {
-            return;
-        }
-        other.descriptor.iter().for_each(|descriptor| self.adopt(descriptor));
-        other.routers.iter().for_each(|(path, route)| self.post.register(path, route));
-        let known = self.others.get(&other.node);
-        // It may have missed ours, while its view lacked this host.
-        if known.is_none_or(|known| known.view < other.view) {
-            self.register_with(&other.node);
-        }
-        if known.is_none_or(|known| (known.since, known.serial) < (other.since, other.serial)) {
-            self.others.insert(other.node.clone(), other);
         }
     }
 
@@ -267,19 +247,5 @@ impl Control {
             self.me.held.push(held.clone());
             self.starts.push(Start { held, order, version: self.version(), fate, task });
         }
-    }
-
-    fn publish(&mut self) {
-        if *self.published.0.borrow() != self.me || self.published.1.elapsed() >= REGISTER_EVERY {
-            self.me.serial += 1;
-            self.published.0.send_replace(self.me.clone());
-            self.published.1 = Instant::now();
-            self.nodes.iter().filter(|node| **node != self.me.node).for_each(|node| self.register_with(node));
-        }
-    }
-
-    /// A registration that is lost is repeated soon.
-    fn register_with(&self, node: &str) {
-        let _ = self.post.host_at(node).try_tell(ToHost::Register(self.published.0.borrow().clone().into()));
     }
 }

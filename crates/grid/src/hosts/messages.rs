@@ -155,6 +155,17 @@ pub(super) enum ToHost {
         request: Request,
         reply: Reply<Response>,
     },
+    /// In place of `Register`, for a host that is known to have [version](WIRE) 1.
+    RegisterEncoded(Envelope),
+}
+
+/// A [`Registration`] as MessagePack, with the fields that identify it.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Envelope {
+    pub(super) node: String,
+    pub(super) since: u64,
+    pub(super) serial: u64,
+    pub(super) registration: Bytes,
 }
 
 #[derive(Serialize, Deserialize)]

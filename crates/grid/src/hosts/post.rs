@@ -50,6 +50,8 @@ pub(super) struct Guidance {
     pub(super) has_stopped: bool,
     /// The builds of the hosts that can take subsystems, once all hosts have registered.
     pub(super) builds: Option<BTreeSet<BuildId>>,
+    /// The nodes of the hosts whose release has no feeders.
+    pub(super) outdated: BTreeSet<String>,
     /// The last start of the outermost system in this process.
     pub(super) root_start: Option<Generation>,
 }

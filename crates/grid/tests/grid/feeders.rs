@@ -1,10 +1,13 @@
 //! Feeders on simulated machines. Deaths at random moments are left to `quorate-grid-sim`.
 
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::FutureExt as _;
-use quorate_grid::hosts::{Deliveries, Descriptor, Feeder, OnDeath};
-use quorate_grid::{Signals, StaticSystem, Value};
+use quorate_actor::Epoch;
+use quorate_actor::persistence::{Journal as _, MemoryJournal};
+use quorate_grid::hosts::{Deliveries, Descriptor, Feeder, OnDeath, OnPoison};
+use quorate_grid::{Builder, Signals, StaticSystem, Value};
 
 use crate::hosts::{add, around};
 use crate::machines::{Machines, in_time};
@@ -113,4 +116,89 @@ async fn a_feeder_hears_of_a_poison_signal() {
     let mut ends = Ends::open(&machines, "a", "one").await;
     ends.send(0_u64, "").await.unwrap();
     assert!(in_time(ends.1.recv()).await.unwrap_err().message.ends_with("/inner/in = 0"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_feeder_hears_that_the_journal_has_lost_its_batches() {
+    let mut machines = start(around(add)).await;
+    let mut ends = Ends::open(&machines, "a", "one").await;
+    ends.send(1_u64, "").await.unwrap();
+    machines.kill("b");
+    machines.boot_with("b", Some(Arc::new(MemoryJournal::new()))).await;
+    assert!(ends.send(2_u64, "").await.unwrap_err().contains("the journal has lost"));
+    assert!(in_time(ends.1.recv()).await.unwrap_err().message.contains("the journal has lost"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_last_signal_that_was_set_aside_does_not_come_again() {
+    let mut machines = start(around(|it| it.map(|n: u64| 100 / n))).await;
+    machines.apply(saved(2).on_poison(OnPoison::SetAside)).await;
+    let mut ends = Ends::open(&machines, "b", "one").await;
+    ends.send(0_u64, "after").await.unwrap();
+    assert_eq!(in_time(ends.1.recv()).await.unwrap().unwrap().signals.errors().len(), 1);
+    ends.1.acknowledge(1).await.unwrap();
+    machines.kill("b");
+    machines.boot("b").await;
+    let mut ends = Ends::open(&machines, "b", "one").await;
+    assert_eq!(ends.0.position().unwrap(), b"after");
+    ends.send(2_u64, "").await.unwrap();
+    assert_eq!(ends.next().await, (2, 50_u64));
+}
+
+/// As after a change from a support node, whose epochs come from the clock, to Quorate.
+#[tokio::test(start_paused = true)]
+async fn fences_from_a_different_provider_are_overtaken() {
+    let (system, journal) = (around(add), Arc::new(MemoryJournal::new()));
+    let (stream, fence) = (|path| format!("$grid/{}{path}", system.schema().name), Epoch { view: 1 << 40, serial: 1 });
+    for path in ["/", "/inner", "/$feeders"] {
+        journal.open(&stream(path), fence).await.unwrap();
+    }
+    let mut machines = Machines::start(&system, 0, &["a"]).await;
+    machines.boot_with("b", Some(journal.clone())).await;
+    machines.apply(saved(1)).await;
+    let mut ends = Ends::open(&machines, "a", "one").await;
+    ends.send(7_u64, "").await.unwrap();
+    assert_eq!(ends.next().await, (1, 7_u64));
+    assert!(journal.open(&stream("/$feeders"), fence).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_cannot_be_encoded_is_refused_with_its_batch() {
+    let machines = start(around::<SystemTime, _>(|it| it)).await;
+    let mut ends = Ends::open(&machines, "a", "one").await;
+    assert!(ends.send(UNIX_EPOCH - Duration::from_secs(1), "past").await.unwrap_err().contains("can't be encoded"));
+    assert_eq!(ends.0.position(), None);
+    ends.send(UNIX_EPOCH, "").await.unwrap();
+    assert_eq!(ends.next().await, (1, UNIX_EPOCH));
+}
+
+fn dividing(input: &str, output: &str, least: u64) -> StaticSystem {
+    let system = Builder::new("test");
+    system.input(input).crosses().map(move |n: u64| 100 / n.max(least)).to(system.output(output).crosses());
+    system.build().unwrap()
+}
+
+async fn restart_as(machines: &mut Machines, system: StaticSystem) {
+    if machines.is_up("a") {
+        machines.stop("a").await;
+    }
+    machines.system = system;
+    machines.boot("a").await;
+    machines.apply(saved(1).place("/", "a", OnDeath::Wait)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn signals_wait_for_a_build_that_has_their_contacts() {
+    let mut machines = Machines::start(&dividing("in", "out", 0), 0, &[]).await;
+    restart_as(&mut machines, dividing("in", "out", 0)).await;
+    Ends::open(&machines, "a", "one").await.send(0_u64, "").await.unwrap();
+    restart_as(&mut machines, dividing("renamed", "out", 1)).await;
+    assert!(in_time(machines.host("a").feeder("one")).await.unwrap_err().message.contains("lacks the input /in"));
+    for _ in 0..2 {
+        restart_as(&mut machines, dividing("in", "out", 1)).await;
+        assert_eq!(Ends::open(&machines, "a", "one").await.next().await, (1, 100_u64));
+        restart_as(&mut machines, dividing("in", "renamed", 1)).await;
+        let mut ends = Ends::open(&machines, "a", "one").await;
+        assert!(in_time(ends.1.recv()).await.unwrap_err().message.contains("lacks the output /out"));
+    }
 }

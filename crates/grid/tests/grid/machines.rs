@@ -10,7 +10,7 @@ use quorate_actor::System;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::persistence::{Journal, MemoryJournal};
 use quorate_actor::remote::Remote;
-use quorate_actor_sim::network::{Wires, node_of};
+use quorate_actor_sim::network::{Damage, Wires, node_of};
 use quorate_actor_sim::scheduler::Scheduler;
 use quorate_grid::StaticSystem;
 use quorate_grid::hosts::{Descriptor, Host};
@@ -86,6 +86,15 @@ impl Machines {
     /// Whether `a` knows that this subsystem has started on that host.
     pub(crate) fn runs_on(&self, path: &str, name: &str) -> bool {
         self.host("a").routers().get(path) == Some(&node_of(machine_of(name)))
+    }
+
+    /// Both still reach the provider.
+    pub(crate) fn cut(&self, one: &str, other: &str) {
+        self.wires.damage(0, vec![(Damage::Cut, machine_of(one), machine_of(other))]);
+    }
+
+    pub(crate) fn mend(&self) {
+        self.wires.mend(0);
     }
 
     pub(crate) fn kill(&mut self, name: &str) {

@@ -1,6 +1,6 @@
 //! A grid says when it is stuck, and goes on once that is mended.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
@@ -102,6 +102,10 @@ async fn a_panic_without_snapshots_does_not_reset_the_states() {
     flow.expect(&[1]).await;
     pass(500).await;
     flow.send([2]).await;
+    flow.expect_stall(&["/inner/in = 2"]).await;
+    flow.machines.apply(plain(2).on_poison(OnPoison::SetAside)).await;
+    flow.expect_stall(&["/inner/in = 2"]).await;
+    flow.machines.apply(plain(3).place("/inner", "a", OnDeath::Wait)).await;
     flow.expect_stall(&["/inner/in = 2"]).await;
 }
 
@@ -293,4 +297,61 @@ async fn a_missing_host_and_a_silent_journal_are_named() {
     );
     flow.machines.boot_with("c", Some(std::sync::Arc::new(crate::recovery::Silent))).await;
     flow.expect_stall(&["the journal has not answered"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn hosts_that_cannot_reach_each_other_are_named() {
+    let mut flow = Flow::start(around(add), plain(1)).await;
+    flow.send([1]).await;
+    flow.expect(&[1]).await;
+    flow.machines.cut("a", "b");
+    flow.send([1]).await;
+    flow.expect_stall(&["host a hears nothing from 10.0.0.1:4000"]).await;
+    flow.machines.mend();
+    flow.expect(&[2]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn going_back_to_the_old_code_mends_a_replay_that_differs() {
+    let scaled = |factor: u64| around(|it| add(it.map(move |number: u64| factor * number)));
+    let mut flow = Flow::start(scaled(1), saved(1)).await;
+    flow.send([1; 200]).await;
+    flow.signals(200).await;
+    flow.machines.kill("b");
+    flow.machines.apply(plain(2).snapshots(Duration::ZERO)).await;
+    flow.machines.system = scaled(2);
+    flow.machines.boot("b").await;
+    flow.expect_stall(&["different signals"]).await;
+    flow.restart_b(scaled(1)).await;
+    flow.send([1]).await;
+    flow.expect(&[201]).await;
+}
+
+/// Restarts `/inner` after it has called its leaf with the keys of a `HashSet`, collected into a `T`.
+async fn replaying_keys_as<T: FromIterator<u64> + Value + Serialize + DeserializeOwned>() -> Flow {
+    let keys = |count: u64| T::from_iter(HashSet::<u64>::from_iter(0..count));
+    let system = around(|input| leaf(input.map(keys), |it| add(it.map(|_| 1))));
+    let mut flow = Flow::start(system.clone(), saved(1).place("/inner/leaf", "a", OnDeath::Wait)).await;
+    flow.send([50]).await;
+    flow.expect(&[1]).await;
+    flow.restart_b(system).await;
+    flow.send([50]).await;
+    flow
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_order_in_a_call_counts_for_a_list_but_not_for_a_set() {
+    replaying_keys_as::<HashSet<u64>>().await.expect(&[2]).await;
+    replaying_keys_as::<Vec<u64>>().await.expect_stall(&["different", "/inner/leaf"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn actors_count_the_bytes_of_standard_containers() {
+    let system = Builder::new("test");
+    let input = system.input("in");
+    input.to(system.output("out"));
+    let input = input.port();
+    let (inlet, _outlet, _) = Actors::new(&system.build().unwrap()).start(&quorate_actor::System::new()).unwrap();
+    let lists = Signals::of(input, (0..100).map(|_| vec![0_u64; 1 << 17]));
+    assert!(timeout(Duration::from_secs(5), inlet.send_all(lists)).await.is_err());
 }

@@ -17,7 +17,7 @@ use quorate_actor::remote::Remote;
 use quorate_grid::deployment::{Descriptor, Keys, OnDeath, Overview, Phase, Refusal, Status};
 use quorate_grid::hosts::Host;
 use quorate_grid::picture::{ContactCounters, Counters};
-use quorate_grid::{Builder, StaticSystem};
+use quorate_grid::{Builder, Signals, StaticSystem};
 use quorate_transcript::{fixtures, frozen};
 use serde_json::json;
 
@@ -118,8 +118,8 @@ fn a_large_status_keeps_what_matters_most() {
     assert_eq!(serde_json::from_slice::<Status>(&json).unwrap(), small);
 }
 
-/// Starts a host on the journal in this file, adds 5 to the sum, and returns the sum. Only the file outlives a call.
-async fn add_five(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> u64 {
+/// Starts a host on the journal in this file.
+async fn start_on(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> (Host, Arc<RedbJournal>) {
     let (system, long) = (sums(), Duration::from_secs(600));
     let settings = Settings { lease: long, suspect_after: long, change_timeout: long, ..Settings::default() };
     let journal = Arc::new(RedbJournal::at(path).await.unwrap());
@@ -127,6 +127,27 @@ async fn add_five(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode)
     let builder = Host::builder("a", &system).settings(settings).journal(journal.clone());
     // It is its own support node. That takes its epochs from the clock, so the journal accepts the next start.
     let host = builder.start(&remote, provider(SupportNode::new([remote.node().to_string()]))).await.unwrap();
+    (host, journal)
+}
+
+/// Like [`add_five`] through a feeder, which dies before any acknowledgement or snapshot. Returns all sums.
+async fn feed_five(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> Vec<u64> {
+    let (system, (host, journal), mut all) = (sums(), start_on(path, provider).await, Vec::new());
+    host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_secs(3_600))).await.unwrap();
+    let (mut feeder, mut deliveries) = host.feeder("fives").await.unwrap();
+    let count = feeder.position().map_or(1, |position| position[0] + 1);
+    feeder.send(Signals::of(system.port("/in").unwrap(), [5_u64]), [count]).await.unwrap();
+    for _ in 0..count {
+        all.extend(deliveries.recv().await.unwrap().unwrap().signals.on::<u64>(system.port("/out").unwrap()));
+    }
+    drop(host);
+    journal.close().await;
+    all
+}
+
+/// Adds 5 to the sum in this file, and returns the sum. Only the file outlives a call.
+async fn add_five(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> u64 {
+    let (system, (host, journal)) = (sums(), start_on(path, provider).await);
     host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_millis(1))).await.unwrap();
     let (inlet, outlet) = host.open();
     inlet.send(system.port("/in").unwrap(), 5_u64).await.unwrap();
@@ -164,5 +185,20 @@ async fn a_host_restarts_from_a_file_of_the_first_format() {
     }
     std::io::copy(&mut GzDecoder::new(File::open(fixture).unwrap()), &mut File::create(&path).unwrap()).unwrap();
     assert_eq!(add_five(&path, identity).await, 10);
+    std::fs::remove_file(path).unwrap();
+}
+
+/// The fixture has the log of a feeder, and images with digests. The replay must match the digest in the log.
+#[tokio::test]
+async fn a_feeder_resumes_from_a_file_of_the_second_format() {
+    let (path, fixture) = (new_path("fed"), fixtures(env!("CARGO_MANIFEST_DIR"), 2).join("fed.redb.gz"));
+    if !fixture.exists() {
+        feed_five(&path, |provider| provider.first_epoch(1)).await;
+        let mut packed = Vec::new();
+        GzEncoder::new(File::open(&path).unwrap(), Compression::best()).read_to_end(&mut packed).unwrap();
+        frozen(&fixture, &packed);
+    }
+    std::io::copy(&mut GzDecoder::new(File::open(fixture).unwrap()), &mut File::create(&path).unwrap()).unwrap();
+    assert_eq!(feed_five(&path, identity).await, [5, 10]);
     std::fs::remove_file(path).unwrap();
 }

@@ -39,6 +39,8 @@ impl Control {
             let builds = Some(hosts.iter().filter(is_able).map(|host| host.build).collect());
             self.post.guidance.send_if_modified(|it| mem::replace(&mut it.builds, builds) != it.builds);
         }
+        let outdated = hosts.iter().filter(|host| host.wire == 0).map(|host| host.node.clone()).collect();
+        self.post.guidance.send_if_modified(|it| mem::replace(&mut it.outdated, outdated) != it.outdated);
         self.post.troubles.all.send_if_modified(|known| mem::replace(known, all) != *known);
     }
 

@@ -66,7 +66,12 @@ impl Session {
         if guidance.descriptor.is_some() && guidance.snapshot_every_ticks().is_none() {
             return Err(self.failed("it needs a descriptor with snapshots"));
         }
-        Ok(guidance.routers.get("/").map(|route| route.node.clone()))
+        match guidance.routers.get("/").map(|route| route.node.clone()) {
+            Some(node) if guidance.outdated.contains(&node) => {
+                Err(self.failed(&format!("subsystem / runs on {node}, whose release has no feeders; upgrade that host")))
+            }
+            node => Ok(node),
+        }
     }
 
     /// The error for a response other than the one that was hoped for.
