@@ -167,7 +167,9 @@ fn main() -> ExitCode {
     let options = vec![option("variant", variant), format!("--rounds={rounds}")];
     let simulator = Simulator { package: env!("CARGO_PKG_NAME"), options, replay_options: &["--verbose"] };
     match seeds {
-        Seeds { seed, runs: 1 } => run_here(&simulator.run(seed).in_profile("simulation"), Plan { seed, rounds, variant }),
+        Seeds { seed, runs: 1 } => {
+            run_here(&simulator.run(seed).in_profile("simulation"), Plan { seed, rounds, variant })
+        }
         _ => simulator.run_children(seeds).exit_code(),
     }
 }

@@ -194,6 +194,11 @@ impl Builder {
             is_protobuf: false,
             is_keyed: false,
         });
+        #[cfg(feature = "actors")]
+        if let Some(weight) = weights::container_weight(TypeId::of::<T>()) {
+            let position = draft.code.contacts.len();
+            draft.code.codecs.weights.insert(position, weight);
+        }
         draft.code.codecs.signal_cloners.push(clone_signal::<T>);
         draft.code.contacts.push((TypeId::of::<T>(), |owner, contact| Arc::new(Slots::<T>::new(owner, contact))));
         Contact::new(self, draft.schema.contacts.len() - 1)

@@ -1,5 +1,8 @@
 //! How many bytes the values on a contact count for in the queues of a flow.
 
+use std::any::TypeId;
+use std::sync::Arc;
+
 use super::Contact;
 use crate::codec::Weight;
 use crate::flow::weigh_as;
@@ -8,7 +11,8 @@ use crate::value::Value;
 impl<T: Value> Contact<'_, T> {
     /// Says about how many bytes each value on this input or output holds, for [backpressure](crate::flow#backpressure).
     ///
-    /// That is known without it for `String`, for `Vec<u8>`, and for whatever crosses between hosts.
+    /// That is known without it for whatever crosses between hosts, for `String`, `Arc<str>` and `Arc<[u8]>`, and for
+    /// a `Vec` of strings, of bytes, or of numbers with 32 or 64 bits. Any other value counts for nothing.
     #[must_use]
     pub fn weighed_by(self, bytes: impl Fn(&T) -> usize + Send + Sync + 'static) -> Self {
         self.builder.0.borrow_mut().code.codecs.weights.insert(self.position, weight(bytes));
@@ -25,6 +29,21 @@ impl<T: Value> Contact<'_, T> {
         self.builder.0.borrow_mut().code.codecs.weights.entry(self.position).or_insert(default);
         self
     }
+}
+
+/// That of a standard container, if the type is one.
+pub(super) fn container_weight(id: TypeId) -> Option<Weight> {
+    fn of<T: Value>(id: TypeId, bytes: fn(&T) -> usize) -> Option<Weight> {
+        (id == TypeId::of::<T>()).then(|| weight(bytes))
+    }
+    fn list<T: Value>(id: TypeId) -> Option<Weight> {
+        of::<Vec<T>>(id, |it| size_of_val(it.as_slice()))
+    }
+    let lists = [list::<u32>, list::<u64>, list::<i32>, list::<i64>, list::<f32>, list::<f64>];
+    of::<Vec<String>>(id, |it| it.iter().map(String::len).sum())
+        .or_else(|| of::<Arc<str>>(id, |it| it.len()))
+        .or_else(|| of::<Arc<[u8]>>(id, |it| it.len()))
+        .or_else(|| lists.iter().find_map(|list| list(id)))
 }
 
 fn weight<T: Value>(bytes: impl Fn(&T) -> usize + Send + Sync + 'static) -> Weight {

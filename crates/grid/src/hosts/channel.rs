@@ -243,7 +243,9 @@ impl Channel {
     pub(super) fn drop_before(&mut self, item: u64) {
         let Ledger { oldest, kept, .. } = &mut self.ledger;
         *oldest = item.max(*oldest);
-        while kept.pop_front_if(|chunk| chunk.end <= *oldest).is_some() {}
+        // The items of a replay are needed until it is checked.
+        let is_checked = self.session.as_ref().is_none_or(|session| session.expected.is_none());
+        while is_checked && kept.pop_front_if(|chunk| chunk.end <= *oldest).is_some() {}
     }
 
     /// Adds an item. Returns its size.

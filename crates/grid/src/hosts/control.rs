@@ -47,6 +47,8 @@ pub(super) struct Control {
     started: Instant,
     /// When it last added up the troubles of all hosts.
     surveyed: Instant,
+    /// It raises the epoch above a fence in the journal.
+    raising: Option<Task>,
 }
 
 struct Start {
@@ -80,6 +82,7 @@ impl Control {
             failed_moves,
             started: now,
             surveyed: now,
+            raising: None,
         }
     }
 
@@ -123,7 +126,7 @@ impl Control {
     fn handle(&mut self, command: Command) {
         match command {
             Command::Message(ToHost::Register(other)) => self.hear(*other),
-Command::Message(ToHost::RegisterEncoded(envelope)) => self.hear_encoded(&envelope),
+            Command::Message(ToHost::RegisterEncoded(envelope)) => self.hear_encoded(&envelope),
             Command::Message(ToHost::Introduce(reply)) => {
                 reply.send(Introduction {
                     schema: self.post.layout.schema().clone(),

@@ -1,8 +1,8 @@
 //! A running hash of the items of one direction of a channel, to notice a replay that differs. It is pure.
 //!
 //! It covers the number of each item, and the contacts and bytes of its signals. It leaves out the order of the signals
-//! in an item, and of the bytes in a signal. An item arrives whole or not at all, and an equal `HashMap` can be encoded in
-//! any order.
+//! in an item, which arrives whole or not at all. An equal `HashMap` can be encoded in any order, so there are two sums:
+//! one ignores the order of the bytes in a signal, and one does not.
 //!
 //! Digests are stored and sent, so the function must never change.
 
@@ -23,12 +23,14 @@ static BYTE_HASHES: [u64; 256] = {
 pub(super) struct Digest {
     /// The first item that counts. The writer chooses it.
     pub(super) since: u64,
-    sum: u64,
+    pub(super) sum: u64,
+    /// `None` once the order is known to vary without harm.
+    pub(super) ordered_sum: Option<u64>,
 }
 
 impl Digest {
     pub(super) fn new(since: u64) -> Self {
-        Self { since, sum: 0 }
+        Self { since, sum: 0, ordered_sum: Some(0) }
     }
 
     /// Adds items, of which the first has this number. `paths` are the [hashes](hash_paths) of the writer's contacts.
@@ -38,6 +40,7 @@ impl Digest {
             while let Some((contact, value, rest)) = split_signal(signals) {
                 let seed = paths.get(contact).unwrap_or(&0) ^ number;
                 let hash = value.iter().fold(seed, |sum, byte| sum.wrapping_add(BYTE_HASHES[usize::from(*byte)]));
+                self.ordered_sum = self.ordered_sum.map(|sum| sum.wrapping_add(hash_in_order(seed, value)));
                 (self.sum, signals) = (self.sum.wrapping_add(mix(hash)), rest);
             }
         }
@@ -45,13 +48,20 @@ impl Digest {
 
     /// As it was before these later items were added.
     pub(super) fn before(self, later: Self) -> Self {
-        Self { sum: self.sum.wrapping_sub(later.sum), ..self }
+        let ordered_sum = self.ordered_sum.zip(later.ordered_sum).map(|(all, later)| all.wrapping_sub(later));
+        Self { sum: self.sum.wrapping_sub(later.sum), ordered_sum, ..self }
     }
 }
 
 /// Builds can differ in their numbers of contacts, but not in these.
 pub(super) fn hash_paths(paths: &[String]) -> Vec<u64> {
     paths.iter().map(|path| path.bytes().fold(1, |hash, byte| mix(hash ^ u64::from(byte)))).collect()
+}
+
+fn hash_in_order(seed: u64, bytes: &[u8]) -> u64 {
+    let (words, rest) = bytes.as_chunks();
+    let last = rest.iter().fold(0, |word, byte| (word << 8) | u64::from(*byte));
+    mix(words.iter().fold(mix(seed), |hash, word| mix(hash ^ u64::from_le_bytes(*word))) ^ last)
 }
 
 /// The finaliser of SplitMix64.

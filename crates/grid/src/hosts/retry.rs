@@ -8,6 +8,7 @@ use tokio::time::{sleep, timeout};
 
 use super::troubles::{Problem, Troubles};
 use crate::deployment::TroubleKind;
+use crate::lock;
 
 /// The pause before a subsystem that has failed is started again, and before a journal is tried again.
 pub(super) const FAILURE_PAUSE: Duration = Duration::from_secs(1);
@@ -43,6 +44,9 @@ impl Retry<'_> {
                 }
                 Err(error) => error,
             };
+            if let PersistenceError::Fenced { fence, .. } = error {
+                *lock(&self.troubles.fence) = Some(fence);
+            }
             let problem = self.note(format!("the journal fails: {error}"));
             tries += 1;
             // A write whose answer was lost can arrive late, and then the next one is in conflict.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use quorate_actor::Epoch;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::error;
@@ -49,6 +50,8 @@ impl From<String> for Problem {
 pub(super) struct Troubles {
     /// By the name of the instance.
     own: Mutex<BTreeMap<(String, TroubleKind), Entry>>,
+    /// The last fence with which the journal has refused a call, until the host has looked at it.
+    pub(super) fence: Mutex<Option<Epoch>>,
     /// Those of all hosts.
     pub(super) all: watch::Sender<Vec<Trouble>>,
 }

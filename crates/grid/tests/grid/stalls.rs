@@ -300,13 +300,15 @@ async fn a_missing_host_and_a_silent_journal_are_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_that_cannot_reach_each_other_are_named() {
+async fn a_host_that_the_other_cannot_reach_is_missing() {
     let mut flow = Flow::start(around(add), plain(1)).await;
     flow.send([1]).await;
     flow.expect(&[1]).await;
     flow.machines.cut("a", "b");
     flow.send([1]).await;
-    flow.expect_stall(&["host a hears nothing from 10.0.0.1:4000"]).await;
+    pass(4_000).await;
+    let troubles = ["a", "b"].map(|name| flow.machines.host(name).troubles());
+    assert!(troubles.iter().flatten().any(|it| it.kind == TroubleKind::Missing), "{troubles:?}");
     flow.machines.mend();
     flow.expect(&[2]).await;
 }

@@ -36,11 +36,6 @@ impl Stage {
         self.runs.push_back(Admitted::new(Runs::Wave(StagedWave::new(&mut self.machine, self.top, inputs))));
     }
 
-    /// Whether a signal that panics is [set aside](Self::guard). Waves then break up into single runs.
-    pub(crate) fn is_guarded(&self) -> bool {
-        self.guard.is_some()
-    }
-
     pub(crate) fn is_mostly_waves(&self) -> bool {
         self.len > 2 * self.runs.len()
     }

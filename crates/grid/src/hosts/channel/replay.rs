@@ -4,7 +4,15 @@
 //! it has caught up, which is before it sends anything.
 
 use super::{Channel, Ledger};
+use crate::engine::Machine;
 use crate::hosts::digest::Digest;
+use crate::hosts::items::{Items, LENGTH_BYTES, each_item};
+
+/// How often items are encoded again to see if their order varies. A set of two keeps it about half of the time.
+const PROBES_MAX: usize = 64;
+
+/// No further probe begins after so many bytes, since the subsystem's thread waits meanwhile.
+const PROBED_BYTES_MAX: usize = 32 << 20;
 
 impl Channel {
     /// Has both ends digest our items from this one on, unless they do already.
@@ -27,8 +35,9 @@ impl Channel {
         Some(self.session.as_ref()?.wanted.saturating_sub(self.ledger.written))
     }
 
-    /// Whether it has just caught up with different items. It says so once.
-    pub(in crate::hosts) fn take_divergence(&mut self) -> bool {
+    /// Whether it has just caught up with different items. It says so once. If only the order within signals
+    /// differs, `order_counts` decides.
+    pub(in crate::hosts) fn take_divergence(&mut self, order_counts: impl FnOnce(&Self) -> bool) -> bool {
         self.seal();
         let (Some(session), Ledger { written_digest: Some(ours), written, oldest, kept, .. }) =
             (&mut self.session, &self.ledger)
@@ -40,7 +49,29 @@ impl Channel {
         for chunk in kept.iter().filter(|chunk| chunk.end > session.wanted) {
             later.add(&self.path_hashes, chunk.first, &chunk.bytes);
         }
-        expected.since == ours.since && *oldest <= session.wanted && ours.before(later) != expected
+        let ours = ours.before(later);
+        if expected.since != ours.since || *oldest > session.wanted || ours == expected {
+            return false;
+        }
+        let differs = ours.sum != expected.sum || (ours.ordered_sum.is_some() && order_counts(self));
+        self.ledger.written_digest.iter_mut().for_each(|digest| digest.ordered_sum = None);
+        differs
+    }
+
+    /// Whether the kept items give the same bytes when they are decoded and encoded again. A `HashSet` does not.
+    pub(in crate::hosts) fn has_fixed_order(&self, items: &Items, machine: &mut Machine) -> bool {
+        let (schema, kept) = (machine.system().schema(), &self.ledger.kept);
+        let contact = |path: &String| schema.contact(path).map(|it| it as u32);
+        let contacts = Vec::from_iter(self.ledger.contacts.iter().map(contact));
+        let bytes: usize = kept.iter().map(|chunk| chunk.bytes.len()).sum();
+        let probes = PROBED_BYTES_MAX.div_ceil(bytes.max(1)).min(PROBES_MAX);
+        let (mut signals, mut again) = (Vec::new(), Vec::new());
+        (0..probes).flat_map(|_| kept).flat_map(|chunk| each_item(&chunk.bytes)).all(|item| {
+            again.clear();
+            items.read(machine, &contacts, &item[LENGTH_BYTES..], &mut signals);
+            items.write(machine, &self.numbers, signals.drain(..), &mut again);
+            again == item
+        })
     }
 
     /// Follows the writer's choice of where the digest of its items begins.

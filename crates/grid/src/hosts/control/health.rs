@@ -5,6 +5,7 @@ use std::mem;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tracing::warn;
 
 use super::Control;
 use crate::deployment::{Trouble, TroubleKind};
@@ -12,6 +13,7 @@ use crate::hosts::messages::{FEEDERS, Phase, Registration};
 use crate::hosts::post::TICK;
 use crate::hosts::retry::OUTAGE_MAX;
 use crate::hosts::troubles::Problem;
+use crate::lock;
 
 /// After how long without a tick a subsystem is reported as hung.
 const HUNG_AFTER: Duration = Duration::from_secs(10);
@@ -22,9 +24,26 @@ const TROUBLES_MAX: usize = 16;
 impl Control {
     pub(super) fn review_health(&mut self) {
         self.review_own();
+        self.overtake_fence();
         if self.surveyed.elapsed() >= TICK / 2 {
             self.surveyed = Instant::now();
             self.survey();
+        }
+    }
+
+    /// A different provider may have left fences that are far ahead. The starts that they refuse are ordered again, in
+    /// the new view.
+    fn overtake_fence(&mut self) {
+        self.raising.take_if(|task| task.is_finished());
+        let fence = lock(&self.post.troubles.fence).take();
+        if let Some(fence) = fence.filter(|fence| fence.view > self.me.view && self.raising.is_none()) {
+            let membership = self.membership.clone();
+            let raise = async move {
+                if let Err(error) = membership.raise_epoch(fence).await {
+                    warn!(%error, "can't raise the epoch above a fence in the journal");
+                }
+            };
+            self.raising = Some(self.post.remote.system().spawn_task(raise).into());
         }
     }
 

@@ -54,7 +54,12 @@ impl Control {
         let message = if self.current(node).is_some_and(|other| other.wire > 0) {
             let encode = || rmp_serde::to_vec_named(&*me).expect("a registration is plain data").into();
             let registration = self.published.encoded.get_or_insert_with(encode).clone();
-            ToHost::RegisterEncoded(Envelope { node: me.node.clone(), since: me.since, serial: me.serial, registration })
+            ToHost::RegisterEncoded(Envelope {
+                node: me.node.clone(),
+                since: me.since,
+                serial: me.serial,
+                registration,
+            })
         } else {
             ToHost::Register(me.clone().into())
         };

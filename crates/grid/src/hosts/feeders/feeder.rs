@@ -10,11 +10,13 @@ use tokio::sync::watch;
 
 use super::requests::{Action, BATCH_BYTES_MAX, Holder, POSITION_BYTES_MAX, Parcel, Response};
 use super::session::Session;
+use crate::Error;
+use crate::codec::from_message_pack;
 use crate::engine::Machine;
 use crate::flow::Failed;
 use crate::hosts::Host;
 use crate::hosts::items::Items;
-use crate::schema::ROOT;
+use crate::schema::{ROOT, UNHANDLED};
 use crate::signals::{FOREIGN_PORT, Signals};
 
 /// The longest name. It is logged with each batch.
@@ -129,9 +131,9 @@ impl Feeder {
     /// and outputs are under way or unacknowledged, so receive meanwhile.
     ///
     /// # Errors
-    /// If the signals have more than 16 MiB or the position more than 64 KiB; then nothing has changed. After any other
-    /// error, or if it is cancelled, the batch may be stored. Further calls then fail: open the feeder again, and go on
-    /// from its [position](Self::position).
+    /// If a value can't be encoded, the signals have more than 16 MiB or the position more than 64 KiB, nothing has changed.
+    /// After any other error, or if it is cancelled, the batch may be stored. Further calls then fail: open the feeder
+    /// again, and go on from its [position](Self::position).
     ///
     /// # Panics
     /// If a port is not an input of this system.
@@ -147,6 +149,7 @@ impl Feeder {
                 return Err(session.failed(&format!("the {what} has {} bytes, and the limit is {max}", bytes.len())));
             }
         }
+        self.end.check_encoded(&calls)?;
         self.is_in_doubt = true;
         let (number, mut offset) = (*self.batches.borrow() + 1, 0);
         loop {
@@ -169,7 +172,8 @@ impl Deliveries {
     /// The next outputs. `None` once the [`Feeder`] is dropped and all have come. If it is cancelled, none is lost.
     ///
     /// # Errors
-    /// If the name was opened again, and as for [`Host::feeder`]. While a subsystem is stuck, call it again to wait on.
+    /// If the name was opened again, if this build lacks one of the outputs, and as for [`Host::feeder`].
+    /// While a subsystem is stuck, call it again to wait on.
     pub async fn recv(&mut self) -> Result<Option<Delivery>, Failed> {
         let mut bytes = Vec::new();
         loop {
@@ -185,6 +189,7 @@ impl Deliveries {
                 Response::Piece(piece) => {
                     bytes.extend_from_slice(&piece.part.bytes);
                     if piece.is_last {
+                        self.end.check_outputs(&piece.part, &bytes)?;
                         self.next += 1;
                         return Ok(Some(Delivery {
                             number: piece.number,
@@ -231,6 +236,22 @@ impl End {
         Parcel {
             paths: inputs.iter().map(|it| layout.schema().contacts[*it].path.clone()).collect(),
             bytes: bytes.into(),
+        }
+    }
+
+    /// A value that can't be encoded was written as an error.
+    fn check_encoded(&self, calls: &Parcel) -> Result<(), Failed> {
+        let errors = &self.session.post.layout.schema().contacts[UNHANDLED].path;
+        let Some((_, error)) = calls.calls().find(|(path, _)| path == errors) else { return Ok(()) };
+        Err(self.session.failed(&from_message_pack::<Error>(error).map_or_else(|it| it, |it| it.to_string())))
+    }
+
+    /// A delivery that left signals out would be acknowledged with them.
+    fn check_outputs(&self, parcel: &Parcel, bytes: &[u8]) -> Result<(), Failed> {
+        let mut unknown = parcel.unknown_paths(self.session.post.layout.schema());
+        match unknown.find(|path| parcel.signals_in(bytes).any(|it| it.0 == *path)) {
+            Some(path) => Err(self.session.failed(&format!("this build lacks the output {path} of its next delivery"))),
+            None => Ok(()),
         }
     }
 

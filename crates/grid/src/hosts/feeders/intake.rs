@@ -36,6 +36,8 @@ const FEEDER_BYTES_MAX: usize = 16 << 20;
 /// No answers are taken while so many bytes are unacknowledged in all. Small inputs can have large outputs.
 const UNACKNOWLEDGED_BYTES_MAX: usize = 128 << 20;
 
+const LOST: &str = "the journal has lost what it had stored for it; was it replaced, or restored from a backup?";
+
 pub(super) struct Intake<'a> {
     post: &'a Post,
     generation: Generation,
@@ -62,7 +64,11 @@ impl<'a> Intake<'a> {
         let (stream, Generation { view, serial }) =
             (format!("$grid/{}/{FEEDERS}", post.layout.schema().name), generation);
         let mut log = Log::new(&**journal, stream, Epoch { view, serial }, retry);
-        let (mut intake, mut inbox) = (Self::new(post, generation, log.load().await?), post.inbox(FEEDERS, generation));
+        let accounts = log.load().await?;
+        for batch in accounts.batches.iter().filter(|batch| batch.end > accounts.answers) {
+            check_inputs(post, &batch.calls).map_err(|problem| Problem::new(TroubleKind::NeedsBuild, problem))?;
+        }
+        let (mut intake, mut inbox) = (Self::new(post, generation, accounts), post.inbox(FEEDERS, generation));
         let (mut ticks, mut letters, mut asked) = (ticks(), Vec::new(), Vec::new());
         loop {
             tokio::select! {
@@ -83,7 +89,8 @@ impl<'a> Intake<'a> {
             let events = Vec::from_iter(
                 events.into_iter().filter(|it| !Sabotage::SkipsLog.is_on() || matches!(it, Event::Joined { .. })),
             );
-            if !events.is_empty() {
+            // Only a write proves that no later start knows better.
+            if !events.is_empty() || responses.iter().any(|(_, it)| matches!(it, Response::Refused(_))) {
                 log.store(&events, &intake.accounts).await?;
             }
             responses.into_iter().for_each(|(reply, response)| reply.send(response));
@@ -124,7 +131,7 @@ impl<'a> Intake<'a> {
         for (request, reply) in mem::take(&mut self.waiting).into_iter().chain(asked) {
             if let Some(response) = self.respond(&request) {
                 responses.push((reply, response));
-            } else if self.accounts.feeders.contains_key(&request.name) {
+            } else {
                 let action = mem::discriminant(&request.action);
                 self.waiting.retain(|(it, _)| mem::discriminant(&it.action) != action || it.name != request.name);
                 self.waiting.push((request, reply));
@@ -165,19 +172,19 @@ impl<'a> Intake<'a> {
         }
         match (action, account.filter(|it| it.holder == *holder)) {
             (Action::Join, _) => Some(self.join(name, holder)),
-            // It has joined a later start, which has replaced this one.
-            (_, None) => None,
+            (_, None) => Some(Response::Refused(LOST.into())),
+            (_, Some(account)) if is_ahead(action, account) => Some(Response::Refused(LOST.into())),
             (Action::Send { piece, .. }, Some(account)) if piece.number <= account.batches => Some(Response::Done),
             (Action::Send { piece, position }, Some(account)) => {
                 let has_room =
                     self.has_room && account.unanswered_bytes + account.unacknowledged_bytes < FEEDER_BYTES_MAX;
-                (has_room && piece.number == account.batches + 1).then(|| self.take_piece(name, piece, position))
+                has_room.then(|| self.take_piece(name, piece, position))
             }
             (&Action::Receive { number, offset, last_batch }, Some(account)) => {
                 let number = number.max(account.acknowledged + 1);
                 match account.deliveries.get((number - account.acknowledged - 1) as usize) {
                     Some(outputs) => Some(Response::Piece(outputs.piece(number, offset))),
-                    None => (last_batch? <= account.batches && self.is_drained(account)).then_some(Response::Drained),
+                    None => (last_batch.is_some() && self.is_drained(account)).then_some(Response::Drained),
                 }
             }
             (&Action::Acknowledge(number), Some(account)) => {
@@ -223,6 +230,9 @@ impl<'a> Intake<'a> {
         }
         if piece.is_last {
             let calls = Parcel { paths: piece.part.paths.clone(), bytes: bytes.into() };
+            if let Err(problem) = check_inputs(self.post, &calls) {
+                return Response::Refused(problem);
+            }
             write_calls(&mut self.caller.channel, &calls);
             self.record(Event::Sent { name: name.into(), calls, position: position.clone() });
         } else {
@@ -230,6 +240,20 @@ impl<'a> Intake<'a> {
         }
         Response::Done
     }
+}
+
+/// Whether the feeder knows of a batch that its account lacks.
+fn is_ahead(action: &Action, account: &Account) -> bool {
+    match *action {
+        Action::Send { ref piece, .. } => piece.number > account.batches + 1,
+        Action::Receive { last_batch, .. } => last_batch > Some(account.batches),
+        Action::Join | Action::Acknowledge(_) => false,
+    }
+}
+
+fn check_inputs(post: &Post, batch: &Parcel) -> Result<(), String> {
+    let lacking = batch.unknown_paths(post.layout.schema()).find(|path| batch.calls().any(|it| it.0 == *path));
+    lacking.map_or(Ok(()), |path| Err(format!("the build that runs / lacks the input {path}, which a batch needs")))
 }
 
 /// Writes them with the channel's numbers of contacts. One for an input that this build lacks is answered by an error.

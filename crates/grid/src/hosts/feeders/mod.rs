@@ -24,6 +24,7 @@ use self::requests::{INTAKE, ToIntake};
 use super::messages::{FEEDERS, Generation};
 use super::post::{Guidance, Post};
 use super::retry::{FAILURE_PAUSE, OUTAGE_MAX};
+use crate::deployment::TroubleKind;
 
 /// How many requests may wait for the intake. One that is dropped is repeated.
 const REQUESTS_MAX: usize = 256;
@@ -61,10 +62,11 @@ async fn follow_root(post: Arc<Post>, mut requests: mpsc::Receiver<ToIntake>) {
             _ = guidance.wait_for(|it| !is_ours(it, generation)) => continue,
             Err(problem) = Intake::run(&post, journal, generation, &mut requests) => problem,
         };
+        let grace = if problem.kind == TroubleKind::Journal { OUTAGE_MAX } else { FAILURE_PAUSE };
         // Mostly a later start has fenced it. Otherwise the feeders wait until the outermost system moves.
         while post.guidance.borrow().root_start == last && is_ours(&post.guidance.borrow(), generation) {
             post.troubles.note(FEEDERS, &problem);
-            post.troubles.escalate(FEEDERS, problem.kind, OUTAGE_MAX);
+            post.troubles.escalate(FEEDERS, problem.kind, grace);
             sleep(FAILURE_PAUSE).await;
         }
     }

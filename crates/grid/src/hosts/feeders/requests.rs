@@ -5,6 +5,9 @@ use quorate_actor::Reply;
 use quorate_actor::remote::Protocol;
 use serde::{Deserialize, Serialize};
 
+use crate::hosts::items::{LENGTH_BYTES, each_item, split_signal};
+use crate::schema::Schema;
+
 /// The name under which a node takes them.
 pub(super) const INTAKE: &str = "$grid/intake";
 
@@ -88,6 +91,25 @@ pub(super) struct Piece {
 }
 
 impl Parcel {
+    /// The path and the value of each signal in a batch.
+    pub(super) fn calls(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        each_item(&self.bytes).flat_map(|call| self.signals_in(&call[LENGTH_BYTES..]))
+    }
+
+    /// The path and the value of each signal in these bytes.
+    pub(super) fn signals_in<'a>(&'a self, mut bytes: &'a [u8]) -> impl Iterator<Item = (&'a str, &'a [u8])> {
+        std::iter::from_fn(move || {
+            let (number, value, rest) = split_signal(bytes)?;
+            bytes = rest;
+            Some((self.paths.get(number)?.as_str(), value))
+        })
+    }
+
+    /// Those of its paths that this build lacks. Mostly there are none, and then no signal needs a look.
+    pub(super) fn unknown_paths(&self, schema: &Schema) -> impl Iterator<Item = &str> {
+        self.paths.iter().map(String::as_str).filter(|path| schema.contact(path).is_none())
+    }
+
     pub(super) fn piece(&self, number: u64, offset: usize) -> Piece {
         let end = self.bytes.len().min(offset.saturating_add(PIECE_BYTES));
         let part = Self { paths: self.paths.clone(), bytes: self.bytes.slice(offset.min(end)..end) };

@@ -68,7 +68,8 @@ impl Session {
         }
         match guidance.routers.get("/").map(|route| route.node.clone()) {
             Some(node) if guidance.outdated.contains(&node) => {
-                Err(self.failed(&format!("subsystem / runs on {node}, whose release has no feeders; upgrade that host")))
+                Err(self
+                    .failed(&format!("subsystem / runs on {node}, whose release has no feeders; upgrade that host")))
             }
             node => Ok(node),
         }

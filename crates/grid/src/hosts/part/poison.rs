@@ -28,8 +28,6 @@ pub(super) struct Poison {
 
 pub(super) struct Panic {
     pub(super) problem: Problem,
-    /// The policy at that time.
-    policy: OnPoison,
     /// Otherwise it came from a key or a codec, and no run can go on.
     is_from_link: bool,
     pub(super) ticks: u32,
@@ -60,8 +58,7 @@ impl Part {
         let mut problem =
             Problem::new(TroubleKind::Poison, format!("{source} has panicked: {}{loss}", panic_text(&*panic)));
         problem.signal = is_from_link.then(|| self.show_call(self.stage.len())).flatten();
-        let policy = if self.stage.is_guarded() { OnPoison::SetAside } else { OnPoison::Stop };
-        self.poison.panic = Some(Panic { problem, policy, is_from_link, ticks: 0 });
+        self.poison.panic = Some(Panic { problem, is_from_link, ticks: 0 });
         self.is_cut_short = is_from_link;
     }
 
@@ -98,11 +95,15 @@ impl Part {
         self.is_plain_function || (self.saves.every_ticks.is_some() && !self.saves.is_required)
     }
 
+    /// Whether it has panicked, and a new start would go on with initial states. That must not look like a cure.
+    pub(in crate::hosts) fn is_beyond_repair(&self) -> bool {
+        self.poison.panic.is_some() && !self.can_start_again()
+    }
+
     /// The panic, once it is time to try that signal again in a new start.
     pub(in crate::hosts) fn reason_to_end(&self) -> Option<Problem> {
         let panic = self.poison.panic.as_ref().filter(|it| it.ticks >= LINGER_TICKS)?;
-        let is_wanted = self.can_start_again() || panic.policy != self.poison.policy;
-        (is_wanted && (self.is_idle() || self.is_halted())).then(|| panic.problem.clone())
+        (self.can_start_again() && (self.is_idle() || self.is_halted())).then(|| panic.problem.clone())
     }
 
     /// A notice, if signals were set aside since the last call.

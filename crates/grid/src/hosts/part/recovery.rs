@@ -5,11 +5,15 @@
 //! build waits for the coordinator to move the subsystem to a host of the author. If there is none it may try, but it
 //! stores nothing until it has succeeded.
 
+use std::iter::once;
+
 use tracing::error;
 
 use super::Part;
 use crate::deployment::{BuildId, OnDivergence, TroubleKind};
+use crate::hosts::callee::Callee;
 use crate::hosts::caller::Caller;
+use crate::hosts::channel::Channel;
 use crate::hosts::post::Guidance;
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
@@ -86,6 +90,12 @@ impl Part {
         is_tentative || self.recovery.divergence.is_some() || self.poison.panic.is_some()
     }
 
+    /// Whether its replay may still turn out to differ. Only the last snapshot can mend that, so it should be kept.
+    pub(super) fn is_unchecked(&self) -> bool {
+        let owes_calls = || !self.upstream.is_caller_closing() && self.callers().any(Caller::is_replaying);
+        self.recovery.is_recovering && (self.upstream.arrears() != Some(0) || owes_calls())
+    }
+
     /// Whether it works, and has written all that its caller has had.
     pub(in crate::hosts) fn is_sound(&self) -> bool {
         !self.is_spoiled() && self.upstream.arrears() == Some(0)
@@ -132,9 +142,12 @@ impl Part {
         let goes_on = self.recovery.policy == OnDivergence::Continue;
         // No more calls will come, so a callee that is still ahead has had calls that were not made again.
         let is_final = is_even && self.is_idle() && self.upstream.is_caller_closing() && !goes_on;
-        let differs = self.channels().find_map(|channel| {
+        let calls = self.callees.iter_mut().filter_map(Callee::lasting_channel).map(|channel| (channel, true));
+        let differs = once((&mut self.upstream, false)).chain(calls).find_map(|(channel, has_calls)| {
+            // A callee repeats its first answer, which fits the order within the first call.
+            let order_counts = |it: &Channel| has_calls && it.has_fixed_order(&self.items, &mut self.stage.machine);
             let is_short = is_final && channel.ledger.written_digest.is_some() && channel.arrears() > Some(0);
-            (channel.take_divergence() || is_short).then(|| channel.theirs.clone())
+            (channel.take_divergence(order_counts) || is_short).then(|| channel.theirs.clone())
         });
         self.recovery.divergence = self.recovery.divergence.take().or(differs);
         if let Some(neighbour) = self.recovery.divergence.take_if(|_| goes_on) {

@@ -40,7 +40,7 @@ impl Part {
             return false;
         };
         let Ledger { read, released, .. } = self.upstream.ledger;
-        let is_time = read > released && (ticks >= every || self.upstream.is_caller_closing());
+        let is_time = read > released && !self.is_unchecked() && (ticks >= every || self.upstream.is_caller_closing());
         self.pause_ticks == 0 && !self.is_spoiled() && (is_uncovered || bytes > UNSAVED_BYTES_MAX || is_time)
     }
 

@@ -23,6 +23,7 @@ use super::part::Part;
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
 use super::retry::{FAILURE_PAUSE, Retry};
 use super::snapshots::Snapshots;
+use super::transfer::Response;
 use super::troubles::Problem;
 use crate::deployment::TroubleKind;
 use crate::engine::TURN;
@@ -148,7 +149,11 @@ impl Worker {
                 saving = self.encoded(image.and_then(|image| self.store(image)));
                 self.work(&mut part).await;
             }
-            if self.handover.demand.is_some() && part.is_spoiled() {
+            if part.is_beyond_repair() {
+                if let Some(Demand::Page(_, reply)) = self.handover.demand.take() {
+                    reply.send(Response::Failed("it has panicked, and has no snapshot of its states".into()));
+                }
+            } else if self.handover.demand.is_some() && part.is_spoiled() {
                 info!("the subsystem moves without its image");
                 return Ok(());
             } else if !part.should_stay() {
