@@ -7,6 +7,7 @@
 //! --follow          waits for more
 //! --heartbeat       lets the wall clock close a minute if nothing arrives
 //! --skip-lost       goes on if records were deleted unread
+//! --allow-repeats   goes on if Kafka has forgotten what was written last
 //! --start-at-end    leaves out what the topic has at the first start
 //! --no-journal      runs without a host, and keeps no position
 //! NAME=VALUE        a setting of librdkafka
@@ -31,7 +32,8 @@ use quorate_grid::{Builder, Faults, StaticSystem};
 
 type Outcome = Result<(), Box<dyn std::error::Error>>;
 
-const FLAGS: [&str; 6] = ["--file", "--follow", "--heartbeat", "--skip-lost", "--start-at-end", "--no-journal"];
+const FLAGS: [&str; 7] =
+    ["--file", "--follow", "--heartbeat", "--skip-lost", "--allow-repeats", "--start-at-end", "--no-journal"];
 const USAGE: &str = "the head of examples/kafka_relay.rs lists the arguments";
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -49,6 +51,7 @@ async fn main() -> Outcome {
 
     let (sink, has) =
         (KafkaSink::new(&kafka, to, &format!("relay-{to}"), |record| record), |flag| flags.contains(&flag));
+    let sink = if has("--allow-repeats") { sink.allow_repeats() } else { sink };
     if has("--file") {
         if has("--start-at-end") || has("--heartbeat") {
             return Err("--start-at-end and --heartbeat are only for topics".into());
@@ -107,5 +110,5 @@ async fn relay<T: Stored>(
     let host = host.start(&remote, Static::new([remote.node().to_string()])).await?;
     host.apply(Descriptor::new(1, "only", OnDeath::Restore).snapshots(SECOND)).await?;
     let (feeder, deliveries) = host.feeder("relay").await?;
-    Ok(pipeline.run_exactly_once(feeder, deliveries).await?)
+    Ok(pipeline.run_exactly_once(feeder, deliveries).await.map_err(|error| error.to_string())?)
 }

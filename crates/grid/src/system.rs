@@ -31,6 +31,8 @@ pub(crate) struct Built {
 /// What the schema lacks, in lists of the same order.
 #[derive(Default)]
 pub(crate) struct Code {
+    /// How many windows and timers may be open in all.
+    pub(crate) open_max: usize,
     pub(crate) contacts: Vec<(TypeId, NewSlots)>,
     pub(crate) links: Vec<Blueprint>,
     pub(crate) states: Vec<Box<dyn Fn() -> AnyState + Send + Sync>>,
@@ -52,6 +54,9 @@ pub(crate) struct Junction {
     pub(crate) only_link: Option<usize>,
 }
 
+/// The room in a tick for each window or timer. Its result often goes several ways.
+const SIGNALS_PER_WINDOW: usize = 4;
+
 /// What ends a run that would not end by itself. The run's signals are dropped, and an [`Error`](crate::Error) goes to
 /// the system around it. States keep the values that they have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +70,9 @@ pub struct Limits {
     /// It holds for each run. Actors and hosts have many under way, but only the oldest goes on while 65,536 signals wait
     /// for inner systems. Between hosts with snapshots, an inner system also keeps the bytes of all its answers to a run
     /// until that run has ended. No limit covers those.
+    ///
+    /// Each [window or timer](crate::time) that may be open adds four, because all can be due at once. On hosts, a system
+    /// that has any gets stuck at this limit, and drops nothing.
     pub signals_max: usize,
 }
 
@@ -87,7 +95,8 @@ pub struct NoSuchPort {
 }
 
 impl StaticSystem {
-    pub(crate) fn new(schema: Schema, code: Code, limits: Limits) -> Self {
+    pub(crate) fn new(schema: Schema, code: Code, mut limits: Limits) -> Self {
+        limits.signals_max = limits.signals_max.saturating_add(code.open_max.saturating_mul(SIGNALS_PER_WINDOW));
         let junction = |contact: usize| {
             let entered_from = schema.writer(contact).filter(|_| schema.contacts[contact].role == Role::Input);
             Junction { reader: schema.reader(contact), entered_from, links: Vec::new(), only_link: None }

@@ -105,6 +105,33 @@ def a_transaction_that_was_not_acknowledged_is_not_repeated(broker: Broker) -> N
     relay.fail("sink 1 of the pipeline was written by a different feeder", "--file")
 
 
+def an_expired_checkpoint_stops_it_only_if_records_could_be_repeated(broker: Broker) -> None:
+    relay = Relay(broker, "expired")
+    group, lines = f"relay-{relay.target}", relay.directory / relay.source
+
+    def expire() -> None:
+        broker.admin.delete_consumer_groups([group])[group].result()
+
+    lines.write_text("one\n")
+    relay.finish("--file")
+    expire()
+    lines.write_text("one\ntwo\n")
+    relay.finish("--file")
+    # A journal that has the third line as an output, but not its acknowledgement.
+    third = "x" * 5_000
+    lines.write_text(f"one\ntwo\n{third}\n")
+    relay.fail("too large", "--file", "message.max.bytes=2000")
+    unacknowledged = (relay.directory / "relay.redb").read_bytes()
+    relay.finish("--file")
+    (relay.directory / "relay.redb").write_bytes(unacknowledged)
+    expire()
+    for _ in range(2):
+        relay.fail("its checkpoint has expired", "--file")
+    relay.expect("one", "two", third)
+    relay.finish("--file", "--allow-repeats")
+    same([record.value().decode() for record in broker.read(relay.target, 4)], ["one", "two", third, third])
+
+
 def a_log_is_rotated_while_its_reader_is_dead(broker: Broker) -> None:
     relay = Relay(broker, "log")
     log = relay.directory / relay.source
@@ -235,6 +262,7 @@ STORIES = [
     only_committed_transactions_are_read,
     kills_of_the_process_and_of_the_broker_double_and_lose_nothing,
     a_transaction_that_was_not_acknowledged_is_not_repeated,
+    an_expired_checkpoint_stops_it_only_if_records_could_be_repeated,
     a_log_is_rotated_while_its_reader_is_dead,
     deleted_records_stop_it_unless_they_may_be_skipped,
     a_journal_from_a_backup_does_not_make_sinks_skip_outputs,

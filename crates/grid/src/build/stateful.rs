@@ -71,6 +71,12 @@ impl<'b, T: Value> Contact<'b, T> {
 }
 
 impl Builder {
+    /// Makes room in each tick for the results of so many more windows or timers.
+    pub(crate) fn reserve_results(&self, open_max: usize) {
+        let code = &mut self.0.borrow_mut().code;
+        code.open_max = code.open_max.saturating_add(open_max);
+    }
+
     /// A setting of the verb whose state has this name. One that is not valid is a fault.
     pub(crate) fn setting<T>(&self, name: &str, setting: Result<T, String>) -> Option<T> {
         let draft = &mut *self.0.borrow_mut();

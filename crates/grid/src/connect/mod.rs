@@ -70,6 +70,12 @@ pub trait Sink: Send + 'static {
     /// Durably stores the items and the checkpoint: both or neither, even in a crash. A pipeline without a feeder has
     /// no checkpoints.
     fn commit(&mut self, items: Vec<Self::Item>, checkpoint: Option<Checkpoint>) -> Result<(), ConnectError>;
+
+    /// Whether it can lose its checkpoint and keep its items. Such a sink gets a first commit without items. If its
+    /// checkpoint is missing later, the pipeline stops before it could repeat any.
+    fn can_forget(&self) -> bool {
+        false
+    }
 }
 
 /// Which outputs a [`Sink`] has.
@@ -77,7 +83,7 @@ pub trait Sink: Send + 'static {
 pub struct Checkpoint {
     /// Chosen at a feeder's first start, so that its numbers are not mistaken for those of a different one.
     pub pipeline: u64,
-    /// The number of the feeder's last delivery.
+    /// The number of the feeder's last delivery, or 0 before the first.
     pub delivery: u64,
 }
 
@@ -100,6 +106,17 @@ pub enum ConnectError {
         name: String,
         /// What is missing.
         problem: String,
+    },
+    /// A sink has no checkpoint, so nobody knows whether it has the outputs that were under way in a crash.
+    #[error(
+        "sink {sink} of the pipeline is new or its checkpoint has expired, so it may already have the outputs from \
+         {first} on; to write them anyway, run once with `allow_repeats` on the sink"
+    )]
+    InDoubt {
+        /// Its number, from 1.
+        sink: usize,
+        /// The start of the first such output, as `{:?}` shows it.
+        first: String,
     },
     /// The source, the sinks, the system and the feeder don't fit together.
     #[error("{0}")]

@@ -26,7 +26,7 @@ pub struct Trouble {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum TroubleKind {
-    /// A link panics on a signal.
+    /// A link panics on a signal, or the results of a signal are too many or too large.
     Poison,
     /// Signals were run again after a death, and gave different results.
     Divergence,

@@ -47,6 +47,9 @@ pub(crate) struct Machine {
     spare_run: Run,
     /// Once this returns true, batches go on in small pieces, so that their owner can stop soon.
     pub(crate) is_late: Option<Box<IsLate>>,
+    /// Why results were dropped that must not be lost. A subsystem then stops before that has any effect.
+    #[cfg(feature = "hosts")]
+    pub(crate) overflow: Option<String>,
 }
 
 impl Machine {
@@ -65,6 +68,8 @@ impl Machine {
             spare_lanes,
             spare_run: Run::default(),
             is_late: None,
+            #[cfg(feature = "hosts")]
+            overflow: None,
             slots,
             links,
         }

@@ -328,9 +328,18 @@ impl Run {
         } else if frame.tick > limits.ticks_max {
             self.abandon(machine, surroundings, format!("a run has taken more than {} ticks", limits.ticks_max));
         } else if frame.signals.len().max(frame.outputs.len()) > limits.signals_max {
-            let message = format!("a run has made more than {} signals at once", limits.signals_max);
-            self.abandon(machine, surroundings, message);
+            self.abandon_as_too_wide(machine, surroundings);
         }
+    }
+
+    #[cold]
+    fn abandon_as_too_wide(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings) {
+        let message = format!("a run has made more than {} signals at once", machine.system.0.limits.signals_max);
+        #[cfg(feature = "hosts")]
+        if machine.system.0.code.open_max > 0 {
+            machine.overflow = Some(format!("{message}; raise `Limits::signals_max`"));
+        }
+        self.abandon(machine, surroundings, message);
     }
 
     #[inline]

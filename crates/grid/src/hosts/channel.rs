@@ -27,6 +27,9 @@ use crate::slots::Signal;
 /// How many bytes may be on their way, and how many may wait for credit before no more runs are admitted.
 const WINDOW_BYTES: usize = 256 << 10;
 
+/// How many bytes of one large item may be on their way, so that it does not fill the queues that channels share.
+const LARGE_WINDOW_BYTES: usize = 16 * WINDOW_BYTES;
+
 /// The highest number at which a series of calls may begin. No real one gets there, and none overflows from there.
 pub(super) const FIRST_ITEM_MAX: u64 = 1 << 62;
 
@@ -255,6 +258,10 @@ impl Channel {
         machine: &mut Machine,
         signals: impl Iterator<Item = Signal>,
     ) -> usize {
+        // An image can't hold a chunk with two of the largest items.
+        if self.draft.len() > ITEM_BYTES_MAX / 2 {
+            self.seal();
+        }
         let before = self.draft.len();
         items.write(machine, &self.numbers, signals, &mut self.draft);
         self.draft_count += 1;
@@ -378,6 +385,7 @@ impl Channel {
         self.seal();
         let (released, Some(session)) = (self.ledger.released, &mut self.session) else { return };
         let awaited = first_len(&session.unread).unwrap_or(0).clamp(WINDOW_BYTES, ITEM_BYTES_MAX + LENGTH_BYTES);
+        let awaited = awaited.min(session.unread.len() + LARGE_WINDOW_BYTES);
         let credit = session.granted.max(session.bytes_read + awaited as u64);
         let is_starved =
             awaited > WINDOW_BYTES / 2 && session.bytes_read + session.unread.len() as u64 == session.granted;

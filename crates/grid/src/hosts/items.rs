@@ -22,8 +22,8 @@ use crate::value::Error;
 /// The bytes of a length.
 pub(super) const LENGTH_BYTES: usize = 4;
 
-/// The largest item. It is held in one piece on both hosts.
-pub(super) const ITEM_BYTES_MAX: usize = 256 << 20;
+/// The largest item. It is held in one piece on both hosts, and stored with others under a length of 32 bits.
+pub(super) const ITEM_BYTES_MAX: usize = 2 << 30;
 
 /// Encodes the signals of one machine.
 pub(super) struct Items {
@@ -43,7 +43,7 @@ impl Items {
         Self { coders: (0..built.schema.contacts.len()).map(coder).collect() }
     }
 
-    /// Appends an item, and takes the values of its signals.
+    /// Appends an item, and takes the values of its signals. If they don't fit, it notes an [overflow](Machine::overflow).
     pub(super) fn write(
         &self,
         machine: &mut Machine,
@@ -55,15 +55,18 @@ impl Items {
         for signal in signals {
             let before = bytes.len();
             let mut outcome = self.write_signal(machine, numbers, signal, bytes);
-            // Half, so that there is room for the errors.
-            if outcome.is_ok() && bytes.len() - start > ITEM_BYTES_MAX / 2 {
-                outcome = Err(format!("it and the signals with it have more than {} bytes", ITEM_BYTES_MAX / 2));
+            if outcome.is_ok() && bytes.len() - start > ITEM_BYTES_MAX {
+                outcome = Err(format!("it has more than {} GiB", ITEM_BYTES_MAX >> 30));
+                note_overflow(machine, signal.contact);
+                // A subsystem never sends this item, and an input has no other signals.
+                bytes.truncate(start);
             }
             if let Err(problem) = outcome {
                 bytes.truncate(before);
                 let error = error_at(machine, signal.contact, format!("a signal can't be encoded: {problem}"));
                 if self.write_signal(machine, numbers, error, bytes).is_err() || bytes.len() - start > ITEM_BYTES_MAX {
                     bytes.truncate(before);
+                    note_overflow(machine, signal.contact);
                 }
             }
         }
@@ -113,6 +116,12 @@ impl Items {
 pub(super) fn error_at(machine: &mut Machine, contact: u32, message: String) -> Signal {
     let path = machine.system().schema().contacts[contact as usize].path.clone();
     Slots::of(&machine.slots[UNHANDLED]).put(&mut machine.owner, Error { path, message })
+}
+
+#[cold]
+fn note_overflow(machine: &mut Machine, contact: u32) {
+    let (path, max) = (&machine.system().schema().contacts[contact as usize].path, ITEM_BYTES_MAX >> 30);
+    machine.overflow = Some(format!("the results of one signal exceed {max} GiB at {path}; make them smaller"));
 }
 
 fn begin_length(bytes: &mut Vec<u8>) -> usize {

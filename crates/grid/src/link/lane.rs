@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::{mem, vec};
 
 use super::{IsLate, Quota};
@@ -83,10 +84,11 @@ impl Lane {
         self.values.move_to(start, other);
     }
 
-    /// Adds clones of its signals to `other`.
-    pub(crate) fn copy_to(&self, other: &mut Self) {
+    /// Fills an empty lane with clones of its signals. A panic comes with the tag of its signal.
+    pub(crate) fn copy_to(&self, other: &mut Self) -> Result<(), (u32, Box<dyn Any + Send>)> {
         other.tags.extend(&self.tags);
-        self.values.copy_to(other);
+        let outcome = catch_unwind(AssertUnwindSafe(|| self.values.copy_to(other)));
+        outcome.map_err(|payload| (self.tags[other.values.len()], payload))
     }
 
     /// Sorts by tag. Signals with the same tag keep their order.

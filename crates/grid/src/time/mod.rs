@@ -34,7 +34,7 @@ pub type Time = i64;
 /// The last watermark of a stream. It closes all windows and fires all timers.
 pub const END: Time = Time::MAX;
 
-/// The default bound on windows, keys and timers. They can all be due at once, and must then fit into one tick.
+/// The default bound on windows, keys and timers. They are all in memory, and in each snapshot.
 const OPEN_MAX: usize = 1_000_000;
 
 /// What windows and timers can keep. Every type with these traits is one.

@@ -49,6 +49,7 @@ impl<'b, T: Value, K: Stored + Ord> Timers<'b, T, K> {
         on_timer: impl Fn(&mut Context<'_, K, S, U>) + Send + Sync + 'static,
     ) -> (Contact<'b, U>, Contact<'b, Rejected<T>>) {
         let Self { stream, name, key, open_max } = self;
+        stream.builder().reserve_results(open_max);
         let empty = TimerState { watermark: Time::MIN, states: BTreeMap::new(), timers: BTreeSet::new() };
         let outcomes = stream.flat_map_with(state(stream.builder(), &name, empty), move |all, signal| {
             let (mut outputs, mut rejected) = (Vec::new(), None);

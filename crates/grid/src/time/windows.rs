@@ -101,8 +101,7 @@ impl<'b, T: Value> Contact<'b, Timed<T>> {
 
 impl<'b, T: Value, K: Stored + Ord> Windowed<'b, T, K> {
     /// How many windows may be open, over all keys; the default is 1,000,000. An event that would open more is rejected.
-    /// They may all close in one tick, so those of all key groups together must stay within the system's
-    /// [limits](crate::Limits). On hosts, their results must also stay below 128 MiB.
+    /// They may all close in one tick, so the system's [limit](crate::Limits::signals_max) grows with this.
     pub fn open_max(self, open_max: usize) -> Self {
         Self { open_max, ..self }
     }
@@ -122,6 +121,7 @@ impl<'b, T: Value, K: Stored + Ord> Windowed<'b, T, K> {
         merge: impl Fn(&mut A, A) + Send + Sync + 'static,
     ) -> (Contact<'b, Window<K, A>>, Contact<'b, Rejected<T>>) {
         let Self { stream, name, windows, key, open_max } = self;
+        stream.builder().reserve_results(open_max);
         // After a fault, any shape will do: the system never runs.
         let shape = stream.builder().setting(&name, windows.0).unwrap_or(Shape::Session { gap: 1 });
         let step = move |open: &mut OpenWindows<K, A>, signal| match signal {

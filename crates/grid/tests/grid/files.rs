@@ -199,6 +199,61 @@ fn a_rotated_file_that_grows_again_is_continued() {
 }
 
 #[test]
+fn a_late_write_does_not_hide_the_next_file() {
+    for next in ["log.1", "log.1.gz"] {
+        let directory = Directory::new();
+        directory.append("log", 1, "a\n");
+        let position = drain(&mut directory.follow(None)).1;
+        directory.rename("log", "log.2");
+        directory.append(next, 2, "b\n");
+        directory.append("log", 3, "c\n");
+        directory.append("log.2", 4, "late\n");
+        let (batch, position) = directory.follow(Some(position)).read().unwrap();
+        assert_eq!(batch.items, [(0, Ok("late".into()))]);
+        let mut source = directory.follow(Some(position));
+        match next {
+            "log.1" => assert_eq!(drain(&mut source).0, ["b", "c"]),
+            _ => assert!(matches!(source.read(), Err(ConnectError::Lost { .. }))),
+        }
+    }
+}
+
+#[test]
+fn late_writes_to_any_file_double_and_lose_nothing() {
+    for seed in 0..200 {
+        let (directory, mut rng) = (Directory::new(), fastrand::Rng::with_seed(seed));
+        directory.append("log", 1, "");
+        let (mut position, mut rotated) = (drain(&mut directory.follow(None)).1, 0);
+        let (mut written, mut read) = (Vec::new(), Vec::new());
+        for second in 10..50 {
+            match rng.u8(..7) {
+                0 if rotated < 10 => {
+                    rotated += 1;
+                    directory.rename("log", &format!("log.{rotated}"));
+                    directory.append("log", second, "");
+                }
+                0..4 => {
+                    let (batch, after) = directory.follow(Some(position)).read().unwrap();
+                    read.extend(batch.items.into_iter().map(|it| it.1.unwrap()));
+                    position = after;
+                }
+                step => {
+                    let late = (step == 4 && rotated > 0).then(|| format!("log.{}", rng.u8(1..=rotated)));
+                    directory.append(late.as_deref().unwrap_or("log"), second, format!("{second}\n"));
+                    written.push(second.to_string());
+                }
+            }
+        }
+        directory.rename("log", "log.11");
+        directory.append("log", 50, "last\n");
+        written.push("last".into());
+        read.extend(drain(&mut directory.follow(Some(position))).0);
+        read.sort();
+        assert_eq!(read, written, "seed {seed}");
+    }
+}
+
+#[test]
 fn a_reader_that_rotation_has_overtaken_reports_it() {
     let directory = Directory::new();
     directory.append("log", 1, "a\n");

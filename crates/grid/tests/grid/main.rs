@@ -2,6 +2,7 @@
 
 mod actors;
 mod analysis;
+mod bursts;
 mod changes;
 mod descriptors;
 mod event_time;

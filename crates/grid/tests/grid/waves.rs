@@ -137,6 +137,32 @@ async fn rows_without_answers_are_dealt_out_to_new_instances() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_panic_in_a_clone_names_its_signal() {
+    #[derive(Debug)]
+    struct Fragile(u64);
+    impl Clone for Fragile {
+        fn clone(&self) -> Self {
+            assert_ne!(self.0, ODD_ONE);
+            Self(self.0)
+        }
+    }
+    let system = around(|input| {
+        let forked = input.map(Fragile);
+        forked.filter_map(|_| None).merge(forked.map(|it| it.0))
+    });
+    let machines = Machines::start(&system, 0, &["a", "b"]).await;
+    machines.apply(apart(1)).await;
+    let ((inlet, mut outlet), mut outputs) = (machines.host("a").open(), Signals::new());
+    inlet.send_all(numbers(&system, SIGNALS)).await.unwrap();
+    while outputs.len() < ODD_ONE as usize {
+        outputs.append(in_time(outlet.recv()).await.unwrap().unwrap());
+    }
+    assert_like_reference(&system, numbers(&system, ODD_ONE), &outputs);
+    let stall = in_time(outlet.recv()).await.unwrap_err();
+    assert!(stall.message.contains(&format!("/in = {ODD_ONE}")), "{stall}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_panic_in_a_wave_names_its_signal_and_lets_the_earlier_ones_out() {
     fn fragile(numbers: Numbers<'_>) -> Numbers<'_> {
         numbers.map(|number| if number == ODD_ONE { panic!("on purpose") } else { number })

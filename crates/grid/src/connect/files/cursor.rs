@@ -50,6 +50,9 @@ pub enum LineProblem {
 pub struct FilePosition {
     pub(super) inode: u64,
     pub(super) modified: Modified,
+    /// Each file that has yet to be begun was modified after this. A late write moves `modified` past such files.
+    #[serde(default)]
+    pub(super) unread_after: Option<Modified>,
     pub(super) offset: u64,
     pub(super) lines: u64,
     is_in_long_line: bool,
@@ -108,8 +111,8 @@ pub(super) struct Cursor {
 impl Cursor {
     pub(super) fn at_start(file: File) -> io::Result<Self> {
         let (metadata, head) = (file.metadata()?, Sample::new(0, &read_at(&file, 0, SAMPLE_BYTES)?));
-        let position =
-            FilePosition { inode: metadata.ino(), modified: modified(&metadata), head, ..Default::default() };
+        let (inode, modified) = (metadata.ino(), modified(&metadata));
+        let position = FilePosition { inode, modified, unread_after: Some(modified), head, ..Default::default() };
         Ok(Self { file, position })
     }
 
@@ -119,12 +122,17 @@ impl Cursor {
         Ok(cursor.is_intact()?.then_some(cursor))
     }
 
+    /// Takes over what an earlier position knows of the other files.
+    pub(super) fn after(mut self, earlier: &FilePosition) -> Self {
+        let others = earlier.finished.iter().filter(|it| it.inode != self.position.inode);
+        (self.position.finished, self.position.unread_after) = (others.cloned().collect(), earlier.unread_after);
+        self
+    }
+
     /// Goes on in a different file, and remembers this one.
     pub(super) fn switch_to(&mut self, next: Self) {
-        let mut left = std::mem::replace(self, next).position;
-        let (earlier, inode) = (std::mem::take(&mut left.finished), self.position.inode);
-        let finished = [left].into_iter().chain(earlier).filter(|it| it.offset > 0 && it.inode != inode);
-        self.position.finished = finished.take(FINISHED_MAX).collect();
+        let left = std::mem::replace(self, next).position;
+        self.position.remember(left);
     }
 
     /// The next lines. `None` if the file has been truncated or overwritten.
@@ -151,6 +159,23 @@ impl Cursor {
 }
 
 impl FilePosition {
+    /// Notes where a different file was left.
+    pub(super) fn remember(&mut self, left: Self) {
+        self.finished.retain(|it| it.inode != left.inode);
+        self.finished.insert(0, Self { finished: Vec::new(), ..left });
+        self.finished.truncate(FINISHED_MAX);
+    }
+
+    /// Notes that no unread file is older than this. One can be as old, because the clock of files is coarse.
+    pub(super) fn reach(&mut self, (seconds, nanos): Modified) {
+        self.unread_after = self.unread_after.max(Some((seconds, nanos - 1)));
+    }
+
+    /// Whether this file or a finished one was last modified then. Compression keeps that time, or its seconds.
+    pub(super) fn has_read_one_from(&self, time: Modified) -> bool {
+        self.finished.iter().chain([self]).any(|it| time == it.modified || time == (it.modified.0, 0))
+    }
+
     pub(super) fn began_like(&self, file: &File) -> io::Result<bool> {
         self.head.is_in(file)
     }

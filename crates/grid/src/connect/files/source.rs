@@ -59,7 +59,8 @@ impl FileSource {
     fn resume(&self, position: &FilePosition) -> io::Result<Cursor> {
         with_generations(&self.path, |all| {
             // At the very start, the checksums can't show that the file was truncated. A newer copy does.
-            let is_copy = |it: &Generation| position.offset == 0 && it.modified > position.modified;
+            let was_renamed = all.iter().any(|it| it.inode == position.inode && !it.is_live && !it.is_compressed);
+            let is_copy = |it: &Generation| position.offset == 0 && !was_renamed && it.modified > position.modified;
             let same = all.iter().filter(|it| it.inode == position.inode || is_copy(it));
             let copies = all.iter().filter(|it| it.is_live || it.modified >= position.modified);
             for candidate in same.chain(copies).filter(|it| !it.is_compressed) {
@@ -73,7 +74,9 @@ impl FileSource {
                 // A copy that was made just before the last lines were read must not be read again.
                 newer += usize::from(position.began_like(&copy.open()?)?);
             }
-            let next = if self.growth == Growth::Growing { self.first_of(&all[newer..], position)? } else { None };
+            let older = all.partition_point(|it| !it.is_live && it.modified < position.modified);
+            let unread = unread(&all[..older], &all[newer..], position)?;
+            let next = if self.growth == Growth::Growing { self.first_of(&unread, position)? } else { None };
             next.map_or_else(|| self.start(), Ok)
         })
     }
@@ -90,11 +93,12 @@ impl FileSource {
             };
             for older in &all[..newer] {
                 if let Some(grown) = reopen(older, position)?.filter(|it| it.position.offset < older.len) {
-                    return Ok(Some(grown));
+                    return Ok(Some(grown.after(position)));
                 }
             }
-            let next = self.first_of(&all[newer..], position)?;
-            if next.is_some() && newer == 0 && !all[0].is_live {
+            let unread = unread(&all[..newer], &all[newer..], position)?;
+            let next = self.first_of(&unread, position)?;
+            if next.is_some() && unread.len() == all.len() && !all[0].is_live {
                 self.lose(format!("files before {} may have been deleted unread", all[0].path.display()))?;
             }
             Ok(next)
@@ -102,12 +106,21 @@ impl FileSource {
     }
 
     /// The first of these files that has lines.
-    fn first_of(&self, newer: &[Generation], position: &FilePosition) -> io::Result<Option<Cursor>> {
+    fn first_of(&self, newer: &[&Generation], position: &FilePosition) -> io::Result<Option<Cursor>> {
         let Some(next) = newer.iter().position(|it| it.len > 0 && !it.is_compressed) else { return Ok(None) };
-        for skipped in newer[..next].iter().filter(|it| it.is_compressed) {
-            self.lose(format!("{} was compressed before it was read", skipped.path.display()))?;
+        let cursor = reopen(newer[next], position)?.map_or_else(|| Cursor::at_start(newer[next].open()?), Ok)?;
+        let mut cursor = cursor.after(position);
+        // The log itself sorts last, even if it is older.
+        cursor.position.reach(newer[next].modified.min(newer[newer.len() - 1].modified));
+        for skipped in &newer[..next] {
+            if skipped.is_compressed {
+                self.lose(format!("{} was compressed before it was read", skipped.path.display()))?;
+            } else {
+                // It is empty, but a writer may still have it open.
+                cursor.position.remember(Cursor::at_start(skipped.open()?)?.position);
+            }
         }
-        reopen(&newer[next], position)?.map_or_else(|| Cursor::at_start(newer[next].open()?), Ok).map(Some)
+        Ok(Some(cursor))
     }
 
     /// The next lines. `None` if there is nothing to read, in this file or in a newer one.
@@ -122,6 +135,9 @@ impl FileSource {
             *cursor = self.resume(&cursor.position)?;
             return Ok(Some(Vec::new()));
         };
+        if let Some(live) = live.as_ref().filter(|_| is_live(cursor)) {
+            cursor.position.reach(modified(live));
+        }
         if !lines.is_empty() {
             return Ok(Some(lines));
         }
@@ -149,9 +165,26 @@ impl FileSource {
     }
 }
 
+/// The files to go on with. Those that sort before the position's file count if a late write has moved it past them.
+fn unread<'a>(
+    older: &'a [Generation],
+    newer: &'a [Generation],
+    position: &FilePosition,
+) -> io::Result<Vec<&'a Generation>> {
+    let is_archived = |file: &Generation| file.is_compressed && position.has_read_one_from(file.modified);
+    let (unread_after, mut unread) = (position.unread_after.unwrap_or(position.modified), Vec::new());
+    for file in older.iter().filter(|it| it.modified > unread_after && it.inode != position.inode) {
+        if !is_archived(file) && reopen(file, position)?.is_none() {
+            unread.push(file);
+        }
+    }
+    unread.extend(newer.iter().filter(|it| it.modified == position.modified || !is_archived(it)));
+    Ok(unread)
+}
+
 /// Continues a rotated file where it was left, if it has been read before.
 fn reopen(file: &Generation, position: &FilePosition) -> io::Result<Option<Cursor>> {
-    match position.finished.iter().find(|it| it.inode == file.inode && !file.is_live) {
+    match position.finished.iter().find(|it| it.inode == file.inode && !file.is_live && !file.is_compressed) {
         Some(left) => Cursor::resume(file.open()?, left),
         None => Ok(None),
     }

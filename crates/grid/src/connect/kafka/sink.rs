@@ -25,13 +25,14 @@ const STEP: Duration = Duration::from_millis(2);
 ///
 /// With ACLs, it needs `Write` and `Read` on the topic, `Write` on its transactional id, and `Read` on its group.
 ///
-/// Kafka forgets the checkpoint after the brokers' `offsets.retention.minutes`, by default seven days. Restart a pipeline
-/// that has crashed within that time, or its last transaction may be repeated.
+/// Kafka forgets the checkpoint after the brokers' `offsets.retention.minutes`, by default seven days. If a pipeline is
+/// restarted later and had records under way, it stops with [`InDoubt`](ConnectError::InDoubt).
 pub struct KafkaSink<T> {
     kafka: Kafka,
     topic: String,
     id: String,
     record: Box<dyn Fn(T) -> Record + Send>,
+    allows_repeats: bool,
     transactions: Option<Transactions>,
 }
 
@@ -46,7 +47,13 @@ impl<T> KafkaSink<T> {
     /// restarts, and use it for nothing else: a sink fences the earlier ones with its id.
     pub fn new(kafka: &Kafka, topic: &str, id: &str, record: impl Fn(T) -> Record + Send + 'static) -> Self {
         let (kafka, topic, id) = (kafka.clone(), topic.to_owned(), id.to_owned());
-        Self { kafka, topic, id, record: Box::new(record), transactions: None }
+        Self { kafka, topic, id, record: Box::new(record), allows_repeats: false, transactions: None }
+    }
+
+    /// Goes on after [`InDoubt`](ConnectError::InDoubt). Nothing is lost, but the last transaction may be written twice.
+    #[must_use]
+    pub fn allow_repeats(self) -> Self {
+        Self { allows_repeats: true, ..self }
     }
 
     fn connect(&mut self) -> Outcome<Option<Checkpoint>> {
@@ -140,6 +147,10 @@ impl<T: Value> Sink for KafkaSink<T> {
             self.transactions.as_ref().ok_or_else(|| ConnectError::new(&self.topic, "it is not open"))?;
         let records = Vec::from_iter(items.into_iter().map(&self.record));
         transactions.commit(&records, checkpoint).map_err(|error| ConnectError::new(&self.topic, error))
+    }
+
+    fn can_forget(&self) -> bool {
+        !self.allows_repeats
     }
 }
 

@@ -76,7 +76,10 @@ impl Jobs {
         let first = links.start..links.start + 1;
         if links != first {
             let mut clone = machine.lane(lane.contact);
-            lane.copy_to(&mut clone);
+            if let Err((tag, payload)) = lane.copy_to(&mut clone) {
+                self.stack.push(Job::Fire(lane, links));
+                return Outcome::Panicked(tag, payload);
+            }
             self.stack.push(Job::Fire(mem::replace(&mut lane, clone), first.end..links.end));
         }
         let link = machine.system.0.junctions[lane.contact as usize].links[first.start];

@@ -104,7 +104,7 @@ pub(crate) fn write_row<T>(
         header[..4].copy_from_slice(&((SIGNAL_HEADER_BYTES + value.len()) as u32).to_le_bytes());
         header[4..6].copy_from_slice(&number.to_le_bytes());
         header[6..].copy_from_slice(&(value.len() as u32).to_le_bytes());
-        is_written && SIGNAL_HEADER_BYTES + value.len() <= ITEM_BYTES_MAX / 2
+        is_written && SIGNAL_HEADER_BYTES + value.len() <= ITEM_BYTES_MAX
     })
 }
 

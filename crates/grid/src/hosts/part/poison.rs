@@ -1,4 +1,5 @@
 //! What a subsystem does after a panic: it answers the calls before that signal, and takes no more.
+//! After an [overflow](crate::engine::Machine::overflow) it sends and stores nothing, so a new start has all the signals.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -28,7 +29,7 @@ pub(super) struct Poison {
 
 pub(super) struct Panic {
     pub(super) problem: Problem,
-    /// Otherwise it came from a key or a codec, and no run can go on.
+    /// Otherwise it came from a key, a codec or an overflow, and no run can go on.
     is_from_link: bool,
     pub(super) ticks: u32,
 }
@@ -51,15 +52,23 @@ impl Part {
         if self.sets_poison_aside() {
             self.stage.guard(&self.states);
         }
-        let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.turn(is_late))) else { return };
+        let outcome = catch_unwind(AssertUnwindSafe(|| self.turn(is_late)));
+        if let Some(overflow) = self.stage.machine.overflow.take() {
+            self.poison.panic = Some(Panic { problem: self.poison_problem(&overflow), is_from_link: false, ticks: 0 });
+            return;
+        }
+        let Err(panic) = outcome else { return };
         let is_from_link = self.stage.cut_at_panic();
         let source = if is_from_link { "a link" } else { "a key function or a codec" };
-        let loss = if self.can_start_again() { "" } else { " (without snapshots, a new start loses its states)" };
-        let mut problem =
-            Problem::new(TroubleKind::Poison, format!("{source} has panicked: {}{loss}", panic_text(&*panic)));
+        let mut problem = self.poison_problem(&format!("{source} has panicked: {}", panic_text(&*panic)));
         problem.signal = is_from_link.then(|| self.show_call(self.stage.len())).flatten();
         self.poison.panic = Some(Panic { problem, is_from_link, ticks: 0 });
         self.is_cut_short = is_from_link;
+    }
+
+    fn poison_problem(&self, cause: &str) -> Problem {
+        let loss = if self.can_start_again() { "" } else { " (without snapshots, a new start loses its states)" };
+        Problem::new(TroubleKind::Poison, format!("{cause}{loss}"))
     }
 
     fn show_call(&mut self, position: usize) -> Option<String> {
