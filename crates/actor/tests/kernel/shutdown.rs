@@ -104,6 +104,7 @@ fn tickers_do_not_keep_it_busy() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "users' handlers spawn with tokio")]
 fn a_relay_may_send_from_a_task_of_tokio() {
     struct Spawner(Address<Order>);
 

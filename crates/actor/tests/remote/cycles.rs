@@ -15,7 +15,9 @@ enum Call {
     Provoke(String, String, Reply<()>),
 }
 
-struct Caller(Box<dyn Fn(&str) -> Address<Call> + Send>);
+type Lookup = Box<dyn Fn(&str) -> Address<Call> + Send>;
+
+struct Caller(Lookup);
 
 impl Actor for Caller {
     type Message = Call;

@@ -175,7 +175,8 @@ fn the_panic_of_the_earliest_input_reaches_the_caller() {
 
 #[test]
 fn for_each_sees_nothing_of_the_inputs_after_a_panic() {
-    let shapes: [for<'b> fn(Numbers<'b>, &dyn Fn(Numbers<'b>)); _] = [
+    type Shape = for<'b> fn(Numbers<'b>, &dyn Fn(Numbers<'b>));
+    let shapes: [Shape; _] = [
         |input, pay| pay(input),
         |input, pay| pay(input.delay()),
         |input, pay| {
