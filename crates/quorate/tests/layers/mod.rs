@@ -38,6 +38,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("actor-macros", &[]),
     ("actor", &["actor-macros", "api", "prometheus", "tls"]),
     ("actor-sim", &["actor", "base", "harness"]),
+    ("journals", &["actor"]),
     ("grid", &["actor", "api", "hcl", "prometheus"]),
     ("grid-sim", &["actor", "actor-sim", "grid", "harness"]),
     ("consensus", &["base"]),
