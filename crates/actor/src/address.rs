@@ -7,13 +7,14 @@ use std::sync::Arc;
 
 use crate::ask::Ask;
 use crate::cell::Cell;
-use crate::delivery::{Delivery, SendError};
+use crate::delivery::Delivery;
 use crate::envelope::Envelope;
 use crate::events::Subscription;
 use crate::mailbox::inbox::Offer;
 use crate::pid::Pid;
 use crate::recipient::Recipient;
 use crate::reply::Reply;
+use crate::send_error::SendError;
 use crate::system::System;
 
 /// Takes messages of type `M` to an actor: a local one, a remote one, a virtual one, or one behind a router.

@@ -11,13 +11,14 @@ use std::task::{Context, Poll, Waker, ready};
 
 use tokio::task::AbortHandle;
 
-use crate::delivery::{Delivery, SendError, Wait};
+use crate::delivery::{Delivery, Wait};
 use crate::envelope::Envelope;
 use crate::failure::caught;
 use crate::lock;
 use crate::mailbox::inbox::{Inbox, Letter, Offer};
 use crate::mailbox::{Mailbox, Overflow};
 use crate::pid::{ActorStatus, Key, LocalActor, Pid, Process, Reason, Signal, Terminated, Watcher};
+use crate::send_error::SendError;
 use crate::system::{DeadLetter, Name, SpawnError, System};
 
 pub(crate) struct Cell<M> {

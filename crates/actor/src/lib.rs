@@ -64,6 +64,7 @@ mod events;
 mod failure;
 pub mod guide;
 mod mailbox;
+mod observer;
 #[cfg(feature = "persistence")]
 pub mod persistence;
 mod pid;
@@ -73,6 +74,7 @@ pub mod remote;
 mod reply;
 pub mod router;
 mod schedule;
+mod send_error;
 mod supervision;
 mod system;
 #[cfg(feature = "testkit")]
@@ -83,7 +85,7 @@ pub use actor::{Actor, Context, Props, StashFull};
 pub use address::{Address, Route};
 pub use ask::{ASK_TIMEOUT, Ask};
 pub use behavior::Behavior;
-pub use delivery::{Delivery, SendError};
+pub use delivery::Delivery;
 pub use detail::Detail;
 pub use envelope::{Envelope, Headers};
 pub use epoch::Epoch;
@@ -94,6 +96,7 @@ pub use pid::{ActorStatus, Key, Pid, Process, Reason, Terminated, Watch, Watcher
 pub use recipient::Explained;
 pub use reply::{AskError, Reply};
 pub use schedule::Timer;
+pub use send_error::SendError;
 pub use supervision::{Directive, Strategy, SupervisionEvent};
 pub use system::{
     DeadLetter, Metrics, PrometheusText, ShutdownError, SpawnError, Spawning, System, SystemBuilder, Task, Throttle,

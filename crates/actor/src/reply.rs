@@ -5,8 +5,8 @@ use std::fmt;
 
 use tokio::sync::oneshot;
 
-use crate::delivery::SendError;
 use crate::detail::Detail;
+use crate::send_error::SendError;
 
 /// Why a request got no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -6,8 +6,9 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use crate::address::Address;
-use crate::delivery::SendError;
 use crate::envelope::{Envelope, Label};
+use crate::send_error::SendError;
+use crate::system::NEVER;
 use crate::system::shutdown::Timers;
 
 /// A message that was scheduled. Dropping this does not cancel it.
@@ -20,9 +21,6 @@ impl Timer {
         self.0.abort();
     }
 }
-
-/// A moment that is far enough away to stand for a delay that overflows the clock.
-pub(crate) const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 3_600);
 
 impl<M: Send + 'static> Address<M> {
     /// Sends a message after `delay`. An actor's own timers are better set with

@@ -9,12 +9,13 @@ use super::props::STASH_DEFAULT;
 use super::{Actor, Context};
 use crate::address::Address;
 use crate::ask::Ask;
-use crate::delivery::{Delivery, SendError};
+use crate::delivery::Delivery;
 use crate::envelope::{Envelope, Headers};
 use crate::epoch::Epoch;
 use crate::mailbox::inbox::Letter;
 use crate::pid::{Pid, Process as _};
 use crate::reply::Reply;
+use crate::send_error::SendError;
 use crate::system::{DeadLetter, System};
 
 /// The stash had no room. The message is a dead letter.

@@ -12,10 +12,10 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use super::{Actor, Context};
 use crate::cell::Cell;
-use crate::delivery::SendError;
 use crate::envelope::{Envelope, Label};
 use crate::failure::{Failure, caught};
 use crate::pid::{IdleToken, Pid, Reason, Watch};
+use crate::send_error::SendError;
 use crate::supervision::Restarts;
 use crate::system::Task;
 

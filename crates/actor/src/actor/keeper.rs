@@ -1,29 +1,17 @@
 //! What lets a mailbox outlive its actor. A cluster gives each virtual actor a [`Keeper`].
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 
-use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 
 use super::extras::Sequel;
 use super::{Actor, Context};
 use crate::envelope::Envelope;
-use crate::epoch::Epoch;
 use crate::failure::{Failure, caught, guarded};
 use crate::mailbox::inbox::Letter;
+use crate::observer::{Observer, Progress};
 use crate::pid::{Pid, Signal};
-
-tokio::task_local! {
-    /// That of the actor which runs in this task.
-    static OBSERVER: Arc<dyn Observer>;
-}
-
-/// Follows an actor's life. It is called from the actor's task.
-pub(crate) trait Observer: Send + Sync {
-    fn note(&self, progress: Progress<'_>);
-}
 
 /// Takes the messages that an actor leaves behind.
 pub(crate) trait Keeper<M>: Observer {
@@ -31,40 +19,6 @@ pub(crate) trait Keeper<M>: Observer {
     fn is_fatal(&self, failure: &Failure) -> bool;
     /// Takes unhandled messages. They come before those that it has taken earlier.
     fn keep(&self, messages: Vec<Envelope<M>>);
-}
-
-#[cfg_attr(not(feature = "cluster"), expect(dead_code, reason = "only a cluster has keepers"))]
-pub(crate) enum Progress<'a> {
-    Starting,
-    Started,
-    /// It has read a page of its journal.
-    Replayed,
-    /// Its journal has this fence. The failure would not do: the actor may wrap the error, or turn it into text.
-    Fenced(Epoch),
-    FailedToStart(&'a Failure),
-    /// It waits for its restart.
-    BackingOff,
-    /// It is held up by a full queue or by an ask, and so does not hang itself. It says so again when it is woken.
-    Waiting(&'a Waker),
-    /// The answer to a ping.
-    Pong,
-    /// It stops, and cancels so many futures that it wanted to re-enter from.
-    Stopping(usize),
-    /// It would stop, but lets these children finish their work.
-    AwaitsChildren(Vec<Pid>),
-    /// It stops its children, which still have so many messages.
-    StopsChildren(usize),
-}
-
-/// Runs an actor's task, so that what it calls can reach its observer.
-pub(super) fn observed(observer: Arc<dyn Observer>, actor: BoxFuture<'static, ()>) -> impl Future<Output = ()> {
-    OBSERVER.scope(observer, actor)
-}
-
-/// Does nothing, unless an actor with a keeper runs in this task.
-#[cold]
-pub(crate) fn note_in_task(progress: Progress<'_>) {
-    let _ = OBSERVER.try_with(|observer| observer.note(progress));
 }
 
 impl<A: Actor> Context<A> {

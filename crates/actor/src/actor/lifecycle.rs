@@ -14,12 +14,13 @@ use tokio::time::{Instant, timeout};
 use tracing::{Instrument as _, Span, error, info_span, warn};
 
 use super::extras::{Sequel, Silence};
-use super::keeper::{Progress, queued};
+use super::keeper::queued;
 use super::middleware::Next;
 use super::props::CHILD_STOP_TIMEOUT_DEFAULT;
 use super::{Actor, Context};
 use crate::envelope::{Envelope, Label};
 use crate::failure::{Failure, caught, guarded};
+use crate::observer::Progress;
 use crate::pid::{Pid, Process as _, Reason, Signal, Terminated};
 use crate::supervision::{Directive, Strategy, SupervisionEvent};
 

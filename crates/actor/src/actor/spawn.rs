@@ -1,12 +1,12 @@
 //! Starts actors, with and without a parent.
 
-use super::keeper::observed;
 use super::run::run;
 use super::{Actor, Context, Props};
 use crate::address::Address;
 use crate::cell::Cell;
 use crate::envelope::Label;
 use crate::mailbox::inbox::Batch;
+use crate::observer::observed;
 use crate::pid::Pid;
 use crate::system::{Name, SpawnError, Spawning, System};
 

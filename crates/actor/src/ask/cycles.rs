@@ -24,8 +24,7 @@ use crate::lock;
 use crate::pid::{Pid, SlowAsk};
 use crate::recipient::Recipient;
 use crate::reply::AskError;
-use crate::schedule::NEVER;
-use crate::system::System;
+use crate::system::{NEVER, System};
 
 /// How many actors one search visits, and how many asks of each it follows.
 const ACTORS_MAX: usize = 64;

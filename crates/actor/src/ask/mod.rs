@@ -13,8 +13,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
 use self::cycles::Overdue;
-use crate::actor::keeper;
 use crate::delivery::Delivery;
+use crate::observer;
 use crate::recipient::{Explained, Recipient};
 use crate::reply::AskError;
 
@@ -93,7 +93,7 @@ impl<T> Ask<T> {
                 (Some(overdue), _) => {
                     let polled = overdue.poll(task);
                     if polled.is_pending() {
-                        keeper::note_in_task(keeper::Progress::Waiting(task.waker()));
+                        observer::note_in_task(observer::Progress::Waiting(task.waker()));
                     }
                     return polled;
                 }

@@ -9,11 +9,12 @@ use futures_util::future::BoxFuture;
 use super::host::homes::{PREFIX, identity_in, kind_in};
 use super::{Cluster, Shared};
 use crate::address::Route;
-use crate::delivery::{Delivery, SendError};
+use crate::delivery::Delivery;
 use crate::envelope::Envelope;
 use crate::lock;
 use crate::pid::{DistantActor, Key, Pid, Process, Watcher};
 use crate::remote::{ActorId, Name, Packet, Protocol, VirtualActors};
+use crate::send_error::SendError;
 use crate::system::System;
 
 #[derive(Clone)]

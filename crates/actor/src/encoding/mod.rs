@@ -42,6 +42,7 @@
 //! guess, and is refused. Both traits can run several times on the sender, so they must have no side effects.
 
 mod addresses;
+mod candidates;
 mod check;
 mod fingerprint;
 pub(crate) mod json;

@@ -3,7 +3,7 @@
 use serde::de::value::SeqDeserializer;
 use serde::de::{DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor};
 
-use super::addresses::Address;
+use super::candidates::Address;
 use super::token::{self, ESCAPE, EXTENSION, Form, NIL, Token, VERSION};
 use super::{DEPTH_MAX, Error, Result, WRAPPERS_MAX};
 

@@ -90,7 +90,7 @@
 //!
 //! The default strategy restarts without a pause, and soon gives up. To outlast an outage of the journal, give the
 //! actor a [`backoff`](crate::Strategy::backoff) and [no limit](crate::Strategy::unlimited). Its messages wait
-//! meanwhile.
+//! meanwhile, but the message whose write failed is not handled again.
 //!
 //! # When `apply` panics
 //!

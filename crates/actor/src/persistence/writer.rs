@@ -6,7 +6,7 @@ use super::error::PersistenceError;
 use super::journal::{Change, Head, Journal};
 use super::stored::{Stored, decode};
 use crate::Epoch;
-use crate::actor::keeper::{Progress, note_in_task};
+use crate::observer::{Progress, note_in_task};
 
 /// The one writer of a stream.
 pub(super) struct Writer {

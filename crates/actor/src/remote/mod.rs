@@ -123,6 +123,7 @@ mod services;
 mod settings;
 mod spawn;
 mod status;
+mod streak;
 #[cfg(feature = "tls")]
 mod tls;
 mod waits;

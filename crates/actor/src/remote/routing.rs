@@ -1,6 +1,5 @@
 //! The way of a message: from an envelope to a packet, to a node, to a mailbox; or to the dead letters.
 
-use std::cell::OnceCell;
 use std::sync::Arc;
 
 use super::Remote;
@@ -9,24 +8,11 @@ use super::endpoint::{self, Lane};
 use super::name::{ANY_INCARNATION, Name};
 use super::packet::{POISON, Packet, REPLY, ReplyTo};
 use super::protocol::{Awaited, Debt, Encoded, Incoming, Protocol};
-use super::registry::Deliver;
+use super::streak::Streak;
 use super::waits::WAITS;
 use super::wire::Frame;
 use crate::failure::caught;
-use crate::{Address, AskError, DeadLetter, Delivery, Envelope, Failure, Pid, SendError};
-
-/// Packets for one target that were read together, and of which none has had to wait. They share one lookup.
-pub(super) struct Streak {
-    pub(super) target: Name,
-    /// `None` inside if the target is no plain actor.
-    actor: OnceCell<Option<(Pid, Deliver)>>,
-}
-
-impl Streak {
-    pub(super) fn new(target: Name) -> Self {
-        Self { target, actor: OnceCell::new() }
-    }
-}
+use crate::{Address, AskError, DeadLetter, Delivery, Envelope, Failure, SendError};
 
 /// The level of packets. A cluster is built on it; a program that only talks to actors does not need it.
 impl Remote {

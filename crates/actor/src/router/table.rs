@@ -7,10 +7,11 @@ use std::sync::{Arc, Mutex};
 use super::routing::{Routing, Rule, score};
 use super::{ROUTEES_MAX, RouterError};
 use crate::address::{Address, Route};
-use crate::delivery::{Delivery, SendError};
+use crate::delivery::Delivery;
 use crate::envelope::Envelope;
 use crate::lock;
 use crate::pid::{Pid, Watch};
+use crate::send_error::SendError;
 use crate::system::{DeadLetter, System};
 
 pub(super) struct Table<M>(Mutex<State<M>>);

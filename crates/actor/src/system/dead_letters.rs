@@ -6,11 +6,11 @@ use std::cell::Cell;
 use std::fmt;
 
 use super::System;
-use crate::delivery::SendError;
 use crate::envelope::Envelope;
 use crate::failure::caught;
 use crate::lock;
 use crate::pid::Pid;
+use crate::send_error::SendError;
 
 /// Published on the [event stream](System::events) for each message that was not delivered.
 ///

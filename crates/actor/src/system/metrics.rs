@@ -5,8 +5,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::{PrometheusText, System};
-use crate::delivery::SendError;
 use crate::lock;
+use crate::send_error::SendError;
 
 #[derive(Default)]
 pub(crate) struct Counters {

@@ -10,6 +10,7 @@ mod throttle;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -32,6 +33,9 @@ pub use self::throttle::Throttle;
 use crate::events::EventStream;
 use crate::lock;
 use crate::pid::Pid;
+
+/// A moment that is far enough away to stand for a delay that overflows the clock.
+pub(crate) const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 3_600);
 
 /// The home of actors. It is cheap to clone, and a program usually has one.
 ///

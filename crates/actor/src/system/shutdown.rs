@@ -16,11 +16,10 @@ use futures_util::future::{BoxFuture, Either, join_all, select};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::System;
 use super::inside::{OwnTask, is_inside};
+use super::{NEVER, System};
 use crate::lock;
 use crate::pid::{Pid, Signal};
-use crate::schedule::NEVER;
 
 /// How long [`System::shutdown`] may take. Orchestrators usually give a process 30 seconds.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);

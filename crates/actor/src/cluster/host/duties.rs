@@ -11,9 +11,10 @@ use tracing::{debug, warn};
 use super::messages::{DIRECTORY, Directory, Handover, HandoverRequest};
 use super::{Host, Spawn};
 use crate::cluster::membership::{Member, Membership, Standing, View};
-use crate::delivery::{Delivery, SendError};
+use crate::delivery::Delivery;
 use crate::lock;
 use crate::remote::Packet;
+use crate::send_error::SendError;
 use crate::system::Task;
 
 /// How long before the end of its lease a member begins to kill its actors, as a fraction of the lease. With many that

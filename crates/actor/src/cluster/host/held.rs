@@ -15,9 +15,10 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::table::HOPS_MAX;
 use super::ways::{FLUSH, Lane};
 use super::{Awaited, Host, Parcel, State};
-use crate::delivery::{Delivery, SendError, Wait};
+use crate::delivery::{Delivery, Wait};
 use crate::lock;
 use crate::remote::{Name, Packet};
+use crate::send_error::SendError;
 
 /// How many messages are held for one actor before senders have to wait. A default mailbox holds as many.
 const QUEUE_MAX: usize = 1_024;

@@ -7,9 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::vitals::{Load, Vitals};
-use crate::actor::keeper::{Keeper, Observer, Progress};
+use crate::actor::keeper::Keeper;
 use crate::cluster::Cluster;
 use crate::mailbox::inbox::Inbox;
+use crate::observer::{Observer, Progress};
 use crate::persistence::PersistenceError;
 use crate::remote::{Name, Packet, Protocol};
 use crate::{Actor, Address, Delivery, Envelope, Epoch, Failure, Pid, Props, SpawnError, lock};

@@ -37,11 +37,12 @@ use self::transfer::Transfers;
 use self::ways::{FLUSH, Lane, RELAY, Ways, relayed_to};
 use super::membership::Member;
 use super::placement::Placement;
-use crate::delivery::{Delivery, SendError};
+use crate::delivery::Delivery;
 use crate::epoch::Epoch;
 use crate::lock;
 use crate::pid::Pid;
 use crate::remote::{Name, POISON, Packet, PrefixTaken, Remote, Serving};
+use crate::send_error::SendError;
 use crate::system::{NAME_BYTES_MAX, SpawnError, Throttle};
 
 /// The type name of the packet that activates an actor without a message.

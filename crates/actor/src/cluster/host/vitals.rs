@@ -6,9 +6,9 @@
 use std::task::Waker;
 use std::time::Duration;
 
-use crate::actor::keeper::Progress;
 use crate::epoch::Epoch;
 use crate::failure::Failure;
+use crate::observer::Progress;
 use crate::pid::Pid;
 
 #[derive(Default)]

@@ -8,6 +8,7 @@ use rustls::pki_types::pem::PemObject as _;
 
 use super::driver::{Driver, SqlError};
 use super::pool::Pool;
+use super::settings::{Limits, Settings};
 use super::{SqlJournal, tables};
 
 /// PostgreSQL cuts names at 63 bytes, and those of tables and their keys need the rest.
@@ -17,25 +18,8 @@ const PREFIX_BYTES_MAX: usize = 40;
 #[derive(Clone)]
 #[must_use]
 pub struct SqlJournalBuilder {
-    pub(super) url: String,
-    pub(super) ca: Option<Vec<u8>>,
-    /// The chain and the key.
-    pub(super) identity: Option<(Vec<u8>, Vec<u8>)>,
-    pub(super) limits: Limits,
+    settings: Settings,
     table_prefix: String,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Limits {
-    pub(super) connections: usize,
-    pub(super) call: Duration,
-}
-
-impl Limits {
-    /// The time for one statement. It leaves a call enough for a second attempt.
-    pub(super) fn step(self) -> Duration {
-        self.call / 2
-    }
 }
 
 /// Why a [`SqlJournal`] can't be used: a wrong setting, or a database that refuses or doesn't answer.
@@ -46,7 +30,7 @@ pub struct SqlSetupError(String);
 impl SqlJournalBuilder {
     pub(super) fn new(url: String) -> Self {
         let limits = Limits { connections: 8, call: Duration::from_secs(10) };
-        Self { url, ca: None, identity: None, limits, table_prefix: "quorate".into() }
+        Self { settings: Settings { url, ca: None, identity: None, limits }, table_prefix: "quorate".into() }
     }
 
     /// Requires TLS. The server's certificate must come from one of these CAs, in PEM format, and be for the host in
@@ -54,13 +38,15 @@ impl SqlJournalBuilder {
     ///
     /// MySQL's driver uses the default provider of rustls. If your program installs one, do that first. Otherwise,
     /// [`connect`](Self::connect) installs ring.
-    pub fn tls(self, ca: impl Into<Vec<u8>>) -> Self {
-        Self { ca: Some(ca.into()), ..self }
+    pub fn tls(mut self, ca: impl Into<Vec<u8>>) -> Self {
+        self.settings.ca = Some(ca.into());
+        self
     }
 
     /// Presents this chain of certificates to the server. It and its key are in PEM format. Needs [`tls`](Self::tls).
-    pub fn client_certificate(self, chain: impl Into<Vec<u8>>, key: impl Into<Vec<u8>>) -> Self {
-        Self { identity: Some((chain.into(), key.into())), ..self }
+    pub fn client_certificate(mut self, chain: impl Into<Vec<u8>>, key: impl Into<Vec<u8>>) -> Self {
+        self.settings.identity = Some((chain.into(), key.into()));
+        self
     }
 
     /// Replaces `quorate` in the names of the tables, so that several journals can share a database. It has up to 40
@@ -71,29 +57,31 @@ impl SqlJournalBuilder {
 
     /// How many connections it may have: 1 to 1,000, and 8 by default. Each call takes one, and further calls wait.
     /// The sum over all members must stay below the server's `max_connections`.
-    pub fn connections_max(self, connections: usize) -> Self {
-        Self { limits: Limits { connections, ..self.limits }, ..self }
+    pub fn connections_max(mut self, connections: usize) -> Self {
+        self.settings.limits.connections = connections;
+        self
     }
 
     /// For how long a call starts new attempts: 2 s to an hour, and 10 s by default.
     ///
     /// Each statement gets half of it, so a large snapshot may take longer as a whole. A member that freezes in the
     /// middle of a write also blocks that stream for half of it.
-    pub fn timeout(self, call: Duration) -> Self {
-        Self { limits: Limits { call, ..self.limits }, ..self }
+    pub fn timeout(mut self, call: Duration) -> Self {
+        self.settings.limits.call = call;
+        self
     }
 
     /// Connects, and creates the tables that are missing. It tries once, so that wrong settings show immediately.
     pub async fn connect(self) -> Result<SqlJournal, SqlSetupError> {
         self.check().map_err(SqlSetupError)?;
         let failed = |error: SqlError| SqlSetupError(error.message);
-        let pool = Pool::new(self.driver().map_err(failed)?, self.limits);
+        let pool = Pool::new(self.driver().map_err(failed)?, self.settings.limits);
         tables::create(&pool, &self.table_prefix).await.map_err(failed)?;
         Ok(SqlJournal { pool, table_prefix: self.table_prefix })
     }
 
     fn check(&self) -> Result<(), String> {
-        let (prefix, Limits { connections, call }) = (&self.table_prefix, self.limits);
+        let (prefix, Limits { connections, call }) = (&self.table_prefix, self.settings.limits);
         let is_name = prefix.starts_with(|first: char| first.is_ascii_lowercase())
             && prefix.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
         if !is_name || prefix.len() > PREFIX_BYTES_MAX {
@@ -109,21 +97,21 @@ impl SqlJournalBuilder {
         if !(Duration::from_secs(2)..=Duration::from_secs(3_600)).contains(&call) {
             return Err(format!("timeout is {call:?}, but must be between 2s and 3600s"));
         }
-        if self.ca.as_ref().is_some_and(|ca| CertificateDer::from_pem_slice(ca).is_err()) {
+        if self.settings.ca.as_ref().is_some_and(|ca| CertificateDer::from_pem_slice(ca).is_err()) {
             return Err("`tls` found no certificate in PEM format; pass the contents of the file".into());
         }
-        if self.identity.is_some() && self.ca.is_none() {
+        if self.settings.identity.is_some() && self.settings.ca.is_none() {
             return Err("`client_certificate` needs `tls`".into());
         }
         Ok(())
     }
 
     fn driver(&self) -> Result<Box<dyn Driver>, SqlError> {
-        match self.url.split_once("://") {
+        match self.settings.url.split_once("://") {
             #[cfg(feature = "postgres")]
-            Some(("postgres" | "postgresql", _)) => Ok(Box::new(super::postgres::Postgres::new(self)?)),
+            Some(("postgres" | "postgresql", _)) => Ok(Box::new(super::postgres::Postgres::new(&self.settings)?)),
             #[cfg(feature = "mysql")]
-            Some(("mysql", _)) => Ok(Box::new(super::mysql::MySql::new(self)?)),
+            Some(("mysql", _)) => Ok(Box::new(super::mysql::MySql::new(&self.settings)?)),
             _ => Err(SqlError::permanent(
                 "the URL must start with postgres:// (needs the feature `postgres`) or mysql:// (needs `mysql`)",
             )),
@@ -135,6 +123,6 @@ impl SqlJournalBuilder {
 impl fmt::Debug for SqlJournalBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("SqlJournalBuilder");
-        fields.field("table_prefix", &self.table_prefix).field("limits", &self.limits).finish_non_exhaustive()
+        fields.field("table_prefix", &self.table_prefix).field("limits", &self.settings.limits).finish_non_exhaustive()
     }
 }

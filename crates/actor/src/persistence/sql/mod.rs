@@ -13,6 +13,7 @@ mod mysql;
 mod pool;
 #[cfg(feature = "postgres")]
 mod postgres;
+mod settings;
 mod tables;
 
 use std::fmt;

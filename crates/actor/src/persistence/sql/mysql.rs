@@ -5,8 +5,8 @@ use std::time::Duration;
 use mysql_async::prelude::Queryable;
 use mysql_async::{ClientIdentity, Conn, Opts, OptsBuilder, PoolOpts, SslOpts, Value};
 
-use super::builder::SqlJournalBuilder;
 use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError};
+use super::settings::Settings;
 
 pub(super) struct MySql {
     options: Opts,
@@ -14,7 +14,7 @@ pub(super) struct MySql {
 }
 
 impl MySql {
-    pub(super) fn new(settings: &SqlJournalBuilder) -> Result<Self, SqlError> {
+    pub(super) fn new(settings: &Settings) -> Result<Self, SqlError> {
         let (url, step_seconds) =
             (Opts::from_url(&settings.url).map_err(SqlError::permanent)?, settings.limits.step().as_secs());
         if *url.pool_opts() != PoolOpts::default() || url.conn_ttl().is_some() {
@@ -34,7 +34,7 @@ impl MySql {
     }
 }
 
-fn tls(settings: &SqlJournalBuilder) -> Option<SslOpts> {
+fn tls(settings: &Settings) -> Option<SslOpts> {
     let identity = settings.identity.clone().map(|(chain, key)| ClientIdentity::new(chain.into(), key.into()));
     let trust = SslOpts::default().with_disable_built_in_roots(true).with_root_certs(vec![settings.ca.clone()?.into()]);
     Some(trust.with_client_identity(identity))

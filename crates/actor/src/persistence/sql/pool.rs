@@ -9,8 +9,8 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::builder::Limits;
 use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError};
+use super::settings::Limits;
 use crate::lock;
 use crate::persistence::PersistenceError;
 

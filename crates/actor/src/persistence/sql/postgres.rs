@@ -15,8 +15,8 @@ use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Config, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::builder::SqlJournalBuilder;
 use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError};
+use super::settings::Settings;
 
 pub(super) struct Postgres {
     config: Config,
@@ -25,7 +25,7 @@ pub(super) struct Postgres {
 }
 
 impl Postgres {
-    pub(super) fn new(settings: &SqlJournalBuilder) -> Result<Self, SqlError> {
+    pub(super) fn new(settings: &Settings) -> Result<Self, SqlError> {
         let (mut config, step) = (settings.url.parse::<Config>()?, settings.limits.step());
         let mode = match (&settings.ca, config.get_ssl_mode()) {
             (Some(_), SslMode::Disable) => return Err(SqlError::permanent("`tls` conflicts with sslmode=disable")),
@@ -44,7 +44,7 @@ impl Postgres {
     }
 }
 
-fn tls(settings: &SqlJournalBuilder) -> Result<ClientConfig, Box<dyn Error>> {
+fn tls(settings: &Settings) -> Result<ClientConfig, Box<dyn Error>> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(settings.ca.as_deref().unwrap_or_default()) {
         roots.add(certificate?)?;

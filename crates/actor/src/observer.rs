@@ -1,0 +1,54 @@
+//! How code that runs in an actor's task reports the actor's progress to an [`Observer`].
+
+use std::sync::Arc;
+use std::task::Waker;
+
+use futures_util::future::BoxFuture;
+
+use crate::epoch::Epoch;
+use crate::failure::Failure;
+use crate::pid::Pid;
+
+tokio::task_local! {
+    /// That of the actor which runs in this task.
+    static OBSERVER: Arc<dyn Observer>;
+}
+
+/// Follows an actor's life. It is called from the actor's task.
+pub(crate) trait Observer: Send + Sync {
+    fn note(&self, progress: Progress<'_>);
+}
+
+#[cfg_attr(not(feature = "cluster"), expect(dead_code, reason = "only a cluster has keepers"))]
+pub(crate) enum Progress<'a> {
+    Starting,
+    Started,
+    /// It has read a page of its journal.
+    Replayed,
+    /// Its journal has this fence. The failure would not do: the actor may wrap the error, or turn it into text.
+    Fenced(Epoch),
+    FailedToStart(&'a Failure),
+    /// It waits for its restart.
+    BackingOff,
+    /// It is held up by a full queue or by an ask, and so does not hang itself. It says so again when it is woken.
+    Waiting(&'a Waker),
+    /// The answer to a ping.
+    Pong,
+    /// It stops, and cancels so many futures that it wanted to re-enter from.
+    Stopping(usize),
+    /// It would stop, but lets these children finish their work.
+    AwaitsChildren(Vec<Pid>),
+    /// It stops its children, which still have so many messages.
+    StopsChildren(usize),
+}
+
+/// Runs an actor's task, so that what it calls can reach its observer.
+pub(crate) fn observed(observer: Arc<dyn Observer>, actor: BoxFuture<'static, ()>) -> impl Future<Output = ()> {
+    OBSERVER.scope(observer, actor)
+}
+
+/// Does nothing, unless an actor with a keeper runs in this task.
+#[cold]
+pub(crate) fn note_in_task(progress: Progress<'_>) {
+    let _ = OBSERVER.try_with(|observer| observer.note(progress));
+}
