@@ -2,12 +2,15 @@
 
 #![cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts encode values"))]
 
+#[cfg(feature = "hosts")]
+pub(crate) mod rows;
+
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use crate::lane::Lane;
 use crate::link::AnyState;
-use crate::link::lane::Lane;
 use crate::lock;
 use crate::slots::{AnySlots, Owner, Signal, Slots};
 use crate::value::Value;
@@ -73,10 +76,10 @@ mod formats {
     use serde::Serialize;
     use serde::de::DeserializeOwned;
 
+    use super::rows::{read_row, write_row};
     use super::{Coder, StateCodec};
-    use crate::hosts::items::{read_row, write_row};
+    use crate::lane::Lane;
     use crate::link::AnyState;
-    use crate::link::lane::Lane;
     use crate::lock;
     use crate::slots::{AnySlots, Owner, Signal, Slots};
     use crate::value::Value;

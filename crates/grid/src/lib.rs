@@ -37,9 +37,12 @@ pub mod guide;
 #[cfg(feature = "hosts")]
 pub mod hosts;
 mod key;
+mod lane;
 mod link;
 mod parallel;
 pub mod picture;
+mod reach;
+mod records;
 mod runner;
 pub mod schema;
 mod signals;

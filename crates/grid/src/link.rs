@@ -1,7 +1,6 @@
 //! Links as they run. Each is compiled for its closure and its types, so a signal or a lane costs one indirect call.
 
 mod forks;
-pub(crate) mod lane;
 mod steps;
 mod writer;
 
@@ -9,8 +8,8 @@ use std::any::Any;
 use std::sync::{Arc, Mutex};
 
 pub(crate) use self::forks::{Condition, attempt, route, switch};
-use self::lane::Lane;
 pub(crate) use self::steps::{flat_map, map, pass, sink};
+use crate::lane::{Lane, Quota};
 use crate::lock;
 use crate::schema::{self, Schema};
 use crate::slots::{AnySlots, Owner, Signal, Slots};
@@ -37,21 +36,6 @@ pub(crate) trait Link: Send {
     fn pour(&self, _from: &mut Lane, _to: &mut Lane) {
         unreachable!("a pipeline has only links with one target");
     }
-}
-
-/// Whether the time for a piece of work is up.
-pub(crate) type IsLate = dyn Fn() -> bool + Send;
-
-/// How much a link may make of a lane, and for how long.
-pub(crate) struct Quota<'a> {
-    /// Once it has made more than this, it takes no further signal.
-    pub(crate) piece_len: usize,
-    /// Once it has made more than this of one signal, it drops the iterator.
-    pub(crate) signals_max: usize,
-    /// For lower tags, it does so after the first item.
-    pub(crate) wanted_from: u32,
-    /// It asks now and then, and takes no further signal once it is late.
-    pub(crate) is_late: Option<&'a IsLate>,
 }
 
 /// What a link has to know about its place among the links of a contact.

@@ -11,7 +11,7 @@ use std::{mem, vec};
 use qcell::QCell;
 pub(crate) use qcell::QCellOwner as Owner;
 
-use crate::link::lane::Lane;
+use crate::lane::Lane;
 use crate::signals::{Column, values_of};
 use crate::value::{Error, Value};
 

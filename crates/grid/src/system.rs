@@ -1,11 +1,13 @@
 //! A system that has been checked, and the tables that runners derive from its shape.
 
+mod plan;
+
 use std::any::TypeId;
 use std::fmt;
 use std::sync::Arc;
 
+pub(crate) use self::plan::Plan;
 use crate::codec::Codecs;
-use crate::engine::Plan;
 use crate::link::{AnyState, Blueprint};
 use crate::schema::{LinkKind, Role, Schema, type_name};
 use crate::signals::{Port, Signals};

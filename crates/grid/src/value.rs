@@ -24,3 +24,6 @@ pub struct Error {
     /// What went wrong.
     pub message: String,
 }
+
+/// Milliseconds, usually since 1970.
+pub type Time = i64;

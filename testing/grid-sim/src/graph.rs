@@ -3,6 +3,7 @@
 
 use quorate_grid::{Builder, Contact, KeyHash, Port, StaticSystem};
 
+use crate::hash::mix;
 use crate::picky::Picky;
 use crate::poison::Poison;
 
@@ -44,11 +45,6 @@ type Boundary<'b> = (Contact<'b, u64>, Contact<'b, u64>);
 
 fn boundary(system: &Builder) -> Boundary<'_> {
     (system.input("in").crosses(), system.output("out").crosses())
-}
-
-pub(crate) fn mix(state: &mut u64, number: u64) -> u64 {
-    *state = state.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(7) ^ number;
-    *state
 }
 
 /// Its calls have keys.

@@ -6,6 +6,7 @@
 
 mod feeding;
 mod graph;
+mod hash;
 mod journal;
 mod picky;
 mod poison;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use quorate_grid::{Contact, State};
 
-use crate::graph::mix;
+use crate::hash::mix;
 
 /// What the link does with one signal in 23.
 #[derive(Clone, Copy, PartialEq, Eq)]

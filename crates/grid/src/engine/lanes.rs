@@ -4,12 +4,13 @@ use std::any::Any;
 use std::panic::{self, AssertUnwindSafe};
 
 use super::Machine;
-use super::batch::WIDTH_MAX;
-use crate::link::Quota;
-use crate::link::lane::Lane;
+use crate::lane::{Lane, Quota};
 
 /// How many empty lanes a contact keeps: one each for this tick, the next, and the runs that wait.
 const SPARES_MAX: usize = 3;
+
+/// A batch with more signals than this takes no further tick with several runs.
+pub(super) const WIDTH_MAX: usize = 1 << 15;
 
 /// What a link has panicked with.
 pub(crate) type Payload = Box<dyn Any + Send>;

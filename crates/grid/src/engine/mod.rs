@@ -2,13 +2,12 @@
 //!
 //! A [`Machine`] has the slots and links of one thread. A [`Run`] is all that comes of one input signal. A run can be
 //! paused before any link, so runners can overlap runs. They decide when through [`Surroundings`], and keep the results
-//! of the reference runner by one rule: a run does not touch what an earlier run [may still touch](Reach).
+//! of the reference runner by one rule: a run does not touch what an earlier run [may still touch](crate::reach::Reach).
 //! A [`Batch`] takes many runs through their ticks together, as far as that rule allows.
 
 mod batch;
 mod lanes;
 mod pipeline;
-mod reach;
 mod run;
 #[cfg(feature = "actors")]
 mod stage;
@@ -17,18 +16,17 @@ use std::sync::Arc;
 
 #[cfg(feature = "hosts")]
 pub(crate) use self::batch::BATCH_LEN;
-pub(crate) use self::batch::{BATCH_LEN_MIN, Batch, Plan};
+pub(crate) use self::batch::{BATCH_LEN_MIN, Batch};
 #[cfg(feature = "hosts")]
 pub(crate) use self::batch::{List, Piece, Row};
 pub(crate) use self::pipeline::Pipeline;
-pub(crate) use self::reach::{Reach, Resources};
 pub(crate) use self::run::{Alone, Progress, Run, Surroundings};
 #[cfg(feature = "hosts")]
 pub(crate) use self::stage::Outgoing;
 #[cfg(feature = "actors")]
 pub(crate) use self::stage::{Call, Stage, TURN};
-use crate::link::lane::Lane;
-use crate::link::{AnyState, IsLate, Link, Wiring};
+use crate::lane::{IsLate, Lane};
+use crate::link::{AnyState, Link, Wiring};
 use crate::signals::Signals;
 use crate::slots::{AnySlots, Owner, Signal};
 use crate::system::StaticSystem;

@@ -6,7 +6,7 @@
 use std::panic::{self, AssertUnwindSafe};
 
 use super::Machine;
-use crate::link::lane::Lane;
+use crate::lane::Lane;
 use crate::signals::Signals;
 
 /// How many values go together. Small ones stay in the first-level cache.

@@ -7,8 +7,8 @@
 use std::mem;
 
 use super::Machine;
-use super::reach::{Reach, Resources};
 use crate::link::Turn;
+use crate::reach::{Reach, Resources};
 use crate::schema::{LinkKind, ROOT, UNHANDLED, find_cycle};
 use crate::slots::{Signal, Slots};
 use crate::system::{Built, Junction};

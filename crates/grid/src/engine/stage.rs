@@ -17,8 +17,8 @@ use std::time::Duration;
 #[cfg(feature = "hosts")]
 pub(crate) use self::waves::Outgoing;
 use super::Machine;
-use super::reach::{Reach, Resources};
 use super::run::{Progress, Run, Surroundings, discard};
+use crate::reach::{Reach, Resources};
 use crate::slots::Signal;
 
 /// While so many calls have no answer, only the oldest run goes on. Each could add as many as its limits allow.

@@ -25,10 +25,10 @@ pub(super) fn weigh_on(system: &StaticSystem, contact: u32, values: &dyn Any) ->
 pub(crate) fn weigh_plain(values: &dyn Any) -> Option<usize> {
     let weight = weigh_as(values, String::len).or_else(|| weigh_as(values, Vec::<u8>::len));
     #[cfg(all(feature = "files", unix))]
-    let weight = weight.or_else(|| weigh_as(values, crate::connect::files::size));
+    let weight = weight.or_else(|| weigh_as(values, crate::records::lines::size));
     #[cfg(feature = "kafka")]
     let weight = {
-        use crate::connect::kafka::{Message, Record};
+        use crate::records::kafka::{Message, Record};
         weight.or_else(|| weigh_as(values, Record::size)).or_else(|| weigh_as(values, |it: &Message| it.record.size()))
     };
     weight

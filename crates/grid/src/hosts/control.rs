@@ -14,13 +14,13 @@ use tokio::time::Instant;
 use tracing::{Instrument as _, info_span};
 
 use self::registrations::Published;
+use super::demand::Demand;
 use super::failed_moves::FailedMoves;
 use super::handshake::hosts_in;
-use super::messages::{Generation, Held, Introduction, Order, Orders, Phase, Registration, ToHost, WIRE};
+use super::messages::{Generation, Held, Introduction, Order, Orders, Phase, Registration, Response, ToHost, WIRE};
 use super::orders::Situation;
 use super::post::{Letter, Post, ticks};
-use super::transfer::Response;
-use super::worker::{Demand, Fate, Worker};
+use super::worker::{Fate, Worker};
 use crate::deployment::{BuildId, Descriptor, subsystem_of};
 
 /// How long a host that was never seen is waited for, before its subsystems are started elsewhere.

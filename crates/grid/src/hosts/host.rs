@@ -13,12 +13,13 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 use super::control::{Command, Control};
+use super::feeders::{self, Deliveries, Feeder};
 use super::handshake::{Refusal, hosts_in, kind, meet_other_builds};
 use super::messages::{FEEDERS, Frame, GATEWAY, Generation, Registration, Route};
 use super::post::{FRAMES, Guidance, HOST, Post};
-use super::{feeders, gateway, readings};
+use super::{gateway, readings};
 use crate::deployment::{Descriptor, OnPoison, Plan, Trouble, check, check_marks};
-use crate::flow::{Inlet, Outlet};
+use crate::flow::{Failed, Inlet, Outlet};
 use crate::picture::Counters;
 use crate::system::StaticSystem;
 
@@ -227,6 +228,45 @@ impl Host {
             routers.insert(GATEWAY.to_owned(), Route { generation, node: me.node });
         });
         gateway::open(&self.post, generation)
+    }
+
+    /// Opens the feeder with this name. Each signal that it has sent is handled exactly once, and each output is kept
+    /// until it is acknowledged, whichever processes die. The descriptor must have snapshots.
+    ///
+    /// Up to 1,024 names can feed one deployment, from any hosts. Their batches are run in the order in which they arrive.
+    /// Opening a name again fails its last holder. Once a deployment has had a feeder, it can't be [opened](Self::open).
+    ///
+    /// ```no_run
+    /// # use quorate_grid::{Port, Signals, flow::Failed, hosts::Host};
+    /// # async fn feed(host: Host, orders: Vec<u64>, input: Port<u64>) -> Result<(), Box<dyn std::error::Error>> {
+    /// let (mut feeder, mut deliveries) = host.feeder("orders").await?;
+    /// let mut done: usize = str::from_utf8(feeder.position().unwrap_or(b"0"))?.parse()?;
+    /// let send = async move {
+    ///     for batch in orders[done..].chunks(1_000) {
+    ///         done += batch.len();
+    ///         feeder.send(Signals::of(input, batch.to_vec()), done.to_string()).await?;
+    ///     }
+    ///     Ok::<_, Failed>(())
+    /// };
+    /// let receive = async {
+    ///     while let Some(delivery) = deliveries.recv().await? {
+    ///         println!("{}: {:?}", delivery.number, delivery.signals);
+    ///         deliveries.acknowledge(delivery.number).await?;
+    ///     }
+    ///     Ok(())
+    /// };
+    /// tokio::try_join!(send, receive)?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// To write each output exactly once, store the delivery's number in the same transaction, and acknowledge the
+    /// stored number after opening.
+    ///
+    /// # Errors
+    /// If the name does not have 1 to 256 bytes. Like all methods of a feeder, it also fails if the descriptor has no
+    /// snapshots, this host has stopped, or it has to wait while a subsystem is [stuck](Self::troubles).
+    pub async fn feeder(&self, name: &str) -> Result<(Feeder, Deliveries), Failed> {
+        Feeder::open(&self.post, &self.membership, name).await
     }
 
     /// Moves its subsystems to other hosts of the descriptor, whatever their [`OnDeath`](super::OnDeath), and leaves.

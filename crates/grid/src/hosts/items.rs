@@ -12,18 +12,12 @@ mod rows;
 use std::collections::BTreeMap;
 
 pub(super) use self::rows::Extent;
-pub(crate) use self::rows::{read_row, write_row};
+pub(super) use crate::codec::rows::{ITEM_BYTES_MAX, LENGTH_BYTES};
 use crate::codec::{Coder, serde_coder};
 use crate::engine::Machine;
 use crate::schema::{Role, UNHANDLED};
 use crate::slots::{Signal, Slots};
 use crate::value::Error;
-
-/// The bytes of a length.
-pub(super) const LENGTH_BYTES: usize = 4;
-
-/// The largest item. It is held in one piece on both hosts, and stored with others under a length of 32 bits.
-pub(super) const ITEM_BYTES_MAX: usize = 2 << 30;
 
 /// Encodes the signals of one machine.
 pub(super) struct Items {

@@ -8,7 +8,6 @@ use quorate_actor::remote::Protocol;
 use serde::{Deserialize, Serialize};
 
 use super::digest::Digest;
-use super::transfer::{Request, Response};
 use crate::deployment::{BuildId, Descriptor, Trouble};
 use crate::schema::Schema;
 
@@ -178,6 +177,43 @@ pub(super) struct Introduction {
 pub(super) struct Page {
     pub(super) bytes: Bytes,
     pub(super) is_last: bool,
+}
+
+/// Asks for a page of a [move](super::transfer). It can be repeated.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Request {
+    pub(super) id: ParcelId,
+    pub(super) want: Want,
+    pub(super) offset: usize,
+}
+
+/// The start that asks, and how many parcels it has had.
+pub(super) type ParcelId = (Generation, u64);
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Want {
+    /// For a start of this build.
+    Copy(BuildId),
+    Recording,
+    Image,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Response {
+    Page(Content, Page),
+    /// The host has no such start.
+    Gone,
+    /// The states can't be encoded, for this reason.
+    Failed(String),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Content {
+    /// The image of a start that goes on.
+    Copy,
+    Recording,
+    /// The image of a start that has stopped.
+    Image,
 }
 
 /// All that a host knows. Each sends it to all others when it changes, and again and again.

@@ -82,6 +82,7 @@ mod callee;
 mod caller;
 mod channel;
 mod control;
+mod demand;
 mod digest;
 mod failed_moves;
 mod feeders;
@@ -92,7 +93,7 @@ mod gateway;
 mod handshake;
 mod host;
 mod image;
-pub(crate) mod items;
+mod items;
 #[cfg(feature = "consul")]
 mod kv;
 mod messages;

@@ -11,10 +11,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 
 use super::channel::Outbox;
+use super::demand::Demand;
 use super::messages::{Frame, Generation, Held, Route, Routers, ToHost};
 use super::readings::Reading;
 use super::troubles::Troubles;
-use super::worker::Demand;
 use crate::deployment::{BuildId, Descriptor, Layout};
 use crate::lock;
 use crate::system::StaticSystem;

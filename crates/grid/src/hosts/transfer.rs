@@ -15,45 +15,6 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::channel::Track;
-use super::messages::{Generation, Page};
-use crate::deployment::BuildId;
-
-/// Asks for a page. It can be repeated.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct Request {
-    pub(super) id: ParcelId,
-    pub(super) want: Want,
-    pub(super) offset: usize,
-}
-
-/// The start that asks, and how many parcels it has had.
-pub(super) type ParcelId = (Generation, u64);
-
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Want {
-    /// For a start of this build.
-    Copy(BuildId),
-    Recording,
-    Image,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(super) enum Response {
-    Page(Content, Page),
-    /// The host has no such start.
-    Gone,
-    /// The states can't be encoded, for this reason.
-    Failed(String),
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Content {
-    /// The image of a start that goes on.
-    Copy,
-    Recording,
-    /// The image of a start that has stopped.
-    Image,
-}
 
 /// What the old start has read and written since the last parcel.
 #[derive(Serialize, Deserialize)]

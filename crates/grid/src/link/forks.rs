@@ -3,9 +3,9 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use super::lane::Lane;
 use super::writer::Writer;
-use super::{Blueprint, Link, Quota, Turn};
+use super::{Blueprint, Link, Turn};
+use crate::lane::{Lane, Quota};
 use crate::slots::{Owner, Signal, Slots};
 use crate::value::{Error, Value};
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::lane::Lane;
 use super::writer::Writer;
-use super::{Blueprint, Cell, Link, Quota, Turn, Wiring};
+use super::{Blueprint, Cell, Link, Turn, Wiring};
+use crate::lane::{Lane, Quota};
 use crate::slots::{Owner, Signal, Slots};
 use crate::value::Value;
 

@@ -6,7 +6,7 @@
 
 use std::mem;
 
-use super::lane::Lane;
+use crate::lane::Lane;
 use crate::value::Value;
 
 /// The lane has the signals once this is dropped, even by a panic.

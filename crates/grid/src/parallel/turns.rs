@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Condvar, Mutex};
 use std::{hint, thread};
 
-use crate::engine::Resources;
 use crate::lock;
+use crate::reach::Resources;
 
 /// How often a thread checks in a tight loop before it yields. This takes a few microseconds, less than waking it.
 const SPINS_MAX: usize = 200;

@@ -6,8 +6,9 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::Mutex;
 
 use super::turns::Seat;
-use crate::engine::{Machine, Progress, Reach, Resources, Run, Surroundings};
+use crate::engine::{Machine, Progress, Run, Surroundings};
 use crate::lock;
+use crate::reach::{Reach, Resources};
 use crate::schema::ROOT;
 use crate::signals::Signals;
 use crate::slots::Signal;

@@ -25,11 +25,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::clock::{Clock, Progress};
 pub use self::timers::{Context, Timers};
-pub use self::windows::{Window, Windowed, Windows};
+pub use self::windows::{Windowed, Windows};
+pub use crate::value::Time;
 use crate::{Builder, Contact, KeyHash, State, Value};
-
-/// Milliseconds, usually since 1970.
-pub type Time = i64;
 
 /// The last watermark of a stream. It closes all windows and fires all timers.
 pub const END: Time = Time::MAX;
@@ -41,6 +39,26 @@ const OPEN_MAX: usize = 1_000_000;
 pub trait Stored: Value + Serialize + DeserializeOwned {}
 
 impl<T: Value + Serialize + DeserializeOwned> Stored for T {}
+
+/// The result of a window that has closed. A window without events has none.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Window<K, A> {
+    /// The key of its events.
+    pub key: K,
+    /// Its first millisecond.
+    pub start: Time,
+    /// The first millisecond after it.
+    pub end: Time,
+    /// The aggregate of its events.
+    pub value: A,
+}
+
+impl<K, A> Window<K, A> {
+    /// Its last millisecond, which is its time as an event of [further windows](Contact::through_timed).
+    pub fn time(&self) -> Time {
+        self.end.saturating_sub(1)
+    }
+}
 
 /// A signal of a stream with event time. Watermarks share a contact with the events, so neither overtakes the other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,10 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::open::{OpenWindows, Shape};
-use super::{OPEN_MAX, Rejected, Stored, Time, Timed, millis, state};
+use super::{OPEN_MAX, Rejected, Stored, Time, Timed, Window, millis, state};
 use crate::{Contact, Value};
 
 /// How many sliding windows an event may be in. It is added to each, so more is almost surely a wrong unit.
@@ -51,26 +49,6 @@ impl Windows {
             }
             Shape::Session { .. } => Err("sessions can't have an offset".into()),
         }))
-    }
-}
-
-/// The result of a window that has closed. A window without events has none.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Window<K, A> {
-    /// The key of its events.
-    pub key: K,
-    /// Its first millisecond.
-    pub start: Time,
-    /// The first millisecond after it.
-    pub end: Time,
-    /// The aggregate of its events.
-    pub value: A,
-}
-
-impl<K, A> Window<K, A> {
-    /// Its last millisecond, which is its time as an event of [further windows](Contact::through_timed).
-    pub fn time(&self) -> Time {
-        self.end.saturating_sub(1)
     }
 }
 

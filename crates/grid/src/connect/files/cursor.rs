@@ -10,6 +10,8 @@ use std::os::unix::fs::MetadataExt as _;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::records::lines::{BadLine, Line, LineProblem};
+
 /// The longest line with its ending, and the most that is read at once.
 const BYTES_MAX: u64 = 1 << 20;
 /// Keeps a batch of very short lines small, because each has its overhead.
@@ -18,32 +20,6 @@ const LINES_MAX: usize = 16_384;
 const SAMPLE_BYTES: u64 = 1_024;
 /// How many rotated files are remembered. Each adds about 200 bytes to every position.
 const FINISHED_MAX: usize = 16;
-
-/// A line without its `\n` or `\r\n`. [`split`](crate::Contact::split) separates the good ones from the bad.
-pub type Line = Result<String, BadLine>;
-
-/// Bytes that are no line of text. Reading goes on after them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-#[error("line {number} {problem}")]
-pub struct BadLine {
-    /// Its number in its file, from 1.
-    pub number: u64,
-    /// What is wrong with it.
-    pub problem: LineProblem,
-    /// The line, or the next piece of one that is too long.
-    pub bytes: Bytes,
-}
-
-/// What is wrong with a [`BadLine`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-#[non_exhaustive]
-#[allow(missing_docs, reason = "each message says it")]
-pub enum LineProblem {
-    #[error("is not UTF-8")]
-    NotUtf8,
-    #[error("is longer than 1 MiB")]
-    TooLong,
-}
 
 /// How far a [`FileSource`](super::FileSource) has read, and in which file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

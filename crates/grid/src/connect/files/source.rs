@@ -6,9 +6,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::cursor::{Cursor, FilePosition, Growth, Line, modified};
+use super::cursor::{Cursor, FilePosition, Growth, modified};
 use super::rotation::{Generation, with_generations};
 use crate::connect::{Batch, ConnectError, Source};
+use crate::records::lines::Line;
 
 /// How long a rotated file must be unchanged before it is left. Several writers don't reopen a log at the same moment.
 const GRACE: Duration = Duration::from_secs(5);

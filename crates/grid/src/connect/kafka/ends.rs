@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::Kafka;
 use super::client::{Consumer, Outcome, partition_count};
-use super::partitions::offsets;
+use super::offsets::offsets;
 use crate::lock;
 
 /// The pause between requests.

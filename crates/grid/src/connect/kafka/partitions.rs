@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rdkafka::consumer::Consumer as _;
-use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
+use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::message::BorrowedMessage;
-use rdkafka::{Message as _, Offset, TopicPartitionList};
+use rdkafka::{Message as _, Offset};
 
 use super::client::{Consumer, Outcome, is_transient};
 use super::ends::Ends;
 use super::headers::headers;
+use super::offsets::list;
 use super::{Message, Record};
 
 const BATCH_BYTES: usize = 1 << 20;
@@ -33,29 +34,6 @@ struct FirstEnd {
     offset: i64,
     /// The client has said so. Offsets alone can't tell, because compaction may have removed the last records.
     is_reached: bool,
-}
-
-/// Where each partition begins or ends. With `read_committed`, the end is before any open transaction.
-pub(super) fn offsets(
-    consumer: &Consumer,
-    topic: &str,
-    count: usize,
-    at: Offset,
-    timeout: Duration,
-) -> KafkaResult<Vec<i64>> {
-    let found = consumer.offsets_for_times(list(topic, vec![at; count])?, timeout)?;
-    let offset = |partition| match found.find_partition(topic, partition).map(|it| it.error().map(|()| it.offset())) {
-        Some(Ok(Offset::Offset(offset))) => Ok(offset),
-        Some(Err(error)) => Err(error),
-        _ => Err(KafkaError::OffsetFetch(Code::LeaderNotAvailable)),
-    };
-    (0..count as i32).map(offset).collect()
-}
-
-fn list(topic: &str, offsets: impl IntoIterator<Item = Offset>) -> KafkaResult<TopicPartitionList> {
-    let mut list = TopicPartitionList::new();
-    (0..).zip(offsets).try_for_each(|(partition, offset)| list.add_partition_offset(topic, partition, offset))?;
-    Ok(list)
 }
 
 impl Partitions {

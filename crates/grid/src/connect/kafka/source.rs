@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::client::{Consumer, Outcome, TIMEOUT, retry};
 use super::ends::Ends;
 use super::fingerprint::Fingerprint;
-use super::partitions::{Partitions, offsets};
+use super::offsets::offsets;
+use super::partitions::Partitions;
 use super::{Kafka, Message};
 use crate::connect::{Batch, ConnectError, Source};
 

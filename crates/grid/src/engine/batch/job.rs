@@ -7,8 +7,7 @@ use super::list::List;
 use super::{Batch, PIECE_LEN, Piece};
 use crate::engine::Machine;
 use crate::engine::lanes::Payload;
-use crate::link::Quota;
-use crate::link::lane::Lane;
+use crate::lane::{Lane, Quota};
 
 pub(super) enum Job {
     /// Fire these of its contact's links.

@@ -6,7 +6,7 @@
 use std::{iter, mem};
 
 use crate::engine::Machine;
-use crate::link::lane::{Lane, arranged, ranks};
+use crate::lane::{Lane, arranged, ranks};
 use crate::signals::Signals;
 use crate::slots::Signal;
 

@@ -4,8 +4,8 @@
 //! its runs through tick 0, then all through tick 1, and so on. Five things keep that from being observable:
 //!
 //! - **Order.** Each signal has a tag, by which a [`List`] restores the order of the reference.
-//! - **States.** A wave takes a tick only if the [`Plan`] proves that each state in it is used by one link, and never
-//!   again by these runs. So that link gets all uses of the state, in their order.
+//! - **States.** A wave takes a tick only if the [`Plan`](crate::system::Plan) proves that each state in it is used by one
+//!   link, and never again by these runs. So that link gets all uses of the state, in their order.
 //! - **Effects.** A wave calls a `for_each` only if its runs have nothing else left to do.
 //! - **Limits.** A wave takes no tick in which a run exceeds one.
 //! - **Memory.** When a link has made enough, the wave splits, and its later runs wait for the earlier ones to finish.
@@ -15,14 +15,12 @@
 
 mod job;
 mod list;
-mod plan;
 mod spill;
 mod wave;
 
 use std::ops::Range;
 
 pub(crate) use self::list::List;
-pub(crate) use self::plan::Plan;
 use self::spill::Spill;
 use self::wave::Wave;
 #[cfg(feature = "hosts")]
@@ -34,7 +32,7 @@ pub(super) use self::wave::{
 };
 use super::Machine;
 use super::lanes::Payload;
-use crate::link::lane::Lane;
+use crate::lane::Lane;
 
 /// How many calls between hosts are decoded together.
 #[cfg(feature = "hosts")]
@@ -45,9 +43,6 @@ pub(crate) const BATCH_LEN_MIN: usize = 12;
 
 /// How many signals a link makes before the later runs have to wait.
 const PIECE_LEN: usize = 1_024;
-
-/// A batch with more signals than this takes no further tick with several runs.
-pub(super) const WIDTH_MAX: usize = 1 << 15;
 
 /// Runs that begin on one input of a system, numbered from 0. No system within that may be detached.
 #[derive(Default)]

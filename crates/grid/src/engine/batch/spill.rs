@@ -7,7 +7,7 @@ use std::{mem, vec};
 use super::list::List;
 use super::{Batch, PIECE_LEN, Panic, Part, Piece};
 use crate::engine::{Alone, Machine, Run};
-use crate::link::lane::STRIDE_MIN;
+use crate::lane::STRIDE_MIN;
 use crate::slots::Signal;
 
 /// Signals in order, each with the number of its run.

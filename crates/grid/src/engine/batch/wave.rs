@@ -14,10 +14,12 @@ use std::sync::Arc;
 use super::job::{Job, Jobs, Outcome};
 use super::list::List;
 use super::spill::Spill;
-use super::{Batch, Panic, Part, Piece, Plan, WIDTH_MAX};
+use super::{Batch, Panic, Part, Piece};
 use crate::engine::Machine;
-use crate::link::lane::Lane;
+use crate::engine::lanes::WIDTH_MAX;
+use crate::lane::Lane;
 use crate::schema::ROOT;
+use crate::system::Plan;
 
 /// A lane costs about as much as so many signals do tick by tick.
 const LANE_COST: usize = 5;

@@ -5,9 +5,11 @@ use std::mem;
 use std::panic::resume_unwind;
 
 use super::{Admitted, Call, Runs, Stage};
-use crate::engine::batch::{Context, Fragment, List, Piece, Plan, Row, Rows, StagedWave};
-use crate::engine::{Machine, Reach, Resources};
-use crate::link::lane::Lane;
+use crate::engine::Machine;
+use crate::engine::batch::{Context, Fragment, List, Piece, Row, Rows, StagedWave};
+use crate::lane::Lane;
+use crate::reach::{Reach, Resources};
+use crate::system::Plan;
 
 pub(super) struct Waves {
     plan: Plan,

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::iter::once;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
+use quorate_actor::cluster::membership::Membership;
 use tokio::sync::watch;
 
 use super::requests::{Action, BATCH_BYTES_MAX, Holder, POSITION_BYTES_MAX, Parcel, Response};
@@ -14,8 +16,8 @@ use crate::Error;
 use crate::codec::from_message_pack;
 use crate::engine::Machine;
 use crate::flow::Failed;
-use crate::hosts::Host;
 use crate::hosts::items::Items;
+use crate::hosts::post::Post;
 use crate::schema::{ROOT, UNHANDLED};
 use crate::signals::{FOREIGN_PORT, Signals};
 
@@ -25,7 +27,8 @@ const NAME_BYTES_MAX: usize = 256;
 /// How many feeders this process has opened.
 static OPENED: AtomicU64 = AtomicU64::new(0);
 
-/// Sends batches of signals, each with the position that its source has reached. See [`Host::feeder`].
+/// Sends batches of signals, each with the position that its source has reached. See
+/// [`Host::feeder`](crate::hosts::Host::feeder).
 pub struct Feeder {
     end: End,
     /// The number of the last batch that is stored.
@@ -62,45 +65,14 @@ struct End {
     items: Items,
 }
 
-impl Host {
-    /// Opens the feeder with this name. Each signal that it has sent is handled exactly once, and each output is kept
-    /// until it is acknowledged, whichever processes die. The descriptor must have snapshots.
-    ///
-    /// Up to 1,024 names can feed one deployment, from any hosts. Their batches are run in the order in which they arrive.
-    /// Opening a name again fails its last holder. Once a deployment has had a feeder, it can't be [opened](Self::open).
-    ///
-    /// ```no_run
-    /// # use quorate_grid::{Port, Signals, flow::Failed, hosts::Host};
-    /// # async fn feed(host: Host, orders: Vec<u64>, input: Port<u64>) -> Result<(), Box<dyn std::error::Error>> {
-    /// let (mut feeder, mut deliveries) = host.feeder("orders").await?;
-    /// let mut done: usize = str::from_utf8(feeder.position().unwrap_or(b"0"))?.parse()?;
-    /// let send = async move {
-    ///     for batch in orders[done..].chunks(1_000) {
-    ///         done += batch.len();
-    ///         feeder.send(Signals::of(input, batch.to_vec()), done.to_string()).await?;
-    ///     }
-    ///     Ok::<_, Failed>(())
-    /// };
-    /// let receive = async {
-    ///     while let Some(delivery) = deliveries.recv().await? {
-    ///         println!("{}: {:?}", delivery.number, delivery.signals);
-    ///         deliveries.acknowledge(delivery.number).await?;
-    ///     }
-    ///     Ok(())
-    /// };
-    /// tokio::try_join!(send, receive)?;
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// To write each output exactly once, store the delivery's number in the same transaction, and acknowledge the
-    /// stored number after opening.
-    ///
-    /// # Errors
-    /// If the name does not have 1 to 256 bytes. Like all methods of a feeder, it also fails if the descriptor has no
-    /// snapshots, this host has stopped, or it has to wait while a subsystem is [stuck](Self::troubles).
-    pub async fn feeder(&self, name: &str) -> Result<(Feeder, Deliveries), Failed> {
-        let holder = Holder { term: 1, id: format!("{}/{}", self.membership.me().id, OPENED.fetch_add(1, Relaxed)) };
-        let mut session = Session { post: self.post.clone(), name: name.to_owned(), holder };
+impl Feeder {
+    pub(in crate::hosts) async fn open(
+        post: &Arc<Post>,
+        membership: &Membership,
+        name: &str,
+    ) -> Result<(Self, Deliveries), Failed> {
+        let holder = Holder { term: 1, id: format!("{}/{}", membership.me().id, OPENED.fetch_add(1, Relaxed)) };
+        let mut session = Session { post: post.clone(), name: name.to_owned(), holder };
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
             return Err(session.failed(&format!("a name must have 1 to {NAME_BYTES_MAX} bytes")));
         }
@@ -115,11 +87,9 @@ impl Host {
         };
         let deliveries =
             Deliveries { end: End::new(session.clone()), batches: batches.subscribe(), next: 1, last_at_opening };
-        Ok((Feeder { end: End::new(session), batches, position, is_in_doubt: false }, deliveries))
+        Ok((Self { end: End::new(session), batches, position, is_in_doubt: false }, deliveries))
     }
-}
 
-impl Feeder {
     /// The position of the last batch that is stored under this name. Resume the source there.
     pub fn position(&self) -> Option<&[u8]> {
         self.position.as_deref()
@@ -172,7 +142,8 @@ impl Deliveries {
     /// The next outputs. `None` once the [`Feeder`] is dropped and all have come. If it is cancelled, none is lost.
     ///
     /// # Errors
-    /// If the name was opened again, if this build lacks one of the outputs, and as for [`Host::feeder`].
+    /// If the name was opened again, if this build lacks one of the outputs, and as for
+    /// [`Host::feeder`](crate::hosts::Host::feeder).
     /// While a subsystem is stuck, call it again to wait on.
     pub async fn recv(&mut self) -> Result<Option<Delivery>, Failed> {
         let mut bytes = Vec::new();

@@ -5,17 +5,12 @@ use std::collections::BTreeMap;
 use std::iter::from_fn;
 use std::ops::Range;
 
-use super::{ITEM_BYTES_MAX, Items, LENGTH_BYTES, each_item};
+use super::{Items, LENGTH_BYTES, each_item};
+use crate::codec::rows::split_value;
 use crate::engine::{BATCH_LEN, BATCH_LEN_MIN, List, Machine};
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
-use crate::link::lane::Lane;
-
-/// The number of a signal's contact, and its length.
-const SIGNAL_HEADER_BYTES: usize = 2 + LENGTH_BYTES;
-
-/// All of an item but its only value.
-const HEADER_BYTES: usize = LENGTH_BYTES + SIGNAL_HEADER_BYTES;
+use crate::lane::Lane;
 
 /// How much has been read.
 #[derive(Clone, Copy, Default)]
@@ -86,55 +81,4 @@ impl Items {
         }
         (List::from_slots(machine, &signals), extent)
     }
-}
-
-/// Appends an item for each value. Returns false if `write` does, or if one is too large.
-#[inline]
-pub(crate) fn write_row<T>(
-    number: u16,
-    values: &[T],
-    bytes: &mut Vec<u8>,
-    write: impl Fn(&T, &mut Vec<u8>) -> bool,
-) -> bool {
-    values.iter().all(|value| {
-        let start = bytes.len();
-        bytes.extend_from_slice(&[0; HEADER_BYTES]);
-        let is_written = write(value, bytes);
-        let Some((header, value)) = bytes[start..].split_first_chunk_mut::<HEADER_BYTES>() else { return false };
-        header[..4].copy_from_slice(&((SIGNAL_HEADER_BYTES + value.len()) as u32).to_le_bytes());
-        header[4..6].copy_from_slice(&number.to_le_bytes());
-        header[6..].copy_from_slice(&(value.len() as u32).to_le_bytes());
-        is_written && SIGNAL_HEADER_BYTES + value.len() <= ITEM_BYTES_MAX
-    })
-}
-
-/// Fills `values` from the items of a row, as long as `read` can. Returns the size of those items.
-#[inline]
-pub(crate) fn read_row<T>(
-    number: u16,
-    bytes: &[u8],
-    items_max: usize,
-    values: &mut Vec<T>,
-    read: impl Fn(&[u8]) -> Option<T>,
-) -> usize {
-    let (mut rest, mut made) = (bytes, std::mem::take(values));
-    made.reserve(items_max.min(bytes.len() / HEADER_BYTES));
-    while made.len() < items_max
-        && let Some((value, after)) = split_value(number, rest)
-        && let Some(value) = read(value)
-    {
-        made.push(value);
-        rest = after;
-    }
-    *values = made;
-    bytes.len() - rest.len()
-}
-
-/// The value of the first item and the other items, if it has one signal and that is on this contact.
-#[inline]
-fn split_value(number: u16, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (header, rest) = bytes.split_first_chunk::<HEADER_BYTES>()?;
-    let [item, value] = [header.first_chunk()?, header.last_chunk()?].map(|it| u64::from(u32::from_le_bytes(*it)));
-    let fits = item == value + SIGNAL_HEADER_BYTES as u64 && header[4..6] == number.to_le_bytes();
-    if fits { rest.split_at_checked(value as usize) } else { None }
 }

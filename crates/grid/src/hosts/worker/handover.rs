@@ -6,19 +6,18 @@
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
-use quorate_actor::Reply;
-use tokio::sync::oneshot;
 
 use super::Worker;
 use super::blocking::{guarded, unblock};
 use crate::hosts::channel::Track;
+use crate::hosts::demand::Demand;
 use crate::hosts::image::Image;
-use crate::hosts::messages::Page;
+use crate::hosts::messages::{Content, Page, ParcelId, Request, Response, Want};
 use crate::hosts::part::Part;
 use crate::hosts::post::Letter;
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
-use crate::hosts::transfer::{Content, ParcelId, Recording, Request, Response, Tracks, Want};
+use crate::hosts::transfer::{Recording, Tracks};
 
 /// How many bytes one answer carries. Frames share the connection, and must not wait long for a page.
 const PAGE_BYTES: usize = 256 << 10;
@@ -28,26 +27,6 @@ const COPIED_BYTES_MIN: usize = 64 << 10;
 
 /// After so many ticks without a demand, a copy counts as abandoned. Decoding a large one can take many seconds.
 const ABANDONED_TICKS: u32 = 600;
-
-/// What a later start wants from this one.
-pub(in crate::hosts) enum Demand {
-    Page(Request, Reply<Response>),
-    /// From the same process.
-    States(oneshot::Sender<Image>),
-}
-
-impl Demand {
-    /// What [`Fetch`](crate::hosts::messages::ToHost::Fetch) asks for. It has no way to hear of a failure, and tries
-    /// again.
-    pub(in crate::hosts) fn fetch(offset: usize, reply: Reply<Option<Page>>) -> Self {
-        let reply = Reply::from_fn(move |response| match response {
-            Ok(Response::Page(_, page)) => reply.send(Some(page)),
-            Ok(Response::Gone) => reply.send(None),
-            Ok(Response::Failed(_)) | Err(_) => {}
-        });
-        Self::Page(Request { id: ParcelId::default(), want: Want::Image, offset }, reply)
-    }
-}
 
 #[derive(Default)]
 pub(super) struct Handover {

@@ -16,14 +16,13 @@ use tokio::time::{Instant, sleep};
 use tracing::{error, info};
 
 use self::blocking::guarded;
-pub(super) use self::handover::Demand;
 use self::handover::Handover;
-use super::messages::Order;
+use super::demand::Demand;
+use super::messages::{Order, Response};
 use super::part::Part;
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
 use super::retry::{FAILURE_PAUSE, Retry};
 use super::snapshots::Snapshots;
-use super::transfer::Response;
 use super::troubles::Problem;
 use crate::deployment::TroubleKind;
 use crate::engine::TURN;

@@ -10,17 +10,17 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
 use super::blocking::unblock;
-use super::handover::Demand;
 use super::{LOAD_TRIES_MAX, Worker};
 use crate::codec::from_message_pack;
+use crate::hosts::demand::Demand;
 use crate::hosts::image::Image;
-use crate::hosts::messages::{Page, Route, ToHost};
+use crate::hosts::messages::{Content, Page, Request, Response, Route, ToHost, Want};
 use crate::hosts::part::Part;
 use crate::hosts::post::{Letter, TICK};
 use crate::hosts::retry::Retry;
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
-use crate::hosts::transfer::{Content, Recording, Request, Response, Want};
+use crate::hosts::transfer::Recording;
 use crate::hosts::troubles::Problem;
 
 /// A move fails if the old host or the journal is silent for this long. A dead host is usually evicted sooner.

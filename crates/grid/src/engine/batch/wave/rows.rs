@@ -5,7 +5,7 @@ use std::mem;
 use super::Origins;
 use crate::engine::Machine;
 use crate::engine::batch::List;
-use crate::link::lane::Lane;
+use crate::lane::Lane;
 
 /// Calls that a detached system must run in their order.
 pub(crate) struct Row {

@@ -8,10 +8,12 @@ use std::mem;
 use super::Wave;
 use super::rows::Rows;
 use crate::engine::batch::job::Job;
-use crate::engine::batch::{Batch, Part, Piece, Plan};
+use crate::engine::batch::{Batch, Part, Piece};
 use crate::engine::lanes::Payload;
-use crate::engine::{Machine, Reach, Resources, Run};
-use crate::link::lane::Lane;
+use crate::engine::{Machine, Run};
+use crate::lane::Lane;
+use crate::reach::{Reach, Resources};
+use crate::system::Plan;
 
 pub(in crate::engine) struct StagedWave {
     wave: Wave,

@@ -28,7 +28,7 @@ impl Reach {
     }
 
     /// For the whole system, but only some of its states.
-    pub(super) fn of_states(schema: &Schema, counts: impl Fn(&usize) -> bool) -> Self {
+    pub(crate) fn of_states(schema: &Schema, counts: impl Fn(&usize) -> bool) -> Self {
         Self::of(schema, ROOT, &[], |link| link.state.filter(&counts))
     }
 
@@ -91,20 +91,20 @@ impl Reach {
         self.call_uses[system]
     }
 
-    pub(super) fn of_link(&self, link: usize) -> Resources {
+    pub(crate) fn of_link(&self, link: usize) -> Resources {
         self.links[link]
     }
 
-    pub(super) fn of_contact(&self, contact: u32) -> Resources {
+    pub(crate) fn of_contact(&self, contact: u32) -> Resources {
         self.contacts[contact as usize]
     }
 
-    pub(super) fn of_answer(&self, input: u32) -> Resources {
+    pub(crate) fn of_answer(&self, input: u32) -> Resources {
         self.answers[input as usize]
     }
 
     /// What the error can lead to if a frame of this system exceeds a limit.
-    pub(super) fn of_excess(&self, system: usize, is_nested: bool) -> Resources {
+    pub(crate) fn of_excess(&self, system: usize, is_nested: bool) -> Resources {
         if is_nested { self.errors[system].0 } else { self.errors[system].1 }
     }
 }

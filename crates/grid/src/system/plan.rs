@@ -1,9 +1,9 @@
 //! What a tick does with the signals on each contact, as far as the shape of the system tells.
 
-use crate::engine::reach::{Reach, Resources};
+use super::Junction;
 use crate::link::FOR_EACH;
+use crate::reach::{Reach, Resources};
 use crate::schema::{Link, LinkKind, Role, Schema};
-use crate::system::Junction;
 
 /// A set of resources tells 64 states apart, so more are spread over up to so many plans. Beyond that, they share bits.
 const PLANS_MAX: usize = 8;
@@ -16,9 +16,9 @@ pub(crate) struct Plan {
 }
 
 #[derive(Clone, Copy, Default)]
-pub(super) struct Step {
+pub(crate) struct Step {
     /// The inner system that runs the signals. Without one, the contact's links fire.
-    pub(super) enters: Option<usize>,
+    pub(crate) enters: Option<usize>,
     /// Whether it starts a nested run, uses a resource in two links, or has a `for_each` beside other links.
     is_serial: bool,
     /// Whether it has a `for_each`. That must be all that is left to do, because it can't be undone if an earlier run
@@ -28,9 +28,9 @@ pub(super) struct Step {
     /// What the signals that it makes can lead to.
     leads_to: Resources,
     /// Whether it can make several signals of one.
-    pub(super) multiplies: bool,
+    pub(crate) multiplies: bool,
     /// Whether it fills several lanes, so that only their tags tell the order of its signals.
-    pub(super) forks: bool,
+    pub(crate) forks: bool,
 }
 
 impl Plan {
@@ -49,7 +49,7 @@ impl Plan {
 
     /// For the waves of a stage. They can call detached systems, but not from within an inner system.
     #[cfg(feature = "hosts")]
-    pub(in crate::engine) fn for_stage(schema: &Schema, junctions: &[Junction], reach: &Reach) -> Self {
+    pub(crate) fn for_stage(schema: &Schema, junctions: &[Junction], reach: &Reach) -> Self {
         let mut entries = entries(schema, reach);
         for system in (0..entries.len()).filter(|system| reach.used_by_call(*system) != 0) {
             entries[system] = Step { uses: reach.used_by_call(system), multiplies: false, ..entries[system] };
@@ -68,13 +68,13 @@ impl Plan {
 
     /// `None` if the signals are outputs of a run in this system.
     #[inline]
-    pub(super) fn step(&self, system: usize, contact: u32) -> Option<&Step> {
+    pub(crate) fn step(&self, system: usize, contact: u32) -> Option<&Step> {
         self.steps[contact as usize].iter().flatten().find(|it| it.0 == system).map(|it| &it.1)
     }
 
     /// What a tick with signals on these contacts uses.
     #[cfg(feature = "hosts")]
-    pub(super) fn uses(&self, system: usize, contacts: impl Iterator<Item = u32>) -> Resources {
+    pub(crate) fn uses(&self, system: usize, contacts: impl Iterator<Item = u32>) -> Resources {
         contacts.filter_map(|contact| self.step(system, contact)).fold(0, |all, step| all | step.uses)
     }
 

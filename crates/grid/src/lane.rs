@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::{mem, vec};
 
-use super::{IsLate, Quota};
 use crate::value::Value;
 
 const ONE_TYPE: &str = "a contact has one type";
@@ -15,6 +14,21 @@ pub(crate) const STRIDE_MIN: usize = 64;
 
 /// A longer lane has longer strides, because each pause moves the rest of it.
 const STRIDES_MAX: usize = 64;
+
+/// Whether the time for a piece of work is up.
+pub(crate) type IsLate = dyn Fn() -> bool + Send;
+
+/// How much a link may make of a lane, and for how long.
+pub(crate) struct Quota<'a> {
+    /// Once it has made more than this, it takes no further signal.
+    pub(crate) piece_len: usize,
+    /// Once it has made more than this of one signal, it drops the iterator.
+    pub(crate) signals_max: usize,
+    /// For lower tags, it does so after the first item.
+    pub(crate) wanted_from: u32,
+    /// It asks now and then, and takes no further signal once it is late.
+    pub(crate) is_late: Option<&'a IsLate>,
+}
 
 /// Values, each with a *tag*: a number that says what it has come of. What a link makes of a value gets the same tag.
 pub(crate) struct Lane {
