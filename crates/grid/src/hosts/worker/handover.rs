@@ -11,7 +11,6 @@ use super::Worker;
 use super::blocking::{guarded, unblock};
 use crate::hosts::channel::Track;
 use crate::hosts::demand::Demand;
-use crate::hosts::image::Image;
 use crate::hosts::messages::{Content, Page, ParcelId, Request, Response, Want};
 use crate::hosts::part::Part;
 use crate::hosts::post::Letter;
