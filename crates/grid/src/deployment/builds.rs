@@ -1,4 +1,4 @@
-//! What tells two builds of a system apart, and whether their hosts can work together.
+//! What distinguishes two builds of a system, and whether their hosts can work together.
 
 #![cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts compare builds in detail"))]
 
@@ -82,7 +82,7 @@ fn values_of(contact: &Contact) -> String {
     format!("{}{}", contact.type_name, if contact.is_protobuf { " as Protocol Buffers" } else { "" })
 }
 
-/// FNV-1a. It only has to notice mistakes.
+/// FNV-1a. It only has to catch accidental differences.
 fn hash(description: &[String]) -> u64 {
     let bytes = description.iter().flat_map(|line| line.bytes().chain([b'\n']));
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
@@ -100,7 +100,7 @@ pub(crate) fn first_difference(ours: &Schema, theirs: &Schema) -> String {
     format!("where this host has {ours}, that one has {theirs}")
 }
 
-/// Why a subsystem of one build can't call a subsystem of the other. Whatever lies behind a boundary may differ.
+/// Why a subsystem of one build can't call a subsystem of the other. Anything inside a subsystem may differ.
 pub(crate) fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
     let mut obstacles = Vec::new();
     if old.schema().name != new.schema().name {

@@ -1,5 +1,7 @@
 //! Which host runs which subsystem.
 
+#![expect(deprecated, reason = "it defines `spares` and its accessors")]
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -33,8 +35,9 @@ pub struct Descriptor {
     pub places: BTreeMap<String, Place>,
     /// Hosts that have no place, but may stand in for one that is gone.
     ///
-    /// Names that begin with `$on_` hold the choices of [`on_poison`](Self::on_poison) and
-    /// [`on_divergence`](Self::on_divergence), so replacing this set resets those.
+    /// The set also holds the choices of [`on_poison`](Self::on_poison) and [`on_divergence`](Self::on_divergence), if
+    /// they are not the defaults. [`spare_hosts`](Self::spare_hosts) and [`with_spares`](Self::with_spares) keep them apart.
+    #[deprecated(note = "it also holds `on_poison` and `on_divergence`; use `spare_hosts` and `with_spares`")]
     #[serde(default)]
     pub spares: BTreeSet<String>,
     /// How often a busy subsystem stores a snapshot, in milliseconds; `None` for never. It also stores one after each
@@ -133,9 +136,21 @@ impl Descriptor {
         Self { builds: oldest_first.into_iter().collect(), ..self }
     }
 
-    /// Adds a [spare](Self::spares) host.
+    /// Adds a [spare](Self::spare_hosts) host.
     pub fn spare(mut self, host: &str) -> Self {
         self.spares.insert(host.to_owned());
+        self
+    }
+
+    /// The hosts that have no place, but may stand in for one that is gone.
+    pub fn spare_hosts(&self) -> impl Iterator<Item = &str> {
+        self.spares.iter().map(String::as_str).filter(|name| !is_setting(name))
+    }
+
+    /// Replaces the [spare hosts](Self::spare_hosts), and nothing else.
+    pub fn with_spares(mut self, hosts: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.spares.retain(|name| is_setting(name));
+        self.spares.extend(hosts.into_iter().map(Into::into).filter(|name: &String| !is_setting(name)));
         self
     }
 
@@ -176,8 +191,14 @@ impl Descriptor {
 
     /// Whether a host may run subsystems.
     pub fn names(&self, host: &str) -> bool {
-        self.spares.contains(host) || self.places.values().flat_map(|place| &place.hosts).any(|it| it == host)
+        self.spare_hosts().any(|it| it == host)
+            || self.places.values().flat_map(|place| &place.hosts).any(|it| it == host)
     }
+}
+
+/// Whether an entry among the spares is a [policy](super::policy), of this release or a later one.
+pub(super) fn is_setting(name: &str) -> bool {
+    name.starts_with("$on_") && name.contains('=')
 }
 
 /// No path has a bracket.

@@ -1,7 +1,7 @@
 //! Whether a system can be deployed, and whether a descriptor fits it.
 
 use super::builds::BuildId;
-use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread};
+use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread, is_setting};
 use super::layout::Layout;
 use crate::schema::{KeyGroup, ROOT, Role};
 
@@ -38,6 +38,10 @@ pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), Stri
     }
     for (path, place) in descriptor.places.iter().filter(|(_, it)| !(1..=INSTANCES_MAX).contains(&it.hosts.len())) {
         problems.push(format!("{path}: it has {} hosts, and must have 1 to {INSTANCES_MAX}", place.hosts.len()));
+    }
+    for (path, place) in &descriptor.places {
+        let settings = place.hosts.iter().filter(|name| is_setting(name));
+        problems.extend(settings.map(|name| format!("{path}: {name:?} is a setting, not a host")));
     }
     for KeyGroup { whole, count, .. } in layout.partitioned() {
         let hosts = descriptor.places.get(whole).map_or(0, |place| place.hosts.len());

@@ -1,4 +1,4 @@
-//! What the keys of a deployment add up to. Anybody with a token may have written them, so nothing here trusts them.
+//! What the keys of a deployment add up to. Anyone with a token may have written them, so nothing here trusts them.
 
 use std::collections::BTreeMap;
 
@@ -94,7 +94,7 @@ impl Overview {
         Counters::join(self.hosts.iter().map(|host| &host.counters))
     }
 
-    /// Whether signals wait until somebody steps in.
+    /// Whether signals wait until an operator intervenes.
     pub fn is_stuck(&self) -> bool {
         self.troubles.iter().any(|it| it.is_stuck)
     }
@@ -122,8 +122,10 @@ impl Overview {
             (None, _) => {}
             (Some(_), None) => lines.push("the schema of the hosts is not in the store".into()),
             (Some(descriptor), Some(schema)) => {
-                let behind = self.hosts.iter().filter(|host| host.version != Some(descriptor.version));
-                lines.extend(behind.map(|it| format!("host {} does not have version {}", it.name, descriptor.version)));
+                let outdated = self.hosts.iter().filter(|host| host.version != Some(descriptor.version));
+                lines.extend(
+                    outdated.map(|it| format!("host {} does not have version {}", it.name, descriptor.version)),
+                );
                 lines.extend(self.misplaced(schema, &descriptor));
             }
         }

@@ -7,8 +7,11 @@ use super::builds::{BuildId, obstacles};
 use super::descriptor::Descriptor;
 use super::fit::check;
 use super::layout::Layout;
-use super::text::list;
+use super::text::{list, policy_changes};
 use crate::schema::Schema;
+
+/// How the only obstacle begins if the two builds could work together.
+const UNLISTED_BUILDS: &str = "for a rolling change, add this to the descriptor";
 
 /// What a change would do to each subsystem and each state. `Display` writes it for people.
 ///
@@ -43,6 +46,8 @@ pub struct Plan {
     pub subsystems: BTreeMap<String, SubsystemChange>,
     /// By path, those of both builds.
     pub states: BTreeMap<String, StateChange>,
+    /// A line for each change to `on_poison` or `on_divergence`.
+    pub policies: Vec<String>,
 }
 
 /// How a [`Plan`] takes place.
@@ -136,7 +141,8 @@ impl Plan {
                 states.insert(state.path.clone(), loss.map_or(StateChange::CarriedOver, StateChange::Lost));
             }
         }
-        Ok(Self { rollout, obstacles, subsystems, states })
+        let policies = current.map(|current| policy_changes(current.1, new.1)).unwrap_or_default();
+        Ok(Self { rollout, obstacles, subsystems, states, policies })
     }
 }
 
@@ -153,7 +159,7 @@ fn rollout(current: Deployment<'_>, new: Deployment<'_>) -> Result<(Rollout, Vec
             // The old hosts have to follow it too.
             obstacles.extend(check(current.0, new.1).err().iter().flat_map(|text| text.lines().map(str::to_owned)));
         } else {
-            obstacles.push(format!("for a rolling change, add this to the descriptor: builds = {}", list(builds)));
+            obstacles.push(format!("{UNLISTED_BUILDS}: builds = {}", list(builds)));
         }
     }
     if !obstacles.is_empty() {
@@ -192,16 +198,24 @@ fn lack_of_snapshots(current: &Descriptor, new: &Descriptor) -> Option<String> {
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let could_roll = matches!(&self.obstacles[..], [only] if only.starts_with(UNLISTED_BUILDS));
         f.write_str(match self.rollout {
             Rollout::First => "Nothing runs yet. If the descriptor asks for snapshots, any that exist are restored.\n",
             Rollout::Live => "The schema is the same, so the descriptor can be applied while the system runs.\n",
             Rollout::Rolling => "Apply the descriptor, and then replace the hosts one by one while the system runs.\n",
+            Rollout::Restart if could_roll => {
+                "The hosts can be replaced one by one, but the descriptor must list both builds:\n"
+            }
             Rollout::Restart => {
                 "Close the deployment, stop ALL hosts, start the new build, and apply the descriptor.\n\
                  Old and new hosts can't work together:\n"
             }
         })?;
         self.obstacles.iter().try_for_each(|obstacle| writeln!(f, "  {obstacle}"))?;
+        if could_roll {
+            writeln!(f, "Then plan again. Without that line, the change needs a full restart, with this result:")?;
+        }
+        self.policies.iter().try_for_each(|change| writeln!(f, "{change}"))?;
         for (path, change) in &self.subsystems {
             match change {
                 SubsystemChange::Stays(host) => writeln!(f, "subsystem {path} stays on {host}"),

@@ -3,6 +3,8 @@
 //! A [`Descriptor`] can't gain fields: programs construct it, and hosts of earlier releases refuse unknown ones. So a
 //! choice other than the default is kept among the spares, under a reserved name. Those hosts pass it on unchanged.
 
+#![expect(deprecated, reason = "the policies are stored in `spares`")]
+
 use super::descriptor::Descriptor;
 
 const SET_ASIDE: &str = "$on_poison=set_aside";
@@ -57,10 +59,6 @@ impl Descriptor {
     /// What [`on_divergence`](Self::on_divergence) has chosen.
     pub fn divergence_policy(&self) -> OnDivergence {
         if self.spares.contains(CONTINUE) { OnDivergence::Continue } else { OnDivergence::Stop }
-    }
-
-    pub(super) fn spare_hosts(&self) -> impl Iterator<Item = &String> {
-        self.spares.iter().filter(|name| ![SET_ASIDE, CONTINUE].contains(&name.as_str()))
     }
 
     fn without(mut self, choice: &str) -> Self {

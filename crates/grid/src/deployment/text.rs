@@ -19,7 +19,7 @@ const ON_POISON: [(&str, OnPoison); 2] = [("stop", OnPoison::Stop), ("set_aside"
 const ON_DIVERGENCE: [(&str, OnDivergence); 2] = [("stop", OnDivergence::Stop), ("continue", OnDivergence::Continue)];
 const SPREAD: [(&str, Spread); 2] = [("round_robin", Spread::RoundRobin), ("key", Spread::Key)];
 
-/// The first mistake in the text of a [`Descriptor`].
+/// The first error in the text of a [`Descriptor`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
 #[non_exhaustive]
@@ -62,14 +62,15 @@ impl Descriptor {
     /// For a key that is unknown, repeated or missing, and for a bad value. Whether the descriptor fits a system is
     /// checked when it is [planned](super::Plan::new) or applied.
     pub fn parse(text: &str) -> Result<Self, ParseError> {
-        let items = quorate_hcl::parse_syntax(text).map_err(|error| mistake(error.line, error.problem))?;
+        let items = quorate_hcl::parse_syntax(text).map_err(|error| error_at(error.line, error.problem))?;
         let (blocks, others): (Vec<_>, Vec<_>) = items.iter().partition(|item| item.key.name == "place");
         let [version, every, spares, builds, on_poison, on_divergence, _] = attributes(
             others,
             ["version", "snapshot_every", "spares", "builds", "on_poison", "on_divergence", "place"],
         )?;
+        #[expect(deprecated, reason = "the policies are added below")]
         let mut descriptor = Self {
-            version: read_version(version.ok_or_else(|| mistake(1, "`version` is missing"))?)?,
+            version: read_version(version.ok_or_else(|| error_at(1, "`version` is missing"))?)?,
             snapshot_every_ms: every.map(read_milliseconds).transpose()?,
             spares: spares.map(|it| read_list(it, "spares", read_host)).transpose()?.unwrap_or_default(),
             builds: builds.map(|it| read_list(it, "builds", read_build)).transpose()?.unwrap_or_default(),
@@ -87,7 +88,7 @@ impl Descriptor {
     }
 }
 
-fn mistake(line: usize, problem: impl fmt::Display) -> ParseError {
+fn error_at(line: usize, problem: impl fmt::Display) -> ParseError {
     ParseError { line, problem: problem.to_string() }
 }
 
@@ -98,7 +99,7 @@ fn unexpected(node: &Node, rule: &str) -> ParseError {
         Shape::Literal(Kind::Float(number)) => format!("{number:?}"),
         other => other.name().to_owned(),
     };
-    mistake(node.place.line, format!("{rule}, not {found}"))
+    error_at(node.place.line, format!("{rule}, not {found}"))
 }
 
 /// The value of each of these keys. No other key may be there, and none twice.
@@ -109,13 +110,13 @@ fn attributes<'a, const N: usize>(
     let mut values = [None; N];
     for Item { key: Key { name, place }, labels, node } in items {
         let Some(position) = keys.iter().position(|key| key == name) else {
-            return Err(mistake(place.line, format!("unknown key {name:?}; the keys here are {}", keys.join(", "))));
+            return Err(error_at(place.line, format!("unknown key {name:?}; the keys here are {}", keys.join(", "))));
         };
         if !labels.is_empty() {
-            return Err(mistake(place.line, format!("`{name}` must be followed by \"=\"")));
+            return Err(error_at(place.line, format!("`{name}` must be followed by \"=\"")));
         }
         if values[position].replace(node).is_some() {
-            return Err(mistake(place.line, format!("`{name}` is given twice")));
+            return Err(error_at(place.line, format!("`{name}` is given twice")));
         }
     }
     Ok(values)
@@ -172,11 +173,11 @@ fn read_places(blocks: &[&Item]) -> Result<BTreeMap<String, Place>, ParseError> 
             ([], Shape::Object(items)) if items.iter().all(|it| it.labels.is_empty()) => {
                 items.iter().map(|item| (&item.key, &item.node)).collect()
             }
-            _ => return Err(mistake(block.key.place.line, "`place` needs one path, as in place \"/counter\" { }")),
+            _ => return Err(error_at(block.key.place.line, "`place` needs one path, as in place \"/counter\" { }")),
         };
         for (path, body) in bodies {
             if places.insert(path.name.clone(), read_place(path, body)?).is_some() {
-                return Err(mistake(path.place.line, format!("{:?} is placed twice", path.name)));
+                return Err(error_at(path.place.line, format!("{:?} is placed twice", path.name)));
             }
         }
     }
@@ -188,11 +189,11 @@ fn read_place(path: &Key, body: &Node) -> Result<Place, ParseError> {
         return Err(unexpected(body, "`place` needs a path and a block, as in place \"/counter\" { }"));
     };
     let [host, hosts, spread, on_death] = attributes(items, ["host", "hosts", "spread", "on_death"])?;
-    let missing = |key| mistake(path.place.line, format!("`{key}` is missing in the place of {:?}", path.name));
+    let missing = |key| error_at(path.place.line, format!("`{key}` is missing in the place of {:?}", path.name));
     let hosts = match (host, hosts) {
         (Some(host), None) => vec![read_host(host)?],
         (None, Some(hosts)) => read_list(hosts, "hosts", read_host)?,
-        (Some(_), Some(hosts)) => return Err(mistake(hosts.place.line, "give either `host` or `hosts`")),
+        (Some(_), Some(hosts)) => return Err(error_at(hosts.place.line, "give either `host` or `hosts`")),
         (None, None) => return Err(missing("host")),
     };
     let spread = spread.map(|it| read_word(it, &SPREAD, "`spread` must be \"round_robin\" or \"key\""));
@@ -203,6 +204,16 @@ fn read_place(path: &Key, body: &Node) -> Result<Place, ParseError> {
 
 fn word_for<T: PartialEq>(meaning: T, words: &[(&'static str, T)]) -> &'static str {
     words.iter().find(|(_, it)| *it == meaning).expect("each variant has a word").0
+}
+
+/// A line for each policy that differs.
+pub(super) fn policy_changes(current: &Descriptor, new: &Descriptor) -> Vec<String> {
+    let policies = [
+        ("on_poison", [current, new].map(|it| word_for(it.poison_policy(), &ON_POISON))),
+        ("on_divergence", [current, new].map(|it| word_for(it.divergence_policy(), &ON_DIVERGENCE))),
+    ];
+    let changed = policies.into_iter().filter(|(_, [from, to])| from != to);
+    changed.map(|(key, [from, to])| format!("{key} changes from {from:?} to {to:?}")).collect()
 }
 
 /// A list of strings in HCL.

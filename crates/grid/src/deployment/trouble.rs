@@ -17,7 +17,7 @@ pub struct Trouble {
     pub message: String,
     /// The signal that has caused it: the path of its contact, and the start of its value as `Debug` prints it.
     pub signal: Option<String>,
-    /// Whether signals wait, and will probably do so until somebody steps in. Outlets and feeders then return an error.
+    /// Whether signals wait, and will probably do so until an operator intervenes. Outlets and feeders then return an error.
     pub is_stuck: bool,
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_grid::deployment::{BuildId, Descriptor, OnDeath, Plan, Spread};
+use quorate_grid::deployment::{BuildId, Descriptor, OnDeath, OnPoison, Plan, Spread};
 use quorate_grid::schema::Schema;
 use quorate_grid::{Builder, Contact};
 
@@ -86,4 +86,16 @@ fn any_descriptor_is_read_as_it_was_written() {
         let descriptor = descriptor.instances(&name(), [name(), name()], Spread::Key, OnDeath::Move);
         written(&descriptor.spare(&name()).spare(&name()).snapshots(Duration::from_millis(number)));
     }
+}
+
+#[test]
+fn a_policy_is_never_taken_for_a_host_or_changed_unnoticed() {
+    let (schema, entry) = (build(""), "$on_poison=set_aside");
+    let current = Descriptor::new(1, "a", OnDeath::Wait).on_poison(OnPoison::SetAside);
+    assert!(!current.names(entry));
+    let current = current.spare("b").with_spares(["c"]);
+    assert!(current.spare_hosts().eq(["c"]) && current.poison_policy() == OnPoison::SetAside);
+    let plan = |host| Plan::new((&schema, Some(&current)), (&schema, &Descriptor::new(2, host, OnDeath::Wait)));
+    assert!(plan(entry).unwrap_err().to_string().contains("is a setting, not a host"));
+    assert!(plan("a").unwrap().to_string().contains("on_poison changes from \"set_aside\" to \"stop\""));
 }

@@ -46,7 +46,7 @@ impl Operator {
                 descriptor = descriptor.instances(&path, hosts, spread, on_death);
             }
         }
-        descriptor.spares = NAMES.map(String::from).into();
+        descriptor = descriptor.with_spares(NAMES);
         if self.has_snapshots {
             descriptor = descriptor.snapshots(Duration::from_millis([0, 200, 1_000][self.rng.usize(..3)]));
         }
