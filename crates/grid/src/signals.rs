@@ -52,6 +52,11 @@ pub(crate) trait Column: Any + Send + Sync {
     /// Removes the last `count` values.
     #[cfg(feature = "actors")]
     fn take_last(&mut self, count: usize) -> Box<dyn Column>;
+    #[cfg(feature = "actors")]
+    fn count(&self) -> usize;
+    /// The size of all values, if their type owns no other memory.
+    #[cfg(feature = "actors")]
+    fn flat_bytes(&self) -> Option<usize>;
     fn value_type(&self) -> TypeId;
     fn duplicate(&self) -> Box<dyn Column>;
     fn show(&self, position: usize) -> &dyn fmt::Debug;
@@ -65,6 +70,16 @@ impl<T: Value> Column for Vec<T> {
     #[cfg(feature = "actors")]
     fn take_last(&mut self, count: usize) -> Box<dyn Column> {
         Box::new(self.split_off(self.len() - count))
+    }
+
+    #[cfg(feature = "actors")]
+    fn count(&self) -> usize {
+        self.len()
+    }
+
+    #[cfg(feature = "actors")]
+    fn flat_bytes(&self) -> Option<usize> {
+        (!std::mem::needs_drop::<T>()).then_some(size_of_val(self.as_slice()))
     }
 
     fn value_type(&self) -> TypeId {

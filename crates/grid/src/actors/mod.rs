@@ -39,10 +39,12 @@
 //! # Failures
 //!
 //! A panic in a link ends the flow with an [error](crate::flow::Failed) that has the path of the system whose actor ran
-//! the link. Nothing is restarted, since results would be wrong without the lost states. The same happens if an actor
+//! the link, and [names the signal](Actors::quote_signals) that entered that system.
+//! Nothing is restarted, since results would be wrong without the lost states. The same happens if an actor
 //! is stopped from outside, as by `System::shutdown`. To lose nothing, drop the inlets and read the outlet to its end
 //! first.
 
+mod inputs;
 mod monitor;
 mod worker;
 
@@ -66,6 +68,7 @@ pub struct Actors {
     name: String,
     detached: Vec<String>,
     window: usize,
+    quotes_signals: bool,
 }
 
 /// Why a system was not started. None of its actors is left running.
@@ -92,7 +95,7 @@ impl Actors {
     /// One actor for the whole system, until you detach inner ones.
     pub fn new(system: &StaticSystem) -> Self {
         let name = system.schema().name.clone();
-        Self { system: system.clone(), name, detached: Vec::new(), window: WINDOW_DEFAULT }
+        Self { system: system.clone(), name, detached: Vec::new(), window: WINDOW_DEFAULT, quotes_signals: false }
     }
 
     /// Gives an inner system its own actor. `path` is such as `/parser` or `/parser/lexer`.
@@ -125,13 +128,22 @@ impl Actors {
         Self { name: name.to_owned(), ..self }
     }
 
+    /// Makes the error after a panic quote its signal, whatever the type. That costs a clone of each signal at each actor.
+    ///
+    /// By default, only small values without drop code are quoted. Others are named by their input and their number on it,
+    /// counted from 1.
+    pub fn quote_signals(self) -> Self {
+        Self { quotes_signals: true, ..self }
+    }
+
     /// Spawns the actors, with the initial values of all states. They stop when the flow ends or fails.
     ///
     /// # Errors
     /// Each case of [`StartError`].
     pub fn start(&self, actors: &System) -> Result<(Inlet, Outlet, Monitor), StartError> {
         let (schema, spawner) = (self.system.schema(), actors.clone());
-        let setup = Setup::new(&self.system, &self.name, self.tops()?, self.window);
+        let mut setup = Setup::new(&self.system, &self.name, self.tops()?, self.window);
+        setup.quotes_signals = self.quotes_signals;
         let (inlet, outlet, feed) = flow::boundary(&self.system, self.window, move |task| {
             spawner.spawn_task(task);
         });
@@ -208,7 +220,7 @@ impl Crew {
 
     async fn pump(&self) {
         let outermost = self.members.last().expect("the outermost system has an actor");
-        while let Some(signals) = self.feed.next().await {
+        while let Some(signals) = self.feed.next_paced().await {
             // It can only fail if the actor has ended, which `run` reports.
             let _ = outermost.address.tell(Message::Calls(Caller::Boundary(self.feed.clone()), signals)).await;
         }

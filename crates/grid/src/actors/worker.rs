@@ -6,6 +6,7 @@
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::task::Poll;
 use std::{iter, mem};
@@ -17,9 +18,10 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 use tracing::Span;
 
+use super::inputs::Inputs;
 use super::monitor::Gauge;
 use crate::engine::{Call, Machine, Stage, TURN};
-use crate::flow::{Feed, batch_max};
+use crate::flow::{Feed, batch_max, panic_text};
 use crate::link::AnyState;
 use crate::lock;
 use crate::signals::Signals;
@@ -55,12 +57,13 @@ pub(super) struct Setup {
     /// Each is used by one actor only.
     states: Arc<[AnyState]>,
     window: usize,
+    pub(super) quotes_signals: bool,
 }
 
 impl Setup {
     pub(super) fn new(system: &StaticSystem, name: &str, tops: Vec<usize>, window: usize) -> Self {
         let states = system.initial_states().into();
-        Self { system: system.clone(), name: name.to_owned(), tops: tops.into(), states, window }
+        Self { system: system.clone(), name: name.to_owned(), tops: tops.into(), states, window, quotes_signals: false }
     }
 
     /// The nearest system around this one that has an actor.
@@ -83,15 +86,19 @@ impl Setup {
         let mailbox =
             Mailbox::bounded(capacity, Overflow::Wait).priority(|it| matches!(it, Message::Answers(..)).into());
         let (setup, span) = (self.clone(), tracing::debug_span!("system", flow = self.name, path));
-        let props = Props::new(move || Worker {
-            stage: Stage::new(Machine::new(&setup.system, &setup.states), top, &setup.tops),
-            top,
-            window: setup.window,
-            caller: None,
-            batches: VecDeque::new(),
-            callees: callees.iter().map(|(system, address)| Callee::new(*system, address)).collect(),
-            gauge: gauge.clone(),
-            span: span.clone(),
+        let props = Props::new(move || {
+            let machine = Machine::new(&setup.system, &setup.states);
+            let is_copied = machine.slots.iter().map(|it| setup.quotes_signals || it.has_small_values()).collect();
+            Worker {
+                stage: Stage::new(machine, top, &setup.tops),
+                top,
+                window: setup.window,
+                caller: None,
+                inputs: Inputs::new(is_copied),
+                callees: callees.iter().map(|(system, address)| Callee::new(*system, address)).collect(),
+                gauge: gauge.clone(),
+                span: span.clone(),
+            }
         });
         let props = props.mailbox(mailbox).supervised(Strategy::one_for_one().always(Directive::Stop));
         actors.spawn_named(&format!("{}{}", self.name, path.trim_end_matches('/')), props)
@@ -104,8 +111,7 @@ struct Worker {
     window: usize,
     /// It is always the same one.
     caller: Option<Caller>,
-    /// For each batch of calls that it has got, how many are not answered yet.
-    batches: VecDeque<usize>,
+    inputs: Inputs,
     callees: Vec<Callee>,
     gauge: Gauge,
     span: Span,
@@ -151,7 +157,7 @@ impl Actor for Worker {
 impl Worker {
     /// Works for about a [`TURN`]. Returns whether that was too short.
     fn turn(&mut self, own: &Address<Message>, start: Instant) -> Result<bool, SendError> {
-        let is_cut_short = self.stage.work(|| start.elapsed() > TURN).is_some();
+        let is_cut_short = self.work(start).is_some();
         self.send_calls(own)?;
         let finished = self.take_finished();
         self.stage.charge(start.elapsed());
@@ -166,9 +172,21 @@ impl Worker {
         Ok(is_cut_short)
     }
 
+    /// Adds the signal to the message of a panic.
+    fn work(&mut self, start: Instant) -> Option<usize> {
+        catch_unwind(AssertUnwindSafe(|| self.stage.work(|| start.elapsed() > TURN))).unwrap_or_else(|panic| match self
+            .stage
+            .advancing
+            .and_then(|position| self.inputs.name(&self.stage.machine, position))
+        {
+            Some(signal) => resume_unwind(Box::new(format!("{}; the signal is {signal}", panic_text(&*panic)))),
+            None => resume_unwind(panic),
+        })
+    }
+
     fn admit(&mut self, caller: Caller, signals: Signals) {
         self.caller = Some(caller);
-        self.batches.push_back(signals.len());
+        self.inputs.push(&signals);
         for contact in load(&mut self.stage.machine, signals) {
             let signal = self.stage.machine.admit(contact);
             self.stage.admit(signal);
@@ -209,8 +227,7 @@ impl Worker {
         self.stage.take_finished(|machine, outputs| {
             open.counts.push(outputs.len());
             outputs.for_each(|signal| machine.gather(signal, &mut open.outputs));
-            self.batches[0] -= 1;
-            if self.batches.pop_front_if(|left| *left == 0).is_some() {
+            if self.inputs.answer() {
                 finished.push(unload(machine, mem::take(&mut open)));
             }
         });

@@ -12,7 +12,10 @@ impl<T: Value> Contact<'_, T> {
     /// Says about how many bytes each value on this input or output holds, for [backpressure](crate::flow#backpressure).
     ///
     /// That is known without it for whatever crosses between hosts, for `String`, `Arc<str>` and `Arc<[u8]>`, and for
-    /// a `Vec` of strings, of bytes, or of numbers with 32 or 64 bits. Any other value counts for nothing.
+    /// a `Vec` of strings, of bytes, or of numbers with 32 or 64 bits. A type without drop code counts as its `size_of`.
+    ///
+    /// Other sizes are estimated from the `Debug` output of about one value in 32. Call this if that output hides the
+    /// data, if it shows data that the values share through an `Arc`, or if rare values are far larger than the rest.
     #[must_use]
     pub fn weighed_by(self, bytes: impl Fn(&T) -> usize + Send + Sync + 'static) -> Self {
         self.builder.0.borrow_mut().code.codecs.weights.insert(self.position, weight(bytes));

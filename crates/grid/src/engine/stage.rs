@@ -42,7 +42,7 @@ pub(crate) struct Stage {
     /// How many signals the answers since the last [`trim`](Self::trim) have had.
     untrimmed: usize,
     /// The position of the run whose links are firing. A panic leaves it set.
-    advancing: Option<usize>,
+    pub(crate) advancing: Option<usize>,
     #[cfg(feature = "hosts")]
     guard: Option<std::sync::Arc<std::sync::Mutex<guard::Guard>>>,
     #[cfg(feature = "hosts")]

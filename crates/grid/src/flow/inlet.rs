@@ -10,9 +10,10 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
-use super::queues::Failed;
+use super::failed::Failed;
+use super::sampler::Sampler;
 use super::shared::Shared;
-use super::weights::{BATCH_BYTES, weigh, weigh_on};
+use super::weights::BATCH_BYTES;
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::value::Value;
 
@@ -48,12 +49,12 @@ impl Inlet {
     pub async fn send_all(&self, signals: Signals) -> Result<(), Failed> {
         assert!(self.0.system.takes(&signals), "{FOREIGN_PORT}");
         for part in signals.into_parts(self.0.batch_max) {
-            match weigh(&self.0.system, &part) {
-                bytes @ ..=BATCH_BYTES => self.send_batch(part, bytes).await?,
+            match self.0.scale.weigh(&part) {
+                bytes if bytes <= BATCH_BYTES || part.len() == 1 => self.send_batch(part, bytes).await?,
                 // The queue joins the small ones again.
                 _ => {
                     for one in part.into_parts(1) {
-                        let bytes = weigh(&self.0.system, &one);
+                        let bytes = self.0.scale.weigh(&one);
                         self.send_batch(one, bytes).await?;
                     }
                 }
@@ -70,6 +71,7 @@ impl Inlet {
     /// Sends each value of a stream, until that ends. Values that are ready together are sent together.
     pub async fn send_stream<T: Value>(&self, input: Port<T>, values: impl Stream<Item = T>) -> Result<(), Failed> {
         let mut values = pin!(values.fuse());
+        let mut sampler = Sampler::default();
         loop {
             let mut next = tokio::select! {
                 biased;
@@ -78,7 +80,7 @@ impl Inlet {
             };
             let (mut batch, mut bytes) = (Vec::new(), 0);
             while let Some(value) = next.take() {
-                bytes += weigh_on(&self.0.system, input.contact, &value);
+                bytes += self.0.scale.weigh_one(input, &value, &mut sampler);
                 batch.push(value);
                 if batch.len() < self.0.batch_max && bytes < BATCH_BYTES {
                     next = values.next().now_or_never().flatten();
@@ -98,7 +100,7 @@ impl Inlet {
         self.send_stream(input, stream::poll_fn(|task| channel.poll_recv(task))).await
     }
 
-    /// Sends one of these values after each `period`, until there are no more. With `0..`, it counts ticks for ever.
+    /// Sends one of these values after each `period`, until there are no more. With `0..`, it counts ticks forever.
     ///
     /// Each value is taken at its time, so it may be a reading of a clock. Time during which the system was full is not
     /// made up for by a burst. Unless the values know their number, their end is noticed after one more period.
@@ -124,7 +126,7 @@ impl Inlet {
     /// Waits until all that any inlet has sent so far has been run, and its outputs are ready in the outlet or in their
     /// streams. That includes the calls of async links that it has caused, and all that comes of their results.
     ///
-    /// It does not wait for what is sent later. If the outputs are more than a window, somebody has to read them
+    /// It does not wait for what is sent later. If the outputs are more than a window, they must be read
     /// meanwhile.
     pub async fn quiescent(&self) -> Result<(), Failed> {
         let epoch = self.0.change(|queues| queues.close_epoch());

@@ -9,9 +9,10 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 
+use super::failed::Failed;
 use super::inlet::Inlet;
 use super::outlet::{Outlet, Output, Reader};
-use super::queues::{Failed, Taker};
+use super::queues::Taker;
 use super::shared::Shared;
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::value::{Error, Value};
@@ -41,7 +42,7 @@ impl Default for LinkOptions {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{error}")]
 pub struct CallError<T> {
-    /// What the function was called with, so that the system can try again or tell who has asked.
+    /// What the function was called with, so that the system can retry or notify the requester.
     pub value: T,
     /// It has the path of the output.
     pub error: Error,

@@ -16,24 +16,27 @@
 //! Therefore read the outputs while you send, in a different task or with `join!`, or drop the outlet. For the same
 //! reason, a reader that sends what it reads to an inlet can wait for itself; [`AsyncLink::back_to`] can't.
 //!
-//! A queue is also full at 16 MiB, as far as the [size](crate::Contact::weighed_by) of its signals is known. On actors, the
-//! signals that are being run still finish, so choose a smaller window if small inputs have very large outputs.
+//! A queue is also full at 16 MiB, by the known or estimated [size](crate::Contact::weighed_by) of its signals. On actors,
+//! signals start in batches of an eighth of the window, and those that have started always finish. So choose a smaller
+//! window if small inputs have very large outputs.
 //!
 //! # Stalls
 //!
 //! When a deployment on hosts is stuck, each reader gets one [error](Failed) that says why, and so does each sender that
-//! would have to wait. The flow stays open and keeps its signals: receive again to wait until it is mended.
-//! [`Outlet::is_stuck`] tells that from a failure.
+//! would have to wait. The flow stays open and keeps its signals: receive again to wait for the fix.
+//! [`Failed::is_stuck`] distinguishes a stall from a failure.
 //!
 //! # The end
 //!
 //! A flow ends when all its inlets are dropped and all that they have sent has been run. If it [fails](Failed) before
 //! that, each sender and each reader gets the error.
 
+mod failed;
 mod inlet;
 mod link;
 mod outlet;
 mod queues;
+mod sampler;
 mod shared;
 mod weights;
 
@@ -42,11 +45,12 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
+pub use self::failed::Failed;
 pub use self::inlet::Inlet;
 pub use self::link::{AsyncLink, CallError, LinkOptions};
 pub use self::outlet::{Outlet, Output};
+pub use self::queues::Queued;
 pub(crate) use self::queues::batch_max;
-pub use self::queues::{Failed, Queued};
 use self::shared::Shared;
 pub(crate) use self::weights::weigh_as;
 #[cfg(feature = "hosts")]
@@ -70,8 +74,18 @@ pub(crate) struct Feed(Arc<Shared>);
 
 impl Feed {
     /// The next batch to run, as soon as it fits into the window. `None` once the flow has drained or failed.
+    #[cfg(feature = "hosts")]
     pub(crate) async fn next(&self) -> Option<Signals> {
-        self.0.when(|queues| if queues.is_drained() { Some(None) } else { queues.start().map(Some) }).await.ok()?
+        self.next_within(|_| usize::MAX).await
+    }
+
+    /// The next batch for a runner that can't hold its outputs back. Fewer run at once while those are large.
+    pub(crate) async fn next_paced(&self) -> Option<Signals> {
+        self.next_within(|queues| queues.runs_to_fill).await
+    }
+
+    async fn next_within(&self, runs_max: fn(&queues::Queues) -> usize) -> Option<Signals> {
+        self.0.when(|it| if it.is_drained() { Some(None) } else { it.start(runs_max(it)).map(Some) }).await.ok()?
     }
 
     /// Takes the outputs of the oldest `runs` signals that are being run. Those must all be of one batch.

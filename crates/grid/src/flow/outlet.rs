@@ -9,7 +9,8 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use tokio::sync::mpsc;
 
-use super::queues::{Failed, OUTLET, Queue, Taker};
+use super::failed::Failed;
+use super::queues::{OUTLET, Queue, Taker};
 use super::shared::Shared;
 use crate::signals::{Port, Signals};
 use crate::value::Value;
@@ -80,7 +81,7 @@ impl Outlet {
     /// Receives until the end, and returns all outputs in one list.
     ///
     /// # Errors
-    /// The flow has failed.
+    /// The flow has failed or is stuck. That drops the outputs; to wait for a fix, use [`recv`](Self::recv).
     pub async fn collect(mut self) -> Result<Signals, Failed> {
         let mut all = Signals::new();
         while let Some(outputs) = self.recv().await? {
@@ -142,7 +143,7 @@ impl<T: Value> Output<T> {
     /// Passes each value to a channel, until the flow ends or a value finds the channel closed.
     ///
     /// # Errors
-    /// The flow has failed.
+    /// The flow has failed or is stuck. That drops the stream; to wait for a fix, read it yourself.
     pub async fn send_to(mut self, channel: mpsc::Sender<T>) -> Result<(), Failed> {
         while let Some(value) = self.try_next().await? {
             if channel.send(value).await.is_err() {

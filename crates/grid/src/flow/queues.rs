@@ -7,21 +7,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::weights::{BATCH_BYTES, WINDOW_BYTES, weigh};
+use super::failed::Failed;
+use super::weights::{BATCH_BYTES, Scale, WINDOW_BYTES};
 use crate::signals::Signals;
 use crate::system::StaticSystem;
-
-/// Why a flow has ended early. Signals that were under way are lost, and so are the states.
-///
-/// On hosts it can also say why a flow is [stuck](super#stalls), which loses nothing.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the flow has failed in {path}: {message}")]
-pub struct Failed {
-    /// The system whose actor has failed, or the output whose async link has.
-    pub path: String,
-    /// What went wrong.
-    pub message: String,
-}
 
 /// How many signals are at the boundary of a flow.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,6 +31,9 @@ pub(crate) fn batch_max(window: usize) -> usize {
     window.div_ceil(8)
 }
 
+/// How many runs may start before the size of any output is known: one batch of the default window.
+const FIRST_RUNS_MAX: usize = 64;
+
 /// The position of the outlet's lane.
 pub(super) const OUTLET: usize = 0;
 
@@ -53,8 +45,8 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    fn new(system: &StaticSystem, epoch: u64, signals: Signals) -> Self {
-        Self { epoch, len: signals.len(), bytes: weigh(system, &signals), signals }
+    fn new(scale: &Scale, epoch: u64, signals: Signals) -> Self {
+        Self { epoch, len: signals.len(), bytes: scale.weigh(&signals), signals }
     }
 }
 
@@ -127,8 +119,10 @@ pub(super) struct Tap {
 }
 
 pub(super) struct Queues {
-    system: StaticSystem,
+    scale: Scale,
     window: usize,
+    /// How many runs would fill a queue with their outputs, judging by the last ones.
+    pub(super) runs_to_fill: usize,
     /// From inlets.
     sent: Queue,
     /// From async links.
@@ -149,8 +143,22 @@ impl Queues {
     pub(super) fn new(system: &StaticSystem, window: usize) -> Self {
         let lanes = vec![Lane { queue: Queue::default(), taker: Taker::Reader, tap: None, knows_stall: false }];
         let (sent, returned, running, epoch, unfinished, inlets, has_ended, failed, stall) = Default::default();
-        let system = system.clone();
-        Self { system, window, sent, returned, running, lanes, epoch, unfinished, inlets, has_ended, failed, stall }
+        let (scale, runs_to_fill) = (Scale::new(system), FIRST_RUNS_MAX);
+        Self {
+            scale,
+            window,
+            runs_to_fill,
+            sent,
+            returned,
+            running,
+            lanes,
+            epoch,
+            unfinished,
+            inlets,
+            has_ended,
+            failed,
+            stall,
+        }
     }
 
     /// Small inputs can have large outputs, so it is not enough to start no more.
@@ -169,8 +177,8 @@ impl Queues {
         self.sent.push(Batch { epoch: self.epoch, len: signals.len(), bytes, signals }, self.window);
     }
 
-    /// Takes a batch for the runner, if one may be run now.
-    pub(super) fn start(&mut self) -> Option<Signals> {
+    /// Takes a batch for the runner, if one may be run now. Only a batch that runs alone may exceed `runs_max`.
+    pub(super) fn start(&mut self, runs_max: usize) -> Option<Signals> {
         let mut full = self.lanes.iter().filter(|lane| lane.queue.is_full(self.window));
         let queue = match self.returned.len {
             0 if full.clone().next().is_none() => &mut self.sent,
@@ -178,7 +186,7 @@ impl Queues {
             _ => return None,
         };
         let (running, bytes) = self.running.iter().fold((0, 0), |(len, bytes), it| (len + it.left, bytes + it.bytes));
-        if running + queue.batches.front()?.len > self.window || bytes >= WINDOW_BYTES {
+        if (running > 0 && running + queue.batches.front()?.len > runs_max.min(self.window)) || bytes >= WINDOW_BYTES {
             return None;
         }
         let Batch { epoch, len, bytes, signals } = queue.pop()?;
@@ -192,8 +200,14 @@ impl Queues {
         let epoch = *epoch;
         *left -= runs;
         self.running.pop_front_if(|it| it.left == 0);
+        let before = self.output_bytes();
         self.route(epoch, outputs);
+        self.runs_to_fill = WINDOW_BYTES.saturating_mul(runs) / (self.output_bytes() - before).max(1);
         self.settle(epoch, runs);
+    }
+
+    fn output_bytes(&self) -> usize {
+        self.lanes.iter().map(|lane| lane.queue.bytes).sum()
     }
 
     /// Adds a lane. Its tap also gets what already waits in the outlet.
@@ -218,14 +232,14 @@ impl Queues {
         let (Lane { queue, taker, .. }, len) = (&mut self.lanes[lane], signals.len());
         match taker {
             Taker::Nobody => {}
-            Taker::Reader => queue.push(Batch::new(&self.system, epoch, signals), self.window),
+            Taker::Reader => queue.push(Batch::new(&self.scale, epoch, signals), self.window),
             Taker::Link { path, backlog_max } if queue.len + len > *backlog_max => {
                 let message = format!("more than {backlog_max} signals wait for its async link");
                 let path = path.clone();
                 self.fail(Failed { path, message });
             }
             Taker::Link { .. } => {
-                queue.push(Batch::new(&self.system, epoch, signals), self.window);
+                queue.push(Batch::new(&self.scale, epoch, signals), self.window);
                 self.owe(epoch, len);
             }
         }
@@ -244,7 +258,7 @@ impl Queues {
                 self.settle(epoch, 1);
             }
             // It stays unfinished until it has been run.
-            None => self.returned.push(Batch::new(&self.system, epoch, result), self.window),
+            None => self.returned.push(Batch::new(&self.scale, epoch, result), self.window),
         }
     }
 

@@ -6,7 +6,9 @@ use std::sync::Mutex;
 use futures_util::future::BoxFuture;
 use tokio::sync::Notify;
 
-use super::queues::{Failed, Queues, Taker, Tap, batch_max};
+use super::failed::Failed;
+use super::queues::{Queues, Taker, Tap, batch_max};
+use super::weights::Scale;
 use crate::lock;
 use crate::signals::{Port, Signals};
 use crate::system::StaticSystem;
@@ -18,6 +20,8 @@ pub(super) struct Shared {
     pub(super) system: StaticSystem,
     pub(super) batch_max: usize,
     pub(super) spawn: Spawn,
+    /// For what inlets send.
+    pub(super) scale: Scale,
     /// Senders line up here, so that a fast one can't keep the others out.
     pub(super) turn: tokio::sync::Mutex<()>,
     queues: Mutex<Queues>,
@@ -27,7 +31,8 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn new(system: &StaticSystem, window: usize, spawn: Spawn) -> Self {
         let (queues, turn, changed) = (Mutex::new(Queues::new(system, window)), Default::default(), Notify::new());
-        Self { system: system.clone(), batch_max: batch_max(window), spawn, turn, queues, changed }
+        let scale = Scale::new(system);
+        Self { system: system.clone(), batch_max: batch_max(window), spawn, scale, turn, queues, changed }
     }
 
     pub(super) fn change<R>(&self, change: impl FnOnce(&mut Queues) -> R) -> R {

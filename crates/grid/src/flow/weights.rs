@@ -1,9 +1,15 @@
 //! About how many bytes signals hold.
 
-use std::any::Any;
+use std::any::{Any, TypeId};
+use std::collections::BTreeMap;
+use std::mem::needs_drop;
+use std::sync::Mutex;
 
-use crate::signals::Signals;
+use super::sampler::Sampler;
+use crate::lock;
+use crate::signals::{Column, Port, Signals};
 use crate::system::StaticSystem;
+use crate::value::Value;
 
 /// How many bytes make a queue full.
 pub(super) const WINDOW_BYTES: usize = 16 << 20;
@@ -11,14 +17,39 @@ pub(super) const WINDOW_BYTES: usize = 16 << 20;
 /// How many travel together, unless one signal has more.
 pub(super) const BATCH_BYTES: usize = WINDOW_BYTES / 8;
 
-pub(super) fn weigh(system: &StaticSystem, signals: &Signals) -> usize {
-    signals.columns.iter().map(|(contact, column)| weigh_on(system, *contact, &**column)).sum()
+/// Weighs the signals that pass one point of a boundary.
+pub(super) struct Scale {
+    system: StaticSystem,
+    /// By contact and type, since the results of async links share a contact.
+    samplers: Mutex<BTreeMap<(u32, TypeId), Sampler>>,
 }
 
-/// Of one value on a contact, or a `Vec` of them.
-pub(super) fn weigh_on(system: &StaticSystem, contact: u32, values: &dyn Any) -> usize {
-    let weight = system.0.code.codecs.weights.get(&(contact as usize));
-    weight.map(|weight| weight(values)).or_else(|| weigh_plain(values)).unwrap_or(0)
+impl Scale {
+    pub(super) fn new(system: &StaticSystem) -> Self {
+        Self { system: system.clone(), samplers: Mutex::default() }
+    }
+
+    pub(super) fn weigh(&self, signals: &Signals) -> usize {
+        let weigh = |contact, column: &dyn Column| {
+            self.declared(contact, column).or_else(|| column.flat_bytes()).unwrap_or_else(|| {
+                let mut samplers = lock(&self.samplers);
+                samplers.entry((contact, column.value_type())).or_default().weigh(column.count(), |it| column.show(it))
+            })
+        };
+        signals.columns.iter().map(|(contact, column)| weigh(*contact, &**column)).sum()
+    }
+
+    /// For a sender that has its own sampler, which saves the lock.
+    pub(super) fn weigh_one<T: Value>(&self, input: Port<T>, value: &T, sampler: &mut Sampler) -> usize {
+        let estimate = || if needs_drop::<T>() { sampler.weigh(1, |_| value) } else { size_of::<T>() };
+        self.declared(input.contact, value).unwrap_or_else(estimate)
+    }
+
+    /// The size of one value on a contact or of a `Vec` of them, if it is known.
+    fn declared(&self, contact: u32, values: &dyn Any) -> Option<usize> {
+        let weight = self.system.0.code.codecs.weights.get(&(contact as usize));
+        weight.map(|weight| weight(values)).or_else(|| weigh_plain(values))
+    }
 }
 
 #[inline]

@@ -204,7 +204,7 @@ async fn a_panic_ends_the_flow_with_the_path_of_its_system() {
     inlet.send(input, 0).await.unwrap();
     let first = outlet.recv().await.unwrap().unwrap();
     let failed = inlet.send_all(Signals::of(input, 1..100)).await.unwrap_err();
-    assert_eq!(failed.to_string(), "the flow has failed in /second: panic: out of paper");
+    assert_eq!(failed.to_string(), "the flow has failed in /second: panic: out of paper; the signal is /second/in = 1");
     assert_eq!(first.on(output), [0]);
     assert_eq!(outlet.recv().await.unwrap_err(), failed);
     assert_eq!(inlet.quiescent().await.unwrap_err(), failed);
@@ -277,4 +277,22 @@ async fn the_tick_time_is_the_time_worked_divided_by_the_ticks() {
     assert!(metrics.contains("quorate_grid_mean_tick_seconds{grid=\"line\",system=\"/second\"} 1\n"), "{metrics}");
     let picture = Picture::new(system.schema(), "/", 1).unwrap().with_counters(&counters).dot();
     assert!(picture.contains("1.0 s per tick"), "{picture}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_names_its_signal_by_number_or_by_value() {
+    let system = Builder::new("test");
+    let (words, other) = (system.input::<String>("words"), system.input::<u32>("other"));
+    words.for_each(|word| assert_ne!(word, "w70"));
+    other.discard();
+    let mut signals = Signals::new();
+    for number in 1..100 {
+        signals.push(words.port(), format!("w{number}"));
+        signals.push(other.port(), number);
+    }
+    let runner = Actors::new(&system.build().unwrap());
+    for (runner, name) in [(runner.clone(), "number 70 on /words"), (runner.quote_signals(), "/words = \"w70\"")] {
+        let failed = run(runner, vec![signals.clone()]).await.unwrap_err();
+        assert!(failed.message.contains(name) && !failed.is_stuck(), "{failed}");
+    }
 }

@@ -26,3 +26,4 @@ mod stalls;
 mod store;
 mod values;
 mod waves;
+mod weights;
