@@ -89,7 +89,8 @@ async fn a_poison_signal_is_named_and_waits_for_a_fix() {
         flow.send([1, 4, 0, 2]).await;
         flow.expect(&[100, 25]).await;
         flow.expect_stall(&["divide by zero", "/inner/in = 0"]).await;
-        assert!(flow.inlet.quiescent().await.is_err());
+        let stall = flow.inlet.quiescent().await.unwrap_err();
+        assert!(stall.to_string().starts_with("the flow is waiting because subsystem /inner is stuck: "), "{stall}");
         flow.restart_b(around(|it| it.map(|n: u64| 100 / n.max(1)))).await;
         flow.expect(&[100, 50]).await;
     }
@@ -356,4 +357,49 @@ async fn actors_count_the_bytes_of_standard_containers() {
     let (inlet, _outlet, _) = Actors::new(&system.build().unwrap()).start(&quorate_actor::System::new()).unwrap();
     let lists = Signals::of(input, (0..100).map(|_| vec![0_u64; 1 << 17]));
     assert!(timeout(Duration::from_secs(5), inlet.send_all(lists)).await.is_err());
+}
+
+/// A list, a map and a set. The last two are encoded in a different order each time.
+type Report = (Vec<u64>, HashMap<u64, u64>, HashSet<u64>);
+
+/// Restarts `/inner` after one answer. `reports` gets a 0 before the restart, and a 1 after it.
+async fn replaying_reports(wire: fn(Contact<'_, u64>) -> Contact<'_, u64>, reports: fn(u64) -> Vec<Report>) -> Flow {
+    let system = |start| around(|input| wire(input).flat_map(move |_| reports(start)));
+    let mut flow = Flow::start(system(0), saved(1)).await;
+    flow.send([1]).await;
+    flow.signals(1).await;
+    flow.restart_b(system(1)).await;
+    flow.send([1]).await;
+    flow
+}
+
+fn report(list: &[u64], shift: u64, set_len: u64) -> Report {
+    (list.to_vec(), (0..30).map(|key| (key, (key + shift) % 30)).collect(), (0..set_len).collect())
+}
+
+fn swapped_signals(start: u64) -> Vec<Report> {
+    vec![report(&[start], 0, 30), report(&[1 - start], 0, 30)]
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_that_reorders_signals_is_noticed() {
+    replaying_reports(add, swapped_signals).await.expect_stall(&["different"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_that_reorders_a_list_beside_a_map_is_noticed() {
+    replaying_reports(add, |it| vec![report(&[it, 1 - it], 0, 0)]).await.expect_stall(&["different"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_that_makes_different_values_of_the_same_bytes_is_noticed() {
+    replaying_reports(add, |it| vec![report(&[], it, 30)]).await.expect_stall(&["different"]).await;
+    let swapped_bytes = |it| vec![report(&[[0x0102, 0x0201][it as usize]], 0, 30)];
+    replaying_reports(add, swapped_bytes).await.expect_stall(&["different"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_may_reorder_maps_sets_and_the_outputs_of_a_stateless_subsystem() {
+    replaying_reports(add, |_| vec![report(&[1, 300], 0, 30)]).await.signals(1).await;
+    replaying_reports(|it| leaf(it, add), swapped_signals).await.signals(2).await;
 }

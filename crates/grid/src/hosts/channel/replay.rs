@@ -5,7 +5,7 @@
 
 use super::{Channel, Ledger};
 use crate::engine::Machine;
-use crate::hosts::digest::Digest;
+use crate::hosts::digest::{Digest, Order};
 use crate::hosts::items::{Items, LENGTH_BYTES, each_item};
 
 /// How often items are encoded again to see if their order varies. A set of two keeps it about half of the time.
@@ -35,9 +35,9 @@ impl Channel {
         Some(self.session.as_ref()?.wanted.saturating_sub(self.ledger.written))
     }
 
-    /// Whether it has just caught up with different items. It says so once. If only the order within signals
+    /// Whether it has just caught up with different items. It says so once. If only the order within items
     /// differs, `order_counts` decides.
-    pub(in crate::hosts) fn take_divergence(&mut self, order_counts: impl FnOnce(&Self) -> bool) -> bool {
+    pub(in crate::hosts) fn take_divergence(&mut self, order_counts: impl FnOnce(&Self, &[Order]) -> bool) -> bool {
         self.seal();
         let (Some(session), Ledger { written_digest: Some(ours), written, oldest, kept, .. }) =
             (&mut self.session, &self.ledger)
@@ -53,24 +53,35 @@ impl Channel {
         if expected.since != ours.since || *oldest > session.wanted || ours == expected {
             return false;
         }
-        let differs = ours.sum != expected.sum || (ours.ordered_sum.is_some() && order_counts(self));
-        self.ledger.written_digest.iter_mut().for_each(|digest| digest.ordered_sum = None);
+        let orders = ours.reordered(expected);
+        let differs = ours.sum != expected.sum || (!orders.is_empty() && order_counts(self, &orders));
+        self.ledger.written_digest.iter_mut().for_each(|digest| digest.ignore(&orders));
         differs
     }
 
-    /// Whether the kept items give the same bytes when they are decoded and encoded again. A `HashSet` does not.
-    pub(in crate::hosts) fn has_fixed_order(&self, items: &Items, machine: &mut Machine) -> bool {
+    /// Whether one of these orders survives when the kept items are decoded and encoded again. That of a `HashSet` does
+    /// not, so no reader can have seen it.
+    pub(in crate::hosts) fn has_fixed_order(&self, orders: &[Order], items: &Items, machine: &mut Machine) -> bool {
+        let digest = |item: &[u8]| {
+            let mut digest = Digest::new(0);
+            digest.add(&self.path_hashes, 0, item);
+            digest
+        };
         let (schema, kept) = (machine.system().schema(), &self.ledger.kept);
         let contact = |path: &String| schema.contact(path).map(|it| it as u32);
         let contacts = Vec::from_iter(self.ledger.contacts.iter().map(contact));
         let bytes: usize = kept.iter().map(|chunk| chunk.bytes.len()).sum();
         let probes = PROBED_BYTES_MAX.div_ceil(bytes.max(1)).min(PROBES_MAX);
-        let (mut signals, mut again) = (Vec::new(), Vec::new());
+        let (mut signals, mut again, mut fixed) = (Vec::new(), Vec::new(), orders.to_vec());
         (0..probes).flat_map(|_| kept).flat_map(|chunk| each_item(&chunk.bytes)).all(|item| {
             again.clear();
             items.read(machine, &contacts, &item[LENGTH_BYTES..], &mut signals);
             items.write(machine, &self.numbers, signals.drain(..), &mut again);
-            again == item
+            if again != item {
+                let varying = digest(item).reordered(digest(&again));
+                fixed.retain(|order| !varying.contains(order));
+            }
+            !fixed.is_empty()
         })
     }
 

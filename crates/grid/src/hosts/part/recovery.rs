@@ -14,6 +14,7 @@ use crate::deployment::{BuildId, OnDivergence, TroubleKind};
 use crate::hosts::callee::Callee;
 use crate::hosts::caller::Caller;
 use crate::hosts::channel::Channel;
+use crate::hosts::digest::Order;
 use crate::hosts::post::Guidance;
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
@@ -90,7 +91,7 @@ impl Part {
         is_tentative || self.recovery.divergence.is_some() || self.poison.panic.is_some()
     }
 
-    /// Whether its replay may still turn out to differ. Only the last snapshot can mend that, so it should be kept.
+    /// Whether its replay may still turn out to differ. Only the last snapshot can repair that, so it should be kept.
     pub(super) fn is_unchecked(&self) -> bool {
         let owes_calls = || !self.upstream.is_caller_closing() && self.callers().any(Caller::is_replaying);
         self.recovery.is_recovering && (self.upstream.arrears() != Some(0) || owes_calls())
@@ -144,8 +145,11 @@ impl Part {
         let is_final = is_even && self.is_idle() && self.upstream.is_caller_closing() && !goes_on;
         let calls = self.callees.iter_mut().filter_map(Callee::lasting_channel).map(|channel| (channel, true));
         let differs = once((&mut self.upstream, false)).chain(calls).find_map(|(channel, has_calls)| {
-            // A callee repeats its first answer, which fits the order within the first call.
-            let order_counts = |it: &Channel| has_calls && it.has_fixed_order(&self.items, &mut self.stage.machine);
+            // The neighbour keeps the first order. A callee's answer fits that one, while our states fit the second.
+            let order_counts = |it: &Channel, orders: &[Order]| {
+                (has_calls || self.layout.states(self.subsystem).next().is_some())
+                    && it.has_fixed_order(orders, &self.items, &mut self.stage.machine)
+            };
             let is_short = is_final && channel.ledger.written_digest.is_some() && channel.arrears() > Some(0);
             (channel.take_divergence(order_counts) || is_short).then(|| channel.theirs.clone())
         });
@@ -191,7 +195,7 @@ impl Part {
         };
         Some(Problem::new(
             kind,
-            format!("{cause} (on_divergence = \"continue\" goes on, and may lose or double signals)"),
+            format!("{cause} (on_divergence = \"continue\" resumes it, but may lose or double signals)"),
         ))
     }
 }
