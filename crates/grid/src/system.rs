@@ -39,7 +39,10 @@ pub(crate) struct Code {
     pub(crate) links: Vec<Blueprint>,
     pub(crate) states: Vec<Box<dyn Fn() -> AnyState + Send + Sync>>,
     pub(crate) codecs: Codecs,
-    /// The system of each `for_each` and `inspect`. Labels would not tell, because they can be changed.
+    /// A lower limit for the results of one signal, in tests.
+    #[cfg(feature = "hosts")]
+    pub(crate) item_bytes_max: Option<usize>,
+    /// The system of each `for_each` and `inspect`. Labels can be changed, so they don't show this.
     pub(crate) systems_with_effects: Vec<usize>,
 }
 

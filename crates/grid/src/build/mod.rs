@@ -144,6 +144,13 @@ impl Builder {
         boundary
     }
 
+    /// Lowers the limit on the results of one signal between hosts, so that a test can reach it. It is not a stable API.
+    #[cfg(feature = "hosts")]
+    #[doc(hidden)]
+    pub fn item_bytes_max(&self, bytes: usize) {
+        self.0.borrow_mut().code.item_bytes_max = Some(bytes);
+    }
+
     /// Sets the limits of all runs, in all systems. Only the outermost may do that.
     pub fn limits(&self, limits: Limits) {
         let draft = &mut *self.0.borrow_mut();

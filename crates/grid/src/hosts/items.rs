@@ -23,6 +23,7 @@ use crate::value::Error;
 pub(super) struct Items {
     /// By contact.
     coders: Vec<Option<Box<dyn Coder>>>,
+    bytes_max: usize,
 }
 
 impl Items {
@@ -34,7 +35,8 @@ impl Items {
                 if has_errors { &(serde_coder::<Error> as _) } else { built.code.codecs.contacts.get(&contact)? };
             Some(new(&machine.slots[contact]))
         };
-        Self { coders: (0..built.schema.contacts.len()).map(coder).collect() }
+        let bytes_max = built.code.item_bytes_max.map_or(ITEM_BYTES_MAX, |it| it.min(ITEM_BYTES_MAX));
+        Self { coders: (0..built.schema.contacts.len()).map(coder).collect(), bytes_max }
     }
 
     /// Appends an item, and takes the values of its signals. If they don't fit, it notes an [overflow](Machine::overflow).
@@ -49,18 +51,18 @@ impl Items {
         for signal in signals {
             let before = bytes.len();
             let mut outcome = self.write_signal(machine, numbers, signal, bytes);
-            if outcome.is_ok() && bytes.len() - start > ITEM_BYTES_MAX {
-                outcome = Err(format!("it has more than {} GiB", ITEM_BYTES_MAX >> 30));
-                note_overflow(machine, signal.contact);
+            if outcome.is_ok() && bytes.len() - start > self.bytes_max {
+                outcome = Err(format!("it has more than {} MiB", self.bytes_max >> 20));
+                note_overflow(machine, signal.contact, self.bytes_max);
                 // A subsystem never sends this item, and an input has no other signals.
                 bytes.truncate(start);
             }
             if let Err(problem) = outcome {
                 bytes.truncate(before);
                 let error = error_at(machine, signal.contact, format!("a signal can't be encoded: {problem}"));
-                if self.write_signal(machine, numbers, error, bytes).is_err() || bytes.len() - start > ITEM_BYTES_MAX {
+                if self.write_signal(machine, numbers, error, bytes).is_err() || bytes.len() - start > self.bytes_max {
                     bytes.truncate(before);
-                    note_overflow(machine, signal.contact);
+                    note_overflow(machine, signal.contact, self.bytes_max);
                 }
             }
         }
@@ -113,9 +115,9 @@ pub(super) fn error_at(machine: &mut Machine, contact: u32, message: String) -> 
 }
 
 #[cold]
-fn note_overflow(machine: &mut Machine, contact: u32) {
-    let (path, max) = (&machine.system().schema().contacts[contact as usize].path, ITEM_BYTES_MAX >> 30);
-    machine.overflow = Some(format!("the results of one signal exceed {max} GiB at {path}; make them smaller"));
+fn note_overflow(machine: &mut Machine, contact: u32, bytes_max: usize) {
+    let (path, max) = (&machine.system().schema().contacts[contact as usize].path, bytes_max >> 20);
+    machine.overflow = Some(format!("the results of one signal exceed {max} MiB at {path}; make them smaller"));
 }
 
 fn begin_length(bytes: &mut Vec<u8>) -> usize {

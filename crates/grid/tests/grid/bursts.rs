@@ -82,22 +82,25 @@ async fn results_that_multiply_beyond_the_limit_wait_for_a_higher_one() {
 }
 
 /// Makes as many texts as the sum of its inputs says.
-fn texts(bytes: usize) -> StaticSystem {
-    around(|input| add(input).flat_map(move |count| repeat_n("x".repeat(bytes), count as usize)))
+fn texts(bytes: usize, item_bytes_max: usize) -> StaticSystem {
+    around(|input| {
+        input.builder().item_bytes_max(item_bytes_max);
+        add(input).flat_map(move |count| repeat_n("x".repeat(bytes), count as usize))
+    })
 }
 
 #[tokio::test(start_paused = true)]
 async fn hundreds_of_megabytes_from_one_signal_arrive() {
-    let system = texts(130 << 20);
+    let system = texts(130 << 20, usize::MAX);
     let outputs = run(&system, Signals::of(system.port("/in").unwrap(), [2_u64])).await;
     assert_eq!(outputs.errors(), []);
     assert!(outputs.on(system.port("/out").unwrap()).iter().map(String::len).eq([130 << 20; 2]));
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "it needs 5 GiB of memory"]
 async fn results_that_no_item_can_hold_wait_for_a_fix() {
-    let system = texts(64 << 20);
-    let outputs = mend(&system, Signals::of(system.port("/in").unwrap(), [32_u64]), "2 GiB", texts(1)).await;
+    let system = texts(32 << 10, 1 << 20);
+    let outputs =
+        mend(&system, Signals::of(system.port("/in").unwrap(), [32_u64]), "exceed 1 MiB", texts(1, 1 << 20)).await;
     assert_eq!(outputs.on::<String>(system.port("/out").unwrap()), ["x"; 32]);
 }
