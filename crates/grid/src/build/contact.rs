@@ -132,7 +132,7 @@ impl<'b, T: Value> Contact<'b, T> {
         draft.code.systems_with_effects.extend(draft.schema.links.last().map(|link| link.system));
     }
 
-    /// Drops its signals. A contact that leads nowhere by mistake is a fault; this says that it is none.
+    /// Drops its signals. Without this, a contact that leads nowhere is a fault.
     pub fn discard(self) {
         self.link_to("discard", LinkKind::Map, None::<Self>, None, link::sink::<(), T>(|(), _| ()));
     }

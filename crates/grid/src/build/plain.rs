@@ -47,9 +47,9 @@ impl<'b, T: Value, E: Value> Contact<'b, Result<T, E>> {
     ///
     /// ```
     /// # let system = quorate_grid::Builder::new("numbers");
-    /// let (numbers, mistakes) = system.input::<&str>("texts").map(str::parse::<u32>).split();
+    /// let (numbers, errors) = system.input::<&str>("texts").map(str::parse::<u32>).split();
     /// numbers.to(system.output("numbers"));
-    /// mistakes.for_each(|mistake| eprintln!("skipped: {mistake}"));
+    /// errors.for_each(|error| eprintln!("skipped: {error}"));
     /// # system.build().unwrap();
     /// ```
     pub fn split(self) -> (Contact<'b, T>, Contact<'b, E>) {

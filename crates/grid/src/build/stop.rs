@@ -24,8 +24,8 @@ impl<'b, T: Value> Contact<'b, T> {
     /// ```
     /// # let system = quorate_grid::Builder::new("numbers");
     /// let start = system.contact::<&str>("start");
-    /// let (numbers, mistakes) = start.map(str::trim).map(str::parse::<u32>).split();
-    /// system.input("texts").nested_until(start, [numbers.into(), mistakes.into()]);
+    /// let (numbers, errors) = start.map(str::trim).map(str::parse::<u32>).split();
+    /// system.input("texts").nested_until(start, [numbers.into(), errors.into()]);
     /// ```
     pub fn nested_until(self, start: Self, stops: impl IntoIterator<Item = Stop<'b>>) {
         let stops = stops.into_iter().filter_map(|stop| stop.0.position_in(self.builder)).collect();

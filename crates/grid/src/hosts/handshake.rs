@@ -36,7 +36,7 @@ pub(super) fn hosts_in<'a>(view: &'a View, system: &'a str) -> impl Iterator<Ite
 pub(super) async fn meet_other_builds(
     post: &Post,
     membership: &Membership,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Option<Descriptor>, Refusal> {
     let (began, mut heard) = (Instant::now(), Heard::default());
     loop {
@@ -57,7 +57,7 @@ pub(super) async fn meet_other_builds(
         let worst = others.iter().map(|(node, build)| (heard.verdict(post, *build), (*node).clone())).max();
         match worst {
             None | Some((Verdict::Allowed, _)) => return Ok(heard.descriptor),
-            Some((Verdict::Unknown, _)) if began.elapsed() < patience => sleep(TICK).await,
+            Some((Verdict::Unknown, _)) if began.elapsed() < timeout => sleep(TICK).await,
             Some((Verdict::Unknown, node)) => return Err(Refusal { node, reason: "it does not answer".into() }),
             Some((Verdict::Refused(reason), node)) => return Err(Refusal { node, reason }),
         }

@@ -200,7 +200,7 @@ impl Link<'_> {
         let troubles = self.host.registration.borrow().troubles.clone();
         let (key, value) = (self.keys.host(&status.name, &session), status.into_json_with(&troubles));
         let stored = self.client.kv_get(&key, &Query::default()).await?.value.filter(|it| it.session == session);
-        // First, so that whoever sees the host can draw it.
+        // First, so that any client that sees the host can draw it.
         if stored.is_none() {
             match self.publish_schema().await {
                 // These servers have a lower limit than the default.

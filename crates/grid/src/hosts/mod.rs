@@ -60,7 +60,7 @@
 //! | a subsystem is moved, or a host [leaves](Host::leave) | the same outputs | the same outputs |
 //! | a move fails | the same outputs. The subsystem runs where it was, and the new host [says why](Host::troubles) and tries again | the same |
 //! | a connection breaks, or a host is cut off or frozen and is waited for | the same outputs | the same outputs |
-//! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states start anew, and subsystems inside those that it ran can get a signal twice |
+//! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states are reset, and subsystems inside those that it ran can get a signal twice |
 //! | a host dies or is evicted while a subsystem moves from it or to it | the same outputs | as if it had died with that subsystem |
 //! | hosts leave, and return with a new build | Each signal is run once in each subsystem, by one of the two builds | the same |
 //! | a host dies during such a change | The same: a host of its build repeats the signals since the last snapshot. If none is left and the other build differs, the subsystem is stuck until you start one | as any death |

@@ -96,7 +96,7 @@ impl Troubles {
         lock(&self.own).retain(|key, _| key.0 != name || key.1 != kind);
     }
 
-    /// Forgets all, because a new descriptor may have mended them. Those that last are noted again.
+    /// Clears them, because a new descriptor may have fixed them. Those that persist are noted again.
     pub(super) fn reset(&self) {
         lock(&self.own).retain(|(_, kind), _| *kind == TroubleKind::SetAside);
     }

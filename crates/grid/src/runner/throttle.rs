@@ -1,6 +1,6 @@
 //! Keeps batches short where their values may be large.
 //!
-//! A batch holds the values of all its runs at once, and nothing tells how much memory a value owns. But it takes time
+//! A batch holds the values of all its runs at once, and it is unknown how much memory a value owns. But it takes time
 //! to fill memory, and slow links gain nothing from a long batch. So batches grow only while they are quick.
 
 use std::time::{Duration, Instant};

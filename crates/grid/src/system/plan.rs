@@ -1,11 +1,11 @@
-//! What a tick does with the signals on each contact, as far as the shape of the system tells.
+//! What a tick does with the signals on each contact, as far as the graph determines it.
 
 use super::Junction;
 use crate::link::FOR_EACH;
 use crate::reach::{Reach, Resources};
 use crate::schema::{Link, LinkKind, Role, Schema};
 
-/// A set of resources tells 64 states apart, so more are spread over up to so many plans. Beyond that, they share bits.
+/// A set of resources distinguishes 64 states, so more are spread over up to so many plans. Beyond that, they share bits.
 const PLANS_MAX: usize = 8;
 
 pub(crate) struct Plan {
@@ -29,7 +29,7 @@ pub(crate) struct Step {
     leads_to: Resources,
     /// Whether it can make several signals of one.
     pub(crate) multiplies: bool,
-    /// Whether it fills several lanes, so that only their tags tell the order of its signals.
+    /// Whether it fills several lanes, so that only their tags give the order of its signals.
     pub(crate) forks: bool,
 }
 

@@ -9,7 +9,7 @@ use super::frontier::{Frontier, Marks};
 use super::{END, Time, Timed, millis, state};
 use crate::{Contact, Value};
 
-/// What a source tells its [`Clock`] besides events. A source has one or more *partitions*, each roughly in the order
+/// What a source reports to its [`Clock`] besides events. A source has one or more *partitions*, each roughly in the order
 /// of time. The watermark follows the slowest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -19,7 +19,7 @@ pub enum Progress {
     Partition(u16),
     /// The watermark does not wait for this partition, until it has an event again.
     Idle(u16),
-    /// Moves the watermark as an event from this partition would that happened at this time.
+    /// Moves the watermark as if this partition had an event at this time.
     Heartbeat(u16, Time),
     /// The source has ended for good. All windows close, and further events are late.
     End,

@@ -1,4 +1,4 @@
-//! What a host tells the others about its troubles, and what it makes of theirs.
+//! How a host reports its troubles, and collects those of the others.
 
 use std::collections::BTreeSet;
 use std::mem;

@@ -94,7 +94,7 @@ impl Control {
     }
 }
 
-/// Routers to other hosts can wait for the next repeat, because each host tells all about its own starts.
+/// Routers to other hosts can wait for the next repeat, because each host announces its own starts.
 fn is_urgent(mut old: Registration, new: &Registration) -> bool {
     let routers = mem::replace(&mut old.routers, new.routers.clone());
     old.serial = new.serial;

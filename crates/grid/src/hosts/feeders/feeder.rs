@@ -144,7 +144,7 @@ impl Deliveries {
     /// # Errors
     /// If the name was opened again, if this build lacks one of the outputs, and as for
     /// [`Host::feeder`](crate::hosts::Host::feeder).
-    /// While a subsystem is stuck, call it again to wait on.
+    /// If the error [is a stall](Failed::is_stuck), call it again to keep waiting.
     pub async fn recv(&mut self) -> Result<Option<Delivery>, Failed> {
         let mut bytes = Vec::new();
         loop {

@@ -1,8 +1,8 @@
-//! Several senders whose signals are handled exactly once, whoever dies.
+//! Several senders whose signals are handled exactly once, whichever process dies.
 //!
 //! The *intake* runs beside the outermost system, and is its one caller. It puts the batches of all feeders into one
 //! order, and hands each feeder the outputs of its own. It logs each batch, each answer and each acknowledgement before
-//! anybody sees its effect. So a new start makes the same calls and the same deliveries, whatever the sources do.
+//! it takes effect. So a new start makes the same calls and the same deliveries, whatever the sources do.
 
 mod accounts;
 mod feeder;

@@ -35,7 +35,7 @@ pub(super) struct Request {
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Holder {
     pub(super) term: u64,
-    /// Tells apart those that try for one term.
+    /// Distinguishes feeders that compete for one term.
     pub(super) id: String,
 }
 

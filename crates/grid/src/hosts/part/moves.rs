@@ -6,7 +6,7 @@ use crate::hosts::image::Image;
 use crate::hosts::messages::Routers;
 use crate::schema::KeyGroup;
 
-/// For how many ticks no image is taken after a state could not be encoded. Signals may mend the state meanwhile.
+/// For how many ticks no image is taken after a state could not be encoded. Signals may repair the state meanwhile.
 const ENCODING_PAUSE_TICKS: u32 = 10;
 
 /// A different number of groups would find no states, and each key would silently begin again.

@@ -28,7 +28,7 @@ use crate::deployment::TroubleKind;
 use crate::engine::TURN;
 use crate::flow::panic_text;
 
-/// How often a start tries to read its snapshot. The coordinator can't place its subsystem anew until it gives up.
+/// How often a start tries to read its snapshot. The coordinator can't reassign its subsystem until it gives up.
 const LOAD_TRIES_MAX: usize = 5;
 
 type Saving = BoxFuture<'static, Result<(), Problem>>;
