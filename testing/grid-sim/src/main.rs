@@ -32,6 +32,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// How long a run may take in simulated time. Repeated evictions block a host for up to a minute.
 const RUN_MAX: Duration = Duration::from_secs(240);
 
+/// A task that spins keeps simulated time from passing.
+const REAL_TIME_MAX: Duration = Duration::from_secs(300);
+
 /// Runs simulated deployments from seeds. Example: `quorate-grid-sim --seed 7 --runs 100`
 #[derive(Parser)]
 struct Arguments {
@@ -182,6 +185,7 @@ fn run_here(run: &Run, plan: Plan) -> ExitCode {
         _ => None,
     };
     plan.variant.sabotage().or(harmless).into_iter().for_each(Sabotage::commit);
+    run.fail_after(REAL_TIME_MAX);
     let problem =
         match run.simulate(move || paused_runtime().block_on(async { timeout(RUN_MAX, simulate(plan)).await })) {
             Ok(Ok(Ok(()))) => return ExitCode::SUCCESS,

@@ -57,6 +57,10 @@ impl Situation<'_> {
         if last.is_some_and(|last| self.hosts.iter().all(|host| host.obeyed.get(name) != Some(&last.to.generation))) {
             return None;
         }
+        // Our view is outdated. The start would end at once, and be ordered again without a pause.
+        if self.coordinator.routers.get(name).is_some_and(|it| it.generation.view > self.coordinator.view) {
+            return None;
+        }
         let holder = self.holder(name);
         let placed = self.able(name).filter(|host| host.name == place).max_by_key(|host| host.since);
         // A host that is there is not waited for, even if it is leaving, or its build lacks this subsystem.
@@ -120,5 +124,23 @@ impl Situation<'_> {
         let may_stand_in =
             |host: &&Registration| self.descriptor.names(&host.name) && rank(&host.build) >= last.and_then(rank);
         self.able(name).filter(may_stand_in).min_by_key(|host| (Some(&host.build) != last, host.held.len()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_coordinator_with_an_outdated_view_orders_no_start_that_would_end_at_once() {
+        let route = Route { generation: Generation { view: 5, serial: 0 }, node: "gone".into() };
+        let (callees, routers) = ([("/".into(), Default::default())].into(), [("/".into(), route)].into());
+        let host = Registration { name: "a".into(), callees, routers, ..Registration::default() };
+        let (descriptor, last_builds) = (&Descriptor::new(1, "a", OnDeath::Move), &BTreeMap::new());
+        for (view, starts) in [(4, 0), (6, 1)] {
+            let coordinator = &Registration { view, ..host.clone() };
+            let situation = Situation { coordinator, hosts: &[coordinator], descriptor, last_builds, is_overdue: true };
+            assert_eq!(situation.decide().starts.len(), starts);
+        }
     }
 }
