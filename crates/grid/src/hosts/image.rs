@@ -31,6 +31,9 @@ pub(super) struct Image {
     /// Whether neighbours may have seen more of the subsystem than the image has.
     #[serde(default)]
     pub(super) is_recovering: bool,
+    /// The newest start of its caller that it has let in.
+    #[serde(default)]
+    pub(super) caller: Generation,
     /// By path, each with its type.
     states: BTreeMap<String, (String, Bytes)>,
     /// In place of those, all states of a start in this process.

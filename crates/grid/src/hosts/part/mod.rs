@@ -10,6 +10,8 @@ mod recovery;
 mod replay;
 mod saves;
 mod sessions;
+#[cfg(test)]
+mod tests;
 mod turn;
 
 use std::iter::once;
@@ -49,6 +51,9 @@ pub(super) struct Part {
     newest_session: SessionId,
     /// That request, until it is answered.
     opening: Option<(Route, Open)>,
+    /// The newest start of the caller that this subsystem has let in, and the one that its router points to.
+    last_caller: Generation,
+    routed_caller: Generation,
     callees: Vec<Callee>,
     /// How many runs may be under way, by the size and the speed of the last ones.
     runs_max: usize,
@@ -110,6 +115,8 @@ impl Part {
             callees,
             newest_session: SessionId::default(),
             opening: None,
+            last_caller: image.caller,
+            routed_caller: Generation::default(),
             saves: Saves { is_uncovered: image.needs_storing, is_required: image.needs_storing, ..Saves::default() },
             runs_max: 1,
             wave_len_max: 1,

@@ -44,6 +44,7 @@ impl Part {
             self.saves.is_uncovered |= callee.is_spread() && instances == 1;
             callee.configure(routers, instances, spread);
         }
+        self.routed_caller = routers.get(&self.upstream.theirs).map(|it| it.generation).unwrap_or_default();
         self.saves.every_ticks = snapshot_every_ticks;
     }
 
@@ -78,6 +79,7 @@ impl Part {
         image.needs_storing = self.saves.is_required;
         image.author = self.recovery.author.or((self.shape == self.own_shape).then_some(self.recovery.own_build));
         image.is_recovering = self.recovery.is_recovering;
+        image.caller = self.last_caller;
         image.upstream = self.upstream.sealed();
         image.downstream = self.channels().skip(1).map(|channel| (channel.theirs.clone(), channel.sealed())).collect();
         image

@@ -4,14 +4,14 @@ use super::Part;
 use crate::hosts::callee::Callee;
 use crate::hosts::caller::Caller;
 use crate::hosts::channel::{FIRST_ITEM_MAX, Ledger};
-use crate::hosts::messages::{Body, FEEDERS, Frame, GATEWAY, Progress, Route, SessionId};
+use crate::hosts::messages::{Body, FEEDERS, Frame, GATEWAY, Generation, Open, Progress, Route, SessionId};
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
 
 impl Part {
     pub(in crate::hosts) fn receive(&mut self, node: String, frame: Frame) {
-        let mut callers = self.callees.iter_mut().flat_map(Callee::callers_mut);
-        if let Some(caller) = callers.find(|it| it.channel.theirs == frame.from) {
+        let is_sender = |it: &&mut Caller| it.channel.theirs == frame.from;
+        if let Some(caller) = self.callees.iter_mut().flat_map(Callee::callers_mut).find(is_sender) {
             return caller.receive(frame);
         }
         let (caller, session) = (Route { generation: frame.session.caller, node }, frame.session);
@@ -19,9 +19,11 @@ impl Part {
         if frame.from == FEEDERS && self.upstream.theirs == GATEWAY {
             self.upstream.end_session();
             (self.upstream.theirs, self.newest_session, self.opening) = (FEEDERS.into(), SessionId::default(), None);
+            (self.last_caller, self.routed_caller) = Default::default();
         }
         match frame.body {
             _ if frame.from != self.upstream.theirs || session < self.newest_session => {}
+            Body::Open(open) if self.is_replaced(session.caller, &open) && !self.is_sequel(&open) => {}
             Body::Open(open) if session > self.newest_session && open.oldest <= FIRST_ITEM_MAX => {
                 self.upstream.end_session();
                 (self.newest_session, self.opening) = (session, Some((caller, open)));
@@ -32,6 +34,24 @@ impl Part {
             }
             _ => self.outbox.push(self.upstream.frame(&caller, session, Body::Lost)),
         }
+    }
+
+    /// A caller that was frozen may not know that it was replaced. It must not pass for one that has lost its memory,
+    /// or its calls would run twice. But generations can go back when all hosts restart, so an image does not keep out
+    /// a caller that has only just begun.
+    fn is_replaced(&self, caller: Generation, open: &Open) -> bool {
+        let has_just_begun = open.lineage != self.upstream.ledger.lineage && open.read == 0;
+        caller < self.routed_caller || (caller < self.last_caller && !has_just_begun)
+    }
+
+    /// Whether both ends still have all the items that the other wants.
+    fn is_sequel(&self, open: &Open) -> bool {
+        let ours = &self.upstream.ledger;
+        #[cfg(feature = "sabotage")]
+        if Sabotage::IgnoresLineage.is_on() && open.lineage != ours.lineage && ours.read > 0 {
+            return true;
+        }
+        open.lineage == ours.lineage && open.oldest <= ours.read && ours.oldest <= open.read
     }
 
     pub(super) fn progress(&self) -> Progress {
@@ -69,11 +89,9 @@ impl Part {
     /// If one of the two ends has lost its memory, different calls come from now on. If the build has changed this
     /// subsystem, they have a different effect. Either way, its own calls won't repeat any earlier ones.
     fn reconcile(&mut self) -> bool {
-        let (Some((_, open)), ours) = (&self.opening, &self.upstream.ledger) else { return false };
-        let is_sequel = open.lineage == ours.lineage && open.oldest <= ours.read && ours.oldest <= open.read;
-        #[cfg(feature = "sabotage")]
-        let is_sequel =
-            is_sequel || (Sabotage::IgnoresLineage.is_on() && open.lineage != ours.lineage && ours.read > 0);
+        let Some((caller, open)) = &self.opening else { return false };
+        let is_sequel = self.is_sequel(open);
+        self.last_caller = self.last_caller.max(caller.generation);
         let is_same_build = self.shape == self.own_shape && !self.recovery.is_foreign();
         if is_sequel && (is_same_build || self.recovery.is_recovering) {
             return true;
@@ -83,6 +101,7 @@ impl Part {
             return false;
         }
         if !is_sequel {
+            self.last_caller = caller.generation;
             self.upstream.restart(open.lineage, open.oldest);
             self.upstream.digest_from(open.read);
         }
