@@ -141,7 +141,7 @@ impl World {
                 descriptor = descriptor.place(path, &name_of(self.any_host()), on_death);
             }
         }
-        descriptor.spares = (1..self.processes.len()).map(name_of).collect();
+        descriptor = descriptor.with_spares((1..self.processes.len()).map(name_of));
         if self.is_rolling() {
             descriptor = descriptor.allow_builds(self.builds.iter().map(|it| BuildId::of(it.schema())));
         }

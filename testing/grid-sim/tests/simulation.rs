@@ -57,7 +57,7 @@ fn broken_moves_feeders_and_undoing_are_noticed_in_short_runs() {
 #[ignore = "few seeds have a death at the right moment; the grid's `stalls` tests arrange both cases"]
 fn replays_that_differ_are_noticed() {
     assert!(is_noticed("fickle", "it has made different signals", 3, 5));
-    assert!(is_noticed("ignores-author", "the reference has", 4, 5));
+    assert!(is_noticed("ignores-author", "the reference has", 22, 5));
 }
 
 #[test]
