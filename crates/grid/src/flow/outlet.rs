@@ -140,13 +140,14 @@ impl<T: Value> Output<T> {
         Self(batches.try_flatten().fuse().boxed())
     }
 
-    /// Passes each value to a channel, until the flow ends or a value finds the channel closed.
+    /// Passes each value to a channel, until the flow ends or a value finds the channel closed. It waits
+    /// through a [stall](super#stalls), which the outlet reports.
     ///
     /// # Errors
-    /// The flow has failed or is stuck. That drops the stream; to wait for a fix, read it yourself.
+    /// The flow has failed.
     pub async fn send_to(mut self, channel: mpsc::Sender<T>) -> Result<(), Failed> {
-        while let Some(value) = self.try_next().await? {
-            if channel.send(value).await.is_err() {
+        while let Some(value) = self.next().await {
+            if !value.as_ref().is_err_and(Failed::is_stuck) && channel.send(value?).await.is_err() {
                 break;
             }
         }

@@ -97,6 +97,17 @@ async fn a_poison_signal_is_named_and_waits_for_a_fix() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_output_that_goes_to_a_channel_outlasts_a_stall() {
+    let mut flow = Flow::start(around(|it| it.map(|n: u64| 100 / n)), plain(1)).await;
+    let (sender, mut receiver) = tokio::sync::mpsc::channel::<u64>(8);
+    tokio::spawn(flow.outlet.stream(flow.system.port("/out").unwrap()).send_to(sender));
+    flow.send([0, 2]).await;
+    flow.expect_stall(&["/inner/in = 0"]).await;
+    flow.machines.apply(plain(2).on_poison(OnPoison::SetAside)).await;
+    assert_eq!(in_time(receiver.recv()).await, Some(50));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_panic_without_snapshots_does_not_reset_the_states() {
     let mut flow = Flow::start(around(|it| add(it).inspect(|sum| assert_ne!(*sum, 3))), plain(1)).await;
     flow.send([1]).await;
