@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker, ready};
 use tokio::task::AbortHandle;
 
 use crate::delivery::{Delivery, Wait};
-use crate::envelope::Envelope;
+use crate::envelope::{Envelope, Origin};
 use crate::failure::caught;
 use crate::lock;
 use crate::mailbox::inbox::{Inbox, Letter, Offer};
@@ -28,6 +28,8 @@ pub(crate) struct Cell<M> {
     pub(crate) is_traced: bool,
     /// It is starting and has a keeper, so what it sends itself is marked.
     pub(crate) marks_own: AtomicBool,
+    /// It has a keeper and has spawned a child, so what comes through its local address is marked.
+    pub(crate) marks_local: AtomicBool,
     id: u64,
     /// `None` if it is anonymous.
     name: Option<Arc<str>>,
@@ -75,6 +77,7 @@ impl<M: Send + 'static> Cell<M> {
                 parent,
                 is_traced,
                 marks_own: AtomicBool::new(false),
+                marks_local: AtomicBool::new(false),
                 id,
                 name,
                 life,
@@ -96,8 +99,13 @@ impl<M: Send + 'static> Cell<M> {
 
     #[inline]
     pub(crate) fn offer(&self, mut envelope: Envelope<M>) -> Offer<M> {
-        if self.system.refuses_caller() {
-            return Offer::Closed(envelope);
+        if self.system.is_shutting_down() {
+            if self.system.refuses_caller() {
+                return Offer::Closed(envelope);
+            }
+            if self.is_caller() {
+                envelope.label.set_origin(Origin::Itself);
+            }
         }
         if self.is_traced {
             envelope.label.note_current_span();
@@ -114,7 +122,10 @@ impl<M: Send + 'static> Cell<M> {
     }
 
     #[inline]
-    pub(crate) fn send(self: &Arc<Self>, envelope: Envelope<M>) -> Delivery {
+    pub(crate) fn send(self: &Arc<Self>, mut envelope: Envelope<M>) -> Delivery {
+        if self.marks_local.load(Relaxed) && envelope.label.generation().is_none() && !self.is_caller() {
+            envelope.label.set_origin(Origin::Local);
+        }
         match self.offer(envelope) {
             Offer::Accepted => Delivery::done(Ok(())),
             offer => self.settle(offer),
@@ -128,6 +139,8 @@ impl<M: Send + 'static> Cell<M> {
             Offer::Waiting(ticket) => return Delivery::waiting(Admission { cell: self.clone(), ticket: Some(ticket) }),
             Offer::Displaced(older) => (older, SendError::Displaced, false),
             Offer::Full(envelope) => (envelope, SendError::Full, self.inbox.overflow() == Overflow::Fail),
+            // The timers of an actor that is stopping are as good as cancelled.
+            Offer::Closed(tick) if tick.label.generation().is_some() => return Delivery::done(Err(SendError::Stopped)),
             Offer::Closed(envelope) => (envelope, SendError::Stopped, true),
         };
         self.dead_letter(envelope, reason);

@@ -40,9 +40,35 @@ struct Fields {
     generation: Option<u64>,
     /// The receiver has sent it to itself while it was starting.
     is_from_start: bool,
+    origin: Option<Origin>,
+}
+
+/// Where a message comes from. Noting it costs an allocation, so that is done only where the receiver needs it to stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// Somebody who has the local address of a virtual actor with children. Mostly it is a child.
+    Local,
+    /// The receiver, during a shutdown.
+    Itself,
+    /// A repeating timer of the receiver, before a shutdown.
+    Ticker,
 }
 
 impl Label {
+    pub(crate) fn origin(&self) -> Option<Origin> {
+        self.0.as_ref()?.origin
+    }
+
+    pub(crate) fn set_origin(&mut self, origin: Origin) {
+        self.fields().origin = Some(origin);
+    }
+
+    /// A copy that a shutdown neither drops nor sets aside.
+    pub(crate) fn for_stash(&self) -> Self {
+        let origin = self.origin().filter(|it| *it == Origin::Local);
+        Self(self.0.as_deref().map(|fields| Box::new(Fields { origin, ..fields.clone() })))
+    }
+
     pub(crate) fn sender(&self) -> Option<&Pid> {
         self.0.as_ref()?.sender.as_ref()
     }
@@ -83,9 +109,9 @@ impl Label {
     /// The label for a different message, which follows from this one.
     pub(crate) fn passed_on(&self) -> Self {
         Self(
-            self.0
-                .as_deref()
-                .map(|fields| Box::new(Fields { generation: None, is_from_start: false, ..fields.clone() })),
+            self.0.as_deref().map(|fields| {
+                Box::new(Fields { generation: None, is_from_start: false, origin: None, ..fields.clone() })
+            }),
         )
     }
 

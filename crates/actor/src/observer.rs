@@ -1,9 +1,12 @@
 //! How code that runs in an actor's task reports the actor's progress to an [`Observer`].
 
+use std::convert::Infallible;
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Waker;
 
 use futures_util::future::BoxFuture;
+use tokio::sync::mpsc::WeakSender;
 
 use crate::epoch::Epoch;
 use crate::failure::Failure;
@@ -17,6 +20,8 @@ tokio::task_local! {
 /// Follows an actor's life. It is called from the actor's task.
 pub(crate) trait Observer: Send + Sync {
     fn note(&self, progress: Progress<'_>);
+    /// Its task is about to run.
+    fn note_poll(&self);
 }
 
 #[cfg_attr(not(feature = "cluster"), expect(dead_code, reason = "only a cluster has keepers"))]
@@ -30,21 +35,34 @@ pub(crate) enum Progress<'a> {
     FailedToStart(&'a Failure),
     /// It waits for its restart.
     BackingOff,
-    /// It is held up by a full queue or by an ask, and so does not hang itself. It says so again when it is woken.
+    /// It is held up by a full queue, an ask or a write, and so does not hang itself. It says so again when it is woken.
     Waiting(&'a Waker),
     /// The answer to a ping.
     Pong,
     /// It stops, and cancels so many futures that it wanted to re-enter from.
     Stopping(usize),
-    /// It would stop, but lets these children finish their work.
-    AwaitsChildren(Vec<Pid>),
+    /// It would stop, but lets these children finish their work. Each holds a sender until it is idle.
+    AwaitsChildren(Vec<Pid>, WeakSender<Infallible>),
+    /// It has given up its mailbox.
+    HandedOver,
     /// It stops its children, which still have so many messages.
     StopsChildren(usize),
 }
 
 /// Runs an actor's task, so that what it calls can reach its observer.
-pub(crate) fn observed(observer: Arc<dyn Observer>, actor: BoxFuture<'static, ()>) -> impl Future<Output = ()> {
-    OBSERVER.scope(observer, actor)
+pub(crate) fn observed(observer: Arc<dyn Observer>, mut actor: BoxFuture<'static, ()>) -> impl Future<Output = ()> {
+    let scoped = observer.clone();
+    let task = poll_fn(move |task| {
+        observer.note_poll();
+        actor.as_mut().poll(task)
+    });
+    OBSERVER.scope(scoped, task)
+}
+
+/// Whether an actor with a keeper runs in this task.
+#[cfg(feature = "persistence")]
+pub(crate) fn is_observed() -> bool {
+    OBSERVER.try_with(|_| ()).is_ok()
 }
 
 /// Does nothing, unless an actor with a keeper runs in this task.

@@ -6,7 +6,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use crate::address::Address;
-use crate::envelope::{Envelope, Label};
+use crate::envelope::{Envelope, Label, Origin};
 use crate::send_error::SendError;
 use crate::system::NEVER;
 use crate::system::shutdown::Timers;
@@ -58,13 +58,22 @@ impl<M: Send + 'static> Address<M> {
         Timer(self.system().spawn_task(async move {
             let mut ticks = interval_at(first, period);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+            let mut was_busy = false;
             loop {
                 ticks.tick().await;
-                let envelope = match target.system().timers() {
+                let is_shutting_down = target.system().is_shutting_down();
+                // In a shutdown, only an actor that has had nothing to do for a period can be waiting for a tick.
+                let is_busy = is_shutting_down && target.cell().is_some_and(|it| !it.inbox.awaits_letters());
+                let is_needless = std::mem::replace(&mut was_busy, is_busy) || is_busy;
+                let mut envelope = match target.system().timers() {
+                    Timers::Running if is_needless => continue,
                     Timers::Running => Envelope { message: message(), label: label.clone() },
                     Timers::Paused => continue,
                     Timers::Ended => return,
                 };
+                if label.generation().is_some() && !is_shutting_down {
+                    envelope.label.set_origin(Origin::Ticker);
+                }
                 if target.send(envelope).await == Err(SendError::Stopped) {
                     return;
                 }

@@ -146,7 +146,7 @@ impl<A: Actor> Context<A> {
     /// restart cancels it.
     pub fn stash(&mut self, message: A::Message) -> Result<(), StashFull> {
         let capacity = self.options().map_or(STASH_DEFAULT, |options| options.stash_capacity);
-        let envelope = Envelope { message, label: self.label.clone() };
+        let envelope = Envelope { message, label: self.label.for_stash() };
         if self.stash_len() >= capacity {
             self.cell.dead_letter(envelope, SendError::Full);
             return Err(StashFull { capacity });

@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, Sleep, sleep};
 
+use super::winding_down::WindingDown;
 use super::{Actor, Context};
 use crate::cell::Cell;
 use crate::envelope::{Envelope, Label};
@@ -36,6 +37,9 @@ pub(super) struct Extras<A: Actor> {
     pub(super) restarts: Option<Box<Restarts>>,
     /// It stops as soon as it has nothing to do.
     pub(super) is_finishing: bool,
+    pub(super) winding_down: Option<Box<WindingDown<A::Message>>>,
+    /// It has taken a message from its mailbox, and has not finished with it.
+    pub(super) is_handling: bool,
     /// How many letters it had taken when it last asked its children whether they are idle.
     pub(super) children_asked_at: Option<u64>,
     /// Why it ends, once it has begun to.
@@ -58,6 +62,8 @@ impl<A: Actor> Default for Extras<A> {
             passivation,
             restarts,
             is_finishing: false,
+            winding_down: None,
+            is_handling: false,
             children_asked_at: None,
             reason,
         }

@@ -11,19 +11,25 @@ use crate::envelope::Envelope;
 use crate::failure::{Failure, caught, guarded};
 use crate::mailbox::inbox::Letter;
 use crate::observer::{Observer, Progress};
-use crate::pid::{Pid, Signal};
+use crate::pid::{Pid, Process as _, Signal};
 
 /// Takes the messages that an actor leaves behind.
 pub(crate) trait Keeper<M>: Observer {
     /// Whether the actor has to stop after this failure, whatever its strategy.
     fn is_fatal(&self, failure: &Failure) -> bool;
+    /// The actor with this name has failed on a message, or was killed while it was handling one.
+    fn note_unfinished(&self, name: &str, failure: Option<&Failure>);
     /// Takes unhandled messages. They come before those that it has taken earlier.
     fn keep(&self, messages: Vec<Envelope<M>>);
 }
 
 impl<A: Actor> Context<A> {
     pub(super) async fn call_started(&mut self, actor: &mut A) -> Result<(), Failure> {
-        self.cell.marks_own.store(self.keeper().is_some(), Relaxed);
+        if self.keeper().is_some() {
+            // They track whether it is handling a message.
+            self.extras();
+            self.cell.marks_own.store(true, Relaxed);
+        }
         let outcome = guarded(|| actor.started(self)).await;
         self.cell.marks_own.store(false, Relaxed);
         outcome
@@ -32,19 +38,41 @@ impl<A: Actor> Context<A> {
     /// It is idle and wants to stop. Its mailbox stays open until its children are idle too, since they may answer it.
     #[cold]
     pub(super) fn finish(&mut self, task: &Waker) {
-        let (received, children) = (self.cell.inbox.counts().1, Vec::from_iter(self.children().cloned()));
-        if children.is_empty() || self.extras().children_asked_at.replace(received) == Some(received) {
+        let received = self.cell.inbox.counts().1;
+        if self.children().next().is_none() || self.extras().children_asked_at.replace(received) == Some(received) {
             // This wakes the task again.
             return self.cell.inbox.drain();
         }
+        self.await_children();
+        task.wake_by_ref();
+    }
+
+    /// Gives up the mailbox. A parent still takes the results of its children, unless a shutdown leaves no time for that.
+    pub(super) fn hand_over(&mut self) {
+        if self.children().next().is_none() || self.system().is_shutting_down() {
+            self.hand_over_mailbox();
+        } else {
+            self.set_mailbox_aside();
+            self.await_children();
+        }
+        self.note_progress(Progress::HandedOver);
+    }
+
+    fn await_children(&mut self) {
+        let children = Vec::from_iter(self.children().cloned());
         let (token, mut tokens) = mpsc::channel(1);
         children.iter().for_each(|child| child.signal(Signal::ReportIdle(token.clone())));
-        self.note_progress(Progress::AwaitsChildren(children));
+        self.note_progress(Progress::AwaitsChildren(children, token.downgrade()));
         self.extras().awaited.get_or_insert_default().push(Box::pin(async move {
             tokens.recv().await;
             Sequel::Nothing
         }));
-        task.wake_by_ref();
+    }
+
+    pub(super) fn report_unfinished(&self, failure: Option<&Failure>) {
+        if let Some(keeper) = self.keeper().filter(|_| self.extras.as_ref().is_some_and(|it| it.is_handling)) {
+            keeper.note_unfinished(&self.cell.name(), failure);
+        }
     }
 
     pub(super) fn keeper(&self) -> Option<&dyn Keeper<A::Message>> {

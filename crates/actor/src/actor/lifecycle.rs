@@ -18,7 +18,7 @@ use super::keeper::queued;
 use super::middleware::Next;
 use super::props::CHILD_STOP_TIMEOUT_DEFAULT;
 use super::{Actor, Context};
-use crate::envelope::{Envelope, Label};
+use crate::envelope::Envelope;
 use crate::failure::{Failure, caught, guarded};
 use crate::observer::Progress;
 use crate::pid::{Pid, Process as _, Reason, Signal, Terminated};
@@ -64,8 +64,11 @@ pub(super) async fn attend<A: Actor>(
         (Some(event), Some(actor)) => cx.handle(actor, *event).await,
         _ => Step::Start,
     };
+    if let Step::Recover(failure, _) = &step {
+        cx.report_unfinished(Some(failure));
+    }
     loop {
-        cx.label = Label::default();
+        cx.end_turn();
         step = match step {
             Step::Work => return ControlFlow::Continue(()),
             Step::Start => cx.start_actor(actor).await,
@@ -168,7 +171,7 @@ impl<A: Actor> Context<A> {
             Signal::ReportIdle(token) => self.extras().idle_tokens.push(token),
             Signal::Ping => self.note_progress(Progress::Pong),
             Signal::Finish => self.extras().is_finishing = true,
-            Signal::HandOver => self.hand_over_mailbox(),
+            Signal::HandOver => self.hand_over(),
             Signal::Resume | Signal::Retry => {}
         }
         Step::Work
@@ -338,6 +341,7 @@ impl<A: Actor> Context<A> {
 
     /// Refuses all messages from now on, and makes dead letters of those that it has, unless a keeper takes them.
     pub(super) fn close(&mut self) {
+        self.take_back();
         self.unstash_all();
         self.hand_over_mailbox();
         let batch = &mut self.batch;
@@ -359,6 +363,7 @@ impl<A: Actor> Context<A> {
             // A child that waits for its own children is about to kill those, and can then stop properly.
             let hung = self.children().filter(|child| child.0.as_local().is_none_or(|it| !it.is_outliving()));
             let children = hung.inspect(|child| child.kill()).count();
+            self.note_progress(Progress::StopsChildren(children));
             warn!(actor = %self.cell.name(), children, "children did not stop within {patience:?}, and are killed");
         }
         self.cell.inbox.set_outliving(false);

@@ -12,6 +12,7 @@ pub mod middleware;
 mod props;
 mod run;
 mod spawn;
+mod winding_down;
 
 use std::future::ready;
 use std::sync::Arc;

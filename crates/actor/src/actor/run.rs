@@ -54,7 +54,7 @@ impl<A: Actor> Running<A> {
     /// The next message if it is plain. Otherwise `None`, with `event` set.
     #[inline]
     fn poll_message(&mut self, task: &mut task::Context<'_>) -> Poll<Option<A::Message>> {
-        self.cx.label = Label::default();
+        self.cx.end_turn();
         let budget = ready!(coop::poll_proceed(task));
         let event = ready!(self.cx.poll_event(task));
         budget.made_progress();
@@ -72,6 +72,14 @@ impl<A: Actor> Running<A> {
 }
 
 impl<A: Actor> Context<A> {
+    #[inline]
+    pub(super) fn end_turn(&mut self) {
+        self.label = Label::default();
+        if let Some(extras) = &mut self.extras {
+            extras.is_handling = false;
+        }
+    }
+
     /// Whether messages go straight to the handler.
     #[inline]
     fn is_plain(&self) -> bool {
@@ -101,12 +109,20 @@ impl<A: Actor> Context<A> {
             }
         };
         Poll::Ready(match next {
-            Next::Letter(Letter::Message(envelope)) => {
+            Next::Letter(Letter::Message(mut envelope)) => {
                 if let Some(extras) = &mut self.extras {
                     if extras.is_stale(&envelope.label) {
                         drop(caught(|| drop(envelope)));
                         return Poll::Ready(Event::Sequel(Sequel::Nothing));
                     }
+                    if extras.winding_down.is_some() || self.cell.system.is_shutting_down() {
+                        let Some(due) = self.sort_out(envelope) else {
+                            return Poll::Ready(Event::Sequel(Sequel::Nothing));
+                        };
+                        envelope = due;
+                    }
+                    let extras = self.extras();
+                    extras.is_handling = true;
                     extras.note(&envelope.message);
                 }
                 Event::Sequel(Sequel::Receive(envelope))
@@ -114,6 +130,7 @@ impl<A: Actor> Context<A> {
             Next::Letter(Letter::Terminated(terminated)) => Event::Terminated(terminated),
             Next::Signal => Event::Signal(Box::new(ready!(self.cell.inbox.poll_signal(task.waker(), |_| true)))),
             Next::Drained if awaited > 0 => return Poll::Pending,
+            Next::Drained if self.keeper().is_none() && self.take_back() => Event::Sequel(Sequel::Nothing),
             Next::Drained => Event::End(Reason::Stopped),
         })
     }
@@ -131,6 +148,7 @@ impl<A: Actor> Context<A> {
         if let Some(passivation) = &mut extras.passivation
             && passivation.poll(task).is_ready()
         {
+            let has_work = has_work || extras.winding_down.as_ref().is_some_and(|it| it.has_work());
             if !has_work && self.cell.inbox.drain_if_empty() {
                 return Poll::Ready(Event::End(Reason::Passivated));
             }
@@ -146,6 +164,7 @@ impl<A: Actor> Drop for Context<A> {
     fn drop(&mut self) {
         // The runtime drops a killed task without polling it.
         let _inside = Inside::enter();
+        self.report_unfinished(None);
         self.close();
         let mut reason = Reason::Killed;
         if let Some(mut extras) = self.extras.take() {

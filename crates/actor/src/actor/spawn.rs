@@ -1,5 +1,7 @@
 //! Starts actors, with and without a parent.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use super::run::run;
 use super::{Actor, Context, Props};
 use crate::address::Address;
@@ -54,6 +56,7 @@ impl<A: Actor> Context<A> {
         {
             props = props.supervised(strategy.clone());
         }
+        self.cell.marks_local.store(self.keeper().is_some(), Relaxed);
         let child = spawn(self.system(), Some(&self.pid()), name, props)?;
         self.extras().children.insert(child.pid());
         Ok(child)

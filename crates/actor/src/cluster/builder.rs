@@ -87,8 +87,8 @@ impl ClusterBuilder {
 
     /// Sets how long an actor that has to move goes on with its mailbox: 5 seconds by default. Then it finishes its
     /// current message, and the rest move with it. Futures that it [re-enters](crate::Context::reenter) from get this
-    /// time once more, and are then cancelled. The mailboxes of its children don't move; if it is idle, it waits
-    /// for as long as they shrink.
+    /// time once more, and are then cancelled. The mailboxes of its children don't move. It goes on handling their
+    /// results until they are idle, or their mailboxes have not shrunk for 20 seconds.
     pub fn handover_timeout(mut self, timeout: Duration) -> Self {
         self.limits.handover_timeout = timeout.min(TIMEOUT_MAX);
         self

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::Cluster;
 use super::host::homes::{identity_in, kind_in};
-use super::host::{Spawn, inlet};
+use super::host::{HangLimit, Spawn, inlet};
 use super::placement::Placement;
 use crate::actor::{Actor, Props};
 use crate::epoch::Epoch;
@@ -16,6 +16,8 @@ use crate::remote::{Name, Protocol};
 const PASSIVATE_AFTER_DEFAULT: Duration = Duration::from_secs(120);
 /// A kill loses a message, so this is well above the usual time-outs of databases and HTTP clients.
 pub(super) const HANG_TIMEOUT_DEFAULT: Duration = Duration::from_secs(120);
+/// How often the default starts anew for a handler that keeps running. That makes an hour, and ends an endless loop.
+const HANG_EXTENSIONS_DEFAULT: u32 = 29;
 
 type Produce<A> = Arc<dyn Fn(&Activation) -> A + Send + Sync>;
 type Configure<A> = Box<dyn Fn(Props<A>) -> Props<A> + Send + Sync>;
@@ -48,7 +50,7 @@ pub struct Kind<A: Actor> {
     produce: Produce<A>,
     configure: Configure<A>,
     passivate_after: Option<Duration>,
-    hang_timeout: Duration,
+    hang_limit: HangLimit,
 }
 
 /// What a new virtual actor knows about itself.
@@ -94,7 +96,7 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
             produce,
             configure,
             passivate_after: Some(PASSIVATE_AFTER_DEFAULT),
-            hang_timeout: HANG_TIMEOUT_DEFAULT,
+            hang_limit: HangLimit { timeout: HANG_TIMEOUT_DEFAULT, extensions: HANG_EXTENSIONS_DEFAULT },
         }
     }
 
@@ -115,16 +117,19 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
         Self { passivate_after: None, ..self }
     }
 
-    /// Sets how long a handler or a hook may take: 2 minutes by default, and for ever with [`Duration::MAX`].
+    /// Sets how long a handler or a hook may take; for ever with [`Duration::MAX`].
+    ///
+    /// By default it gets 2 minutes if it stands still at one `await`. It gets an hour if it keeps running, which means
+    /// that it is woken at least twice in every 2 minutes, as by a download or a series of queries.
     ///
     /// An actor that takes longer is killed, and a new activation gets its mailbox and its stash. The message that it
-    /// hung on is not handled again. A handler is left alone until a message waits for it, or the actor has to move. One
+    /// hung on is a dead letter. A handler is left alone until a message waits for it, or the actor has to move. One
     /// that blocks its thread can't be killed.
     ///
-    /// The time starts anew with each page of a journal's replay, and while the actor waits in a `tell` or an `ask`. A
-    /// member that [leaves](Cluster::leave) has a limit of its own.
+    /// The time starts anew with each page of a journal's replay, with each write to it, and while the actor waits in a
+    /// write, a `tell` or an `ask`. A member that [leaves](Cluster::leave) has a limit of its own.
     pub fn hang_timeout(self, timeout: Duration) -> Self {
-        Self { hang_timeout: timeout, ..self }
+        Self { hang_limit: HangLimit { timeout, extensions: 0 }, ..self }
     }
 
     /// Chooses where its actors are activated. By default each runs at its home; see [`Placement`].
@@ -144,7 +149,7 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
                 self.passivate_after.into_iter().fold(Props::new(move || produce(&activation)), Props::passivate_after);
             let props = crate::failure::caught(|| (self.configure)(props));
             let props = props.map_err(|failure| crate::SpawnError::Refused(failure.to_string()))?;
-            inlet::spawn(&cluster, name, epoch, self.hang_timeout, props)
+            inlet::spawn(&cluster, name, epoch, self.hang_limit, props)
         })
     }
 }

@@ -60,13 +60,15 @@
 //! `#[protocol(local)]` messages become dead letters. What `started` sends to [its own address](crate::Context::address) does
 //! not move either, but what a handler sends there does. So drive a loop with a timer, or each move would add one.
 //!
-//! A member that is evicted counts as crashed: its actors go on elsewhere, and their old messages are dead letters.
+//! The actors of an evicted member go on elsewhere. If its process lives, it passes their tells on when it reaches the
+//! cluster again, so those can come after later ones. Their asks fail.
 //!
 //! | if an actor | then |
 //! |---|---|
 //! | has to move | it works on for the [hand-over time-out](ClusterBuilder::handover_timeout). New messages to its virtual address wait for its successor, so it must not await a request to itself |
 //! | fails on a message | only that message is lost, also beyond the [limit on restarts](crate::Strategy::limit) |
 //! | fails to start | asks fail with [`AskError::Activation`](crate::AskError::Activation), which has the cause: after a second of tries, or when a [strategy](crate::Props::supervised) of your own gives up. Tells wait while it is tried again, for an hour or the [hold time-out](ClusterBuilder::hold_timeout) if that is longer |
+//! | can't reach its journal | the write [waits](crate::persistence#when-a-write-fails), and so do its messages |
 //! | hangs | it is replaced after the [hang time-out](Kind::hang_timeout). Any member can [kill](Pid::kill) it sooner |
 //! | is fenced off by its journal | it is replaced by an activation with a [higher epoch](Membership::raise_epoch) |
 //!
@@ -163,7 +165,8 @@ impl Cluster {
     /// `M` must be the message type of the kind, or one with the same names on the wire. Messages are always encoded,
     /// so they behave the same wherever the actor runs. While the actor moves or its member is down, they
     /// [wait](ClusterBuilder::hold_timeout). If no member hosts the kind, they fail with
-    /// [`SendError::NoRoute`](crate::SendError::NoRoute).
+    /// [`SendError::NoRoute`](crate::SendError::NoRoute). An ask has the view read first, so it finds a host that has
+    /// just joined.
     ///
     /// Kind and identity may have 1,014 bytes together, where each `/` or `%` counts as three. Beyond that, messages
     /// fail with [`SendError::TooLarge`](crate::SendError::TooLarge). So do those over the node's
@@ -237,7 +240,8 @@ impl Cluster {
     ///
     /// # Errors
     /// [`MembershipError::Lost`] if a message was neither handled nor handed over: a handler [hung](Kind::hang_timeout), a
-    /// future had to be cancelled, a connection broke, or nobody could take a stash. Later calls return it too.
+    /// journal stayed away, a future or a child had to be cancelled, a connection broke, or nobody could take a stash.
+    /// Later calls return it too.
     ///
     /// [`MembershipError::TimedOut`] if the provider can't be reached. The virtual actors are stopped all the same, and the
     /// others evict this member.

@@ -171,6 +171,12 @@ impl<M> Inbox<M> {
         state.is_poisoned || state.rare.as_ref().is_some_and(|rare| !rare.waiting.is_empty())
     }
 
+    /// Whether the actor has found its mailbox empty, and nothing has arrived since.
+    pub(crate) fn awaits_letters(&self) -> bool {
+        let state = lock(&self.state);
+        state.wants_letters && state.waker.is_some()
+    }
+
     pub(crate) fn is_outliving(&self) -> bool {
         lock(&self.state).is_outliving
     }
@@ -414,12 +420,6 @@ impl<M> Inbox<M> {
 /// For mailboxes that move with their actors.
 #[cfg(feature = "cluster")]
 impl<M> Inbox<M> {
-    /// Whether the actor has found its mailbox empty, and nothing has arrived since.
-    pub(crate) fn awaits_letters(&self) -> bool {
-        let state = lock(&self.state);
-        state.wants_letters && state.waker.is_some()
-    }
-
     /// Whether it would refuse a message as full, and holds less than `extra` more than its capacity.
     pub(crate) fn fails_within(&self, extra: usize) -> bool {
         self.overflow == Overflow::Fail

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::error::PersistenceError;
 use super::journal::{Change, Journal};
@@ -33,6 +34,14 @@ impl<S: Stored + Default> Durable<S> {
     /// A holder that is not [open](Self::open) yet.
     pub fn new(journal: Arc<dyn Journal>) -> Self {
         Self { state: S::default(), writer: Writer::new(journal) }
+    }
+
+    /// Sets for how long a write is [repeated](super#when-a-write-fails) while the journal fails. The default is an hour
+    /// in a virtual actor, and zero elsewhere.
+    #[must_use]
+    pub fn retry_for(mut self, time: Duration) -> Self {
+        self.writer.retry_time = Some(time);
+        self
     }
 
     /// Fences off earlier activations and reads the state. A new stream has the default.

@@ -85,12 +85,17 @@
 //!
 //! # When a write fails
 //!
-//! A write that got no answer may have been stored. The holder then closes, and gives out no state until it is opened
-//! again. Return the error from the handler: the actor restarts and reads what the journal really has.
+//! In a virtual actor, a write waits out an outage of the journal: it is repeated for up to an hour, and stored once.
+//! The handler then goes on, so its message is not lost. Later messages wait, and the actor does not count as hung.
 //!
-//! The default strategy restarts without a pause, and soon gives up. To outlast an outage of the journal, give the
-//! actor a [`backoff`](crate::Strategy::backoff) and [no limit](crate::Strategy::unlimited). Its messages wait
-//! meanwhile, but the message whose write failed is not handled again.
+//! [`retry_for`](Persistent::retry_for) changes that time, and turns this on for other actors. A write whose answer was
+//! lost is recognized by its number and its bytes, so two writers must not share an epoch. To let such an actor also
+//! *start* during an outage, give it a [`backoff`](crate::Strategy::backoff) and [no limit](crate::Strategy::unlimited).
+//!
+//! A write that is given up may have been stored. The holder then closes, and gives out no state until it is opened
+//! again. Return the error from the handler: the actor restarts and reads what the journal really has. The message is not
+//! handled again. A virtual actor reports it as a [dead letter](crate::DeadLetter), also if its member has to leave or
+//! shut down before the journal is back.
 //!
 //! # When `apply` panics
 //!
@@ -110,6 +115,7 @@ mod memory;
 mod persistent;
 #[cfg(feature = "redb")]
 mod redb;
+mod retry;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 mod sql;
 mod stored;

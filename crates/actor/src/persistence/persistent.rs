@@ -93,6 +93,14 @@ impl<S: EventSourced> Persistent<S> {
         self
     }
 
+    /// Sets for how long a write is [repeated](super#when-a-write-fails) while the journal fails. The default is an hour
+    /// in a virtual actor, and zero elsewhere.
+    #[must_use]
+    pub fn retry_for(mut self, time: Duration) -> Self {
+        self.writer.retry_time = Some(time);
+        self
+    }
+
     /// Fences off earlier activations, reads the stream's snapshot, and replays the events after it.
     ///
     /// Call it in [`started`](crate::Actor::started) with [`cx.epoch()`](crate::Context::epoch).

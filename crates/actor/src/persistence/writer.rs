@@ -1,12 +1,17 @@
 //! What both holders of state share: an open stream, and the knowledge of whether memory still agrees with it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::error::PersistenceError;
 use super::journal::{Change, Head, Journal};
+use super::retry::Write;
 use super::stored::{Stored, decode};
 use crate::Epoch;
-use crate::observer::{Progress, note_in_task};
+use crate::observer::{Progress, is_observed, note_in_task};
+
+/// For how long a virtual actor repeats a write by default. Its start is repeated for as long.
+const VIRTUAL_RETRY_TIME: Duration = Duration::from_secs(60 * 60);
 
 /// The one writer of a stream.
 pub(super) struct Writer {
@@ -16,11 +21,13 @@ pub(super) struct Writer {
     head: Head,
     /// Whether the state in memory is known to be that of the journal.
     is_current: bool,
+    /// `None` for the default.
+    pub(super) retry_time: Option<Duration>,
 }
 
 impl Writer {
     pub(super) fn new(journal: Arc<dyn Journal>) -> Self {
-        Self { journal, stream: String::new(), head: Head::default(), is_current: false }
+        Self { journal, stream: String::new(), head: Head::default(), is_current: false, retry_time: None }
     }
 
     /// Opens a stream and returns its snapshot. The caller brings that up to date, and then calls [`Self::confirm`].
@@ -66,7 +73,12 @@ impl Writer {
 
     /// Writes the change that was [begun](Self::begin).
     pub(super) async fn write(&mut self, change: Change) -> Result<(), PersistenceError> {
-        self.head = self.journal.write(&self.stream, self.head.fence, self.head.last, change).await?;
+        let (journal, stream, before) = (&*self.journal, &*self.stream, self.head);
+        self.head = match self.retry_time.or_else(|| is_observed().then_some(VIRTUAL_RETRY_TIME)) {
+            None | Some(Duration::ZERO) => journal.write(stream, before.fence, before.last, change).await?,
+            // On the heap, or it would be part of each idle actor's task.
+            Some(time) => Box::pin(Write { journal, stream, before, change }.retry_for(time)).await?,
+        };
         Ok(())
     }
 

@@ -109,6 +109,7 @@ mod builder;
 mod codec;
 mod endpoint;
 mod flush;
+pub(crate) mod housekeeping;
 mod name;
 mod network;
 mod numbered;

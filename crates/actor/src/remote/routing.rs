@@ -5,11 +5,11 @@ use std::sync::Arc;
 use super::Remote;
 use super::codec::CodecError;
 use super::endpoint::{self, Lane};
+use super::housekeeping::is_housekeeping;
 use super::name::{ANY_INCARNATION, Name};
 use super::packet::{POISON, Packet, REPLY, ReplyTo};
 use super::protocol::{Awaited, Debt, Encoded, Incoming, Protocol};
 use super::streak::Streak;
-use super::waits::WAITS;
 use super::wire::Frame;
 use crate::failure::caught;
 use crate::{Address, AskError, DeadLetter, Delivery, Envelope, Failure, SendError};
@@ -218,8 +218,7 @@ impl Remote {
         let target = if self.node() == node { packet.target.to_string() } else { format!("{node}/{}", packet.target) };
         let mut letter = DeadLetter::new(target, packet.payload.type_name.to_string(), reason);
         letter.sender = packet.sender.map(|sender| self.pid(&sender));
-        // The search for a cycle is no message of the program's.
-        if packet.target != WAITS {
+        if !is_housekeeping(&packet.target, &packet.payload.type_name) {
             self.system().dead_letter(letter);
         }
         if let Some(to) = packet.reply_to {

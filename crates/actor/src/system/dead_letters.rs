@@ -34,6 +34,9 @@ pub struct DeadLetter {
     pub message_type: Cow<'static, str>,
     /// Why it was not delivered.
     pub reason: SendError,
+    /// It was made with its message, like all that a mailbox refuses.
+    #[cfg_attr(not(feature = "cluster"), allow(dead_code, reason = "only a member that leaves reads it"))]
+    pub(crate) is_decoded: bool,
     message: Cell<Option<Box<dyn Any + Send>>>,
 }
 
@@ -41,14 +44,14 @@ impl DeadLetter {
     /// A dead letter whose message is gone, or was never decoded.
     pub fn new(target: impl fmt::Display, message_type: impl Into<Cow<'static, str>>, reason: SendError) -> Self {
         let (target, message_type) = (target.to_string(), message_type.into());
-        Self { target, sender: None, message_type, reason, message: Cell::new(None) }
+        Self { target, sender: None, message_type, reason, is_decoded: false, message: Cell::new(None) }
     }
 
     /// A dead letter with its message.
     pub fn of<M: Send + 'static>(target: impl fmt::Display, envelope: Envelope<M>, reason: SendError) -> Self {
         let sender = envelope.sender().cloned();
         let message = Cell::new(Some(Box::new(envelope.message) as Box<dyn Any + Send>));
-        Self { sender, message, ..Self::new(target, type_name::<M>(), reason) }
+        Self { sender, message, is_decoded: true, ..Self::new(target, type_name::<M>(), reason) }
     }
 
     /// Takes the message, if it has this type and no other subscriber has taken it.

@@ -9,7 +9,7 @@ use std::fmt;
 use std::pin::pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, join_all, select};
@@ -59,6 +59,8 @@ pub(crate) enum Timers {
 #[derive(Default)]
 pub(super) struct Shutdown {
     timers: Mutex<Timers>,
+    /// When it began, and for how long an actor may keep itself busy.
+    grace: OnceLock<(Instant, Duration)>,
     has_begun: AtomicBool,
     is_closed: AtomicBool,
     transports: Mutex<Vec<Weak<dyn Transport>>>,
@@ -124,8 +126,8 @@ impl System {
     /// Lets the actors finish their work and stops them, within `timeout`.
     ///
     /// 1. It waits until all actors are idle, with nothing in a mailbox or a stash, and no future to re-enter from. This
-    ///    may take 70% of the time. So stop your producers first, and any actor that is never idle. Repeating timers
-    ///    pause, unless no actor takes a message for 5% of the time: the remaining work may be waiting for a tick.
+    ///    may take 70% of the time. So stop your producers first. Repeating timers pause, unless no actor takes a
+    ///    message for 5% of the time: the remaining work may be waiting for a tick.
     /// 2. Once they are idle, and at the latest after 30% of the time, only actors, their futures,
     ///    [tasks](Self::spawn_task) and other nodes can send. Others get
     ///    [`SendError::Stopped`](crate::SendError::Stopped). A member leaves its cluster, from 50% on even if it is busy.
@@ -134,11 +136,16 @@ impl System {
     ///    10% of the time, it poisons the rest together. Children are stopped at 90%, and all are killed at the end.
     /// 4. It waits until other nodes have received what was sent to them.
     ///
+    /// An actor may keep itself busy for 5% of the time. Then the ticks that its repeating timers have piled up are
+    /// dropped. If it has handled only its own messages for that long, and for eight rounds, it counts as idle. It handles
+    /// the last round in step 3, when it can't send itself any more.
+    ///
     /// # Errors
     /// If a message was not delivered, an actor had to be killed, or a member could not hand its actors over.
     pub async fn try_shutdown(&self, timeout: Duration) -> Result<(), ShutdownError> {
         let (began, tenth) = (Instant::now(), timeout.min(NEVER) / 10);
         let [drained_by, children_by, deadline] = [7, 9, 10].map(|tenths| began + tenth * tenths);
+        self.0.shutdown.grace.get_or_init(|| (began, tenth / 2));
         self.0.shutdown.has_begun.store(true, SeqCst);
         let drain = |tenths: u32, rounds_max| timeout_at(began + tenth * tenths, self.drain(tenth / 2, rounds_max));
         let was_idle = drain(3, OPEN_ROUNDS_MAX).await == Ok(true);
@@ -204,6 +211,11 @@ impl System {
             }
             sleep(time.max(POLL_INTERVAL)).await;
         }
+    }
+
+    /// When the shutdown began, and for how long an actor may keep itself busy.
+    pub(crate) fn shutdown_grace(&self) -> Option<(Instant, Duration)> {
+        self.0.shutdown.grace.get().copied()
     }
 
     fn set_timers(&self, timers: Timers) {

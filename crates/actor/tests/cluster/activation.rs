@@ -111,3 +111,18 @@ async fn what_is_too_large_for_another_member_is_too_large_for_this_one() {
     let client = world.client().await;
     assert_eq!(counter(&client, &"x".repeat(1_024)).tell(Count::Add(1)).await, Err(SendError::TooLarge));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_ask_finds_a_kind_whose_first_host_has_just_joined() {
+    let world = World::default();
+    let client = world.client().await;
+    let early = counter(&client, "a").ask(Count::Where).timeout(Duration::from_millis(50));
+    assert_eq!(counter(&client, "a").try_tell(Count::Add(1)), Err(SendError::NoRoute));
+    assert_eq!(early.await, Err(SendError::NoRoute.into()));
+    // Keeps its view out of date, as latency would.
+    world.provider.cut_off(&node(&client));
+    let host = world.join(world.counters()).await;
+    world.provider.reconnect(&node(&client));
+    assert_eq!(client.home("counter", "a"), None);
+    assert_eq!(locate(&client, "a").await, node(&host));
+}

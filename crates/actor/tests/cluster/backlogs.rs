@@ -186,21 +186,55 @@ async fn a_moving_actor_waits_for_the_results_of_its_children() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_evicted_member_does_not_replay_its_mailbox_after_later_messages() {
-    let (world, shop) = setup();
-    let kind = || shop.kind().placement(LocalAffinity);
-    let a = world.member().await.kind(kind()).start().await.unwrap();
-    worker(&a, 0).tell(Job::Sleep(LONG)).await.unwrap();
-    give(&a, 0, 0..3).await;
-    let b = world.member().await.kind(kind()).start().await.unwrap();
-    world.provider.cut_off(&node(&a));
-    until("it is evicted", || b.membership().view().members.len() == 1).await;
-    give(&b, 0, 0..5).await;
-    assert_eq!(count(&b, 0).await, 5);
-    world.provider.reconnect(&node(&a));
-    until("it is back", || b.membership().view().members.len() == 2).await;
-    assert_eq!(count(&a, 0).await, 5);
-    assert_eq!(a.system().metrics().dead_letters.get(&SendError::NoRoute), Some(&3));
+async fn a_parent_that_is_busy_when_it_has_to_move_takes_the_results_of_its_children() {
+    for (job, results, nap) in
+        [(Job::Delegate(18), 18, 1), (Job::Delegate(18), 18, 12), (Job::Outsource(18 * SECOND), 1, 1)]
+    {
+        let (world, shop) = setup();
+        let a = shop.join(&world).await;
+        worker(&a, 0).tell(job).await.unwrap();
+        (0..8).for_each(|_| worker(&a, 0).try_tell(Job::Sleep(nap * SECOND)).unwrap());
+        give(&a, 0, results..30).await;
+        let b = shop.join(&world).await;
+        exit(&a).await;
+        assert_eq!(count(&b, 0).await, 30);
+        shop.assert_done(0, 30);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leave_reports_a_child_that_it_can_not_wait_for() {
+    for time in [33 * SECOND, LONG] {
+        let (world, shop) = setup();
+        let a = shop.join(&world).await;
+        worker(&a, 0).tell(Job::Outsource(time)).await.unwrap();
+        let _b = shop.join(&world).await;
+        a.leave().await.unwrap_err();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_evicted_member_passes_on_its_tells_but_not_the_asks_that_have_failed() {
+    for (is_leaving, later) in [(false, 0), (false, 5), (true, 5)] {
+        let (world, shop) = setup();
+        let kind = || shop.kind().placement(LocalAffinity);
+        let a = world.member().await.kind(kind()).start().await.unwrap();
+        give(&a, 0, 0..500).await;
+        let b = world.member().await.kind(kind()).start().await.unwrap();
+        let ask = worker(&b, 0).ask(Job::Fail).timeout(LONG);
+        sleep(SECOND).await;
+        world.provider.cut_off(&node(&a));
+        assert_eq!(ask.await, Err(SendError::ConnectionLost.into()));
+        give(&b, 0, 0..later).await;
+        world.provider.reconnect(&node(&a));
+        if is_leaving {
+            a.leave().await.unwrap();
+        } else {
+            until("it is back", || b.membership().view().members.len() == 2).await;
+        }
+        assert_eq!(count(&b, 0).await, 500 + later);
+        assert_eq!(a.system().metrics().dead_letters, [(SendError::NoRoute, 1)].into());
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,7 +6,7 @@ use quorate_actor::persistence::{Change, Journal as _, PersistenceError};
 use quorate_actor::{AskError, Epoch, SendError, Strategy};
 use tokio::time::sleep;
 
-use crate::cluster::members::node;
+use crate::cluster::members::{Count, World, counter, node};
 use crate::cluster::workers::{Job, LONG, SECOND, Start, count, give, setup, worker};
 
 #[tokio::test(start_paused = true)]
@@ -138,4 +138,18 @@ async fn an_actor_that_waits_for_room_or_an_answer_does_not_hang() {
     let epoch = a.activations()[0].epoch;
     count(&a, 0).await;
     assert_eq!((count(&a, 0).await, a.activations()[0].epoch), (3, epoch));
+}
+
+#[tokio::test(start_paused = true)]
+async fn by_default_a_handler_that_keeps_running_gets_an_hour_and_one_that_stands_still_two_minutes() {
+    let (world, settings) = (World::default(), Settings { lease: LONG, suspect_after: LONG, ..Settings::default() });
+    let a = world.member().await.settings(settings).kind(world.counters()).start().await.unwrap();
+    let actor = counter(&a, "a");
+    for (steps, outcome) in [(30, Ok(())), (400, Err(AskError::Unanswered))] {
+        let work = actor.ask(|reply| Count::Work(steps, reply)).timeout(10 * LONG);
+        actor.tell(Count::Add(1)).await.unwrap();
+        assert_eq!(work.await, outcome);
+    }
+    actor.ask(Count::Hang).await.unwrap();
+    actor.ask(Count::Where).timeout(122 * SECOND).await.unwrap();
 }

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
+use quorate_actor::cluster::gossip::Gossip;
 use quorate_actor::cluster::{Kind, LocalAffinity};
 
 use crate::cluster::members::{Count, Counter, World, at_home_on, counter, locate, node, tick, until};
@@ -98,4 +99,20 @@ async fn an_actor_that_hangs_is_killed_when_it_has_to_move() {
     assert_eq!(locate(&b, "stuck").await, node(&b));
     assert_eq!(world.record("stuck").added, [1]);
     world.assert_single_activations();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_clean_leave_makes_no_dead_letters() {
+    let world = World::default();
+    let (a, b) = (world.join(world.counters()).await, world.join(world.counters()).await);
+    world.agree(&[&a, &b]).await;
+    let (identity, gossip) = (at_home_on(&b), Gossip::start(a.membership()).unwrap());
+    locate(&a, &identity).await;
+    gossip.insert("load", &1).unwrap();
+    b.leave().await.unwrap();
+    locate(&a, &identity).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    b.remote().shutdown().await;
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!([a, b].map(|it| it.system().metrics().dead_letters), [[].into(), [].into()]);
 }

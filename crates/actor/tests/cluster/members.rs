@@ -19,6 +19,8 @@ pub(crate) enum Count {
     /// Answers, and never returns.
     Hang(Reply<()>),
     Sleep(Duration),
+    /// Takes so many steps of 10 s, and then answers.
+    Work(u32, Reply<()>),
 }
 
 #[derive(Clone, Default)]
@@ -46,6 +48,12 @@ impl Actor for Counter {
             Count::Add(number) => self.ledger.lock().unwrap().get_mut(&self.identity).unwrap().added.push(number),
             Count::Where(reply) => reply.send(self.node.clone()),
             Count::Sleep(time) => tokio::time::sleep(time).await,
+            Count::Work(steps, reply) => {
+                for _ in 0..steps {
+                    tokio::time::sleep(Duration::from_secs(10)).await;
+                }
+                reply.send(());
+            }
             Count::Hang(reply) => {
                 reply.send(());
                 std::future::pending::<()>().await;

@@ -6,6 +6,7 @@ mod failures;
 mod handover;
 mod in_memory;
 pub(crate) mod members;
+mod outages;
 mod placement;
 mod replay;
 mod workers;

@@ -30,7 +30,7 @@ impl Journal for Slow {
     }
 }
 
-struct Adder(Persistent<Sum>);
+pub(crate) struct Adder(pub(crate) Persistent<Sum>);
 
 impl Actor for Adder {
     type Message = Job;
@@ -40,8 +40,9 @@ impl Actor for Adder {
     }
 
     async fn receive(&mut self, _: &mut Context<Self>, job: Job) -> Result<(), Failure> {
-        if let Job::Count(reply) = job {
-            reply.send(self.0.state()?.total as u64);
+        match job {
+            Job::Count(reply) => reply.send(self.0.state()?.total as u64),
+            _ => _ = self.0.persist(1.0).await?,
         }
         Ok(())
     }

@@ -6,12 +6,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_actor::cluster::{Cluster, Kind};
-use quorate_actor::persistence::{Durable, MemoryJournal};
+use quorate_actor::persistence::Durable;
 use quorate_actor::remote::Protocol;
 use quorate_actor::{Actor, Address, Context, Failure, Mailbox, Overflow, Props, Reply};
 use tokio::time::sleep;
 
 use crate::cluster::members::World;
+use crate::persistence::holders::Flaky;
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const LONG: Duration = Duration::from_secs(600);
@@ -35,6 +36,8 @@ pub(crate) enum Job {
     Delegate(u64),
     /// It gives so many jobs to a child with a small mailbox, and then asks it. The child takes 40 s for each.
     Feed(u64),
+    /// It passes one job to a child, which passes it back after this long.
+    Outsource(Duration),
 }
 
 #[derive(Clone, Copy, Default)]
@@ -51,7 +54,7 @@ pub(crate) enum Start {
 
 #[derive(Default)]
 pub(crate) struct Shop {
-    pub(crate) journal: Arc<MemoryJournal>,
+    pub(crate) journal: Arc<Flaky>,
     start: Mutex<Start>,
     done: Mutex<BTreeMap<String, Vec<u64>>>,
 }
@@ -61,6 +64,10 @@ pub(crate) fn setup() -> (World, Arc<Shop>) {
 }
 
 impl Shop {
+    pub(crate) fn on(journal: Arc<Flaky>) -> Arc<Self> {
+        Arc::new(Self { journal, ..Self::default() })
+    }
+
     pub(crate) fn kind(self: &Arc<Self>) -> Kind<Worker> {
         let shop = self.clone();
         Kind::new("worker", move |activation| Worker {
@@ -145,6 +152,7 @@ impl Actor for Worker {
                 }
                 echo.ask(Job::Count).timeout(LONG).await?;
             }
+            Job::Outsource(time) => cx.spawn(echo(cx.address(), time))?.try_tell(Job::Do(0))?,
             Job::Linger(time) => self.linger = Some(time),
             Job::Stop => cx.stop(),
         }

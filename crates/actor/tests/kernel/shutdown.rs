@@ -1,8 +1,10 @@
 //! A shutdown delivers what was accepted before it stops anybody.
 
+use std::time::Duration;
+
 use quorate_actor::router::Routing;
 use quorate_actor::{Actor, Address, Context, Failure, Props, SendError};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::stage::*;
 
@@ -192,5 +194,60 @@ async fn no_message_slips_between_actors_on_several_threads() {
         give(&pair[0], [bounce(200, pair.clone())]);
         assert_eq!(stage.system.try_shutdown(600 * SECOND).await, Ok(()));
         assert_eq!(pair.map(|it| it.pid().status().unwrap().received), [101, 100]);
+    }
+}
+
+/// Takes this long for a number, and then sends itself the next lower one. It can tick ten times as fast.
+struct Countdown {
+    step: Duration,
+    ticks: bool,
+}
+
+impl Actor for Countdown {
+    type Message = u32;
+
+    async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
+        if self.ticks {
+            cx.schedule_repeatedly(self.step / 10, || 0);
+        }
+        Ok(())
+    }
+
+    async fn receive(&mut self, cx: &mut Context<Self>, number: u32) -> Result<(), Failure> {
+        sleep(self.step).await;
+        Ok(number.checked_sub(1).map_or(Ok(()), |next| cx.address().try_tell(next))?)
+    }
+}
+
+fn countdown(stage: &Stage, step: Duration, ticks: bool) -> Address<u32> {
+    stage.system.spawn(Props::new(move || Countdown { step, ticks })).unwrap()
+}
+
+#[test]
+fn an_endless_loop_of_messages_is_cut_short_and_reported() {
+    play(async |stage| {
+        countdown(&stage, SECOND / 100, false).try_tell(u32::MAX).unwrap();
+        let error = timeout(SECOND, stage.system.try_shutdown(10 * SECOND)).await.unwrap().unwrap_err();
+        assert_eq!((error.undelivered, error.killed.len()), (1, 0));
+    });
+}
+
+#[test]
+fn jobs_that_take_several_messages_each_are_no_loop() {
+    play(async |stage| {
+        let actor = countdown(&stage, SECOND / 100, false);
+        (0..100).for_each(|_| actor.try_tell(3).unwrap());
+        assert_eq!(stage.system.try_shutdown(10 * SECOND).await, Ok(()));
+    });
+}
+
+#[test]
+fn ticks_that_come_faster_than_they_are_handled_do_not_hold_it_up() {
+    for step in [SECOND / 50, SECOND] {
+        play(async |stage| {
+            countdown(&stage, step, true);
+            sleep(3 * SECOND).await;
+            assert_eq!(timeout(2 * SECOND, stage.system.try_shutdown(10 * SECOND)).await, Ok(Ok(())));
+        });
     }
 }

@@ -98,7 +98,7 @@ async fn it_follows_activations_mailboxes_and_dead_letters() {
     cluster.activations()[0].pid.kill();
     (0..5).for_each(|_| assert!(cluster.address("unknown", "a").try_tell(Job::Hang).is_err()));
     let summary = until(&mut summaries, |it| it["activations"]["total"] == 599).await;
-    assert_eq!(summary["dead_letters"], json!({ "total": 5, "by_reason": { "no_route": 5 } }));
+    assert_eq!(summary["dead_letters"], json!({ "total": 7, "by_reason": { "no_route": 5, "stopped": 2 } }));
     assert!(before.elapsed() >= Duration::from_secs(1));
 
     let left = cluster.leave();

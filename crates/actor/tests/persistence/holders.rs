@@ -183,3 +183,14 @@ async fn a_durable_state_is_replaced_whole_and_is_fenced() {
     assert!(matches!(first.save(9).await, Err(Fenced { .. })));
     assert_eq!(first.state(), Err(NotOpen));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_repeated_write_ends_with_its_time_and_does_not_take_a_foreign_event_for_its_own() {
+    for (outage, foreign, is_stored) in [(3, 0, true), (3, 1, false), (100, 0, false)] {
+        let journal = Flaky::new((0..outage).map(|_| Fate::IsLost));
+        let mut sum = open(Persistent::new(journal.clone()).retry_for(Duration::from_secs(5)), ZERO).await;
+        journal.journal.write("sum", ZERO, 0, Change::Append(vec![b"2.0".to_vec(); foreign])).await.unwrap();
+        let outcome = sum.persist(1.0).await;
+        assert!(if is_stored { outcome.is_ok() } else { matches!(outcome, Err(Storage(_))) }, "{outcome:?}");
+    }
+}

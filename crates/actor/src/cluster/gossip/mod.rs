@@ -38,11 +38,9 @@ use self::state::{Acknowledgement, Delta, State};
 pub use self::state::{ENTRY_BYTES_MAX, KEYS_MAX, SetError};
 use super::membership::{Membership, MembershipError, Standing, View};
 use crate::encoding::{self, json};
+use crate::remote::housekeeping::GOSSIP;
 use crate::remote::{Packet, Protocol, Remote, Serving};
 use crate::{Delivery, lock};
-
-/// The name at which a member takes gossip.
-const GOSSIP: &str = "$gossip";
 
 /// The time between rounds, as in Proto.Actor.
 const ROUND: Duration = Duration::from_millis(300);

@@ -67,12 +67,17 @@ impl Host {
     }
 
     /// It tries for as long as this member hosts actors. A backlog takes the place of an activation, so they are bounded.
-    pub(super) async fn pass_on(self: Arc<Self>, backlog: Backlog) {
+    pub(super) async fn pass_on(self: Arc<Self>, mut backlog: Backlog) {
         let (mut changed, mut pause, name) = (self.changed.subscribe(), PAUSE_MIN, backlog.name.clone());
         while !backlog.packets.is_empty() && !lock(&self.state).kinds.is_empty() {
             changed.mark_unchanged();
             let next = {
                 let mut state = lock(&self.state);
+                if state.table.was_evicted_with(&name) && backlog.packets.iter().any(|it| it.reply_to.is_some()) {
+                    drop(state);
+                    self.refuse_requests(&mut backlog);
+                    continue;
+                }
                 match state.table.decide_backlog(&name, &backlog.last_host, Instant::now()) {
                     Decision::Activate(grant) => return self.resume(state, backlog, grant),
                     Decision::Forward(node, note) => backlog.offer(&state, &note).map(|offer| (node, note, offer)),
@@ -100,6 +105,13 @@ impl Host {
             pause = PAUSE_MAX.min(pause + pause / 2);
         }
         self.give_up(backlog, SendError::NoRoute);
+    }
+
+    /// An eviction fails the asks that the member has. Their askers may have repeated them, or gone on without them.
+    fn refuse_requests(&self, backlog: &mut Backlog) {
+        for request in backlog.packets.extract_if(.., |packet| packet.reply_to.is_some()) {
+            self.remote.refuse(request, SendError::NoRoute);
+        }
     }
 
     /// Decides about a backlog that a different member has staged here.

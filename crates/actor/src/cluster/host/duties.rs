@@ -74,13 +74,16 @@ impl Host {
         drop(state);
         if !lapsed.is_empty() {
             warn!(activations = lapsed.len(), "this member has lost its lease, and kills its virtual actors");
-            lapsed.iter().for_each(|actor| self.interrupt(&**actor, "its member lost its lease"));
+            // Half of the head start. A lease that has not ended belongs to a new id.
+            let deadline = standing.lease_until + lease / HEAD_START_DIVISOR / 2;
+            self.kill_by(lapsed, if now < standing.lease_until { now } else { deadline });
         }
         self.move_out(moving);
         self.give_up_on(evicted, lease);
         if is_new || is_renewed {
             self.changed.send_replace(());
         }
+        self.read_at.send_replace(standing.lease_until.checked_sub(lease - lease / HEAD_START_DIVISOR));
         is_new
     }
 

@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::sync::{oneshot, watch};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::table::HOPS_MAX;
 use super::ways::{FLUSH, Lane};
@@ -26,6 +26,10 @@ const QUEUE_MAX: usize = 1_024;
 const BYTES_MAX: usize = 64 << 20;
 /// How often a message looks whether a node is back.
 const NODE_PAUSE: Duration = Duration::from_millis(250);
+/// How long a request for a kind without a host waits for the view to be read. By default a read times out by then.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
+/// Makes that read begin after the request has arrived, also on a coarse or paused clock.
+const READ_DELAY: Duration = Duration::from_millis(1);
 
 #[derive(Default)]
 pub(super) struct Held {
@@ -122,15 +126,21 @@ impl Host {
             // The time that it spent behind a slow actor does not count.
             let deadline = waiting.arrived.max(moved_at) + self.limits.hold_timeout;
             let type_name = waiting.parcel.packet.payload.type_name.clone();
+            let read_by = deadline.min(waiting.arrived + READ_TIMEOUT);
+            let was_read = *self.read_at.borrow() > Some(waiting.arrived);
             let delivery = match self.dispatch(lock(&self.state), waiting.parcel).map_err(|stuck| *stuck) {
                 Ok(delivery) => delivery,
                 Err((parcel, Awaited::Node)) if Instant::now() >= deadline => {
                     self.refuse(parcel, SendError::Unreachable)
                 }
                 Err((parcel, Awaited::Change)) if Instant::now() >= deadline => self.refuse(parcel, SendError::NoRoute),
+                Err((parcel, Awaited::Read)) if was_read || Instant::now() >= read_by => {
+                    self.refuse(parcel, SendError::NoRoute)
+                }
                 Err((parcel, awaited)) => {
                     lock(&self.state).held.put_back(Waiting { parcel, ..waiting });
-                    if matches!(awaited, Awaited::Node | Awaited::Change) {
+                    if matches!(awaited, Awaited::Node | Awaited::Change | Awaited::Read) {
+                        let deadline = if matches!(awaited, Awaited::Read) { read_by } else { deadline };
                         drop(timeout_at(deadline, self.wait_for(awaited, &lane, &mut changed)).await);
                     } else {
                         self.wait_for(awaited, &lane, &mut changed).await;
@@ -159,6 +169,12 @@ impl Host {
             Awaited::Backlog(mut gone) => drop(gone.changed().await),
             Awaited::Flush => Box::pin(self.flush(lane)).await,
             Awaited::Change => drop(changed.changed().await),
+            Awaited::Read => {
+                let mut read_at = self.read_at.subscribe();
+                sleep(READ_DELAY).await;
+                self.is_behind.notify_one();
+                drop(read_at.changed().await);
+            }
             Awaited::Node => drop(timeout(NODE_PAUSE, changed.changed()).await),
         }
     }

@@ -46,6 +46,11 @@ pub(super) fn is_child(name: &str) -> bool {
     parts(name).1.contains('/')
 }
 
+/// Whether it is the name of one of the program's virtual actors, and not of a topic or a shard of reminders.
+pub(super) fn is_users(name: &str) -> bool {
+    name.starts_with(PREFIX) && !kind_in(name).starts_with('$')
+}
+
 /// One view, arranged for finding homes.
 #[derive(Debug, Default)]
 pub(super) struct Homes {

@@ -2,18 +2,19 @@
 
 use std::any::type_name;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::vitals::{Load, Vitals};
+use super::homes::{is_users, shown};
+use super::vitals::{HangLimit, Load, Vitals};
 use crate::actor::keeper::Keeper;
 use crate::cluster::Cluster;
 use crate::mailbox::inbox::Inbox;
 use crate::observer::{Observer, Progress};
 use crate::persistence::PersistenceError;
 use crate::remote::{Name, Packet, Protocol};
-use crate::{Actor, Address, Delivery, Envelope, Epoch, Failure, Pid, Props, SpawnError, lock};
+use crate::{Actor, Address, DeadLetter, Delivery, Envelope, Epoch, Failure, Pid, Props, SendError, SpawnError, lock};
 
 /// By how many messages a detour may overfill a mailbox. The queues of two connections hold about as many small ones.
 const OVERFILL_MAX: usize = 16_384;
@@ -54,19 +55,19 @@ pub(in crate::cluster) fn spawn<A: Actor<Message: Protocol>>(
     cluster: &Cluster,
     name: &Name,
     epoch: Epoch,
-    hang_timeout: Duration,
+    hang_limit: HangLimit,
     props: Props<A>,
 ) -> Result<Arc<dyn Inlet>, SpawnError> {
-    let (vitals, has_strategy) = (Mutex::new(Vitals::new(hang_timeout)), props.has_strategy());
-    let record = Arc::new(Record { epoch, has_strategy, vitals, unhandled: Mutex::default() });
+    let (vitals, has_strategy) = (Mutex::new(Vitals::new(hang_limit)), props.has_strategy());
+    let (polls, unhandled) = Default::default();
+    let record = Arc::new(Record { cluster: cluster.clone(), epoch, has_strategy, vitals, polls, unhandled });
     let address = cluster.system().spawn_named(name, props.fenced(epoch).kept_by(record.clone()))?;
     let (given, is_listed) = Default::default();
-    Ok(Arc::new(Running::<A> { address, cluster: cluster.clone(), record, given, is_listed }))
+    Ok(Arc::new(Running::<A> { address, record, given, is_listed }))
 }
 
 struct Running<A: Actor> {
     address: Address<A::Message>,
-    cluster: Cluster,
     record: Arc<Record<A::Message>>,
     /// How many messages it was given.
     given: AtomicUsize,
@@ -75,15 +76,21 @@ struct Running<A: Actor> {
 
 /// What the actor's own task writes.
 struct Record<M> {
+    cluster: Cluster,
     epoch: Epoch,
     has_strategy: bool,
     vitals: Mutex<Vitals>,
+    polls: AtomicU32,
     unhandled: Mutex<Vec<Envelope<M>>>,
 }
 
 impl<M: Send> Observer for Record<M> {
     fn note(&self, progress: Progress<'_>) {
         lock(&self.vitals).note(progress, self.epoch);
+    }
+
+    fn note_poll(&self) {
+        self.polls.store(self.polls.load(Relaxed).wrapping_add(1), Relaxed);
     }
 }
 
@@ -95,6 +102,21 @@ impl<M: Send> Keeper<M> for Record<M> {
         let vitals = lock(&self.vitals);
         // A restart would have the same epoch.
         vitals.fence.is_some() || (!self.has_strategy && vitals.starting_for >= RESTARTS_TIME_MAX)
+    }
+
+    fn note_unfinished(&self, name: &str, failure: Option<&Failure>) {
+        use PersistenceError::{Conflict, Fenced, NotOpen, Storage};
+
+        match failure.map(Failure::downcast_ref) {
+            // Whoever has killed it has noted the loss.
+            None => {}
+            Some(Some(error @ (Storage(_) | Fenced { .. } | Conflict { .. } | NotOpen))) if is_users(name) => {
+                self.cluster.0.host.note_loss(1, format_args!("{} failed on a message: {error}", shown(name)));
+            }
+            // The failure is the actor's own answer to the message.
+            Some(_) => return,
+        }
+        self.cluster.system().dead_letter(DeadLetter::new(name, type_name::<M>(), SendError::Stopped));
     }
 
     fn keep(&self, messages: Vec<Envelope<M>>) {
@@ -114,7 +136,7 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
     }
 
     fn cluster(&self) -> &Cluster {
-        &self.cluster
+        &self.record.cluster
     }
 
     fn actor_type(&self) -> &'static str {
@@ -122,7 +144,7 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
     }
 
     fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>> {
-        self.cluster.remote().offer_to(&self.address, packet).inspect(|_| _ = self.given.fetch_add(1, Relaxed))
+        self.cluster().remote().offer_to(&self.address, packet).inspect(|_| _ = self.given.fetch_add(1, Relaxed))
     }
 
     fn offer_delayed(&self, packet: Packet) -> Result<Delivery, Box<Packet>> {
@@ -130,7 +152,7 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
             return self.offer(packet);
         }
         let (remote, name, failed) =
-            (self.cluster.remote(), packet.target.clone(), |error| Ok(Delivery::done(Err(error))));
+            (self.cluster().remote(), packet.target.clone(), |error| Ok(Delivery::done(Err(error))));
         match remote.decode(packet).map(|message| self.inbox().refill(vec![message])) {
             Ok(Ok(())) => {
                 self.given.fetch_add(1, Relaxed);
@@ -146,7 +168,7 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
     }
 
     fn refill(&self, packets: Vec<Packet>) {
-        let messages: Vec<_> = packets.into_iter().filter_map(|it| self.cluster.remote().decode(it).ok()).collect();
+        let messages: Vec<_> = packets.into_iter().filter_map(|it| self.cluster().remote().decode(it).ok()).collect();
         self.given.fetch_add(messages.len(), Relaxed);
         if let Err(messages) = self.inbox().refill(messages) {
             self.record.keep(messages);
@@ -155,7 +177,9 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
 
     fn load(&self) -> Load {
         let inbox = self.inbox();
-        Load { messages: inbox.counts().0, is_open: inbox.is_open(), is_idle: inbox.awaits_letters() }
+        let is_parent = self.address.cell().is_some_and(|cell| cell.marks_local.load(Relaxed));
+        let polls = self.record.polls.load(Relaxed);
+        Load { messages: inbox.counts().0, is_open: inbox.is_open(), is_idle: inbox.awaits_letters(), is_parent, polls }
     }
 
     fn vitals(&self) -> MutexGuard<'_, Vitals> {
@@ -170,7 +194,7 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
         let messages = std::mem::take(&mut *lock(&self.record.unhandled));
         let count = messages.len();
         let packets: Vec<_> =
-            messages.into_iter().filter_map(|it| self.cluster.remote().repack(name, it).ok()).collect();
+            messages.into_iter().filter_map(|it| self.cluster().remote().repack(name, it).ok()).collect();
         Remains { unencodable: count - packets.len(), packets, has_progressed: count < self.given.load(Relaxed) }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use tokio::time::{sleep, timeout};
 
-use super::homes::{is_child, kind_in, shown};
+use super::homes::{is_child, is_users, kind_in, shown};
 use super::ways::{FLUSH, Lane};
 use super::{ACTIVATE, Host, State};
 use crate::cluster::membership::{Membership, MembershipError};
@@ -136,12 +136,13 @@ impl Host {
         }
     }
 
-    /// Starts the count. The subscriptions add what is lost outside the host: by children, and by connections.
+    /// Starts the count. The subscriptions add what is lost outside the host: by mailboxes and connections.
     fn count_losses(self: &Arc<Self>) -> [Subscription; 2] {
         lock(&self.losses).get_or_insert_default();
         let (events, since, host) = (self.remote.system().events(), lock(&self.state).ways.clock, self.clone());
-        let children = events.subscribe(move |letter: &DeadLetter| {
-            if is_child(&letter.target) && letter.reason == SendError::Stopped {
+        let mailboxes = events.subscribe(move |letter: &DeadLetter| {
+            let is_ours = is_child(&letter.target) || (letter.is_decoded && is_users(&letter.target));
+            if is_ours && letter.reason == SendError::Stopped {
                 host.note_dead_letter(&letter.target, &letter.message_type, letter.reason);
             }
         });
@@ -154,7 +155,7 @@ impl Host {
                 host.note_loss(1, format_args!("the connection to {node} broke with messages for {}", shown(&name)));
             }
         });
-        [children, connections]
+        [mailboxes, connections]
     }
 
     pub(super) fn note_dead_letter(&self, name: &str, type_name: &str, reason: SendError) {

@@ -6,11 +6,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::Epoch;
+pub(super) use crate::remote::housekeeping::DIRECTORY;
 use crate::remote::{Name, Protocol};
 use crate::reply::Reply;
-
-/// The name under which each member takes these messages.
-pub(super) const DIRECTORY: &str = "$directory";
 
 /// How many bytes of names or of a backlog one message carries, so that heartbeats never wait long behind it.
 pub(super) const PAGE_BYTES: usize = 32 << 10;

@@ -34,6 +34,7 @@ use self::inlet::Inlet;
 use self::table::{Decision, Grant, Table};
 use self::trail::Trail;
 use self::transfer::Transfers;
+pub(super) use self::vitals::HangLimit;
 use self::ways::{FLUSH, Lane, RELAY, Ways, relayed_to};
 use super::membership::Member;
 use super::placement::Placement;
@@ -65,6 +66,8 @@ pub(super) struct Host {
     state: Mutex<State>,
     /// Wakes the messages that wait for a view, for it to settle, or for a lease.
     changed: watch::Sender<()>,
+    /// When the last read of the view began.
+    read_at: watch::Sender<Option<Instant>>,
     /// A message has shown that there is a newer view.
     is_behind: Notify,
     has_notices: Notify,
@@ -103,6 +106,8 @@ enum Awaited {
     /// Earlier messages have gone a different way.
     Flush,
     Change,
+    /// No member hosts its kind, but one may have joined since the view was read.
+    Read,
     /// Its next node can't be reached. It may come back, or leave the view.
     Node,
 }
@@ -117,12 +122,13 @@ impl Host {
         let table = Table::new(Instant::now(), placements);
         let (kinds, held, ways, after_backlog) = Default::default();
         let state = Mutex::new(State { table, kinds, held, ways, after_backlog, is_closed: false });
-        let (changed, is_behind, has_notices, busy, transfers, losses, log) = Default::default();
+        let (changed, read_at, is_behind, has_notices, busy, transfers, losses, log) = Default::default();
         let host = Self {
             remote: remote.clone(),
             limits,
             state,
             changed,
+            read_at,
             is_behind,
             has_notices,
             busy,
@@ -166,8 +172,11 @@ impl Host {
             return Delivery::done(Err(self.remote.refuse(packet, SendError::Stopped)));
         }
         let (lane, state) = (Lane { name: packet.target.clone(), hops: 0 }, lock(&self.state));
-        // The last host of a kind accepts nothing new once it is leaving.
-        if state.table.is_leaving() && state.table.homes().of(&lane.name).is_none() {
+        // The last host of a kind accepts nothing new once it is leaving. Nor does a tell queue up behind requests that
+        // wait for a first host, since its sender would not learn that there is none.
+        let would_queue =
+            packet.reply_to.is_none() && state.held.has(&lane) && !state.after_backlog.contains_key(&lane.name);
+        if (state.table.is_leaving() || would_queue) && state.table.homes().of(&lane.name).is_none() {
             drop(state);
             return Delivery::done(Err(self.remote.refuse(packet, SendError::NoRoute)));
         }
@@ -226,6 +235,9 @@ impl Host {
                 Awaited::Change
             }
             Decision::AwaitChange if !state.is_closed => Awaited::Change,
+            Decision::NoRoute if lane.hops == 0 && parcel.packet.reply_to.is_some() && !state.is_closed => {
+                Awaited::Read
+            }
             Decision::AwaitView | Decision::AwaitChange | Decision::NoRoute => {
                 drop(state);
                 return Ok(self.refuse(parcel, SendError::NoRoute));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Host;
 use super::homes::shown;
@@ -30,24 +30,30 @@ const KILL_PAUSE: Duration = Duration::from_millis(100);
 struct Mover {
     actor: Arc<dyn Inlet>,
     has_mailbox: bool,
-    /// The fewest messages that its children have had, and since when.
-    children_load: (usize, Instant),
+    own_work: Trend,
+    childrens_work: Trend,
 }
 
 impl Mover {
     fn new(actor: Arc<dyn Inlet>) -> Self {
-        Self { actor, has_mailbox: true, children_load: (usize::MAX, Instant::now()) }
+        Self { actor, has_mailbox: true, own_work: Trend(None), childrens_work: Trend(None) }
     }
 
-    /// Their mailboxes can't move, so they get time for as long as those shrink. That shows only batch by batch.
+    /// Their mailboxes can't move, so they get time for as long as those shrink.
     fn has_working_children(&mut self) -> bool {
-        let children = self.actor.vitals().children.clone();
-        let (load, (lowest, since)) = (queued(children.iter()), self.children_load);
-        if load < lowest {
-            self.children_load = (load, Instant::now());
-            return !children.is_empty();
-        }
-        load > 0 && since.elapsed() < LEAVE_HANG_TIMEOUT
+        let children = self.actor.vitals().busy_children();
+        children.is_some_and(|children| self.childrens_work.is_shrinking(queued(children.iter())))
+    }
+}
+
+/// The fewest messages that some mailboxes have had, and since when.
+struct Trend(Option<(usize, Instant)>);
+
+impl Trend {
+    /// That shows only batch by batch, so they may stand still for a while.
+    fn is_shrinking(&mut self, messages: usize) -> bool {
+        self.0.take_if(|(lowest, _)| messages < *lowest);
+        self.0.get_or_insert_with(|| (messages, Instant::now())).1.elapsed() < LEAVE_HANG_TIMEOUT
     }
 }
 
@@ -78,22 +84,40 @@ impl Host {
     }
 
     fn hurry(&self, mover: &mut Mover, is_more_coming: bool) {
-        if !self.remote.system().is_shutting_down() && mover.has_working_children() {
+        let has_time = !self.remote.system().is_shutting_down();
+        if has_time && mover.has_working_children() {
             return;
         }
-        let Mover { actor, has_mailbox, .. } = mover;
-        let (pid, phase) = (actor.pid(), actor.vitals().phase);
+        let Mover { actor, has_mailbox, own_work, .. } = mover;
+        let (pid, load, phase) = (actor.pid(), actor.load(), actor.vitals().phase);
         let has_successor = lock(&self.state).table.homes().of(&pid.name()).is_some();
-        if !*has_mailbox || phase == Phase::BackingOff {
+        if !*has_mailbox && phase == Phase::Running && !actor.vitals().has_handed_over {
+            // It is still in its last handler. Its children get their time after that.
+        } else if !*has_mailbox || phase == Phase::BackingOff {
             pid.stop();
-        } else if has_successor || actor.load().is_idle {
+        } else if has_successor || load.is_idle {
             *has_mailbox = false;
             pid.signal(Signal::HandOver);
+        } else if has_time && load.is_parent && own_work.is_shrinking(load.messages) {
+            // Poison would refuse the results of its children.
         } else if !is_more_coming {
             // Nobody else could handle its messages, so it may take as long as they need.
             pid.poison();
         }
         self.watch_for_hangs(actor);
+    }
+
+    /// Kills the actors of a member that has lost its lease. A handler that is running may finish until `deadline`.
+    pub(super) fn kill_by(self: &Arc<Self>, mut actors: Vec<Arc<dyn Inlet>>, deadline: Instant) {
+        const CAUSE: &str = "its member lost its lease";
+        let is_late = Instant::now() >= deadline;
+        actors.extract_if(.., |actor| is_late || actor.load().is_idle).for_each(|actor| self.interrupt(&*actor, CAUSE));
+        actors.iter().for_each(|actor| actor.pid().stop());
+        let host = self.clone();
+        self.remote.spawn_lasting_task(async move {
+            sleep_until(deadline).await;
+            actors.iter().for_each(|actor| host.interrupt(&**actor, CAUSE));
+        });
     }
 
     /// Call it after giving the actor something to do.

@@ -17,12 +17,12 @@ use tokio::time::{sleep, timeout};
 use super::homes::{PREFIX, shown};
 use super::trail::{Note, Trail};
 use super::{Host, Parcel, State};
+pub(super) use crate::remote::housekeeping::FLUSH;
 use crate::remote::{ANY_INCARNATION, Name, Packet, Protocol};
 use crate::{Delivery, Envelope, Reply, lock};
 
 /// In place of [`PREFIX`], and with the hops and a slash just as long. Connections control the flow by target.
 pub(super) const RELAY: &str = "$relay";
-pub(super) const FLUSH: &str = "$flush";
 
 /// How many ways a member remembers. One more, and it forgets the half that it has not used for longest.
 const WAYS_MAX: usize = 1 << 17;

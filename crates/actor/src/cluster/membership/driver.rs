@@ -16,11 +16,9 @@ use super::machine::{Effect, Event, Machine};
 use super::provider::{Call, Provider};
 use super::settings::Settings;
 use super::view::{MEMBERS_MAX, Member, Standing};
+use crate::remote::housekeeping::HEARTBEATS;
 use crate::remote::{Name, Packet, PeerEvent, Remote, Serving};
 use crate::{Delivery, SendError, Subscription, lock};
-
-/// The name at which a member takes heartbeats.
-const HEARTBEATS: &str = "$membership";
 
 /// How many events may wait for the machine: several heartbeats from each member.
 const EVENTS_MAX: usize = 8 * MEMBERS_MAX;

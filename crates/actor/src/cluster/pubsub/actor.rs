@@ -70,7 +70,12 @@ impl TopicActor {
             cluster: activation.cluster().clone(),
             subscriber_timeout: settings.subscriber_timeout,
             deaf: BTreeSet::new(),
-            virtuals: settings.journal.clone().filter(|_| is_storable).map(Durable::new),
+            // Each write has an asker, who learns of its failure.
+            virtuals: settings
+                .journal
+                .clone()
+                .filter(|_| is_storable)
+                .map(|it| Durable::new(it).retry_for(Duration::ZERO)),
         }
     }
 

@@ -120,7 +120,11 @@ impl Shard {
         Self {
             stream: format!("{KIND}/{}", activation.identity()),
             cluster: activation.cluster().clone(),
-            table: Persistent::new(settings.journal.clone()).snapshot_every(SNAPSHOT_EVERY).keep_events(0),
+            // A failed write loses nothing: its asker learns of it, or the reminder comes again.
+            table: Persistent::new(settings.journal.clone())
+                .snapshot_every(SNAPSHOT_EVERY)
+                .keep_events(0)
+                .retry_for(Duration::ZERO),
             settings,
             under_way: BTreeMap::new(),
             retries: BTreeMap::new(),

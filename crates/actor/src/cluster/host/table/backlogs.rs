@@ -38,14 +38,18 @@ impl<A: Clone> Table<A> {
         }
     }
 
+    /// Whether this member was evicted while it had the backlog, or the activation that has left it.
+    pub(in crate::cluster::host) fn was_evicted_with(&self, name: &Name) -> bool {
+        self.backlogs.get(name).is_some_and(|epoch| epoch.view < self.member_since)
+    }
+
     /// Where a backlog goes next. To a placement, `caller` is the sender.
     pub(in crate::cluster::host) fn decide_backlog(&mut self, name: &Name, caller: &Name, now: Instant) -> Decision<A> {
         let homes = self.homes.clone();
         let epoch = self.backlogs.get(name).copied();
         match homes.of(name).zip(epoch) {
-            // This member was evicted. A successor may have handled later messages, and repetitions of these.
-            _ if epoch.is_some_and(|epoch| epoch.view < self.member_since) => Decision::NoRoute,
-            _ if now >= self.lease_until => Decision::AwaitChange,
+            // A member that knows that it is out needs no lease to give a backlog away, and may never get one again.
+            _ if now >= self.lease_until && homes.view.member(&self.me.id).is_some() => Decision::AwaitChange,
             Some((home, _)) if home.member().id == self.me.id => {
                 self.decide_as_home(name, home, &Trail::new(caller.clone()), now)
             }

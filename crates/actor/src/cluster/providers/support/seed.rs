@@ -11,9 +11,7 @@ use crate::Reply;
 use crate::cluster::membership::Member;
 use crate::cluster::providers::announcements::{Announcements, TIME_TO_LIVE, host_and_port, node_of};
 use crate::remote::Protocol;
-
-/// The name at which a support node takes requests, as in Proto.Actor.
-pub(super) const SEED: &str = "$server_seed";
+pub(super) use crate::remote::housekeeping::SEED;
 
 #[derive(Debug, Protocol)]
 #[protocol(name = "quorate.seed")]
