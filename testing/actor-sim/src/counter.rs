@@ -111,7 +111,10 @@ impl Counter {
     }
 
     async fn handle(&mut self, cx: &mut Context<Self>, message: Add) -> Result<(), Failure> {
-        let (_, count) = self.started.as_mut().ok_or(PersistenceError::NotOpen)?;
+        let (by, count) = self.started.as_mut().ok_or(PersistenceError::NotOpen)?;
+        if let Add::Tell(call) | Add::Ask(call, _) = message {
+            self.home.world.history.record(Event::Began { by: *by, call });
+        }
         match message {
             Add::Tell(call) => _ = count.persist(call).await?,
             Add::Ask(call, reply) => reply.send(count.persist(call).await?.0),

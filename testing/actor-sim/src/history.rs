@@ -80,6 +80,10 @@ pub(crate) enum Event {
     Opened(Instance),
     /// The journal has stored the call with this number, at this position of the stream.
     Stored { by: Instance, call: u64, position: u64 },
+    /// A handler has begun with the call that has this number.
+    Began { by: Instance, call: u64 },
+    /// A process has reported a dead letter for a handler that did not finish.
+    Interrupted(ProcessId),
     /// A tell has returned.
     Told(Call, Result<(), SendError>),
     /// An ask has returned, with the position at which it was stored.

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::history::Event;
 use crate::machines::Machines;
 use crate::network::{Damage, Link};
-use crate::plan::Variant;
+use crate::plan::Trouble;
 use crate::spawn;
 use crate::world::{FOUNDERS, Health, MEMBERS_MAX, PROVIDER};
 
@@ -49,6 +49,8 @@ enum Fault {
     Split(Damage),
     /// The way from a machine to one other is damaged.
     Link(Damage),
+    /// A machine is cut off from the provider's.
+    LoseProvider,
     /// The network delays and loses packets.
     BadWeather,
     /// The register is in this health. A support node has the faults of any process instead.
@@ -84,23 +86,25 @@ const ROUGH: &[Fault] = &[
     Fault::Register(Health::Flaky),
     Fault::Register(Health::Down),
     Fault::Journal(Health::Flaky),
+    Fault::Journal(Health::Down),
 ];
 
 /// Causes faults for this long. All are mended when it returns.
 pub(crate) async fn rage(machines: &Arc<Machines>, time: Duration) {
     let (world, end) = (&machines.world, Instant::now() + time);
     let pause_ms_max = world.pick(PAUSES_MS_MAX);
-    let rough = match world.plan.variant {
-        // These show only when a live member is evicted. With random faults, their tests would need dozens of seeds.
-        Variant::Unfenced | Variant::StaleReads | Variant::LongLease | Variant::OnlyCuts => {
-            vec![Fault::Isolate(Damage::Cut)]
-        }
-        _ => (0..world.pick(KINDS)).map(|_| *world.pick(ROUGH)).collect(),
+    let (members, all) = (0..MEMBERS_MAX, 0..PROVIDER + 1);
+    let (kinds, targets) = match world.plan.only_trouble() {
+        Some(Trouble::Journal) => ([CALM, &[Health::Down, Health::Flaky].map(Fault::Journal)].concat(), members),
+        // The first machine is spared, so that there always is a host.
+        Some(Trouble::Evictions) => (vec![Fault::LoseProvider], 1..MEMBERS_MAX),
+        None if world.plan.is_calm() => (CALM.to_vec(), members),
+        None if world.plan.has_only_cuts() => (vec![Fault::Isolate(Damage::Cut)], all),
+        None => ((0..world.pick(KINDS)).map(|_| *world.pick(ROUGH)).collect(), all),
     };
-    let (kinds, targets) = if world.plan.is_calm() { (CALM, 0..MEMBERS_MAX) } else { (&rough[..], 0..PROVIDER + 1) };
     let mut faults = Vec::new();
     while Instant::now() < end {
-        let (fault, machine) = (*world.pick(kinds), world.pick(targets.clone()));
+        let (fault, machine) = (*world.pick(&kinds), world.pick(targets.clone()));
         let until = end.min(Instant::now() + world.time(world.pick(LENGTHS_MS)));
         faults.push(spawn(Strike { machines: machines.clone(), fault, machine, until }.run()));
         sleep_until(end.min(Instant::now() + world.time(0..=pause_ms_max))).await;
@@ -137,6 +141,7 @@ impl Strike {
             Fault::Link(damage) => {
                 self.damage(vec![(damage, *machine, machines.world.pick(others(&[*machine])))]).await
             }
+            Fault::LoseProvider => self.damage(vec![(Damage::Cut, *machine, PROVIDER)]).await,
             Fault::BadWeather => self.switch(|it| wires.set_weather(it), BAD_WEATHER, Weather::FAIR).await,
             Fault::Register(health) => self.switch(|it| machines.register.set_health(it), health, Health::Good).await,
             Fault::Journal(health) => self.switch(|it| machines.store.set_health(it), health, Health::Good).await,

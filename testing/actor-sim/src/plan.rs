@@ -16,7 +16,31 @@ pub struct Plan {
 /// One in this many seeds is calm.
 const CALM_EVERY: u64 = 4;
 
+/// The only trouble in a run. No process crashes and no connection between members breaks, so no tell may vanish.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trouble {
+    /// The journal fails, while members join and leave.
+    Journal,
+    /// Members lose their provider, and are evicted.
+    Evictions,
+}
+
 impl Plan {
+    /// One in 16 seeds has each. They are busy, and not calm.
+    pub(crate) fn only_trouble(&self) -> Option<Trouble> {
+        match self.seed % 16 {
+            _ if self.has_only_cuts() => None,
+            2 => Some(Trouble::Journal),
+            10 if self.provider == ProviderKind::Register => Some(Trouble::Evictions),
+            _ => None,
+        }
+    }
+
+    /// These variants show only when a live member is evicted. With random faults, their tests would need dozens of seeds.
+    pub(crate) fn has_only_cuts(&self) -> bool {
+        matches!(self.variant, Variant::Unfenced | Variant::StaleReads | Variant::LongLease | Variant::OnlyCuts)
+    }
+
     /// Whether members only join and leave, and nothing fails.
     pub(crate) fn is_calm(&self) -> bool {
         self.seed.is_multiple_of(CALM_EVERY)

@@ -4,19 +4,19 @@ use std::error::Error;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use quorate_actor::System;
 use quorate_actor::cluster::membership::{Provider, Settings, Standing};
 use quorate_actor::cluster::providers::SupportNode;
 use quorate_actor::cluster::{Cluster, LocalAffinity};
 use quorate_actor::remote::Remote;
+use quorate_actor::{DeadLetter, System};
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
 use crate::client::Client;
-use crate::counter::{HASHED, Home, LOCAL};
+use crate::counter::{Add, HASHED, Home, LOCAL};
 use crate::history::{Event, ProcessId};
 use crate::network::node_of;
-use crate::plan::Variant;
+use crate::plan::{Trouble, Variant};
 use crate::scheduler::Scheduler;
 use crate::world::World;
 
@@ -28,6 +28,9 @@ const IDLE_MS: [u64; 4] = [20, 200, 1000, 60_000];
 
 /// The hand-over time-outs of a busy run, in milliseconds. With the short ones, a few messages are a long mailbox.
 const HANDOVER_MS: [u64; 3] = [0, 30, 5000];
+
+/// Longer than a member can be without a lease.
+const LONG_HOLD: Duration = Duration::from_secs(60);
 
 type Outcome = Result<(), Box<dyn Error + Send + Sync>>;
 
@@ -89,6 +92,15 @@ impl Process {
         if self.world.plan.is_busy() {
             builder = builder.handover_timeout(Duration::from_millis(self.world.pick(HANDOVER_MS)));
         }
+        if self.world.plan.only_trouble() == Some(Trouble::Evictions) {
+            builder = builder.hold_timeout(LONG_HOLD);
+        }
+        let (world, id) = (self.world.clone(), self.id);
+        let _dead_letters = self.system.events().subscribe(move |letter: &DeadLetter| {
+            if letter.message_type == std::any::type_name::<Add>() {
+                world.history.record(Event::Interrupted(id));
+            }
+        });
         if let Some(home) = home {
             let idle = || Duration::from_millis(self.world.pick(IDLE_MS));
             builder = builder.kind(home.kind(HASHED, idle())).kind(home.kind(LOCAL, idle()).placement(LocalAffinity));

@@ -28,6 +28,9 @@ const RECOVERY_MAX: Duration = Duration::from_secs(30);
 /// How often recovery is checked.
 const RECOVERY_POLL: Duration = Duration::from_millis(250);
 
+/// How long the tells of members that were evicted or have left may trail behind the asks that prove the recovery.
+const LATE_TELLS: Duration = Duration::from_secs(5);
+
 /// What a run that kept all properties has done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Summary {
@@ -60,9 +63,13 @@ pub async fn run(plan: Plan) -> Result<Summary, Vec<Violation>> {
         sleep(RECOVERY_POLL).await;
     }
 
+    let recovery = mended.elapsed();
+    if plan.only_trouble().is_some() {
+        sleep(LATE_TELLS).await;
+    }
     let history = world.history.take();
     let violations = properties::check(&plan, &history);
-    if violations.is_empty() { Ok(Summary::of(&history, mended.elapsed())) } else { Err(violations) }
+    if violations.is_empty() { Ok(Summary::of(&history, recovery)) } else { Err(violations) }
 }
 
 /// Ends the workload, and checks that the cluster is whole and works.

@@ -19,10 +19,15 @@ fn passes(arguments: &str) -> String {
 
 /// `control` is the variant that has the same faults and breaks nothing. It must pass, or the catch proves nothing.
 fn is_caught(variant: &str, property: &str, control: &str) {
-    // These two hold only in calm runs.
-    let step = if ["nothing-lost", "in-order"].contains(&property) { 4 } else { 1 };
-    let mut runs =
-        (1..=SEEDS_MAX).map(|it| it * step).map(|seed| (seed, simulate(&format!("--seed {seed} --variant {variant}"))));
+    // Some hold only for certain seeds.
+    let (first, step) = match property {
+        "nothing-lost" | "in-order" => (4, 4),
+        "tells-survive" => (10, 16),
+        _ => (1, 1),
+    };
+    let mut runs = (0..SEEDS_MAX)
+        .map(|it| first + it * step)
+        .map(|seed| (seed, simulate(&format!("--seed {seed} --variant {variant}"))));
     let caught = runs.find(|(_, (_, text))| text.contains(&format!(": {property} violated: ")));
     let (seed, (has_passed, text)) = caught.unwrap_or_else(|| panic!("{property} does not catch {variant}"));
     assert!(!has_passed);
@@ -87,6 +92,7 @@ fn a_block_that_does_not_end_is_caught() {
 #[test]
 fn a_stash_that_stays_behind_is_caught() {
     is_caught("private-stash", "nothing-lost", "intact");
+    is_caught("private-stash", "tells-survive", "intact");
 }
 
 #[test]

@@ -1,12 +1,12 @@
-//! While members only join and leave, a counter handles each member's calls in the order in which they were sent.
+//! While members only join and leave, a counter handles each member's calls in order, even if its journal fails.
 
 use std::collections::BTreeMap;
 
 use crate::history::{Entry, Event};
-use crate::plan::Plan;
+use crate::plan::{Plan, Trouble};
 
 pub(super) fn check(plan: &Plan, history: &[Entry]) -> Result<(), String> {
-    if !plan.is_calm() {
+    if !plan.is_calm() && plan.only_trouble() != Some(Trouble::Journal) {
         return Ok(());
     }
     let sent = history.iter().filter_map(|(_, event)| match event {

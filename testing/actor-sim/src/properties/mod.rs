@@ -8,6 +8,7 @@ mod one_activation;
 mod one_writer;
 mod recovery;
 mod same_views;
+mod tells_survive;
 
 use crate::history::Entry;
 use crate::plan::Plan;
@@ -23,11 +24,12 @@ pub struct Violation {
 
 type Property = fn(&Plan, &[Entry]) -> Result<(), String>;
 
-const ALL: [(&str, Property); 7] = [
+const ALL: [(&str, Property); 8] = [
     ("one-writer", one_writer::check),
     ("one-activation", one_activation::check),
     ("acknowledged-writes", acknowledged_writes::check),
     ("nothing-lost", nothing_lost::check),
+    ("tells-survive", tells_survive::check),
     ("in-order", in_order::check),
     ("same-views", same_views::check),
     ("recovery", recovery::check),
