@@ -3,6 +3,8 @@
 #![cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts encode values"))]
 
 #[cfg(feature = "hosts")]
+mod integers;
+#[cfg(feature = "hosts")]
 pub(crate) mod rows;
 
 use std::any::Any;
@@ -76,6 +78,7 @@ mod formats {
     use serde::Serialize;
     use serde::de::DeserializeOwned;
 
+    use super::integers::{read_integers, write_integers};
     use super::rows::{read_row, write_row};
     use super::{Coder, StateCodec};
     use crate::lane::Lane;
@@ -88,6 +91,7 @@ mod formats {
         slots: Arc<Slots<T>>,
         write: W,
         read: R,
+        is_message_pack: bool,
     }
 
     impl<T: Value, W, R, E: Display> Coder for Typed<T, W, R>
@@ -105,7 +109,9 @@ mod formats {
 
         fn write_row(&self, number: u16, lane: &mut Lane, bytes: &mut Vec<u8>) -> bool {
             let (tags, values) = lane.open::<T>();
-            let is_written = write_row(number, values, bytes, |value, bytes| (self.write)(value, bytes).is_ok());
+            let done = if self.is_message_pack { write_integers(number, &*values, bytes) } else { 0 };
+            let is_written =
+                write_row(number, &values[done..], bytes, |value, bytes| (self.write)(value, bytes).is_ok());
             if is_written {
                 tags.clear();
                 values.clear();
@@ -115,7 +121,8 @@ mod formats {
 
         fn read_row(&self, number: u16, bytes: &[u8], items_max: usize, lane: &mut Lane) -> usize {
             let (tags, values) = lane.open::<T>();
-            let size = read_row(number, bytes, items_max, values, |value| (self.read)(value).ok());
+            let done = if self.is_message_pack { read_integers(number, bytes, items_max, &mut *values) } else { 0 };
+            let size = done + read_row(number, &bytes[done..], items_max, values, |value| (self.read)(value).ok());
             tags.extend(0..values.len() as u32);
             size
         }
@@ -128,12 +135,17 @@ mod formats {
     pub(crate) fn serde_coder<T: Value + Serialize + DeserializeOwned>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
         let encoder = Encoder::new();
         let write = move |value: &T, bytes: &mut Vec<u8>| encoder.append(value, bytes);
-        Box::new(Typed { slots: Slots::<T>::of(slots), write, read: encoding::decode::<T> })
+        Box::new(Typed { slots: Slots::<T>::of(slots), write, read: encoding::decode::<T>, is_message_pack: true })
     }
 
     pub(crate) fn protobuf_coder<T: Value + prost::Message + Default>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
         let read = |bytes: &[u8]| T::decode(bytes);
-        Box::new(Typed { slots: Slots::<T>::of(slots), write: encoding::append_protobuf::<T>, read })
+        Box::new(Typed {
+            slots: Slots::<T>::of(slots),
+            write: encoding::append_protobuf::<T>,
+            read,
+            is_message_pack: false,
+        })
     }
 
     impl StateCodec {

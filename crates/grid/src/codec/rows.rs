@@ -11,7 +11,25 @@ pub(crate) const ITEM_BYTES_MAX: usize = 2 << 30;
 const SIGNAL_HEADER_BYTES: usize = 2 + LENGTH_BYTES;
 
 /// All of an item but its only value.
-const HEADER_BYTES: usize = LENGTH_BYTES + SIGNAL_HEADER_BYTES;
+pub(super) const HEADER_BYTES: usize = LENGTH_BYTES + SIGNAL_HEADER_BYTES;
+
+/// The header for a value of this length.
+#[inline(always)]
+pub(super) fn header(number: u16, len: usize) -> [u8; HEADER_BYTES] {
+    let mut header = [0; HEADER_BYTES];
+    header[..4].copy_from_slice(&((SIGNAL_HEADER_BYTES + len) as u32).to_le_bytes());
+    header[4..6].copy_from_slice(&number.to_le_bytes());
+    header[6..].copy_from_slice(&(len as u32).to_le_bytes());
+    header
+}
+
+/// The length of an item's value, if it has one signal and that is on this contact.
+#[inline(always)]
+pub(super) fn value_len(number: u16, header: &[u8; HEADER_BYTES]) -> Option<usize> {
+    let (item, value) = (u32::from_le_bytes(*header.first_chunk()?), u32::from_le_bytes(*header.last_chunk()?));
+    let is_only = u64::from(item) == u64::from(value) + SIGNAL_HEADER_BYTES as u64;
+    (is_only && u16::from_le_bytes([header[4], header[5]]) == number).then_some(value as usize)
+}
 
 /// Appends an item for each value. Returns false if `write` does, or if one is too large.
 #[inline]
@@ -25,10 +43,8 @@ pub(super) fn write_row<T>(
         let start = bytes.len();
         bytes.extend_from_slice(&[0; HEADER_BYTES]);
         let is_written = write(value, bytes);
-        let Some((header, value)) = bytes[start..].split_first_chunk_mut::<HEADER_BYTES>() else { return false };
-        header[..4].copy_from_slice(&((SIGNAL_HEADER_BYTES + value.len()) as u32).to_le_bytes());
-        header[4..6].copy_from_slice(&number.to_le_bytes());
-        header[6..].copy_from_slice(&(value.len() as u32).to_le_bytes());
+        let Some((blank, value)) = bytes[start..].split_first_chunk_mut::<HEADER_BYTES>() else { return false };
+        *blank = header(number, value.len());
         is_written && SIGNAL_HEADER_BYTES + value.len() <= ITEM_BYTES_MAX
     })
 }
@@ -43,7 +59,7 @@ pub(super) fn read_row<T>(
     read: impl Fn(&[u8]) -> Option<T>,
 ) -> usize {
     let (mut rest, mut made) = (bytes, std::mem::take(values));
-    made.reserve(items_max.min(bytes.len() / HEADER_BYTES));
+    made.reserve((items_max - made.len()).min(bytes.len() / HEADER_BYTES));
     while made.len() < items_max
         && let Some((value, after)) = split_value(number, rest)
         && let Some(value) = read(value)
@@ -59,7 +75,5 @@ pub(super) fn read_row<T>(
 #[inline]
 pub(crate) fn split_value(number: u16, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (header, rest) = bytes.split_first_chunk::<HEADER_BYTES>()?;
-    let [item, value] = [header.first_chunk()?, header.last_chunk()?].map(|it| u64::from(u32::from_le_bytes(*it)));
-    let fits = item == value + SIGNAL_HEADER_BYTES as u64 && header[4..6] == number.to_le_bytes();
-    if fits { rest.split_at_checked(value as usize) } else { None }
+    rest.split_at_checked(value_len(number, header)?)
 }
