@@ -1,8 +1,37 @@
 //! The way of a frame to its subsystem. Within one process, it is neither encoded nor copied.
 
+use std::sync::LazyLock;
+
+use quorate_actor::remote::{Codec, CodecError, Encoded, Incoming, MessageType, Payload, Protocol};
+
 use super::channel::Outbox;
 use super::messages::{Body, Frame, Route};
 use super::post::{Letter, Post};
+
+/// Room for the fields around the items of a frame, so that its buffer need not grow.
+const FIELDS_BYTES: usize = 512;
+
+static CODEC: LazyLock<Codec<Frame>> = LazyLock::new(|| Codec::message_pack("quorate.grid.Frame"));
+
+/// Unlike a derived one, this does not read each frame back. A frame has nothing that MessagePack could change.
+impl Protocol for Frame {
+    fn message_types() -> Vec<MessageType> {
+        vec![MessageType::of(&*CODEC)]
+    }
+
+    fn encode(self) -> Result<Encoded, CodecError> {
+        let items_bytes = if let Body::Data(data) = &self.body { data.bytes.len() } else { 0 };
+        let (type_name, mut body) = (CODEC.name().clone(), Vec::with_capacity(FIELDS_BYTES + items_bytes));
+        match rmp_serde::encode::write_named(&mut body, &self) {
+            Ok(()) => Ok(Payload { type_name, format: CODEC.format(), body: body.into() }.into()),
+            Err(error) => Err(CodecError::Encode(type_name, error.to_string())),
+        }
+    }
+
+    fn decode(incoming: &Incoming<'_>) -> Result<Self, CodecError> {
+        incoming.read(&*CODEC)?.ok_or_else(|| incoming.unexpected::<Self>())
+    }
+}
 
 impl Post {
     /// Delivers the frames for this host, and [sends](Self::send) the others.
@@ -19,5 +48,23 @@ impl Post {
             self.register(&frame.from, &Route { generation: frame.session.caller, node: node.clone() });
         }
         self.deliver(&frame.to.clone(), Letter::Frame(node, frame));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hosts::digest::Digest;
+    use crate::hosts::messages::{Data, Open};
+
+    #[test]
+    fn a_frame_has_the_bytes_that_its_codec_would_write() {
+        let data = Data { bytes: vec![7; 300].into(), digest_since: Some(3), ..Data::default() };
+        let open = Open { digest: Some(Digest::new(3)), ..Open::default() };
+        for body in [Body::Data(data), Body::Open(open), Body::Lost] {
+            let frame = Frame { from: "/".into(), to: Default::default(), session: Default::default(), body };
+            let expected = CODEC.encode(&frame).unwrap();
+            assert_eq!(frame.encode().unwrap().into_payload(), expected);
+        }
     }
 }

@@ -53,8 +53,7 @@ pub(super) struct SessionId {
 }
 
 /// From a subsystem to its caller or to one of its callees.
-#[derive(Debug, Serialize, Deserialize, Protocol)]
-#[protocol(name = "quorate.grid.Frame")]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Frame {
     pub(super) from: String,
     pub(super) to: (String, Generation),
