@@ -94,8 +94,8 @@ impl Fields<'_> {
             target: self.name()?,
             payload: self.payload()?,
             incarnation: if has(has::INCARNATION) { self.number()? } else { ANY_INCARNATION },
-            sender: has(has::SENDER).then(|| self.actor()).transpose()?,
-            reply_to: has(has::REPLY_TO).then(|| self.reply_to()).transpose()?,
+            sender: if has(has::SENDER) { Some(self.actor()?) } else { None },
+            reply_to: if has(has::REPLY_TO) { Some(self.reply_to()?) } else { None },
             headers: if has(has::HEADERS) { self.headers(headers_max)? } else { Vec::new() },
         })
     }
