@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// A line without its `\n` or `\r\n`. [`split`](crate::Contact::split) separates the good ones from the bad.
+/// A line without its ending. [`split`](crate::Contact::split) separates the good ones from the bad.
 pub type Line = Result<String, BadLine>;
 
 /// Bytes that are no line of text. Reading goes on after them.

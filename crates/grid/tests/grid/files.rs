@@ -87,6 +87,37 @@ fn lines_are_the_same_wherever_the_writer_pauses() {
 }
 
 #[test]
+fn a_carriage_return_ends_lines_if_it_ends_the_first() {
+    let cases: [(&str, &[&str]); 5] = [
+        ("\u{feff}one\r\rtwo\rlast", &["one", "", "two", "last"]),
+        ("a\rb\r\nc\n\nd\r\n", &["a", "b", "c", "", "d"]),
+        ("only\r", &["only"]),
+        ("\ra\r", &["", "a"]),
+        // Windows writes this if a program adds the carriage return too.
+        ("a\r\r\nb\r\r\n", &["a", "b"]),
+    ];
+    for (bytes, lines) in cases.map(|(text, lines)| (text.as_bytes(), lines)) {
+        for cut in 0..=bytes.len() {
+            let directory = Directory::new();
+            directory.append("log", 1, &bytes[..cut]);
+            let (first, position) = drain(&mut directory.follow(None));
+            directory.append("log", 2, &bytes[cut..]);
+            let (second, _) = drain(&mut opened(FileSource::new(directory.path("log")), Some(position)));
+            assert_eq!([first, second].concat(), lines, "{cut}");
+        }
+    }
+}
+
+#[test]
+fn utf16_without_a_byte_order_mark_is_refused() {
+    for bytes in [b"a\0b\0\n\0", b"\0a\0b\0\n"] {
+        let directory = Directory::new();
+        directory.append("log", 1, bytes);
+        assert!(directory.follow(None).read().unwrap_err().to_string().ends_with("UTF-16; convert it to UTF-8"));
+    }
+}
+
+#[test]
 fn a_long_line_comes_in_pieces_of_which_none_passes_for_a_line() {
     let directory = Directory::new();
     directory.append("log", 1, format!("a\n{}", "x".repeat((1 << 20) + 5)));

@@ -10,6 +10,7 @@ use std::os::unix::fs::MetadataExt as _;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::endings::Endings;
 use crate::records::lines::{BadLine, Line, LineProblem};
 
 /// The longest line with its ending, and the most that is read at once.
@@ -32,6 +33,8 @@ pub struct FilePosition {
     pub(super) offset: u64,
     pub(super) lines: u64,
     is_in_long_line: bool,
+    #[serde(default)]
+    endings: Endings,
     head: Sample,
     tail: Sample,
     /// Where the last files were left, newest first.
@@ -157,25 +160,31 @@ impl FilePosition {
     }
 
     /// Takes lines from the bytes at the offset, and moves past them.
-    fn split(&mut self, unread: &[u8], growth: Growth) -> Vec<Line> {
-        let is_final = growth == Growth::Complete && (unread.len() as u64) < BYTES_MAX;
-        let pieces = unread.split_inclusive(|byte| *byte == b'\n').take(LINES_MAX);
-        let take = |piece: &[u8]| {
-            let is_whole = piece.ends_with(b"\n") || is_final;
-            (is_whole || piece.len() as u64 == BYTES_MAX).then(|| {
+    fn split(&mut self, mut unread: &[u8], growth: Growth) -> Vec<Line> {
+        let (is_final, mut lines) = (growth == Growth::Complete && (unread.len() as u64) < BYTES_MAX, Vec::new());
+        while !unread.is_empty() && lines.len() < LINES_MAX {
+            let bytes = self.endings.skip_rest(unread);
+            let (text, rest, is_whole) = match self.endings.split(bytes, is_final) {
+                Some((text, rest)) => (text, rest, true),
+                None if is_final || unread.len() as u64 == BYTES_MAX => {
+                    self.endings.pass_text();
+                    (bytes, &[][..], is_final)
+                }
+                None => break,
+            };
+            if !bytes.is_empty() {
                 self.is_in_long_line |= !is_whole;
-                let line = self.decode(piece);
-                self.offset += piece.len() as u64;
+                lines.push(self.decode(text));
                 self.lines += u64::from(is_whole);
                 self.is_in_long_line = !is_whole;
-                line
-            })
-        };
-        pieces.map_while(take).collect()
+            }
+            self.offset += (unread.len() - rest.len()) as u64;
+            unread = rest;
+        }
+        lines
     }
 
-    fn decode(&self, piece: &[u8]) -> Line {
-        let bytes = piece.strip_suffix(b"\r\n").or_else(|| piece.strip_suffix(b"\n")).unwrap_or(piece);
+    fn decode(&self, bytes: &[u8]) -> Line {
         let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).filter(|_| self.offset == 0).unwrap_or(bytes);
         let problem = match str::from_utf8(bytes) {
             _ if self.is_in_long_line => LineProblem::TooLong,
@@ -189,7 +198,9 @@ impl FilePosition {
 /// Refuses the files of which some pieces would pass for lines.
 fn check_encoding(head: &[u8]) -> io::Result<()> {
     match head {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(io::Error::other("the file is UTF-16; convert it to UTF-8")),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..=0xff, 0, 1..=0xff, 0, ..] | [0, 1..=0xff, 0, 1..=0xff, ..] => {
+            Err(io::Error::other("the file is UTF-16; convert it to UTF-8"))
+        }
         [0x1f, 0x8b, ..] => Err(io::Error::other("the file is compressed; unpack it")),
         _ => Ok(()),
     }

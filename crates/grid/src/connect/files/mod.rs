@@ -1,6 +1,7 @@
 //! Reads and writes files of lines. Needs the feature `files`.
 
 mod cursor;
+mod endings;
 mod rotation;
 mod sink;
 mod source;

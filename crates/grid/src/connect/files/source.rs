@@ -15,6 +15,8 @@ use crate::records::lines::Line;
 const GRACE: Duration = Duration::from_secs(5);
 
 /// Reads the [lines](Line) of a file in UTF-8, with or without a byte order mark.
+///
+/// Lines end with `\n` or `\r\n`. If the first ends with a lone `\r`, that ends the others too.
 #[derive(Debug)]
 pub struct FileSource {
     path: PathBuf,
