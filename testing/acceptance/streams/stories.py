@@ -170,6 +170,22 @@ def deleted_records_stop_it_unless_they_may_be_skipped(broker: Broker) -> None:
     relay.fail("the last record that was read has changed", "--skip-lost")
 
 
+def a_recreated_topic_stops_it_even_if_the_offsets_fit(broker: Broker) -> None:
+    relay = Relay(broker, "recreated")
+    # The last record is the same in both topics, so only their IDs tell them apart.
+    broker.write(relay.source, "old", "same", timestamp=MINUTE_MS)
+    with relay.running("--follow") as process:
+        relay.expect("old", "same")
+        process.send_signal(signal.SIGSTOP)
+        broker.admin.delete_topics([relay.source])[relay.source].result()
+        broker.create(relay.source, 1)
+        broker.write(relay.source, "skipped", "same", "new", timestamp=MINUTE_MS)
+        process.send_signal(signal.SIGCONT)
+        relay.expect_error("deleted or created anew")
+    relay.fail("deleted or created anew", "--skip-lost")
+    relay.expect("old", "same")
+
+
 def a_journal_from_a_backup_does_not_make_sinks_skip_outputs(broker: Broker) -> None:
     relay = Relay(broker, "backup")
     relay.finish()
@@ -265,6 +281,7 @@ STORIES = [
     an_expired_checkpoint_stops_it_only_if_records_could_be_repeated,
     a_log_is_rotated_while_its_reader_is_dead,
     deleted_records_stop_it_unless_they_may_be_skipped,
+    a_recreated_topic_stops_it_even_if_the_offsets_fit,
     a_journal_from_a_backup_does_not_make_sinks_skip_outputs,
     a_header_name_need_not_be_utf8,
     new_partitions_are_read_and_quiet_ones_let_windows_close,

@@ -1,4 +1,4 @@
-//! Tells a topic from a different one of the same name, in which the stored offsets would skip records.
+//! Notices records that were replaced, so that the stored offsets would skip some. It needs no topic IDs.
 
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};

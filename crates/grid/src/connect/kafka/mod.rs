@@ -22,10 +22,12 @@ mod client;
 mod ends;
 mod fingerprint;
 mod headers;
+mod identity;
 mod offsets;
 mod partitions;
 mod sink;
 mod source;
+mod topic_id;
 
 pub use self::client::Kafka;
 pub use self::sink::KafkaSink;

@@ -10,29 +10,40 @@ use serde::{Deserialize, Serialize};
 use super::client::{Consumer, Outcome, TIMEOUT, retry};
 use super::ends::Ends;
 use super::fingerprint::Fingerprint;
+use super::identity::{Identity, RECREATED};
 use super::offsets::offsets;
 use super::partitions::Partitions;
+use super::topic_id::TopicId;
 use super::{Kafka, Message};
 use crate::connect::{Batch, ConnectError, Source};
 
 /// Reads the committed records of all partitions of a topic, each partition in order. There can be 4,000.
 ///
 /// It joins no consumer group and commits no offsets: the feeder has its position. Once open, it waits for brokers that
-/// are down.
+/// are down. It stops if the topic is deleted, also if a new one takes its name.
 pub struct KafkaSource {
     kafka: Kafka,
     topic: String,
     start: Offset,
     follows: bool,
     skips_lost: bool,
-    partitions: Option<Partitions>,
-    last: Option<Fingerprint>,
+    open: Option<Open>,
+}
+
+struct Open {
+    partitions: Partitions,
+    identity: Identity,
+    /// After the last batch that was handed out.
+    position: KafkaPosition,
+    /// A batch that waits for the brokers to confirm the topic.
+    unconfirmed: Option<Batch<Message>>,
 }
 
 /// How far a [`KafkaSource`] has read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KafkaPosition {
     topic: String,
+    id: Option<TopicId>,
     next: Vec<i64>,
     last: Option<Fingerprint>,
 }
@@ -41,7 +52,7 @@ impl KafkaSource {
     /// Reads at least what the topic has when it is opened, and ends.
     pub fn new(kafka: &Kafka, topic: &str) -> Self {
         let (kafka, topic) = (kafka.clone(), topic.to_owned());
-        Self { kafka, topic, start: Offset::Beginning, follows: false, skips_lost: false, partitions: None, last: None }
+        Self { kafka, topic, start: Offset::Beginning, follows: false, skips_lost: false, open: None }
     }
 
     /// Also reads the records and partitions that are added. It never ends.
@@ -62,7 +73,10 @@ impl KafkaSource {
         Self { skips_lost: true, ..self }
     }
 
-    fn connect(&self, position: Option<KafkaPosition>) -> Outcome<Partitions> {
+    fn connect(&self, position: Option<KafkaPosition>) -> Outcome<Open> {
+        // First, so that no offset is from an earlier topic than the ID.
+        let identity = Identity::of(&self.kafka, &self.topic)?;
+        let (id, last) = position.as_ref().map_or((None, None), |position| (position.id, position.last));
         let (consumer, count) = self.kafka.connect(&self.topic, &[])?;
         let mut next = match position {
             None => retry(|| offsets(&consumer, &self.topic, count, self.start, TIMEOUT))?,
@@ -79,11 +93,16 @@ impl KafkaSource {
             let (next, end) = (next[partition], ends[partition]);
             return Err(format!("partition {partition} was read to offset {next}, but ends at {end}: {REWOUND}").into());
         }
-        if self.last.map_or(Ok(false), |last| last.is_replaced(&self.kafka, &self.topic))? {
+        if last.map_or(Ok(false), |last| last.is_replaced(&self.kafka, &self.topic))? {
             return Err(format!("the last record that was read has changed: {REWOUND}").into());
         }
+        if id.zip(identity.id).is_some_and(|(stored, found)| stored != found) {
+            return Err(RECREATED.into());
+        }
         self.pass_deleted(&consumer, &mut next)?;
-        Partitions::new(consumer, &self.topic, next, &ends, Ends::watch(&self.kafka, &self.topic)?)
+        let position = KafkaPosition { topic: self.topic.clone(), id: identity.id.or(id), next: next.clone(), last };
+        let partitions = Partitions::new(consumer, &self.topic, next, &ends, Ends::watch(&self.kafka, &self.topic)?)?;
+        Ok(Open { partitions, identity, position, unconfirmed: None })
     }
 
     /// Moves offsets past deleted records, if that is allowed. Returns whether there were any.
@@ -126,12 +145,21 @@ impl KafkaSource {
         })
     }
 
-    fn keep(&mut self, partitions: Partitions) -> KafkaPosition {
-        KafkaPosition {
-            topic: self.topic.clone(),
-            next: self.partitions.insert(partitions).next.clone(),
-            last: self.last,
+    /// The next batch, once it is known to be from the right topic.
+    fn advance(&self, Open { partitions, identity, position, unconfirmed }: &mut Open) -> Outcome<Batch<Message>> {
+        let batch = match unconfirmed.take().map_or_else(|| self.fetch(partitions), Ok) {
+            Ok(batch) => batch,
+            Err(error) => return identity.confirm().and(Err(error)),
+        };
+        let needs_check = !batch.items.is_empty() || batch.is_last || identity.is_due();
+        if needs_check && !identity.confirm()? {
+            let caught_up = vec![false; batch.caught_up.len()];
+            *unconfirmed = Some(Batch { caught_up: caught_up.clone(), ..batch });
+            return Ok(Batch { items: Vec::new(), caught_up, is_last: false });
         }
+        position.next.clone_from(&partitions.next);
+        position.last = batch.items.last().map(|(_, message)| Fingerprint::of(message)).or(position.last);
+        Ok(batch)
     }
 
     fn error(&self, error: Box<dyn std::error::Error>) -> ConnectError {
@@ -146,16 +174,14 @@ impl Source for KafkaSource {
     type Position = KafkaPosition;
 
     fn open(&mut self, position: Option<KafkaPosition>) -> Result<KafkaPosition, ConnectError> {
-        self.last = position.as_ref().and_then(|position| position.last);
-        let partitions = self.connect(position).map_err(|error| self.error(error))?;
-        Ok(self.keep(partitions))
+        let open = self.connect(position).map_err(|error| self.error(error))?;
+        Ok(self.open.insert(open).position.clone())
     }
 
     fn read(&mut self) -> Result<(Batch<Message>, KafkaPosition), ConnectError> {
-        let mut partitions = self.partitions.take().ok_or_else(|| ConnectError::new(&self.topic, "it is not open"))?;
-        let batch = self.fetch(&mut partitions).map_err(|error| self.error(error))?;
-        self.last = batch.items.last().map(|(_, message)| Fingerprint::of(message)).or(self.last);
-        Ok((batch, self.keep(partitions)))
+        let mut open = self.open.take().ok_or_else(|| ConnectError::new(&self.topic, "it is not open"))?;
+        let batch = self.advance(&mut open).map_err(|error| self.error(error))?;
+        Ok((batch, self.open.insert(open).position.clone()))
     }
 }
 
