@@ -40,7 +40,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<TokenStream> {
             data.variants.iter().try_for_each(|syntax| variant::add(&mut parts, syntax, &name, format))?;
         }
         Data::Struct(_) => {
-            let name = options.name.or_else(|| (format != Format::Protobuf).then(|| ident.to_string()));
+            let name = options.name.or_else(|| (!format.is_protobuf()).then(|| ident.to_string()));
             add_whole(&mut parts, ident, format, name.as_deref());
         }
         Data::Union(_) => return Err(Error::new_spanned(ident, "a protocol is an enum or a struct")),
@@ -72,19 +72,45 @@ fn add_whole(parts: &mut Parts, ident: &Ident, format: Format, name: Option<&str
     });
 }
 
-/// A static `Codec`. Only a protobuf message goes without a name.
+/// A static `Codec` for a type that is compared as a whole. Only a protobuf message goes without a name.
 fn codec(ident: &Ident, rust_type: &TokenStream, format: Format, name: Option<&str>) -> TokenStream {
+    codec_of_fields(ident, rust_type, format, name, &[TokenStream::new()])
+}
+
+/// `fields` lead from a value to the parts to compare, such as `.0`.
+fn codec_of_fields(
+    ident: &Ident,
+    rust_type: &TokenStream,
+    format: Format,
+    name: Option<&str>,
+    fields: &[TokenStream],
+) -> TokenStream {
     let name = name.map(|name| quote!(__remote::Name::from_static(#name)));
-    let constructor = match format {
-        Format::MessagePack => quote!(message_pack),
-        Format::Json => quote!(json),
-        Format::Protobuf if name.is_some() => quote!(protobuf_named),
-        Format::Protobuf => quote!(protobuf),
+    let protobuf = if name.is_some() { quote!(protobuf_named) } else { quote!(protobuf) };
+    let compare = comparison(fields);
+    let construction = match format {
+        Format::MessagePack => quote!(message_pack(#name).compared_by(#compare)),
+        Format::Json => quote!(json(#name).compared_by(#compare)),
+        Format::Protobuf => quote!(#protobuf(#name)),
+        Format::ExactProtobuf => quote!(#protobuf(#name).exact()),
     };
     quote! {
         #[allow(non_upper_case_globals, reason = "named after a variant")]
         static #ident: ::std::sync::LazyLock<__remote::Codec<#rust_type>> =
-            ::std::sync::LazyLock::new(|| __remote::Codec::#constructor(#name));
+            ::std::sync::LazyLock::new(|| __remote::Codec::<#rust_type>::#construction);
+    }
+}
+
+/// A closure that compares a payload with its copy. Only here, where the types are known, can it use their traits.
+fn comparison(fields: &[TokenStream]) -> TokenStream {
+    quote! {
+        |__value, __copy| {
+            use ::quorate_actor::encoding::likeness::{self as __likeness, Fallback as _};
+            __likeness::Likeness::Equal #(.max({
+                let __pair = __likeness::Pair(&(*__value) #fields, &(*__copy) #fields);
+                __pair.likeness(__pair.is_equal(), __pair.as_debug())
+            }))*
+        }
     }
 }
 

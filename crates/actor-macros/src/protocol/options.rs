@@ -8,6 +8,13 @@ pub(super) enum Format {
     MessagePack,
     Json,
     Protobuf,
+    ExactProtobuf,
+}
+
+impl Format {
+    pub(super) fn is_protobuf(self) -> bool {
+        matches!(self, Self::Protobuf | Self::ExactProtobuf)
+    }
 }
 
 /// What the attributes of one item say.
@@ -30,10 +37,15 @@ impl Options {
                     "message_pack" => options.format.replace(Format::MessagePack).is_some(),
                     "json" => options.format.replace(Format::Json).is_some(),
                     "protobuf" => options.format.replace(Format::Protobuf).is_some(),
+                    "protobuf_exact" => options.format.replace(Format::ExactProtobuf).is_some(),
                     "name" => options.name.replace(text()?).is_some(),
                     "answer" => options.answer.replace(text()?).is_some(),
                     "local" => std::mem::replace(&mut options.is_local, true),
-                    _ => return Err(meta.error("expected message_pack, json, protobuf, name, answer or local")),
+                    _ => {
+                        return Err(
+                            meta.error("expected message_pack, json, protobuf, protobuf_exact, name, answer or local")
+                        );
+                    }
                 };
                 if is_repeated { Err(meta.error("an earlier option already sets this")) } else { Ok(()) }
             })?;

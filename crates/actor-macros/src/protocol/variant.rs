@@ -5,7 +5,7 @@ use quote::{format_ident, quote};
 use syn::{Error, Field, Fields, GenericArgument, Ident, Member, PathArguments, Result, Type};
 
 use super::options::{Format, Options};
-use super::{Parts, codec};
+use super::{Parts, codec, codec_of_fields};
 
 /// A variant, with its `Reply` set apart from what travels.
 struct Variant<'a> {
@@ -40,16 +40,16 @@ pub(super) fn add(parts: &mut Parts, syntax: &syn::Variant, protocol: &str, form
     refuse_unused_serde(syntax)?;
     let variant = Variant::read(syntax)?;
     let format = options.format.unwrap_or(format);
-    if format == Format::Protobuf && !variant.is_one_value() && !variant.fields.is_empty() {
+    if format.is_protobuf() && !variant.is_one_value() && !variant.fields.is_empty() {
         return Err(Error::new_spanned(ident, "a protobuf variant holds one prost message, and perhaps a Reply"));
     }
     if variant.reply.is_none() && options.answer.is_some() {
         return Err(Error::new_spanned(ident, "`answer` names the answer of a Reply, and this variant has none"));
     }
     // A protobuf message knows its own name.
-    let is_self_named = format == Format::Protobuf && variant.is_one_value();
+    let is_self_named = format.is_protobuf() && variant.is_one_value();
     let name = options.name.or((!is_self_named).then_some(usual_name));
-    let usual_answer = name.as_ref().filter(|_| format != Format::Protobuf).map(|name| format!("{name}.Answer"));
+    let usual_answer = name.as_ref().filter(|_| !format.is_protobuf()).map(|name| format!("{name}.Answer"));
     variant.write(parts, format, name.as_deref(), options.answer.or(usual_answer).as_deref());
     Ok(())
 }
@@ -89,6 +89,17 @@ impl<'a> Variant<'a> {
         (0..self.fields.len()).map(|index| format_ident!("__field{index}")).collect()
     }
 
+    /// What leads from the payload to each field that travels.
+    fn accessors(&self) -> Vec<TokenStream> {
+        let sent = self.fields.iter().enumerate().filter(|(_, (_, field))| !is_skipped(field));
+        sent.map(|(index, (member, _))| match (member, Member::from(index)) {
+            _ if self.is_one_value() => TokenStream::new(),
+            (Member::Named(name), _) => quote!(.#name),
+            (Member::Unnamed(_), index) => quote!(.#index),
+        })
+        .collect()
+    }
+
     fn shape(&self) -> Shape {
         let bindings = self.bindings();
         let types = self.fields.iter().map(|(_, field)| &field.ty);
@@ -117,7 +128,7 @@ impl<'a> Variant<'a> {
         let ident = &self.syntax.ident;
         let Shape { definition, rust_type, value } = self.shape();
         let (payload, answer) = (format_ident!("__PAYLOAD_{ident}"), format_ident!("__ANSWER_{ident}"));
-        parts.items.extend([definition, codec(&payload, &rust_type, format, name)]);
+        parts.items.extend([definition, codec_of_fields(&payload, &rust_type, format, name, &self.accessors())]);
 
         let (members, bindings) = (self.fields.iter().map(|(member, _)| member), self.bindings());
         let fields = quote!(#(#members: #bindings,)*);
@@ -143,6 +154,12 @@ impl<'a> Variant<'a> {
             }
         });
     }
+}
+
+fn is_skipped(field: &Field) -> bool {
+    let lists = field.attrs.iter().filter_map(|attribute| attribute.meta.require_list().ok());
+    let mut words = lists.filter(|list| list.path.is_ident("serde")).flat_map(|list| list.tokens.clone());
+    words.any(|word| matches!(&*word.to_string(), "skip" | "skip_serializing" | "skip_deserializing"))
 }
 
 /// The `T` of a field whose type is written `Reply<T>`, with any path before it.

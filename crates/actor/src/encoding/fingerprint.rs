@@ -4,10 +4,10 @@
 //! path, because a `HashSet` and its copy have different orders. No format reorders anything.
 
 use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
 
 use serde::{Serialize, Serializer, ser};
 
+use super::survey::Survey;
 use super::{Error, RECURSION_MAX, Result};
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub(super) struct Fingerprint {
     content: u64,
     /// Whether JSON would write `null` for a `Some` or a float.
     pub(super) has_false_null: bool,
+    /// Covers what a plain form can lose: those nulls, and the scopes of IPv6 addresses.
+    pub(super) fragile: u64,
 }
 
 impl Fingerprint {
@@ -26,14 +28,9 @@ impl Fingerprint {
     }
 }
 
-/// Whether `copy` has the shape of `value`, except that some collections have fewer items or some options are `None`.
-pub(super) fn is_subset<T: Serialize>(copy: &T, value: &T) -> Result<bool> {
-    let counts = |value: &T| {
-        let sum = Sum { counts: Some(RefCell::default()), ..Sum::default() };
-        sum.of(value).map(|sum| sum.counts.unwrap_or_default().into_inner())
-    };
-    let sent = counts(value)?;
-    Ok(counts(copy)?.iter().all(|(path, count)| sent.get(path) >= Some(count)))
+pub(super) fn survey<T: Serialize>(value: &T) -> Result<Survey> {
+    let sum = Sum { survey: Some(Survey::new().into()), ..Sum::default() };
+    Ok(sum.of(value)?.survey.map_or_else(Survey::new, RefCell::into_inner))
 }
 
 #[derive(Default)]
@@ -41,13 +38,12 @@ struct Sum {
     fingerprint: Cell<Fingerprint>,
     /// Whether the next part has asked which form to write. That tells an `IpAddr` from a `String` with the same text.
     has_two_forms: Cell<bool>,
-    /// How many parts have each path, if that is wanted.
-    counts: Option<RefCell<HashMap<u64, usize>>>,
+    survey: Option<RefCell<Survey>>,
 }
 
 impl Sum {
     fn of<T: Serialize + ?Sized>(self, value: &T) -> Result<Self> {
-        value.serialize(Part { sum: &self, path: 0, depth: 0, fields: None })?;
+        Part { sum: &self, path: 0, depth: 0, fields: None }.visit(value)?;
         Ok(self)
     }
 
@@ -56,8 +52,26 @@ impl Sum {
         sum.shape = sum.shape.wrapping_add(path);
         sum.content = sum.content.wrapping_add(hash(path, content));
         self.fingerprint.set(sum);
-        if let Some(counts) = &self.counts {
-            *counts.borrow_mut().entry(path).or_default() += 1;
+    }
+
+    #[inline]
+    fn count(&self, path: u64, kind: u64) {
+        if let Some(survey) = &self.survey {
+            survey.borrow_mut().count(path, mix(kind, self.has_two_forms.get().into()));
+        }
+    }
+
+    #[inline]
+    fn enter(&self, type_name: &'static str) {
+        if let Some(survey) = &self.survey {
+            survey.borrow_mut().enter(type_name);
+        }
+    }
+
+    #[inline]
+    fn leave(&self) {
+        if let Some(survey) = &self.survey {
+            survey.borrow_mut().leave();
         }
     }
 }
@@ -93,8 +107,36 @@ impl Part<'_> {
         Self { path: hash(self.path, name.as_bytes()), ..self }
     }
 
-    fn add(self, kind: &str, content: &[u8]) -> Self {
+    fn visit<T: Serialize + ?Sized>(self, value: &T) -> Result<IsNull> {
+        self.sum.enter(std::any::type_name::<T>());
+        let outcome = value.serialize(self);
+        self.sum.leave();
+        outcome
+    }
+
+    fn of_kind(self, kind: &str) -> Self {
         let part = self.at(kind);
+        self.sum.count(self.path, part.path);
+        part
+    }
+
+    /// All variants of an enum are of one kind, and each has its own path.
+    fn variant(self, name: &str, variant: &str) -> Self {
+        self.of_kind(name).at(variant)
+    }
+
+    /// Tuples of different lengths are of different kinds.
+    fn of_length(self, length: usize) -> Self {
+        self.sum.count(self.path, length as u64);
+        self
+    }
+
+    fn mark_fragile(self) {
+        self.sum.fingerprint.update(|sum| Fingerprint { fragile: sum.fragile.wrapping_add(self.path), ..sum });
+    }
+
+    fn add(self, kind: &str, content: &[u8]) -> Self {
+        let part = self.of_kind(kind);
         self.sum.add(part.path, content);
         part
     }
@@ -110,7 +152,10 @@ impl Part<'_> {
     }
 
     fn false_null_if(self, is_null: IsNull) -> Result<IsNull> {
-        self.sum.fingerprint.update(|sum| Fingerprint { has_false_null: sum.has_false_null || is_null, ..sum });
+        if is_null {
+            self.sum.fingerprint.update(|sum| Fingerprint { has_false_null: true, ..sum });
+            self.mark_fragile();
+        }
         Ok(is_null)
     }
 
@@ -182,6 +227,9 @@ impl Serializer for Part<'_> {
     }
 
     fn serialize_str(self, text: &str) -> Result<IsNull> {
+        if self.sum.has_two_forms.get() && text.contains('%') {
+            self.mark_fragile();
+        }
         self.scalar("str", text.as_bytes())
     }
 
@@ -194,7 +242,7 @@ impl Serializer for Part<'_> {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<IsNull> {
-        self.false_null_if(value.serialize(self.inside("option")?)?)
+        self.false_null_if(self.inside("option")?.visit(value)?)
     }
 
     fn serialize_unit(self) -> Result<IsNull> {
@@ -206,26 +254,26 @@ impl Serializer for Part<'_> {
     }
 
     fn serialize_unit_variant(self, name: &str, _: u32, variant: &str) -> Result<IsNull> {
-        self.at(name).scalar(variant, &[])
+        self.variant(name, variant).scalar("unit", &[])
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: &str, value: &T) -> Result<IsNull> {
-        value.serialize(self.at(name))
+        self.of_kind(name).visit(value)
     }
 
     fn serialize_newtype_variant<T>(self, name: &str, _: u32, variant: &str, value: &T) -> Result<IsNull>
     where
         T: Serialize + ?Sized,
     {
-        value.serialize(self.at(name).inside(variant)?).and(Ok(false))
+        self.variant(name, variant).inside("newtype")?.visit(value).and(Ok(false))
     }
 
     fn serialize_seq(self, _: Option<usize>) -> Result<Self> {
         self.inside("seq")
     }
 
-    fn serialize_tuple(self, _: usize) -> Result<Self> {
-        self.inside("tuple")
+    fn serialize_tuple(self, length: usize) -> Result<Self> {
+        Ok(self.inside("tuple")?.of_length(length))
     }
 
     fn serialize_tuple_struct(self, name: &str, _: usize) -> Result<Self> {
@@ -233,7 +281,7 @@ impl Serializer for Part<'_> {
     }
 
     fn serialize_tuple_variant(self, name: &str, _: u32, variant: &str, _: usize) -> Result<Self> {
-        self.at(name).inside(variant)
+        self.variant(name, variant).inside("tuple")
     }
 
     /// A struct with a flattened field shows itself as a map of unknown length.
@@ -246,7 +294,7 @@ impl Serializer for Part<'_> {
     }
 
     fn serialize_struct_variant(self, name: &str, _: u32, variant: &str, _: usize) -> Result<Self> {
-        self.at(name).inside_struct(variant)
+        self.variant(name, variant).inside_struct("struct")
     }
 }
 
@@ -258,7 +306,7 @@ macro_rules! container {
 
             $(fn $method<T: Serialize + ?Sized>(&mut self, $($field: &str,)? value: &T) -> Result<()> {
                 let $outer = self;
-                value.serialize($inner).map(drop)
+                $inner.visit(value).map(drop)
             })+
 
             $(fn $skip(&mut self, name: &str) -> Result<()> {
@@ -268,6 +316,7 @@ macro_rules! container {
 
             fn end(self) -> Result<IsNull> {
                 if let Some(fields) = self.fields {
+                    self.sum.count(mix(self.path, 1), fields);
                     self.sum.add(mix(self.path, fields), &[]);
                 }
                 Ok(false)

@@ -6,6 +6,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::fingerprint::Fingerprint;
+use super::likeness::{Compare, by_discriminant};
 use super::token::{ESCAPE, Form};
 use super::{Error, Nesting, Result, check, decode_next, is_plain_only, writer};
 
@@ -16,13 +17,18 @@ pub(crate) enum Encoded<T> {
 }
 
 pub(crate) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Encoded<T>> {
+    encode_with(by_discriminant, value)
+}
+
+pub(crate) fn encode_with<T: Serialize + DeserializeOwned>(compare: Compare<T>, value: &T) -> Result<Encoded<T>> {
+    let subject = check::Typed { value, compare };
     // First, because serde_json would overflow the stack on a value that nests too deeply.
     let sent = Fingerprint::of(value)?;
     let read_back = |text: String| Ok((serde_json::from_slice::<T>(text.as_bytes())?, text));
     let json = serde_json::to_string(value);
     let json = check::reading(|| json.and_then(read_back)).map_err(|panic| Error::unreadable(&panic))?;
-    let plain = json.as_ref().map_err(|error| Error::new(error)).and_then(|(copy, _)| Fingerprint::of(copy));
-    match check::replacement(value, sent, plain, Nesting::Containers)? {
+    let plain = json.as_ref().map_err(|error| Error::new(error)).and_then(|(copy, _)| subject.inspect(copy));
+    match check::replacement(&subject, sent, plain, Nesting::Containers)? {
         Some(bytes) => Ok(Encoded::Extended(bytes)),
         None => json.map(|(copy, text)| Encoded::Json(text, copy)).map_err(|error| Error::new(&error)),
     }

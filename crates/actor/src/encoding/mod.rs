@@ -36,31 +36,55 @@
 //!
 //! # What is up to the type
 //!
-//! A value is what its `Serialize` shows. So a `#[serde(skip)]` field is not sent, and untagged variants that show the
-//! same, such as `A(String)` and `B(String)`, both arrive as the first. A `Deserialize` may also normalise what it
-//! reads. But if a value has tagged, untagged or flattened parts, adding items or changing a variant looks like a wrong
-//! guess, and is refused. Both traits can run several times on the sender, so they must have no side effects.
+//! A value is what its `Serialize` shows, so a `#[serde(skip)]` field is not sent. A `Deserialize` may normalise what it
+//! reads: trim, sort, add or drop items, fill in options, or choose a different variant. Both traits can run several
+//! times on the sender, so they must have no side effects.
+//!
+//! Two changes look like a wrong guess and are refused: a variant with different fields or types, in an enum without
+//! the default tagging; and more or fewer entries in a flattened field. If they are intended, normalise the value
+//! before you send it, or call [`allow_changes`]. A message or answer of a derived `Protocol` needs neither if its
+//! `PartialEq` says that it arrives equal.
+//!
+//! # What can't be seen
+//!
+//! serde does not say which variant of an untagged enum it writes. So variants that are written alike, such as
+//! `User(String)` and `Group(String)`, can only be told apart in these places:
+//!
+//! | where the enum is | how |
+//! |---|---|
+//! | it is the whole value: an event, a state, a signal, an answer | by its discriminant |
+//! | it is a field of a variant of a derived `Protocol`, or an argument of a grain | by its discriminant |
+//! | anywhere inside a message or answer of these, up to about 20,000 fields | by `Debug`, if both variants have data |
+//!
+//! Elsewhere, or if `Deserialize` also normalises the value, both arrive as the first. Give such an enum a tag.
+//!
+//! prost leaves out a field that equals zero, so `-0.0` arrives as `0.0`. The two are equal, so it is not refused. To keep
+//! the sign, make the field `optional`. To refuse what would lose it, use `#[protocol(protobuf_exact)]`.
 
 mod addresses;
 mod candidates;
 mod check;
 mod fingerprint;
 pub(crate) mod json;
+#[doc(hidden)]
+pub mod likeness;
 mod reader;
 mod standard;
+mod survey;
 mod token;
 mod writer;
 
 use std::fmt;
-use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::check::Subject;
+use self::check::Typed;
+use self::likeness::{Compare, by_discriminant};
 pub(crate) use self::reader::Nesting;
 use self::reader::Reader;
+pub use self::survey::allow_changes;
 use self::token::Form;
 
 /// How deeply structs, tuples, sequences and maps may nest. Each level takes stack. serde_json has the same limit.
@@ -127,7 +151,7 @@ impl serde::de::Error for Error {
 pub struct Encoder<T> {
     is_standard: bool,
     nesting: Nesting,
-    values: PhantomData<fn(&T)>,
+    pub(crate) compare: Compare<T>,
 }
 
 impl<T> Encoder<T> {
@@ -137,7 +161,7 @@ impl<T> Encoder<T> {
     }
 
     pub(crate) fn with(nesting: Nesting) -> Self {
-        Self { is_standard: standard::is_standard(std::any::type_name::<T>()), nesting, values: PhantomData }
+        Self { is_standard: standard::is_standard(std::any::type_name::<T>()), nesting, compare: by_discriminant }
     }
 }
 
@@ -146,9 +170,9 @@ impl<T: Serialize + DeserializeOwned> Encoder<T> {
     #[inline]
     pub fn append(&self, value: &T, bytes: &mut Vec<u8>) -> Result<(), Error> {
         let start = bytes.len();
-        let outcome = match value.write(Form::Plain, bytes) {
+        let outcome = match writer::write(value, Form::Plain, bytes) {
             Ok(written) if self.is_standard && !written.is_doubtful => return Ok(()),
-            Ok(written) => check::settle(value, written, self.nesting, bytes, start),
+            Ok(written) => check::settle(&Typed { value, compare: self.compare }, written, self.nesting, bytes, start),
             Err(error) => Err(error),
         };
         outcome.inspect_err(|_| bytes.truncate(start))

@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::name::Name;
+use crate::encoding::likeness::Compare;
 use crate::encoding::{self, Encoder, Nesting, json};
 
 /// Up to this size, a body is copied out of a reused buffer. That takes one allocation, and giving it away takes two.
@@ -111,6 +112,16 @@ impl<T: prost::Message + Default> Codec<T> {
         };
         Self::new(name.into(), Format::Protobuf, write_protobuf, read)
     }
+
+    /// Makes a protobuf codec refuse a message in which `-0.0` would arrive as `0.0`. Only `Debug` shows that, so each
+    /// message is formatted, which costs several times as much as encoding it.
+    #[must_use]
+    pub fn exact(self) -> Self
+    where
+        T: fmt::Debug,
+    {
+        if self.format == Format::Protobuf { Self { write: write_exact_protobuf, ..self } } else { self }
+    }
 }
 
 impl<T> Codec<T> {
@@ -121,6 +132,14 @@ impl<T> Codec<T> {
         read: fn(Format, &[u8]) -> Result<T, String>,
     ) -> Self {
         Self { name, format, encoder: Encoder::with(Nesting::ContainersAndVariants), write, read }
+    }
+
+    /// For the code that the macro writes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn compared_by(mut self, compare: Compare<T>) -> Self {
+        self.encoder.compare = compare;
+        self
     }
 
     /// The wire name of the type.
@@ -168,7 +187,7 @@ fn body(write: &dyn Fn(&mut Vec<u8>) -> Result<(), encoding::Error>) -> Result<B
 }
 
 fn write_json<T: Serialize + DeserializeOwned>(encoder: Encoder<T>, value: &T) -> Written {
-    match json::encode(value).map_err(|error| error.to_string())? {
+    match json::encode_with(encoder.compare, value).map_err(|error| error.to_string())? {
         json::Encoded::Json(text, _) => Ok((Format::Json, text.into())),
         // Plain MessagePack may do, and every release reads that.
         json::Encoded::Extended(_) => write_message_pack(encoder, value),
@@ -179,6 +198,17 @@ fn write_protobuf<T: prost::Message + Default>(_: Encoder<T>, value: &T) -> Writ
     let mut body = Vec::with_capacity(value.encoded_len());
     encoding::append_protobuf(value, &mut body).map_err(|error| error.to_string())?;
     Ok((Format::Protobuf, body.into()))
+}
+
+fn write_exact_protobuf<T: prost::Message + Default + fmt::Debug>(encoder: Encoder<T>, value: &T) -> Written {
+    let (format, body) = write_protobuf(encoder, value)?;
+    // Other matches, such as -0.05 or a text, are in the copy too.
+    let negative_zeros = |value: &T| format!("{value:?}").matches("-0.0").count();
+    let sent = negative_zeros(value);
+    if sent > 0 && T::decode(&body[..]).is_ok_and(|copy| negative_zeros(&copy) < sent) {
+        return Err("-0.0 would arrive as 0.0; make its field `optional`".into());
+    }
+    Ok((format, body))
 }
 
 fn read_by_serde<T: Serialize + DeserializeOwned>(format: Format, body: &[u8]) -> Result<T, String> {

@@ -5,9 +5,9 @@ use std::fmt::Debug;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
 use bytes::Bytes;
-use quorate_actor::encoding::set_plain_only;
+use quorate_actor::encoding::{allow_changes, encode, set_plain_only};
 use quorate_actor::persistence::Stored;
-use quorate_actor::remote::{Codec, CodecError, Format, Payload};
+use quorate_actor::remote::{Codec, CodecError, Format, Payload, Protocol};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -150,8 +150,7 @@ fn types_with_conventions_of_their_own_keep_them() {
     let patch = |age, cached| Patch { age, cached, unordered: (0..50).collect() };
     assert_eq!(sent_plainly(&patch(Some(None), None)), patch(Some(None), None));
     assert_eq!(sent_plainly(&patch(None, Some(1))), patch(None, None));
-    // With both at once, nothing shows that the change is on purpose.
-    assert_refused(&patch(Some(None), Some(1)), "it can't be read back");
+    assert_eq!(sent_plainly(&patch(Some(None), Some(1))), patch(Some(None), None));
     let raw = serde_json::value::RawValue::from_string("[1, 2]".into()).unwrap();
     assert_eq!(sent_plainly(&raw).get(), "[1, 2]");
 }
@@ -217,4 +216,117 @@ fn a_type_may_change_between_versions() {
         let old = Codec::message_pack("T").encode(&Old { count: 1, data: "a".into(), removed }).unwrap();
         assert_eq!(unpack(&old.body), Ok(New { count: Some(1), data: "a".into(), added: None }));
     }
+}
+
+data! {
+    #[serde(untagged)]
+    enum Owner { User(String), Group(String), Nobody, Everybody }
+}
+
+#[test]
+fn a_variant_that_is_written_like_an_earlier_one_is_refused() {
+    assert_eq!(sent_plainly(&Owner::User("a".into())), Owner::User("a".into()));
+    assert_refused(&Owner::Group("a".into()), "it would be read as a different value");
+    assert_refused(&Owner::Everybody, "it would be read as a different value");
+}
+
+#[test]
+fn in_a_protocol_such_a_variant_is_found_at_any_depth() {
+    data! {
+        #[derive(Default)]
+        enum Cache { #[default] Cold, Warm(u8), Stale }
+        struct File { owner: Option<Owner>, size: f32, tags: HashSet<String>, #[serde(skip)] cache: [Cache; 2] }
+    }
+    #[derive(Serialize, Deserialize)]
+    struct NoDebug;
+    #[derive(Protocol)]
+    enum Files {
+        Packed(NoDebug, Vec<File>),
+        #[protocol(json)]
+        Json {
+            files: Vec<File>,
+        },
+    }
+    for wrap in [|files| Files::Packed(NoDebug, files), |files| Files::Json { files }] {
+        let send = |owner| {
+            let (tags, cache) = (["\"A(".into(), "B(".into()].into(), [Cache::Warm(1), Cache::Stale]);
+            wrap(vec![File { owner: Some(owner), size: f32::NAN, tags, cache }]).encode()
+        };
+        send(Owner::User("a".into())).unwrap();
+        let error = send(Owner::Group("a".into())).unwrap_err().to_string();
+        assert!(error.contains("`Group` would become `User`"), "{error}");
+    }
+}
+
+#[test]
+fn a_type_may_normalise_what_it_reads_also_beside_tagged_and_untagged_parts() {
+    fn tidy<'a, D: Deserializer<'a>>(from: D) -> Result<Form, D::Error> {
+        let Form { name, mut roles, limit, .. } = Form::deserialize(from)?;
+        roles.push("all".into());
+        roles.sort();
+        Ok(Form { name: name.trim().to_lowercase(), roles, limit: limit.or(Some(9)), plan: Plan::Paid(1) })
+    }
+    data! {
+        enum Plan { Trial, Paid(u8) }
+        struct Form { name: String, roles: Vec<String>, limit: Option<u8>, plan: Plan }
+        #[serde(tag = "type")]
+        enum Request { Join { #[serde(deserialize_with = "tidy")] form: Form, size: Loose } }
+    }
+    let raw = || Form { name: " Ada".into(), roles: vec!["dev".into()], limit: None, plan: Plan::Trial };
+    let form =
+        Form { name: "ada".into(), roles: vec!["all".into(), "dev".into()], limit: Some(9), plan: Plan::Paid(1) };
+    let join = |form, size| Request::Join { form, size: Loose::Large(size) };
+    assert_eq!(sent_plainly(&join(raw(), 256)), join(form, 256));
+    assert_refused(&join(raw(), 1), "all::values::cases::Loose");
+}
+
+#[test]
+fn a_change_on_purpose_hides_no_loss_by_the_format() {
+    data! { struct Peer { address: SocketAddr, #[serde(skip_deserializing)] seen: u8 } }
+    let address = "[fe80::1%3]:80".parse().unwrap();
+    let body = Codec::message_pack("T").encode(&Peer { address, seen: 1 }).unwrap().body;
+    assert_eq!(unpack(&body), Ok(Peer { address, seen: 0 }));
+}
+
+#[test]
+fn a_type_may_be_allowed_to_change() {
+    data! {
+        #[serde(untagged)]
+        enum Count { Small(u8), Large(u64), Same(u8) }
+    }
+    let send = |size| encode(&(Box::new(Count::Large(1)), Loose::Large(size)));
+    assert!(send(256).unwrap_err().to_string().contains("::Count` would"));
+    allow_changes::<Count>();
+    send(256).unwrap();
+    encode(&Count::Same(1)).unwrap();
+    assert!(send(1).unwrap_err().to_string().contains("::Loose` would"));
+}
+
+#[test]
+fn a_message_that_arrives_equal_is_not_refused() {
+    #[derive(Serialize, Deserialize, Protocol)]
+    struct Size(Loose);
+    impl PartialEq for Size {
+        fn eq(&self, other: &Self) -> bool {
+            serde_json::to_vec(&self.0).unwrap() == serde_json::to_vec(&other.0).unwrap()
+        }
+    }
+    Size(Loose::Large(1)).encode().unwrap();
+    Size(Loose::Pixel { x: 1, y: 2 }).encode().unwrap_err();
+}
+
+#[test]
+fn exact_protobuf_refuses_a_zero_that_would_lose_its_sign() {
+    #[derive(prost::Message, Protocol)]
+    #[protocol(protobuf_exact, name = "Angles")]
+    struct Angles {
+        #[prost(double, tag = "1")]
+        plain: f64,
+        #[prost(double, optional, tag = "2")]
+        optional: Option<f64>,
+    }
+    let angles = |plain| Angles { plain, optional: Some(-0.0) };
+    Protocol::encode(angles(-0.05)).unwrap();
+    assert!(Protocol::encode(angles(-0.0)).unwrap_err().to_string().contains("-0.0 would arrive as 0.0"));
+    Codec::protobuf_named("Angles").encode(&angles(-0.0)).unwrap();
 }

@@ -1,0 +1,78 @@
+//! Tells a wrong guess from a change that a type makes on purpose.
+//!
+//! A survey counts the kinds of parts at each path of a value. A wrong guess replaces one kind with another: a `u64`
+//! with a `u8`, or a struct with one that has other fields. Trimming, sorting, adding or dropping items, filling in an
+//! option and changing a variant with the default tagging don't.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+use super::standard::is_standard;
+use crate::lock;
+
+/// The names of the types that may change.
+static ALLOWED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+
+/// Lets values of type `T` be sent and stored even if they are read as different ones. Call it at the start of `main`.
+///
+/// Use it for a type whose `Deserialize` changes values on purpose, in a way that [looks like a wrong
+/// guess](super#what-is-up-to-the-type). It covers all that is inside a `T`. The error of a refused value names the type.
+pub fn allow_changes<T: ?Sized>() {
+    lock(&ALLOWED).insert(pointee(std::any::type_name::<T>()));
+}
+
+/// serde looks through references and boxes.
+fn pointee(name: &str) -> &str {
+    let inside = |pointer: &str| name.strip_prefix(pointer)?.strip_suffix('>');
+    let inner = ["alloc::boxed::Box<", "alloc::sync::Arc<"].into_iter().find_map(inside);
+    inner.or(name.strip_prefix('&')).map_or(name, pointee)
+}
+
+pub(super) struct Survey {
+    allowed: BTreeSet<&'static str>,
+    /// Whether some part was left out, because it may change.
+    pub(super) has_allowed: bool,
+    /// For each level around the current part, the innermost type of the program's own. `None` if it may change.
+    owners: Vec<Option<&'static str>>,
+    /// How many parts have each path and kind, and their owner.
+    kinds: BTreeMap<(u64, u64), (usize, &'static str)>,
+}
+
+impl Survey {
+    pub(super) fn new() -> Self {
+        Self { allowed: lock(&ALLOWED).clone(), has_allowed: false, owners: Vec::new(), kinds: BTreeMap::new() }
+    }
+
+    pub(super) fn enter(&mut self, type_name: &'static str) {
+        let name = pointee(type_name);
+        let owner = match self.owners.last() {
+            _ if self.allowed.contains(name) => None,
+            // The names of generated types start with two underscores.
+            Some(outer) if outer.is_none() || is_standard(name) || name.contains("::__") => *outer,
+            _ => Some(name),
+        };
+        self.has_allowed |= owner.is_none();
+        self.owners.push(owner);
+    }
+
+    pub(super) fn leave(&mut self) {
+        self.owners.pop();
+    }
+
+    pub(super) fn count(&mut self, path: u64, kind: u64) {
+        if let Some(Some(owner)) = self.owners.last() {
+            self.kinds.entry((path, kind)).or_insert((0, owner)).0 += 1;
+        }
+    }
+
+    /// The type of a part that has a different kind in the copy.
+    pub(super) fn replaced_in(&self, copy: &Self) -> Option<&'static str> {
+        let gained = copy.surplus_over(self);
+        self.surplus_over(copy).into_iter().find(|(path, _)| gained.contains_key(path)).map(|(_, owner)| owner)
+    }
+
+    fn surplus_over(&self, other: &Self) -> BTreeMap<u64, &'static str> {
+        let surplus = self.kinds.iter().filter(|(key, own)| other.kinds.get(key).is_none_or(|it| it.0 < own.0));
+        surplus.map(|((path, _), (_, owner))| (*path, *owner)).collect()
+    }
+}
