@@ -100,7 +100,7 @@ pub(crate) async fn dial(remote: &Remote, node: &Name) -> io::Result<Box<dyn Str
     let stream = remote.network().connect(node).await?;
     #[cfg(feature = "tls")]
     if let Some(tls) = &remote.0.tls {
-        return tls.connect(node, stream).await;
+        return tls.connect(remote.node(), node, stream).await;
     }
     Ok(stream)
 }
@@ -165,7 +165,7 @@ pub(crate) async fn listen(remote: Remote, mut listener: Box<dyn Listener>) {
 async fn accept(remote: &Remote, stream: Box<dyn Stream>) -> io::Result<()> {
     #[cfg(feature = "tls")]
     if let Some(tls) = &remote.0.tls {
-        let (stream, credentials) = tls.accept(stream).await?;
+        let (stream, credentials) = tls.accept(remote.node(), stream).await?;
         return admit(remote, stream, credentials).await;
     }
     admit(remote, stream, Credentials::unchecked()).await
