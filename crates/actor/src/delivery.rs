@@ -6,9 +6,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
 use tokio::task::coop;
+use tokio::time::Instant;
 
+use crate::explained::Explained;
 use crate::observer;
-use crate::recipient::{Explained, Recipient};
+use crate::recipient::Recipient;
 use crate::send_error::SendError;
 
 /// A message on its way into a mailbox or a connection. Awaiting it waits for room, if there was none.
@@ -145,14 +147,15 @@ impl Delivery {
         Self::waiting(Addressed { delivery: self, recipient })
     }
 
-    /// Makes an error name the type of the message, the actor, its kind and its node.
+    /// Makes an error name the type of the message, the actor, its kind, its node and the cause.
     pub async fn explained(self) -> Result<(), Explained<SendError>> {
         let recipient = match &self.0 {
             Progress::Done(_) => None,
-            Progress::Pending(waiting) => waiting.as_addressed().map(|it| it.recipient.clone()),
+            Progress::Pending(waiting) => waiting.as_addressed().map(|it| (it.recipient.clone(), Instant::now())),
         };
-        self.await.map_err(|error| match recipient {
-            Some(recipient) => Explained::new(error, recipient),
+        let Err(error) = self.await else { return Ok(()) };
+        Err(match recipient {
+            Some((recipient, began)) => Explained::find(error, recipient, began).await,
             None => Explained::without_recipient(error),
         })
     }

@@ -13,7 +13,7 @@
 //! |---|---|---|
 //! | send and ask | [`Address`], [`Reply`] | |
 //! | spawn children, watch, stash, set timers, wait without blocking | [`Context`] | |
-//! | have errors name the actor, its kind and its node | [`Explained`] | |
+//! | have errors name the actor, its kind, its node and the cause | [`Explained`] | |
 //! | end the program without losing messages | [`System::try_shutdown`] | |
 //! | decide what follows a failure | [`Strategy`] | |
 //! | limit and order what waits | [`Mailbox`] | |
@@ -51,6 +51,7 @@ pub mod admin;
 mod ask;
 pub mod at_least_once;
 mod behavior;
+mod causes;
 mod cell;
 #[cfg(feature = "cluster")]
 pub mod cluster;
@@ -61,6 +62,7 @@ pub mod encoding;
 mod envelope;
 mod epoch;
 mod events;
+mod explained;
 mod failure;
 pub mod guide;
 mod mailbox;
@@ -90,10 +92,10 @@ pub use detail::Detail;
 pub use envelope::{Envelope, Headers};
 pub use epoch::Epoch;
 pub use events::{EventStream, Subscription};
+pub use explained::Explained;
 pub use failure::Failure;
 pub use mailbox::{Mailbox, Overflow};
 pub use pid::{ActorStatus, Key, Pid, Process, Reason, Terminated, Watch, Watcher};
-pub use recipient::Explained;
 pub use reply::{AskError, Reply};
 pub use schedule::Timer;
 pub use send_error::SendError;

@@ -18,6 +18,7 @@ use super::keeper::queued;
 use super::middleware::Next;
 use super::props::CHILD_STOP_TIMEOUT_DEFAULT;
 use super::{Actor, Context};
+use crate::causes;
 use crate::envelope::Envelope;
 use crate::failure::{Failure, caught, guarded};
 use crate::observer::Progress;
@@ -192,6 +193,7 @@ impl<A: Actor> Context<A> {
 
     /// Applies the strategy to a failure. `resume` says what resuming means.
     async fn recover(&mut self, failure: Failure, resume: fn(Failure) -> Step) -> Step {
+        self.system().0.causes.note(causes::Step::Handler, &self.cell.name(), &failure);
         let strategy = self.options().and_then(|options| options.strategy.clone()).unwrap_or_default();
         let mut directive = match strategy.directive(&failure) {
             _ if self.keeper().is_some_and(|keeper| keeper.is_fatal(&failure)) => Directive::Stop,

@@ -10,12 +10,13 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep};
 
 use self::cycles::Overdue;
 use crate::delivery::Delivery;
+use crate::explained::{Explained, log_failed_ask};
 use crate::observer;
-use crate::recipient::{Explained, Recipient};
+use crate::recipient::Recipient;
 use crate::reply::AskError;
 
 /// How long [`Address::ask`](crate::Address::ask) waits, unless it is given [a different time](Ask::timeout).
@@ -68,10 +69,14 @@ impl<T> Ask<T> {
         self
     }
 
-    /// Makes an error name the type of the message, the actor, its kind and its node.
+    /// Makes an error name the type of the message, the actor, its kind, its node and the cause.
     pub async fn explained(self) -> Result<T, Explained<AskError>> {
-        let target = self.target.clone();
-        self.await.map_err(|error| Explained::new(error, target))
+        let (target, began) = (self.target.clone(), Instant::now());
+        let error = match self.await {
+            Ok(answer) => return Ok(answer),
+            Err(error) => error,
+        };
+        Err(Explained::find(error, target, began).await)
     }
 
     #[inline]
@@ -121,6 +126,9 @@ impl<T> Future for Ask<T> {
             Poll::Ready(outcome) => outcome,
             Poll::Pending => Err(ready!(self.as_mut().poll_timeout(task))),
         };
+        if let Err(error) = &outcome {
+            log_failed_ask(*error, &self.target);
+        }
         *self.project().overdue = None;
         Poll::Ready(outcome)
     }

@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 use super::host::homes::{PREFIX, identity_in, kind_in};
 use super::{Cluster, Shared};
 use crate::address::Route;
+use crate::causes::{Cause, Step};
 use crate::delivery::Delivery;
 use crate::envelope::Envelope;
 use crate::lock;
@@ -113,6 +114,13 @@ impl DistantActor for Identity {
         let home = cluster.0.host.home(name).map(|member| format!("whose home is {}", member.node));
         let home = home.as_deref().unwrap_or("which no member hosts");
         format!("the actor {:?} of the kind {:?}, {home}", identity_in(name), kind_in(name))
+    }
+
+    fn cause(&self, step: Step) -> BoxFuture<'_, Option<Cause>> {
+        let Virtual { name, cluster } = &self.actor;
+        let home = cluster.0.host.home(name).filter(|_| cluster.system().lookup(name).is_none());
+        let actor = ActorId::new(home.as_ref().map_or(cluster.remote().node().as_str(), |it| it.node.as_str()), name);
+        Box::pin(async move { cluster.remote().cause(step, &actor).await })
     }
 
     fn locate(&self) -> Option<Pid> {

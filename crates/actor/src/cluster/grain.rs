@@ -136,7 +136,9 @@ use std::sync::{Arc, Mutex};
 use std::task::{self, Poll};
 use std::time::Duration;
 
-use crate::{Actor, Address, Ask, AskError, Context, Directive, Failure, Props, SpawnError, Strategy, System, lock};
+use crate::{
+    Actor, Address, Ask, AskError, Context, Directive, Explained, Failure, Props, SpawnError, Strategy, System, lock,
+};
 
 /// Why a method that returns a `Result` gave no value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -163,6 +165,11 @@ impl<T, E> Call<T, E> {
     /// Waits for this long instead of [5 seconds](crate::ASK_TIMEOUT).
     pub fn timeout(self, timeout: Duration) -> Self {
         self.ask.timeout(timeout).into()
+    }
+
+    /// Makes the lack of an answer name the grain, its kind, its node and the cause. The method's own result is inside.
+    pub async fn explained(self) -> Result<Result<T, E>, Explained<AskError>> {
+        self.ask.explained().await
     }
 }
 

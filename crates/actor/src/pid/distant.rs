@@ -4,11 +4,15 @@
 use futures_util::future::BoxFuture;
 
 use super::{Pid, Process, Watcher};
+use crate::causes::{Cause, Step};
 
 /// An actor that is reached through a node.
 pub trait DistantActor: Process {
     /// Says what and where it is, for an error.
     fn describe(&self) -> String;
+
+    /// Why this step has last failed for a message to it.
+    fn cause(&self, step: Step) -> BoxFuture<'_, Option<Cause>>;
 
     /// The actor that this one stands for now. All pids of one actor give the same result.
     fn locate(&self) -> Option<Pid>;

@@ -11,6 +11,7 @@ use super::endpoint::Lane;
 use super::name::{ANY_INCARNATION, ActorId, Name};
 use super::packet::{Packet, Signal};
 use super::protocol::Protocol;
+use crate::causes::{Cause, Step};
 use crate::pid::{DistantActor, SlowAsk};
 use crate::{Address, Delivery, Envelope, Key, Pid, Process, Route, System, Watcher};
 
@@ -109,6 +110,10 @@ impl Process for RemoteActor {
 impl DistantActor for RemoteActor {
     fn describe(&self) -> String {
         format!("the actor {:?} on {}", self.id.name, self.id.node)
+    }
+
+    fn cause(&self, step: Step) -> BoxFuture<'_, Option<Cause>> {
+        Box::pin(self.remote.cause(step, &self.id))
     }
 
     fn locate(&self) -> Option<Pid> {

@@ -8,6 +8,7 @@ use std::{fmt, io};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 
+use super::causes::CAUSES;
 use super::endpoint::{self, NODE_BYTES_MAX};
 use super::name::{ANY_INCARNATION, Name};
 use super::network::{Listener, Network, Pending, Tcp};
@@ -186,7 +187,11 @@ impl Builder {
             counters: Default::default(),
             log: Default::default(),
         }));
-        for (target, serve) in [(SPAWNER, Remote::serve_spawn as fn(&Remote, _) -> _), (WAITS, Remote::serve_waits)] {
+        for (target, serve) in [
+            (SPAWNER, Remote::serve_spawn as fn(&Remote, _) -> _),
+            (WAITS, Remote::serve_waits),
+            (CAUSES, Remote::serve_causes),
+        ] {
             let node = remote.clone();
             let service: Service = Arc::new(move |_, packet| serve(&node, packet));
             remote.change_tables(|tables| tables.services.insert(target.into(), service));

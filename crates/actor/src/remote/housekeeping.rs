@@ -1,5 +1,6 @@
 //! The messages that the library sends for its own purposes, and repeats as needed. Losing one is no dead letter.
 
+use super::causes::CAUSES;
 use super::waits::WAITS;
 
 /// The name at which a member takes heartbeats.
@@ -14,5 +15,5 @@ pub(crate) const SEED: &str = "$server_seed";
 pub(crate) const FLUSH: &str = "$flush";
 
 pub(super) fn is_housekeeping(target: &str, type_name: &str) -> bool {
-    [WAITS, HEARTBEATS, GOSSIP, DIRECTORY, SEED].contains(&target) || type_name == FLUSH
+    [WAITS, CAUSES, HEARTBEATS, GOSSIP, DIRECTORY, SEED].contains(&target) || type_name == FLUSH
 }

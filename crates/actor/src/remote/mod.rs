@@ -106,6 +106,7 @@ mod asks;
 mod backlog;
 mod blocks;
 mod builder;
+mod causes;
 mod codec;
 mod endpoint;
 mod flush;
@@ -194,7 +195,7 @@ struct Node {
     second_wire: OnceLock<Arc<dyn seam::SecondWire>>,
     asks: Mutex<asks::Asks>,
     backlogs: backlog::Backlogs,
-    /// Limits the steps of searches for cycles of asks.
+    /// Limits the steps of searches for cycles of asks, and for the causes of errors.
     searches: Throttle,
     watches: Mutex<watches::Watches>,
     blocks: Mutex<blocks::Blocks>,

@@ -9,6 +9,7 @@ use super::Remote;
 use super::codec::{Codec, CodecError, Format, Payload};
 use super::name::Name;
 use super::packet::{Packet, ReplyTo};
+use crate::causes::Step;
 use crate::failure::caught;
 use crate::reply::Callback;
 use crate::{AskError, DeadLetter, Reply, SendError, lock};
@@ -44,6 +45,7 @@ use crate::{AskError, DeadLetter, Reply, SendError, lock};
 /// | `message_pack` | type, variant | The default. Fields and answers need `Serialize` and `Deserialize`. |
 /// | `json` | type, variant | The same, written as JSON. |
 /// | `protobuf` | type, variant | The field and the answer are prost messages, named by `prost::Name`. |
+/// | `protobuf_exact` | type, variant | The same, but [refuses](Codec::exact) a `-0.0` that would lose its sign. |
 /// | `name = ".."` | type | The name of a struct, or what the variants' names start with. Default: the type's name. |
 /// | `name = ".."` | variant | The whole name of the variant. |
 /// | `answer = ".."` | variant | The name of its answer. |
@@ -179,7 +181,9 @@ impl<T: Send> Awaited for (&'static Codec<T>, Reply<T>) {
         let (codec, reply) = *self;
         let answer = answer.and_then(|payload| {
             let decode = || codec.decode(remote.upgraded(&payload)?.as_ref().unwrap_or(&payload));
-            remote.attempt(decode).ok_or_else(|| lose_answer(remote, remote.node(), codec, SendError::Undecodable))
+            remote
+                .attempt(Step::Answer, remote.node(), decode)
+                .ok_or_else(|| lose_answer(remote, remote.node(), codec, SendError::Undecodable))
         });
         finish(remote, reply, answer);
     }
@@ -289,7 +293,7 @@ pub(super) struct Debt {
 impl Debt {
     fn settle<T>(&self, codec: &Codec<T>, value: &T) {
         let Some((to, _)) = lock(&self.open).take() else { return };
-        let payload = self.remote.attempt(|| codec.encode(value));
+        let payload = self.remote.attempt(Step::Answer, &to.asker.node, || codec.encode(value));
         let answer = payload.ok_or_else(|| lose_answer(&self.remote, &to.asker.node, codec, SendError::Unencodable));
         self.remote.answer(to, answer);
     }

@@ -11,6 +11,7 @@ use super::packet::{POISON, Packet, REPLY, ReplyTo};
 use super::protocol::{Awaited, Debt, Encoded, Incoming, Protocol};
 use super::streak::Streak;
 use super::wire::Frame;
+use crate::causes::Step;
 use crate::failure::caught;
 use crate::{Address, AskError, DeadLetter, Delivery, Envelope, Failure, SendError};
 
@@ -54,7 +55,8 @@ impl Remote {
     ) -> Result<Packet, SendError> {
         let sender = envelope.sender().map(|pid| self.id_of(pid));
         let headers = envelope.headers().iter().map(|(key, value)| (key.into(), value.into())).collect();
-        let Some(Encoded { payload, awaited }) = self.attempt(|| envelope.message.encode()) else {
+        let Some(Encoded { payload, awaited }) = self.attempt(Step::Encoding, &target, || envelope.message.encode())
+        else {
             let letter = DeadLetter::new(target, std::any::type_name::<M>(), SendError::Unencodable);
             return Err(self.system().dead_letter(letter));
         };
@@ -69,7 +71,7 @@ impl Remote {
 
     #[inline]
     fn open<M: Protocol>(&self, packet: &Packet) -> Result<(Envelope<M>, Option<Arc<Debt>>), SendError> {
-        let decoded = self.attempt(|| {
+        let decoded = self.attempt(Step::Decoding, &packet.target, || {
             let upgraded = self.upgraded(&packet.payload)?;
             let incoming = Incoming::new(self, packet, upgraded.as_ref().unwrap_or(&packet.payload));
             Ok((M::decode(&incoming)?, incoming.into_debt()))
@@ -86,11 +88,16 @@ impl Remote {
     }
 
     /// Runs a codec, which is a user's code. An error or a panic is logged, and harms only this message.
-    pub(super) fn attempt<T>(&self, code: impl FnOnce() -> Result<T, CodecError>) -> Option<T> {
+    pub(super) fn attempt<T>(
+        &self,
+        step: Step,
+        name: &Name,
+        code: impl FnOnce() -> Result<T, CodecError>,
+    ) -> Option<T> {
         match caught(|| self.coding(code)) {
             Ok(Ok(value)) => return Some(value),
-            Ok(Err(error)) => self.warn(format_args!("{error}")),
-            Err(failure) => self.warn(format_args!("a codec failed: {failure}")),
+            Ok(Err(error)) => self.note_cause(step, name, format_args!("{error}")),
+            Err(failure) => self.note_cause(step, name, format_args!("a codec failed: {failure}")),
         }
         None
     }
@@ -168,7 +175,8 @@ impl Remote {
         let deliver = pid.message_type().and_then(|id| self.tables().registry.deliverer(id));
         let Some(deliver) = deliver else {
             let protocol = pid.status().map_or("its protocol", |status| status.message_type);
-            self.warn(format_args!("{pid} can't be reached from other nodes: {protocol} is not registered"));
+            let cause = format_args!("{pid} can't be reached from other nodes: {protocol} is not registered");
+            self.note_cause(Step::Decoding, &packet.target, cause);
             return refuse(packet, SendError::Undecodable);
         };
         deliver(self, &pid, &packet)

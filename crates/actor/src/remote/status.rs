@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::Remote;
 use super::name::Name;
+use crate::causes::Step;
 
 /// Published on the system's [event stream](crate::System::events) when something happens to a peer.
 ///
@@ -154,7 +155,19 @@ impl Remote {
                 self.warn(format_args!("{node} has blocked this node for {remaining:.1?}: {reason}"));
             }
         }
+        self.note_connection(&event);
         self.system().events().publish(&event);
+    }
+
+    fn note_connection(&self, event: &PeerEvent) {
+        let causes = &self.system().0.causes;
+        match event {
+            PeerEvent::Connected { node, .. } => causes.forget(Step::Connection, node),
+            PeerEvent::Lost { node, reason, .. }
+            | PeerEvent::Gone { node, reason }
+            | PeerEvent::Unreachable { node, reason, .. }
+            | PeerEvent::BlockedBy { node, reason, .. } => causes.note(Step::Connection, node, reason),
+        }
     }
 
     /// Logs what a peer can cause any number of times.

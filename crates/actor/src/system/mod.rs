@@ -30,6 +30,7 @@ pub use self::prometheus::PrometheusText;
 use self::shutdown::Shutdown;
 pub use self::shutdown::ShutdownError;
 pub use self::throttle::Throttle;
+use crate::causes::Causes;
 use crate::events::EventStream;
 use crate::lock;
 use crate::pid::Pid;
@@ -54,6 +55,8 @@ pub(crate) struct Shared {
     pub(crate) counters: Counters,
     dead_letter_log: Throttle,
     pub(crate) failure_log: Throttle,
+    pub(crate) ask_log: Throttle,
+    pub(crate) causes: Causes,
     random: Mutex<fastrand::Rng>,
     shutdown: Shutdown,
 }
@@ -142,6 +145,8 @@ impl SystemBuilder {
             counters: Counters::default(),
             dead_letter_log: Throttle::default(),
             failure_log: Throttle::default(),
+            ask_log: Throttle::default(),
+            causes: Causes::default(),
             random: Mutex::new(random),
             shutdown: Shutdown::default(),
         }))

@@ -133,3 +133,14 @@ fn a_flood_of_dead_letters_makes_a_few_lines() {
         assert!(stage.seen_with("WARN").await.ends_with("suppressed=97"));
     });
 }
+
+#[test]
+fn an_ask_without_an_answer_is_logged_with_its_type_and_its_actor() {
+    play(async |stage| {
+        let _tracing = trace(&stage);
+        let a = stage.system.spawn_named("a", stage.props("a")).unwrap();
+        a.ask(|_: quorate_actor::Reply<()>| Note(1)).await.unwrap_err();
+        let line = stage.seen_with("WARN").await;
+        assert!(line.contains("all::kernel::") && line.contains(r#"for the actor "a": the actor dropped"#), "{line}");
+    });
+}

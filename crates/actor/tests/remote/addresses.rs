@@ -101,3 +101,44 @@ fn errors_name_the_type_the_kind_and_the_node() {
         assert_eq!(error.target, r#"the actor "7" of the kind "echo", whose home is b:1"#);
     });
 }
+
+#[test]
+fn errors_name_a_failure_of_the_handler() {
+    with_two_nodes(async |_, a, b| {
+        let [client, _host] = cluster(&a, &b).await;
+        let local = a.system().spawn(Props::new(|| Echo)).unwrap();
+        for echo in [local, echo_on(&a, "b:1"), client.address("echo", "7")] {
+            let error = echo.ask(|reply| Note::Long(usize::MAX, reply)).explained().await.unwrap_err();
+            assert_eq!(error.error, AskError::Unanswered);
+            assert!(error.to_string().ends_with("panic: capacity overflow"), "{error}");
+
+            testkit::advance(2 * SECOND).await;
+            let unrelated = echo.ask(|_: Reply<()>| Note::Number(1)).explained().await.unwrap_err();
+            assert!(unrelated.to_string().ends_with("without an answer"), "{unrelated}");
+        }
+    });
+}
+
+#[test]
+fn errors_name_a_failure_of_a_codec() {
+    with_two_nodes(async |_, a, b| {
+        let (wrong, adapter) = (a.address("b:1", "echo"), echo_on(&a, "b:1").adapt(|note| note));
+        let error = wrong.tell(Card::Echoes(vec![adapter])).explained().await.unwrap_err().to_string();
+        assert!(error.contains("can't encode Card.Echoes: other nodes can't reach a router"), "{error}");
+
+        let swap = |to: &Address<Card>| to.ask(|reply| Card::Swap { mine: to.clone(), reply }).explained();
+        let error = swap(&wrong).await.unwrap_err().to_string();
+        assert!(error.ends_with("got a payload of type Card.Swap"), "{error}");
+
+        let (mut desk, to_desk) = (Probe::<Card>::named(b.system(), "desk"), a.address("b:1", "desk"));
+        let error = swap(&to_desk).await.unwrap_err().to_string();
+        assert!(error.ends_with("Card is not registered"), "{error}");
+
+        b.register::<Card>().unwrap();
+        let asked = swap(&to_desk);
+        let Card::Swap { reply, .. } = desk.expect().await else { panic!("expected a swap") };
+        reply.send(System::new().spawn(Props::new(|| Echo)).unwrap().pid());
+        let error = asked.await.unwrap_err().to_string();
+        assert!(error.contains("can't encode Card.Swap.Answer"), "{error}");
+    });
+}

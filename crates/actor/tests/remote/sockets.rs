@@ -17,10 +17,11 @@ impl Authority {
         Self(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
     }
 
-    /// TLS with a certificate from this authority for `name`.
-    fn issue(&self, name: &str, trusted: &Self) -> Tls {
+    /// TLS with a certificate from this authority for `names`, which have spaces between them.
+    fn issue(&self, names: &str, trusted: &Self) -> Tls {
         let key = KeyPair::generate().unwrap();
-        let certificate = CertificateParams::new([name.into()]).unwrap().signed_by(&key, &self.0).unwrap();
+        let names = Vec::from_iter(names.split_whitespace().map(String::from));
+        let certificate = CertificateParams::new(names).unwrap().signed_by(&key, &self.0).unwrap();
         Tls::from_pem(trusted.0.pem().as_bytes(), certificate.pem().as_bytes(), key.serialize_pem().as_bytes()).unwrap()
     }
 }
@@ -129,5 +130,52 @@ async fn the_name_is_checked_on_both_wires_unless_any_is_allowed() {
             let event = events.expect_matching(is_outcome).await;
             assert_eq!(matches!(event, PeerEvent::Connected { .. }), is_let_in, "{event:?}");
         }
+    }
+}
+
+const SHARED: &str = "actors.internal";
+
+/// Whether a node on 127.0.0.1 lets in a peer on that host, and whether it dials one.
+async fn accepts_and_dials(own: &Tls, peer: &Tls) -> [bool; 2] {
+    let mut outcomes = [false; 2];
+    for (to, outcome) in outcomes.iter_mut().enumerate() {
+        let [own, peer] = [own, peer].map(|tls| node().tls(tls.clone().server_name(SHARED).unwrap()));
+        let nodes = [start(own).await, start(peer).await];
+        *outcome = ping(&echo_on(&nodes[1 - to], nodes[to].node())).timeout(30 * SECOND).await.is_ok();
+    }
+    outcomes
+}
+
+#[tokio::test]
+async fn with_a_server_name_certificates_that_name_nodes_still_bind_them() {
+    let ours = Authority::new();
+    let issue = |host| ours.issue(&format!("{SHARED} {host}"), &ours);
+    let (named, misnamed, nameless) = (issue("127.0.0.1"), issue("elsewhere"), issue(""));
+    assert_eq!(accepts_and_dials(&named, &misnamed).await, [false; 2]);
+    assert_eq!(accepts_and_dials(&named, &issue("127.0.0.1")).await, [true; 2]);
+    assert_eq!(accepts_and_dials(&named, &nameless).await, [true; 2]);
+    assert_eq!(accepts_and_dials(&misnamed, &issue("pod-7")).await, [true; 2]);
+    let strict = named.clone().require_node_names();
+    assert_eq!(accepts_and_dials(&strict, &nameless).await, [false; 2]);
+    assert_eq!(accepts_and_dials(&strict, &named).await, [true; 2]);
+    assert_eq!(accepts_and_dials(&named.allow_any_caller_name(), &misnamed).await, [true; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_may_share_a_certificate_that_names_only_some_of_them() {
+    let (ours, world) = (Authority::new(), World::default());
+    let tls = ours.issue(&format!("{SHARED} a"), &ours).server_name(SHARED).unwrap();
+    let (a, b) = (start(world.node("a:1").tls(tls.clone())).await, start(world.node("b:1").tls(tls)).await);
+    ping(&echo_on(&b, a.node())).await.unwrap();
+}
+
+#[tokio::test]
+async fn an_error_says_that_a_certificate_was_refused() {
+    let ours = Authority::new();
+    let good = start(node().tls(ours.issue("127.0.0.1", &ours))).await;
+    let misnamed = start(node().tls(ours.issue("elsewhere", &ours))).await;
+    for (from, to) in [(&good, &misnamed), (&misnamed, &good)] {
+        let error = ping(&echo_on(from, to.node())).explained().await.unwrap_err().to_string();
+        assert!(error.contains("certificate"), "{error}");
     }
 }
