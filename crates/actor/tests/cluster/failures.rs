@@ -1,6 +1,7 @@
 //! Virtual actors that fail, hang, or are fenced off.
 
 use futures_util::future::join_all;
+use quorate_actor::cluster::Placing;
 use quorate_actor::cluster::membership::Settings;
 use quorate_actor::persistence::{Change, Journal as _, PersistenceError};
 use quorate_actor::{AskError, Epoch, SendError, Strategy};
@@ -152,4 +153,21 @@ async fn by_default_a_handler_that_keeps_running_gets_an_hour_and_one_that_stand
     }
     actor.ask(Count::Hang).await.unwrap();
     actor.ask(Count::Where).timeout(122 * SECOND).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn tells_that_follow_a_placed_actor_through_many_failed_starts_are_not_given_up() {
+    let (world, shop) = setup();
+    let not_at_home = |placing: &Placing<'_>| (placing.home + 1) % placing.candidates.len();
+    let kind = || shop.kind().placement(not_at_home).props(|it| it.supervised(Strategy::one_for_one().limit(0, LONG)));
+    let join = async || world.member().await.kind(kind()).start().await.unwrap();
+    let (a, _b) = (join().await, join().await);
+    shop.set_start(Start::Fails);
+    for job in 0..20 {
+        give(&a, 0, job..job + 1).await;
+        sleep(SECOND).await;
+    }
+    shop.set_start(Start::Works);
+    assert_eq!(count(&a, 0).await, 20);
+    shop.assert_done(0, 20);
 }

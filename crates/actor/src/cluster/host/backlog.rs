@@ -133,7 +133,7 @@ impl Host {
         Verdict::Taken
     }
 
-    fn resume(self: &Arc<Self>, mut state: MutexGuard<'_, State>, backlog: Backlog, grant: Grant) {
+    pub(super) fn resume(self: &Arc<Self>, mut state: MutexGuard<'_, State>, backlog: Backlog, grant: Grant) {
         let spawned = self.spawn(&mut state, &backlog.name, grant);
         drop(state);
         match spawned {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::Host;
 use super::backlog::Backlog;
@@ -43,6 +43,14 @@ impl Host {
             return self.give_up(backlog, SendError::Stopped);
         }
         self.pause(&mut backlog).await;
+        if fence.is_none() {
+            // Each new grant takes the backlog to the home and back. Messages that follow it would run out of hops.
+            let state = lock(&self.state);
+            let grant = state.table.standing_grant(&backlog.name, Instant::now());
+            if let Some(grant) = grant.filter(|_| state.held.has_far_travelled(&backlog.name)) {
+                return self.resume(state, backlog, grant);
+            }
+        }
         self.pass_on(backlog).await;
     }
 

@@ -7,6 +7,7 @@
 use tokio::time::Instant;
 
 use super::{Decision, Grant, Table};
+use crate::cluster::host::homes::kind_in;
 use crate::cluster::host::messages::{Offer, Verdict};
 use crate::cluster::host::trail::{Note, Trail};
 use crate::remote::Name;
@@ -41,6 +42,14 @@ impl<A: Clone> Table<A> {
     /// Whether this member was evicted while it had the backlog, or the activation that has left it.
     pub(in crate::cluster::host) fn was_evicted_with(&self, name: &Name) -> bool {
         self.backlogs.get(name).is_some_and(|epoch| epoch.view < self.member_since)
+    }
+
+    /// The grant of the placed activation that has left this backlog, if nothing has changed since it was given. The
+    /// home still counts it as running, so using it again is a restart.
+    pub(in crate::cluster::host) fn standing_grant(&self, name: &Name, now: Instant) -> Option<Grant> {
+        let epoch = *self.backlogs.get(name).filter(|epoch| epoch.view == self.homes.view.epoch)?;
+        (now < self.lease_until && self.placements.contains_key(kind_in(name)))
+            .then_some(Grant { epoch, is_pinned: true })
     }
 
     /// Where a backlog goes next. To a placement, `caller` is the sender.
