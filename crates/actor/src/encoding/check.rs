@@ -148,7 +148,6 @@ impl Trial {
         let surveys = || value.surveys(&mut Reader::new(&self.bytes, nesting)?);
         let change = match &self.copy.likeness {
             _ if !self.has_guessed => None,
-            Likeness::Equal => None,
             Likeness::Swapped(swap) if self.copy.fingerprint == sent => {
                 (!surveys()?[0].has_allowed).then(|| swap.clone())
             }

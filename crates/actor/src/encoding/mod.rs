@@ -42,8 +42,8 @@
 //!
 //! Two changes look like a wrong guess and are refused: a variant with different fields or types, in an enum without
 //! the default tagging; and more or fewer entries in a flattened field. If they are intended, normalise the value
-//! before you send it, or call [`allow_changes`]. A message or answer of a derived `Protocol` needs neither if its
-//! `PartialEq` says that it arrives equal.
+//! before you send it, or call [`allow_changes`]. Do the same for a message with such parts whose skipped field is reset from
+//! one variant with data to another.
 //!
 //! # What can't be seen
 //!

@@ -303,15 +303,15 @@ fn a_type_may_be_allowed_to_change() {
 }
 
 #[test]
-fn a_message_that_arrives_equal_is_not_refused() {
+fn a_lenient_partial_eq_hides_no_wrong_guess() {
     #[derive(Serialize, Deserialize, Protocol)]
     struct Size(Loose);
     impl PartialEq for Size {
-        fn eq(&self, other: &Self) -> bool {
-            serde_json::to_vec(&self.0).unwrap() == serde_json::to_vec(&other.0).unwrap()
+        fn eq(&self, _: &Self) -> bool {
+            true
         }
     }
-    Size(Loose::Large(1)).encode().unwrap();
+    Size(Loose::Large(256)).encode().unwrap();
     Size(Loose::Pixel { x: 1, y: 2 }).encode().unwrap_err();
 }
 
