@@ -97,7 +97,7 @@ impl Tls {
     /// Expects this name in the certificate of every node. For nodes whose addresses change.
     ///
     /// If this node's certificate also names its host, it expects the same of its peers, in both directions. Two kinds
-    /// of certificates still pass for any node: one with no other name, and the one that this node has itself.
+    /// of certificates still pass for any node: one with no other name, and one that also names this node's host.
     /// [`require_node_names`](Self::require_node_names) refuses those too.
     pub fn server_name(mut self, name: &str) -> Result<Self, TlsError> {
         self.server_name = Some(name.to_owned().try_into().map_err(about("server name"))?);
@@ -159,8 +159,10 @@ impl Tls {
     /// of pods that advertise their IP addresses. This node's own certificate shows whether the CA names hosts.
     fn is_shared(&self, me: &str, certificate: &CertificateDer<'static>) -> bool {
         let my_host = host_of(me).ok().filter(|host| Some(host) != self.server_name.as_ref());
-        let names_hosts =
-            self.own_certificate().zip(my_host).is_some_and(|(own, host)| own != *certificate && is_for(&own, &host));
+        let names_hosts = self
+            .own_certificate()
+            .zip(my_host)
+            .is_some_and(|(own, host)| is_for(&own, &host) && !is_for(certificate, &host));
         self.has_server_name(certificate) && (!names_hosts || has_one_name(certificate))
     }
 

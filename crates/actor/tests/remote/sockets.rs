@@ -164,8 +164,9 @@ async fn with_a_server_name_certificates_that_name_nodes_still_bind_them() {
 #[tokio::test(start_paused = true)]
 async fn nodes_may_share_a_certificate_that_names_only_some_of_them() {
     let (ours, world) = (Authority::new(), World::default());
-    let tls = ours.issue(&format!("{SHARED} a"), &ours).server_name(SHARED).unwrap();
-    let (a, b) = (start(world.node("a:1").tls(tls.clone())).await, start(world.node("b:1").tls(tls)).await);
+    // One has a renewed copy.
+    let tls = || ours.issue(&format!("{SHARED} a"), &ours).server_name(SHARED).unwrap();
+    let (a, b) = (start(world.node("a:1").tls(tls())).await, start(world.node("b:1").tls(tls())).await);
     ping(&echo_on(&b, a.node())).await.unwrap();
 }
 
