@@ -182,6 +182,7 @@ impl Builder {
             asks: Default::default(),
             backlogs: Default::default(),
             searches: waits::throttle(),
+            cause_queries: waits::throttle(),
             blocks: Default::default(),
             hellos: Default::default(),
             counters: Default::default(),

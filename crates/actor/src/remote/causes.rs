@@ -41,7 +41,7 @@ impl Remote {
         if self.second_wire(node).is_some() || self.is_down(node) {
             return None;
         }
-        self.0.searches.admit()?;
+        self.0.cause_queries.admit()?;
         self.urgent_address(node, CAUSES).ask(|reply| Query::Last(step, name.clone(), reply)).await.ok()?
     }
 

@@ -195,8 +195,10 @@ struct Node {
     second_wire: OnceLock<Arc<dyn seam::SecondWire>>,
     asks: Mutex<asks::Asks>,
     backlogs: backlog::Backlogs,
-    /// Limits the steps of searches for cycles of asks, and for the causes of errors.
+    /// Limits the steps of searches for cycles of asks.
     searches: Throttle,
+    /// Limits the queries for the causes of errors.
+    cause_queries: Throttle,
     watches: Mutex<watches::Watches>,
     blocks: Mutex<blocks::Blocks>,
     /// The serial number of the next hello.
