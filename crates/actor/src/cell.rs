@@ -26,6 +26,7 @@ pub(crate) struct Cell<M> {
     pub(crate) system: System,
     pub(crate) parent: Option<Pid>,
     pub(crate) is_traced: bool,
+    pub(crate) has_keeper: AtomicBool,
     /// It is starting and has a keeper, so what it sends itself is marked.
     pub(crate) marks_own: AtomicBool,
     /// It has a keeper and has spawned a child, so what comes through its local address is marked.
@@ -76,6 +77,7 @@ impl<M: Send + 'static> Cell<M> {
                 system,
                 parent,
                 is_traced,
+                has_keeper: AtomicBool::new(false),
                 marks_own: AtomicBool::new(false),
                 marks_local: AtomicBool::new(false),
                 id,

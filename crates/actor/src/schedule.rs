@@ -1,5 +1,6 @@
 //! Messages that are sent later.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::task::AbortHandle;
@@ -58,12 +59,19 @@ impl<M: Send + 'static> Address<M> {
         Timer(self.system().spawn_task(async move {
             let mut ticks = interval_at(first, period);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-            let mut was_busy = false;
+            // The position of its last tick among all letters of the actor.
+            let (mut was_busy, mut last_tick) = (false, None);
             loop {
                 ticks.tick().await;
                 let is_shutting_down = target.system().is_shutting_down();
-                // In a shutdown, only an actor that has had nothing to do for a period can be waiting for a tick.
-                let is_busy = is_shutting_down && target.cell().is_some_and(|it| !it.inbox.awaits_letters());
+                // A dead letter for a virtual actor that has moved would fail the leave of its member.
+                if target.cell().is_some_and(|cell| cell.has_keeper.load(Relaxed) && !cell.inbox.is_open()) {
+                    return;
+                }
+                let inbox = target.cell().map(|cell| &cell.inbox);
+                // In a shutdown, the actor gets a period to become idle after it has handled the last tick.
+                let is_busy = is_shutting_down
+                    && inbox.is_some_and(|it| !it.awaits_letters() && Some(it.counts().1) <= last_tick);
                 let is_needless = std::mem::replace(&mut was_busy, is_busy) || is_busy;
                 let mut envelope = match target.system().timers() {
                     Timers::Running if is_needless => continue,
@@ -77,6 +85,7 @@ impl<M: Send + 'static> Address<M> {
                 if target.send(envelope).await == Err(SendError::Stopped) {
                     return;
                 }
+                last_tick = inbox.map(|it| it.counts()).map(|(queued, taken)| taken + queued as u64);
             }
         }))
     }

@@ -28,6 +28,7 @@ impl<A: Actor> Context<A> {
         if self.keeper().is_some() {
             // They track whether it is handling a message.
             self.extras();
+            self.cell.has_keeper.store(true, Relaxed);
             self.cell.marks_own.store(true, Relaxed);
         }
         let outcome = guarded(|| actor.started(self)).await;

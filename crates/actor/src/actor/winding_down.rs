@@ -1,9 +1,7 @@
 //! Which messages an actor still handles when it has to end, but its mailbox must stay open for others.
 //!
 //! A parent that moves handles the results of its children, and sets the rest aside for its successor. In a shutdown, an
-//! actor sets aside the messages of a loop that only it keeps going. Refusing those would make it fail.
-
-use std::time::Duration;
+//! actor sets aside the messages of a loop that keeps a test's paused clock, and so the timeout, from advancing.
 
 use tokio::time::Instant;
 
@@ -12,10 +10,9 @@ use crate::envelope::{Envelope, Origin};
 use crate::failure::caught;
 use crate::mailbox::inbox::Letter;
 
-/// How often an actor must have refilled its own mailbox to be in a loop. Fewer rounds are the steps of a job.
-const ROUNDS_MIN: usize = 8;
-/// So many are a loop whatever the time. A paused clock stands still while an actor is busy.
-const ROUNDS_MAX: usize = 100_000;
+/// So many messages to itself are a loop, if no time passes. With a running clock, only the shutdown's timeout can
+/// separate a loop from a long job.
+const STREAK_LEN_MAX: usize = 100_000;
 
 pub(super) struct WindingDown<M> {
     is_moving: bool,
@@ -30,21 +27,10 @@ impl<M> Default for WindingDown<M> {
     }
 }
 
-/// Messages in a row that the actor has sent itself.
+/// Messages in a row that the actor has sent itself at one instant.
 struct Streak {
-    began: Instant,
+    at: Instant,
     len: usize,
-    /// The most messages that it has had at a time.
-    round_len: usize,
-}
-
-impl Streak {
-    /// Adds a message. Returns whether they are a loop.
-    fn extend(&mut self, queued: usize, grace: Duration) -> bool {
-        (self.len, self.round_len) = (self.len + 1, self.round_len.max(queued + 1));
-        let rounds = self.len / self.round_len;
-        rounds >= ROUNDS_MAX || (rounds >= ROUNDS_MIN && self.began.elapsed() >= grace)
-    }
 }
 
 impl<A: Actor> Context<A> {
@@ -68,7 +54,7 @@ impl<A: Actor> Context<A> {
                 drop(caught(|| drop(envelope)));
                 return None;
             }
-            (Some(Origin::Itself), Some((_, grace))) => self.is_looping(grace),
+            (Some(Origin::Itself), Some(_)) => self.is_looping(),
             _ if envelope.label.generation().is_some() => false,
             _ => {
                 // The loop may have work to do for this message.
@@ -83,11 +69,12 @@ impl<A: Actor> Context<A> {
         None
     }
 
-    fn is_looping(&mut self, grace: Duration) -> bool {
-        let (queued, may_rest) = (self.cell.inbox.counts().0, self.cell.inbox.is_open() && self.stash_len() == 0);
+    fn is_looping(&mut self) -> bool {
+        let (now, may_rest) = (Instant::now(), self.cell.inbox.is_open() && self.stash_len() == 0);
         let WindingDown { set_aside, streak, .. } = self.winding_down();
-        let streak = streak.get_or_insert_with(|| Streak { began: Instant::now(), len: 0, round_len: 0 });
-        !set_aside.is_empty() || (streak.extend(queued, grace) && may_rest)
+        let len = streak.take().filter(|it| it.at == now).map_or(1, |it| it.len + 1);
+        *streak = Some(Streak { at: now, len });
+        !set_aside.is_empty() || (len >= STREAK_LEN_MAX && may_rest)
     }
 
     /// Makes what was set aside the next messages. Returns whether there were any.

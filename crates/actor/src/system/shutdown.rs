@@ -59,7 +59,7 @@ pub(crate) enum Timers {
 #[derive(Default)]
 pub(super) struct Shutdown {
     timers: Mutex<Timers>,
-    /// When it began, and for how long an actor may keep itself busy.
+    /// When it began, and for how long earlier ticks are still handled.
     grace: OnceLock<(Instant, Duration)>,
     has_begun: AtomicBool,
     is_closed: AtomicBool,
@@ -136,9 +136,8 @@ impl System {
     ///    10% of the time, it poisons the rest together. Children are stopped at 90%, and all are killed at the end.
     /// 4. It waits until other nodes have received what was sent to them.
     ///
-    /// An actor may keep itself busy for 5% of the time. Then the ticks that its repeating timers have piled up are
-    /// dropped. If it has handled only its own messages for that long, and for eight rounds, it counts as idle. It handles
-    /// the last round in step 3, when it can't send itself any more.
+    /// Ticks that an actor's repeating timers have piled up are dropped after 5% of the time. An actor that sends itself
+    /// messages without end looks like one with a long job, and uses up the time of step 1. Stop it first.
     ///
     /// # Errors
     /// If a message was not delivered, an actor had to be killed, or a member could not hand its actors over.
@@ -213,7 +212,7 @@ impl System {
         }
     }
 
-    /// When the shutdown began, and for how long an actor may keep itself busy.
+    /// When the shutdown began, and for how long earlier ticks are still handled.
     pub(crate) fn shutdown_grace(&self) -> Option<(Instant, Duration)> {
         self.0.shutdown.grace.get().copied()
     }

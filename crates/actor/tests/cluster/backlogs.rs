@@ -203,6 +203,17 @@ async fn a_parent_that_is_busy_when_it_has_to_move_takes_the_results_of_its_chil
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_tick_for_an_actor_that_has_moved_is_no_loss() {
+    let (world, shop) = setup();
+    let a = shop.join(&world).await;
+    worker(&a, 0).tell(Job::Tick).await.unwrap();
+    worker(&a, 1).tell(Job::Sleep(3 * SECOND)).await.unwrap();
+    worker(&a, 0).tell(Job::Linger(SECOND)).await.unwrap();
+    let _b = shop.join(&world).await;
+    a.leave().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_leave_reports_a_child_that_it_can_not_wait_for() {
     for time in [33 * SECOND, LONG] {
         let (world, shop) = setup();
@@ -225,7 +236,7 @@ async fn an_evicted_member_passes_on_its_tells_but_not_the_asks_that_have_failed
         sleep(SECOND).await;
         world.provider.cut_off(&node(&a));
         assert_eq!(ask.await, Err(SendError::ConnectionLost.into()));
-        give(&b, 0, 0..later).await;
+        give(&b, 0, 500..500 + later).await;
         world.provider.reconnect(&node(&a));
         if is_leaving {
             a.leave().await.unwrap();
@@ -233,6 +244,8 @@ async fn an_evicted_member_passes_on_its_tells_but_not_the_asks_that_have_failed
             until("it is back", || b.membership().view().members.len() == 2).await;
         }
         assert_eq!(count(&b, 0).await, 500 + later);
+        let by_sender: (Vec<_>, Vec<_>) = shop.done(0).into_iter().partition(|job| *job < 500);
+        assert_eq!(by_sender, (Vec::from_iter(0..500), Vec::from_iter(500..500 + later)));
         assert_eq!(a.system().metrics().dead_letters, [(SendError::NoRoute, 1)].into());
     }
 }

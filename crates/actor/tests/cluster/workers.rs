@@ -38,6 +38,8 @@ pub(crate) enum Job {
     Feed(u64),
     /// It passes one job to a child, which passes it back after this long.
     Outsource(Duration),
+    /// It starts a timer that is not tied to its life.
+    Tick,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -88,10 +90,14 @@ impl Shop {
         *self.start.lock().unwrap() = start;
     }
 
+    pub(crate) fn done(&self, identity: u64) -> Vec<u64> {
+        self.done.lock().unwrap().get(&identity.to_string()).cloned().unwrap_or_default()
+    }
+
     /// The worker has done the jobs from 0 to `count`, once each and in order.
     #[track_caller]
     pub(crate) fn assert_done(&self, identity: u64, count: u64) {
-        let done = self.done.lock().unwrap().get(&identity.to_string()).cloned().unwrap_or_default();
+        let done = self.done(identity);
         assert_eq!((0..).zip(&done).find(|(place, job)| place != *job), None, "worker {identity}");
         assert_eq!(done.len() as u64, count, "worker {identity}");
     }
@@ -138,6 +144,7 @@ impl Actor for Worker {
             }
             Job::Defer(number) => cx.address().try_tell(Job::Do(number))?,
             Job::Count(reply) => reply.send(*self.count.state()?),
+            Job::Tick => drop(cx.address().tell_every(SECOND / 10, || Job::Sleep(Duration::ZERO))),
             Job::Stash => self.is_stashing = true,
             Job::Sleep(time) => sleep(time).await,
             Job::Fail(_) => return Err(Failure::new("on purpose")),

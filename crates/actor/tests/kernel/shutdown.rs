@@ -148,7 +148,10 @@ fn a_producer_that_goes_on_is_refused_and_loses_nothing_that_was_accepted() {
 fn work_that_waits_for_a_tick_is_finished() {
     play(async |stage| {
         let a = stage.puppet("a").await;
+        // The ticks of other timers must not crowd it out.
+        within(&a, |cx| cx.schedule_repeatedly(SECOND, || run(|_, _| ()))).await;
         within(&a, |cx| cx.schedule_repeatedly(SECOND, || run(|_, cx| cx.unstash_all()))).await;
+        within(&a, |cx| cx.schedule_repeatedly(SECOND, || run(|_, _| ()))).await;
         within(&a, |cx| cx.stash(Order::Note(1)).unwrap()).await;
         assert_eq!(stage.system.try_shutdown(10 * SECOND).await, Ok(()));
         assert_eq!(stage.seen().await, "a 1, a stopping, a stopped, a dropped");
@@ -214,7 +217,9 @@ impl Actor for Countdown {
     }
 
     async fn receive(&mut self, cx: &mut Context<Self>, number: u32) -> Result<(), Failure> {
-        sleep(self.step).await;
+        if !self.step.is_zero() {
+            sleep(self.step).await;
+        }
         Ok(number.checked_sub(1).map_or(Ok(()), |next| cx.address().try_tell(next))?)
     }
 }
@@ -224,9 +229,9 @@ fn countdown(stage: &Stage, step: Duration, ticks: bool) -> Address<u32> {
 }
 
 #[test]
-fn an_endless_loop_of_messages_is_cut_short_and_reported() {
+fn an_endless_loop_that_keeps_a_paused_clock_still_is_cut_short_and_reported() {
     play(async |stage| {
-        countdown(&stage, SECOND / 100, false).try_tell(u32::MAX).unwrap();
+        countdown(&stage, Duration::ZERO, false).try_tell(u32::MAX).unwrap();
         let error = timeout(SECOND, stage.system.try_shutdown(10 * SECOND)).await.unwrap().unwrap_err();
         assert_eq!((error.undelivered, error.killed.len()), (1, 0));
     });
@@ -237,6 +242,7 @@ fn jobs_that_take_several_messages_each_are_no_loop() {
     play(async |stage| {
         let actor = countdown(&stage, SECOND / 100, false);
         (0..100).for_each(|_| actor.try_tell(3).unwrap());
+        countdown(&stage, SECOND / 100, false).try_tell(600).unwrap();
         assert_eq!(stage.system.try_shutdown(10 * SECOND).await, Ok(()));
     });
 }
