@@ -146,6 +146,9 @@ impl Remote {
         let me = self.node();
         match &event {
             PeerEvent::Connected { node, incarnation } => tracing::info!(%me, %node, incarnation, "connected"),
+            PeerEvent::Lost { node, reason, in_doubt: in_doubt @ 1.. } => {
+                tracing::warn!(%me, %node, in_doubt, "disconnected: {reason}; unconfirmed messages may be lost")
+            }
             PeerEvent::Lost { node, reason, in_doubt } => {
                 tracing::info!(%me, %node, in_doubt, "disconnected: {reason}")
             }
