@@ -5,12 +5,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::FutureExt as _;
 use quorate_actor::Epoch;
-use quorate_actor::persistence::{Journal as _, MemoryJournal};
+use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, MemoryJournal, Opened};
 use quorate_grid::hosts::{Deliveries, Descriptor, Feeder, OnDeath, OnPoison};
 use quorate_grid::{Builder, Signals, StaticSystem, Value};
 
 use crate::hosts::{add, around};
-use crate::machines::{Machines, in_time};
+use crate::machines::{Machines, in_time, pass};
 
 fn saved(version: u64) -> Descriptor {
     Descriptor::new(version, "b", OnDeath::Wait).snapshots(Duration::from_secs(3_600))
@@ -200,5 +200,41 @@ async fn signals_wait_for_a_build_that_has_their_contacts() {
         restart_as(&mut machines, dividing("in", "renamed", 1)).await;
         let mut ends = Ends::open(&machines, "a", "one").await;
         assert!(in_time(ends.1.recv()).await.unwrap_err().message.contains("lacks the output /out"));
+    }
+}
+
+/// A write takes 20 ms.
+struct Slow(MemoryJournal);
+
+impl Journal for Slow {
+    fn open<'a>(&'a self, stream: &'a str, epoch: Epoch) -> JournalFuture<'a, Opened> {
+        self.0.open(stream, epoch)
+    }
+
+    fn write<'a>(&'a self, stream: &'a str, epoch: Epoch, expected: u64, change: Change) -> JournalFuture<'a, Head> {
+        pass(20).then(move |()| self.0.write(stream, epoch, expected, change)).boxed()
+    }
+
+    fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
+        self.0.read(stream, after)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn outputs_catch_up_with_a_steady_stream_of_small_batches() {
+    let mut machines = Machines::start(&around(add), 0, &["a"]).await;
+    machines.boot_with("b", Some(Arc::new(Slow(MemoryJournal::new())))).await;
+    machines.apply(saved(1)).await;
+    let Ends(mut feeder, mut deliveries, system) = Ends::open(&machines, "b", "steady").await;
+    let mut send = async |batches| {
+        for _ in 0..batches {
+            feeder.send(Signals::of(system.port("/in").unwrap(), [1_u64]), "").await.unwrap();
+        }
+    };
+    in_time(send(200)).await;
+    let receive = async { while deliveries.recv().await.unwrap().unwrap().number < 210 {} };
+    tokio::select! {
+        () = send(40) => panic!("the outputs are still far behind"),
+        () = in_time(receive) => {}
     }
 }

@@ -1,7 +1,7 @@
 //! One start of the intake. It works in rounds: it takes answers and requests, logs what has come of them, and only
 //! then replies and calls.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::mem;
 use std::sync::Arc;
@@ -36,6 +36,10 @@ const FEEDER_BYTES_MAX: usize = 16 << 20;
 /// No answers are taken while so many bytes are unacknowledged in all. Small inputs can have large outputs.
 const UNACKNOWLEDGED_BYTES_MAX: usize = 128 << 20;
 
+/// A feeder's next batch also waits while it is fetching more deliveries than this. It gets one per round, and a round
+/// that takes a batch waits for the journal, so it would never catch up.
+const UNREAD_MAX: usize = 8;
+
 const LOST: &str = "the journal has lost what it had stored for it; was it replaced, or restored from a backup?";
 
 pub(super) struct Intake<'a> {
@@ -51,6 +55,8 @@ pub(super) struct Intake<'a> {
     partial: BTreeMap<String, Vec<u8>>,
     /// Whether this round takes batches. It takes those of all feeders or none, so that none is starved.
     has_room: bool,
+    /// The feeders that have fetched a delivery since the last tick, and have too many left.
+    catching_up: BTreeSet<String>,
 }
 
 impl<'a> Intake<'a> {
@@ -73,7 +79,10 @@ impl<'a> Intake<'a> {
         loop {
             tokio::select! {
                 biased;
-                _ = ticks.tick(), if intake.accounts.lineage.is_some() => intake.caller.tick(),
+                _ = ticks.tick(), if intake.accounts.lineage.is_some() => {
+                    intake.caller.tick();
+                    intake.catching_up.clear();
+                }
                 1.. = requests.recv_many(&mut asked, REQUESTS_MAX) => {}
                 _ = inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
             }
@@ -105,8 +114,8 @@ impl<'a> Intake<'a> {
         let (layout, ends) = (&post.layout, [FEEDERS, post.layout.path(ROOT)]);
         let mut channel = Channel::new(layout.schema(), ledger, ends, &layout.inputs(ROOT), &layout.outputs(ROOT));
         accounts.batches.iter().for_each(|batch| write_calls(&mut channel, &batch.calls));
-        let (caller, (events, waiting, partial)) = (Caller::new(channel, generation), Default::default());
-        Self { post, generation, accounts, caller, events, waiting, partial, has_room: false }
+        let (caller, (events, waiting, partial, catching_up)) = (Caller::new(channel, generation), Default::default());
+        Self { post, generation, accounts, caller, events, waiting, partial, has_room: false, catching_up }
     }
 
     /// All events must be logged. Until a feeder has joined, it leaves the outermost system to gateways.
@@ -128,7 +137,9 @@ impl<'a> Intake<'a> {
         self.take_answers();
         self.has_room = self.caller.channel.has_room();
         let (mut responses, asked) = (Vec::new(), asked.map(|ToIntake::Ask(request, reply)| (request, reply)));
-        for (request, reply) in mem::take(&mut self.waiting).into_iter().chain(asked) {
+        let requests = Vec::from_iter(self.waiting.drain(..).chain(asked));
+        requests.iter().for_each(|(request, _)| self.note_backlog(request));
+        for (request, reply) in requests {
             if let Some(response) = self.respond(&request) {
                 responses.push((reply, response));
             } else {
@@ -138,6 +149,16 @@ impl<'a> Intake<'a> {
             }
         }
         responses
+    }
+
+    fn note_backlog(&mut self, Request { name, action, .. }: &Request) {
+        let (Action::Receive { number, .. }, Some(account)) = (action, self.accounts.feeders.get(name)) else { return };
+        let read = number.saturating_sub(account.acknowledged) as usize;
+        if account.deliveries.len().saturating_sub(read) > UNREAD_MAX {
+            self.catching_up.insert(name.clone());
+        } else {
+            self.catching_up.remove(name);
+        }
     }
 
     fn record(&mut self, event: Event) {
@@ -178,7 +199,7 @@ impl<'a> Intake<'a> {
             (Action::Send { piece, position }, Some(account)) => {
                 let has_room =
                     self.has_room && account.unanswered_bytes + account.unacknowledged_bytes < FEEDER_BYTES_MAX;
-                has_room.then(|| self.take_piece(name, piece, position))
+                (has_room && !self.catching_up.contains(name)).then(|| self.take_piece(name, piece, position))
             }
             (&Action::Receive { number, offset, last_batch }, Some(account)) => {
                 let number = number.max(account.acknowledged + 1);
