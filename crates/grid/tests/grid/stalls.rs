@@ -100,11 +100,17 @@ async fn a_poison_signal_is_named_and_waits_for_a_fix() {
 async fn an_output_that_goes_to_a_channel_outlasts_a_stall() {
     let mut flow = Flow::start(around(|it| it.map(|n: u64| 100 / n)), plain(1)).await;
     let (sender, mut receiver) = tokio::sync::mpsc::channel::<u64>(8);
-    tokio::spawn(flow.outlet.stream(flow.system.port("/out").unwrap()).send_to(sender));
-    flow.send([0, 2]).await;
-    flow.expect_stall(&["/inner/in = 0"]).await;
-    flow.machines.apply(plain(2).on_poison(OnPoison::SetAside)).await;
-    assert_eq!(in_time(receiver.recv()).await, Some(50));
+    let pump = flow.outlet.stream(flow.system.port("/out").unwrap()).send_to(sender);
+    let story = async {
+        flow.send([0, 2]).await;
+        flow.expect_stall(&["/inner/in = 0"]).await;
+        flow.machines.apply(plain(2).on_poison(OnPoison::SetAside)).await;
+        in_time(receiver.recv()).await
+    };
+    tokio::select! {
+        outcome = pump => panic!("it has ended: {outcome:?}"),
+        next = story => assert_eq!(next, Some(50)),
+    }
 }
 
 #[tokio::test(start_paused = true)]
