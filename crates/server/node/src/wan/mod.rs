@@ -35,6 +35,8 @@ pub struct Wan {
     links: ArcSwap<BTreeMap<String, Arc<Link>>>,
     /// The federation in this server's state.
     federation: ArcSwapOption<Federation>,
+    /// The last one that was set to merge into another.
+    merged: ArcSwapOption<Federation>,
     /// The servers from before a restart whose datacenter has not been in the pool since. They count as failed.
     remembered: ArcSwap<Vec<Member>>,
     context: Arc<Context>,
@@ -48,10 +50,9 @@ impl Wan {
     pub(crate) fn start(gossip: Gossip, remembered: Vec<Member>, context: Context) -> Arc<Self> {
         let remembered = ArcSwap::from_pointee(remembered);
         let (refreshes, mut wanted) = mpsc::channel::<oneshot::Sender<()>>(1);
-        let (links, federation, is_stopped) = Default::default();
-        let mut changes = gossip.changes();
-        let wan =
-            Arc::new(Self { gossip, links, federation, remembered, context: Arc::new(context), refreshes, is_stopped });
+        let (links, federation, merged, is_stopped) = Default::default();
+        let (mut changes, context) = (gossip.changes(), Arc::new(context));
+        let wan = Arc::new(Self { gossip, links, federation, merged, remembered, context, refreshes, is_stopped });
         let weak = Arc::downgrade(&wan);
         wan.context.host.spawn(async move {
             loop {
@@ -140,6 +141,9 @@ impl Wan {
 
     /// Notes the federation that this server's state has now.
     pub(crate) async fn set_federation(&self, federation: Arc<Federation>) {
+        if federation.merges_into.is_some() {
+            self.merged.store(Some(federation.clone()));
+        }
         self.federation.store(Some(federation));
         self.refresh().await;
     }
@@ -163,8 +167,13 @@ impl Wan {
     }
 
     /// The federations that the datacenters in the pool have reported.
+    ///
+    /// A heartbeat from before a merge is left out. If both federations are young, it would look like a rival that was
+    /// founded at the same time, and could reverse the merge.
     pub(crate) fn federations(&self) -> Vec<Arc<Federation>> {
-        self.links.load().values().filter_map(|link| link.federation()).collect()
+        let merged = self.merged.load();
+        let is_stale = |heard: &Federation| merged.as_ref().is_some_and(|it| it.id == heard.id && it.supersedes(heard));
+        self.links.load().values().filter_map(|link| link.federation()).filter(|it| !is_stale(it)).collect()
     }
 
     /// Signals that a datacenter has come or gone, or has said something new.
