@@ -139,3 +139,19 @@ async fn a_machine_that_was_off_is_found_when_it_calls() {
     }
     drop(server);
 }
+
+#[tokio::test(start_paused = true)]
+async fn distant_servers_that_call_each_other_at_the_same_time_both_connect() {
+    for head_start in (0..200).step_by(10) {
+        let network = MemoryNetwork::new(head_start);
+        network.set_distance(ip(1), ip(2), ms(40));
+        network.set_distance(ip(2), ip(1), ms(40));
+        let (one, other) = (endpoint(&machine(&network, 1), 1), endpoint(&machine(&network, 2), 2));
+        let _servers = (listen(&one, 1, Limits::default()), listen(&other, 2, Limits::default()));
+        let first = one.monitor(&target(2, port(2)), SILENCE);
+        sleep(ms(head_start)).await;
+        let second = other.monitor(&target(1, port(1)), SILENCE);
+        sleep(ms(500)).await;
+        assert_eq!((first.reach(), second.reach()), (Reach::Open, Reach::Open), "{head_start} ms apart");
+    }
+}

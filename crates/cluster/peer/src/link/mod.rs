@@ -106,7 +106,7 @@ impl Link {
 
     /// The node has connected to this one.
     pub(crate) fn returned(&self) {
-        self.state.send_modify(State::hurry);
+        self.state.send_modify(State::returned);
     }
 
     /// The current connection takes no new calls.

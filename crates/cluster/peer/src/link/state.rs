@@ -61,6 +61,8 @@ pub(crate) struct State {
     out_since: Option<Instant>,
     /// Whether the log says that the node can't be reached.
     is_reported: bool,
+    /// Whether the node has connected to this one during the current attempt, or one that it has replaced.
+    has_returned: bool,
 }
 
 /// The connection to a node.
@@ -92,6 +94,7 @@ impl State {
             reach: Reach::Connecting,
             out_since: None,
             is_reported: false,
+            has_returned: false,
         }
     }
 
@@ -107,8 +110,17 @@ impl State {
         true
     }
 
+    /// The node has connected to this one. That replaces a pending attempt only once. Otherwise two distant nodes that
+    /// dial at the same time would replace each other's attempts forever.
+    pub(super) fn returned(&mut self) {
+        let is_opening = matches!(self.connection, Connection::Opening { .. });
+        if !is_opening || !std::mem::replace(&mut self.has_returned, true) {
+            self.hurry();
+        }
+    }
+
     /// There is reason to believe that the next attempt succeeds.
-    pub(super) fn hurry(&mut self) {
+    fn hurry(&mut self) {
         match &mut self.connection {
             Connection::Failed { tried_at, retry_at, .. } => *retry_at = (*retry_at).min(*tried_at + PAUSE_MIN),
             Connection::Opening { since, until } => *until = Some(*since + PAUSE_MIN),
@@ -147,7 +159,7 @@ impl State {
             tracing::info!(node = %self.target.id, address = self.target.address, "connected to the node again");
         }
         self.connection = Connection::Open(connection.clone());
-        self.reach = Reach::Open;
+        (self.reach, self.has_returned) = (Reach::Open, false);
     }
 
     /// The connection takes no new calls. If it has lasted, there is no pause. Returns whether the task continues.
@@ -172,7 +184,7 @@ impl State {
 
     /// No connection could be opened. Returns whether the task continues.
     pub(super) fn failed(&mut self, error: DialError, now: Instant, pause: impl Fn(Duration) -> Duration) -> bool {
-        self.reach = self.reach.after(&error.problem);
+        (self.reach, self.has_returned) = (self.reach.after(&error.problem), false);
         if !std::mem::replace(&mut self.is_reported, true) {
             tracing::warn!(node = %self.target.id, "a node can't be reached: {error}");
         }
