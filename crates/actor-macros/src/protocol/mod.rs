@@ -106,7 +106,7 @@ fn comparison(fields: &[TokenStream]) -> TokenStream {
     quote! {
         |__value, __copy| {
             use ::quorate_actor::encoding::likeness::{self as __likeness, Fallback as _};
-            __likeness::Likeness::Equal #(.max({
+            __likeness::Likeness::Alike #(.max({
                 let __pair = __likeness::Pair(&(*__value) #fields, &(*__copy) #fields);
                 __pair.likeness(__pair.is_equal(), __pair.as_debug())
             }))*

@@ -51,7 +51,7 @@ impl<T: Serialize> Typed<'_, T> {
 }
 
 fn compared(compare: &dyn Fn() -> Likeness) -> Likeness {
-    caught(compare).unwrap_or(Likeness::Unknown)
+    caught(compare).unwrap_or(Likeness::Alike)
 }
 
 impl<T: Serialize + DeserializeOwned> Subject for Typed<'_, T> {

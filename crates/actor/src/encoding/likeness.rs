@@ -15,8 +15,8 @@ const LEVELS_MAX: u32 = 256;
 /// What a comparison has found. For several fields, the greatest counts.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Likeness {
-    Equal,
-    Unknown,
+    /// No sign of a wrong variant.
+    Alike,
     /// One variant has taken the place of another, as the text says.
     Swapped(String),
 }
@@ -54,7 +54,7 @@ impl<T: Debug> Pair<'_, T> {
 impl<T> Pair<'_, T> {
     pub fn likeness(&self, is_equal: bool, debug: Option<[&dyn Debug; 2]>) -> Likeness {
         if is_equal {
-            return Likeness::Equal;
+            return Likeness::Alike;
         }
         judge(type_name::<T>(), discriminant(self.0) != discriminant(self.1), debug)
     }
@@ -72,7 +72,7 @@ fn judge(name: &str, is_other_variant: bool, debug: Option<[&dyn Debug; 2]>) -> 
         None if is_other_variant && !name.starts_with("alloc::") && !name.starts_with("core::") => {
             Likeness::Swapped(format!("`{name}` would become a different variant"))
         }
-        None => Likeness::Unknown,
+        None => Likeness::Alike,
     }
 }
 
