@@ -14,12 +14,17 @@ use crate::deployment::BuildId;
 use crate::link::AnyState;
 use crate::system::StaticSystem;
 
-/// The format of images. A field with a default needs no new one, so images can move to hosts of earlier releases.
+/// The format of images.
 const FORMAT: u32 = 1;
+
+/// It grows when fields with defaults are added. Hosts of earlier releases skip those, so images can still move there.
+const MINOR_VERSION: u32 = 1;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Image {
     format: u32,
+    #[serde(default)]
+    minor: u32,
     pub(super) generation: Generation,
     /// The [`shape`](crate::deployment::shape) of the subsystem in the build that has made its last calls.
     pub(super) shape: u64,
@@ -47,7 +52,7 @@ pub(super) struct Image {
 impl Image {
     /// One without states, calls or answers.
     pub(super) fn new(generation: Generation, shape: u64) -> Self {
-        Self { format: FORMAT, generation, shape, ..Self::default() }
+        Self { format: FORMAT, minor: MINOR_VERSION, generation, shape, ..Self::default() }
     }
 
     /// Adds the states at these positions.
@@ -102,7 +107,7 @@ impl Image {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let image: Self = from_message_pack(bytes)?;
         if image.format != FORMAT {
-            return Err(format!("it has format {}; this release reads {FORMAT}", image.format));
+            return Err(format!("it has format {}.{}; this release reads {FORMAT}", image.format, image.minor));
         }
         let is_sound = once(&image.upstream).chain(image.downstream.values()).all(Ledger::is_sound);
         if is_sound { Ok(image) } else { Err("its calls and answers are damaged".into()) }
