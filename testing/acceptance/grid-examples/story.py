@@ -203,6 +203,17 @@ def the_servers_lose_all_and_their_index_falls(stage: Stage) -> None:
     expect(stage.processes["watch"].wait(SECONDS_MAX) == 0, "watch ends with 0")
 
 
+def a_poison_signal_shows_in_the_outlet_and_the_status(stage: Stage) -> None:
+    stage.start_host("strict", *NEXT_BUILD, "STRICT=1")
+    stage.until_status("^strict .* alive$")
+    stage.apply(descriptor(8, "strict"))
+    stage.start_host("feed", *NEXT_BUILD)
+    stage.until("the outlet has reported it", lambda: "must have three words" in stage.log("feed"))
+    poison = 'is stuck: .*must have three words.*"99 sh"'
+    stage.until_status(poison)
+    stage.says(poison, "grid", "status", "logs", code=2)
+
+
 STEPS = [
     a_plan_needs_only_a_schema,
     hosts_are_services_with_checks,
@@ -216,4 +227,5 @@ STEPS = [
     the_outputs_are_those_of_the_reference_runner,
     idle_hosts_write_nothing,
     the_servers_lose_all_and_their_index_falls,
+    a_poison_signal_shows_in_the_outlet_and_the_status,
 ]

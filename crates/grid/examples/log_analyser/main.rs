@@ -14,7 +14,8 @@
 //! | `quorate 127.0.0.1:8500 feed` | the same, and it sends lines until it is interrupted |
 //! | `schema` | nowhere: it prints the schema for `quorate grid plan -schema` |
 //!
-//! With `NEXT_BUILD=1` in its environment it is a different build, which has one more state.
+//! With `NEXT_BUILD=1` in its environment it is a different build, which has one more state. With `STRICT=1` a damaged
+//! line is a poison signal: the parser panics.
 
 #[path = "../processes/mod.rs"]
 #[allow(dead_code, reason = "other examples use the rest")]

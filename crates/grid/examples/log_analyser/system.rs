@@ -27,7 +27,9 @@ struct Sample {
 /// Reads lines such as `17 shop 200`. A damaged one becomes an error.
 fn parse(system: &Builder) -> (Contact<'_, String>, Contact<'_, Request>) {
     let (lines, requests) = (system.input("lines").crosses(), system.output("requests").crosses());
-    let read = |line: &str| {
+    let is_strict = std::env::var_os("STRICT").is_some();
+    let read = move |line: &str| {
+        assert!(!is_strict || line.split(' ').count() == 3, "a line must have three words");
         let mut words = line.split(' ');
         let (second, service) = (words.next()?.parse().ok()?, words.next()?.to_owned());
         Some(Request { second, service, status: words.next()?.parse().ok()? })
