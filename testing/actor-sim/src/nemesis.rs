@@ -27,6 +27,9 @@ const KINDS: [usize; 3] = [2, 5, 20];
 /// How long a task of a slow process may wait each time. Longer pauses are freezes.
 const SLOW_MS_MAX: u64 = 30;
 
+/// For how long connections keep breaking.
+const RESETS: Duration = Duration::from_millis(100);
+
 const BAD_WEATHER: Weather = Weather { lost_per_mille: 50, repeated_per_mille: 0, slow_per_mille: 50, slow_ms: 900 };
 
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +54,8 @@ enum Fault {
     Link(Damage),
     /// A machine is cut off from the provider's.
     LoseProvider,
+    /// The connections to a machine break, too briefly for an eviction.
+    Resets,
     /// The network delays and loses packets.
     BadWeather,
     /// The register is in this health. A support node has the faults of any process instead.
@@ -82,6 +87,7 @@ const ROUGH: &[Fault] = &[
     Fault::Split(Damage::OneWay),
     Fault::Link(Damage::Cut),
     Fault::Link(Damage::OneWay),
+    Fault::Resets,
     Fault::BadWeather,
     Fault::Register(Health::Flaky),
     Fault::Register(Health::Down),
@@ -96,6 +102,7 @@ pub(crate) async fn rage(machines: &Arc<Machines>, time: Duration) {
     let (members, all) = (0..MEMBERS_MAX, 0..PROVIDER + 1);
     let (kinds, targets) = match world.plan.only_trouble() {
         Some(Trouble::Journal) => ([CALM, &[Health::Down, Health::Flaky].map(Fault::Journal)].concat(), members),
+        Some(Trouble::Resets) => ([CALM, &[Fault::Resets; 6]].concat(), members),
         // The first machine is spared, so that there always is a host.
         Some(Trouble::Evictions) => (vec![Fault::LoseProvider], 1..MEMBERS_MAX),
         None if world.plan.is_calm() => (CALM.to_vec(), members),
@@ -142,6 +149,10 @@ impl Strike {
                 self.damage(vec![(damage, *machine, machines.world.pick(others(&[*machine])))]).await
             }
             Fault::LoseProvider => self.damage(vec![(Damage::Cut, *machine, PROVIDER)]).await,
+            Fault::Resets => {
+                let brief = Self { machines: machines.clone(), until: (*until).min(Instant::now() + RESETS), ..self };
+                brief.damage(links(Damage::Resets, &others(&[*machine]))).await;
+            }
             Fault::BadWeather => self.switch(|it| wires.set_weather(it), BAD_WEATHER, Weather::FAIR).await,
             Fault::Register(health) => self.switch(|it| machines.register.set_health(it), health, Health::Good).await,
             Fault::Journal(health) => self.switch(|it| machines.store.set_health(it), health, Health::Good).await,

@@ -33,6 +33,8 @@ pub enum Damage {
     OneWay,
     /// Dials get no answer, as at a firewall. Connections that exist, or that the other end opens, work.
     NoDials,
+    /// Connections fail when they are read, and lose what is under way.
+    Resets,
 }
 
 /// A damage, the machine that sends, and the one that receives.
@@ -186,6 +188,9 @@ impl AsyncRead for Connection {
         if self.wires.has(self.inbound) {
             lock(&self.wires.readers).push(cx.waker().clone());
             return Poll::Pending;
+        }
+        if self.wires.has((Damage::Resets, self.inbound.1, self.inbound.2)) {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }
         Pin::new(&mut self.stream).poll_read(cx, buffer)
     }

@@ -16,13 +16,15 @@ pub struct Plan {
 /// One in this many seeds is calm.
 const CALM_EVERY: u64 = 4;
 
-/// The only trouble in a run. No process crashes and no connection between members breaks, so no tell may vanish.
+/// The only trouble in a run. No process crashes and none stays out of reach, so no tell may vanish.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trouble {
     /// The journal fails, while members join and leave.
     Journal,
     /// Members lose their provider, and are evicted.
     Evictions,
+    /// Connections break, while members join and leave.
+    Resets,
 }
 
 impl Plan {
@@ -31,6 +33,7 @@ impl Plan {
         match self.seed % 16 {
             _ if self.has_only_cuts() => None,
             2 => Some(Trouble::Journal),
+            6 => Some(Trouble::Resets),
             10 if self.provider == ProviderKind::Register => Some(Trouble::Evictions),
             _ => None,
         }

@@ -48,7 +48,7 @@
 //! | what | promise | if it fails |
 //! |---|---|---|
 //! | a message | at most once; in order from one sender to one actor | a dead letter on the node that drops it |
-//! | a message on a connection that breaks | may or may not have arrived; is not sent again | counted in [`Statistics::in_doubt`], and among the dead letters as `connection_lost` |
+//! | a tell on a connection that breaks | is sent again unless it has arrived, if the peer comes back | counted in [`Statistics::in_doubt`], and among the dead letters as `connection_lost` |
 //! | an ask | one answer or one error | fails as soon as the request is dropped or the peer is lost |
 //! | watch, unwatch, stop, kill | once and in order, across broken connections | a dead letter, or the watch fires |
 //! | poison | like a message, after those sent before it | like a message |
@@ -90,7 +90,8 @@
 //! # A peer that goes away
 //!
 //! Two nodes share one connection, which is dialled for the first message. If it breaks or falls silent, it is dialled
-//! again. Messages wait for the next dial, and are dead letters if that fails. Watches survive a short outage. They
+//! again. Asks wait for the next dial, and fail with it. Tells and watches survive a short outage. Tells become dead
+//! letters if the peer's address refuses connections, or when the peer is given up. Watches
 //! fire with [`Unreachable`](crate::Reason::Unreachable) when the peer shuts down, restarts, or stays away for
 //! [`Settings::peer_timeout`]. No peer is given up for good: the next message dials it again. [`PeerEvent`]s report
 //! all of this.

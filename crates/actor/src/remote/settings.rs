@@ -16,13 +16,14 @@ pub struct Settings {
     /// `heartbeat_interval` of both ends. A short one takes a pause for a failure, and fails the asks that are under
     /// way. Default: 2 s.
     pub silence_timeout: Duration,
-    /// How long connecting may take, with TLS and the handshake. Messages for a node that does not answer wait this
-    /// long before they become dead letters. Default: 2 s.
+    /// How long connecting may take, with TLS and the handshake. Asks for a node that does not answer wait this
+    /// long before they fail, and so do tells for one that has not been connected. Default: 2 s.
     pub connect_timeout: Duration,
     /// The longest pause between two dials. Pauses start at a thirty-second of it and double. Default: 500 ms.
     pub backoff_max: Duration,
-    /// A peer is given up at the first dial that fails after it has been away for this long. Then the watches of its
-    /// actors fire. The next message dials it again. Default: 5 s.
+    /// A peer is given up at the first dial that fails after it has been away for this long. It then counts as
+    /// crashed: the watches of its actors fire, and the tells for it are dead letters. Raise it on both nodes to ride out
+    /// longer pauses and partitions. The next message dials the peer again. Default: 5 s.
     pub peer_timeout: Duration,
     /// How long [`Remote::shutdown`](super::Remote::shutdown) may take to send what is queued. Default: 2 s.
     pub shutdown_timeout: Duration,

@@ -38,10 +38,11 @@ pub enum PeerEvent {
         node: Name,
         /// Why.
         reason: String,
-        /// How many messages and answers were written and not confirmed. Each may or may not have arrived.
+        /// How many messages and answers were written and not confirmed. Each may or may not have arrived. The tells
+        /// among them are sent again if the peer comes back.
         in_doubt: u64,
     },
-    /// A dial has failed. The messages that waited for it are dead letters.
+    /// A dial has failed. The messages that waited for it are dead letters, except tells for a peer that may come back.
     Unreachable {
         /// The peer.
         node: Name,
@@ -91,8 +92,8 @@ pub struct Statistics {
     pub sent: u64,
     /// Messages and answers read from connections.
     pub received: u64,
-    /// Messages and answers that may have been lost with a connection. Peers confirm with each heartbeat, so most of
-    /// these have arrived. None was lost uncounted.
+    /// Messages and answers that may have been lost with a connection, and are not sent again. Peers confirm with each
+    /// heartbeat, so most of these have arrived. None was lost uncounted.
     pub in_doubt: u64,
     /// Connections that were opened.
     pub connections: u64,
@@ -147,7 +148,7 @@ impl Remote {
         match &event {
             PeerEvent::Connected { node, incarnation } => tracing::info!(%me, %node, incarnation, "connected"),
             PeerEvent::Lost { node, reason, in_doubt: in_doubt @ 1.. } => {
-                tracing::warn!(%me, %node, in_doubt, "disconnected: {reason}; unconfirmed messages may be lost")
+                tracing::warn!(%me, %node, in_doubt, "disconnected: {reason}")
             }
             PeerEvent::Lost { node, reason, in_doubt } => {
                 tracing::info!(%me, %node, in_doubt, "disconnected: {reason}")

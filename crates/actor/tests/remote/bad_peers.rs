@@ -125,8 +125,15 @@ fn a_peer_that_breaks_the_protocol_is_told_so_and_harms_no_other() {
         (b"\0\0\0\x02\x0a\x09".to_vec(), "a name has not been defined"),
         (bytes([Frame::Hello(hello())]), "a second hello"),
         (bytes([Frame::Signal { number: 2, signal: stop }]), "skipped a signal"),
-        (bytes([Frame::Status { credit: 0, signals: 1, messages: 0 }]), "acknowledged a signal out of turn"),
-        (bytes([Frame::Status { credit: u64::MAX, signals: 0, messages: 1 }]), "confirmed more than was sent"),
+        (
+            bytes([Frame::Status { credit: 0, signals: 1, messages: 0, tells: None }]),
+            "acknowledged a signal out of turn",
+        ),
+        (
+            bytes([Frame::Status { credit: u64::MAX, signals: 0, messages: 1, tells: None }]),
+            "confirmed more than was sent",
+        ),
+        (bytes([Frame::Status { credit: 0, signals: 0, messages: 0, tells: Some(1) }]), "more tells than were sent"),
         (bytes(pauses), "paused too many targets"),
     ];
     with_two_nodes(async |world, a, _| {
@@ -155,5 +162,27 @@ fn a_peer_that_ignores_credit_can_not_fill_the_memory() {
         caller.0.write_all(&bytes(vec![Frame::Message(packet); 40])).await.unwrap();
         assert!(caller.goodbye().await.contains("without credit"));
         assert!(b.peers()[0].parked_bytes < 35 << 20);
+    });
+}
+
+#[test]
+fn a_peer_of_the_first_release_gets_no_tell_twice() {
+    with_two_nodes(async |world, _, b| {
+        let (mut session, status) = (0, Frame::Status { credit: 4096, signals: 0, messages: 0, tells: None });
+        for (serial, name) in [(1, "first"), (2, "second")] {
+            let mut old = Caller::greet(&world, Hello { serial, session, ..hello() }).await;
+            old.0.write_all(&bytes([status.clone()])).await.unwrap();
+            loop {
+                match old.read().await {
+                    Frame::Hello(welcome) => {
+                        session = welcome.session;
+                        b.address("bad:1", name).tell(Note::Number(0)).await.unwrap();
+                    }
+                    Frame::Message(packet) => break assert_eq!(packet.target, name),
+                    _ => {}
+                }
+            }
+            assert_eq!(b.statistics().in_doubt, serial - 1);
+        }
     });
 }

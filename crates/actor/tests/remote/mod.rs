@@ -14,6 +14,7 @@ mod outages;
 mod panics;
 pub(crate) mod pipes;
 mod protocols;
+mod resending;
 mod sockets;
 mod watches;
 

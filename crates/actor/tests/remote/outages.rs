@@ -95,8 +95,8 @@ fn a_cut_fails_the_asks_under_way_and_counts_what_may_be_lost() {
         world.heal();
         assert_eq!(ask.await, Err(SendError::ConnectionLost.into()));
         assert!(matches!(events.expect().await, PeerEvent::Lost { in_doubt: 2, .. }));
-        assert_eq!(a.statistics().in_doubt, 2);
-        assert_eq!(a.system().metrics().dead_letters[&SendError::ConnectionLost], 2);
+        assert_eq!(a.statistics().in_doubt, 1, "the tell is sent again");
+        assert_eq!(a.system().metrics().dead_letters[&SendError::ConnectionLost], 1);
         ping(&echo).await.unwrap();
     });
 }
@@ -127,7 +127,7 @@ fn a_silent_peer_is_noticed_then_given_up_then_reached_again() {
 }
 
 #[test]
-fn under_random_cuts_no_message_is_repeated_reordered_or_lost_uncounted_and_each_signal_arrives() {
+fn under_random_cuts_no_message_is_repeated_reordered_or_lost_and_each_signal_arrives() {
     for seed in 0..20 {
         with_two_nodes(async |world, a, b| {
             let mut random = fastrand::Rng::with_seed(seed);
@@ -152,8 +152,7 @@ fn under_random_cuts_no_message_is_repeated_reordered_or_lost_uncounted_and_each
             while let Note::Number(number) = probe.expect().await {
                 numbers.push(number);
             }
-            assert!(numbers.is_sorted_by(|one, next| one < next), "seed {seed}");
-            assert!(numbers.len() as u64 + count_dead_letters(&a) >= 200, "seed {seed}");
+            assert_eq!(numbers, Vec::from_iter(0..200), "seed {seed}");
             assert!(a.statistics().connections > 3, "seed {seed}");
         });
     }

@@ -1,4 +1,5 @@
-//! While members only join and leave, a counter handles each member's calls in order, even if its journal fails.
+//! While members only join and leave, a counter handles each member's calls in order, even if its journal fails or
+//! connections break.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use crate::history::{Entry, Event};
 use crate::plan::{Plan, Trouble};
 
 pub(super) fn check(plan: &Plan, history: &[Entry]) -> Result<(), String> {
-    if !plan.is_calm() && plan.only_trouble() != Some(Trouble::Journal) {
+    if !plan.is_calm() && !matches!(plan.only_trouble(), Some(Trouble::Journal | Trouble::Resets)) {
         return Ok(());
     }
     let sent = history.iter().filter_map(|(_, event)| match event {

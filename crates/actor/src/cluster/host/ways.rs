@@ -12,14 +12,14 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::homes::{PREFIX, shown};
 use super::trail::{Note, Trail};
 use super::{Host, Parcel, State};
 pub(super) use crate::remote::housekeeping::FLUSH;
-use crate::remote::{ANY_INCARNATION, Name, Packet, Protocol};
-use crate::{Delivery, Envelope, Reply, lock};
+use crate::remote::{ANY_INCARNATION, Name, Packet, Protocol, Settings};
+use crate::{AskError, Delivery, Envelope, Reply, SendError, lock};
 
 /// In place of [`PREFIX`], and with the hops and a slash just as long. Connections control the flow by target.
 pub(super) const RELAY: &str = "$relay";
@@ -173,17 +173,28 @@ impl Host {
         }
     }
 
-    /// Ends when it is answered, or the way is broken.
+    /// Ends when it is answered, or the way is broken. Tells outlive a connection, so an outage counts only once they
+    /// would have been given up.
     async fn send_marker(&self, lane: &Lane) {
-        for _ in 0..MARKER_TRIES {
+        let Settings { peer_timeout, backoff_max, connect_timeout, .. } = *self.remote.settings();
+        let (mut tries, mut failing_since) = (0, None);
+        while tries < MARKER_TRIES {
             let (reply, answer) = Reply::channel();
             let Ok(packet) = self.remote.encode(&lane.name, Envelope::new(Marker::Flush(reply))) else { return };
             let marker = Parcel { packet, trail: Trail::new(self.remote.node().clone()), lane: lane.clone() };
             let sent = self.pass_marker(lock(&self.state), marker);
-            if sent.await.is_ok() && answer.await == Ok(Ok(())) {
-                return;
-            }
-            sleep(MARKER_PAUSE).await;
+            let error = match sent.await {
+                Ok(()) => match answer.await {
+                    Ok(Ok(())) => return,
+                    Ok(Err(error)) => error,
+                    Err(_) => AskError::Unanswered,
+                },
+                Err(error) => error.into(),
+            };
+            let failing_for = failing_since.get_or_insert_with(Instant::now).elapsed();
+            let is_outage = matches!(error, AskError::Undelivered(SendError::ConnectionLost | SendError::Unreachable));
+            tries += usize::from(!is_outage || failing_for > peer_timeout + backoff_max + connect_timeout);
+            sleep(MARKER_PAUSE.max(failing_for / 4)).await;
         }
     }
 

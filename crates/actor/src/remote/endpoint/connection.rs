@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::io;
+use std::mem::{replace, take};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
@@ -15,6 +16,7 @@ use super::Peer;
 use super::framed::Framed;
 use super::machine::Event;
 use super::outbox::Batch;
+use super::tells::Tells;
 use crate::remote::Remote;
 use crate::remote::name::Name;
 use crate::remote::network::Stream;
@@ -23,6 +25,10 @@ use crate::{SendError, lock};
 
 /// How often one turn of the task reads. Then it writes, and lets other tasks run.
 const READS_PER_TURN: usize = 2;
+
+/// How much of the unconfirmed tells is kept, unless this node's own window needs more. Only a peer with a larger window
+/// reaches it, or one that grants credit and confirms nothing.
+const KEPT_BYTES_MAX: usize = 64 << 20;
 
 pub(super) struct Connection {
     remote: Remote,
@@ -38,12 +44,24 @@ pub(super) struct Connection {
     sent: u64,
     confirmed: u64,
     received: u64,
+    tells: Tells,
+    /// Whether the peer's first status has come, and the kept tells have been written again.
+    has_resumed: bool,
     is_status_due: bool,
     has_heard: bool,
     has_yielded: bool,
     has_read_goodbye: bool,
     /// Kept for its allocation.
     batch: Batch,
+}
+
+/// What a connection leaves behind.
+pub(super) struct Balance {
+    /// How many packets and answers were written to it without the peer having confirmed them.
+    pub(super) unconfirmed: u64,
+    /// How many of those are not kept in `tells`.
+    pub(super) given_up: u64,
+    pub(super) tells: Tells,
 }
 
 impl Connection {
@@ -54,6 +72,7 @@ impl Connection {
         stream: Box<dyn Stream>,
         theirs: &Hello,
         welcome: Option<Hello>,
+        tells: Tells,
     ) -> Self {
         let mut framed = Framed::new(stream, remote.settings().message_bytes_max);
         if let Some(welcome) = welcome {
@@ -70,6 +89,8 @@ impl Connection {
             sent: 0,
             confirmed: 0,
             received: 0,
+            tells,
+            has_resumed: false,
             is_status_due: true,
             has_heard: false,
             has_yielded: false,
@@ -84,16 +105,20 @@ impl Connection {
 
     /// Whether bytes have arrived since the last call.
     pub(super) fn take_heard(&mut self) -> bool {
-        std::mem::take(&mut self.has_heard)
+        take(&mut self.has_heard)
     }
 
     pub(super) fn has_read_goodbye(&self) -> bool {
         self.has_read_goodbye
     }
 
-    /// How many packets and answers were written without the peer having confirmed them.
-    pub(super) fn in_doubt(&self) -> u64 {
-        self.sent - self.confirmed
+    /// Closes its accounts.
+    pub(super) fn settle(&mut self) -> Balance {
+        let mut tells = self.tells.hand_over();
+        tells.credit_owed += self.credit;
+        let unconfirmed = self.sent - self.confirmed;
+        let kept = if self.has_resumed { tells.kept().items.len() as u64 } else { 0 };
+        Balance { unconfirmed, given_up: unconfirmed.saturating_sub(kept), tells }
     }
 
     /// Does one turn of work. Ready when the connection has ended.
@@ -136,13 +161,17 @@ impl Connection {
                 Frame::Message(packet) => {
                     let cost = packet.cost();
                     self.credit -= cost as i64;
+                    self.tells.received += u64::from(packet.reply_to.is_none());
                     self.peer.receive(&self.remote, packet, cost, &mut streak);
                 }
                 Frame::Urgent(packet) => self.peer.receive_urgent(&self.remote, packet, &mut streak),
                 Frame::Answer(ask, answer) => self.remote.answered_by_peer(ask, answer),
                 Frame::Moved(ask, node) => self.remote.moved(ask, &self.peer.node, &node),
-                Frame::Status { credit, signals, messages } => {
-                    self.confirm(messages)?;
+                Frame::Status { credit, signals, messages, tells } => {
+                    self.confirm(messages, tells)?;
+                    if !replace(&mut self.has_resumed, true) {
+                        self.resend(tells.unwrap_or(0));
+                    }
                     let outbox = &mut lock(&self.peer.shared).outbox;
                     outbox.grant(credit);
                     outbox.signals.acknowledge(signals)?;
@@ -166,12 +195,21 @@ impl Connection {
         Ok(None)
     }
 
-    fn confirm(&mut self, messages: u64) -> Result<(), WireError> {
+    fn confirm(&mut self, messages: u64, tells: Option<u64>) -> Result<(), WireError> {
         if messages > self.sent {
             return Err(WireError::Violation("it confirmed more than was sent"));
         }
         self.confirmed = messages;
-        Ok(())
+        tells.map_or(Ok(()), |tells| self.tells.confirm(tells))
+    }
+
+    /// Writes the tells that the peer has missed. Nothing can overtake them, since there has been no credit yet.
+    fn resend(&mut self, received: u64) {
+        self.tells.resume_after(received);
+        let missed = self.tells.kept();
+        missed.items.iter().for_each(|(packet, _)| self.framed.put_message(packet));
+        self.sent += missed.items.len() as u64;
+        lock(&self.peer.shared).outbox.note_resent(missed.bytes);
     }
 
     /// A new batch is made only when the last one has been written. So the buffer is bounded by one batch.
@@ -216,6 +254,8 @@ impl Connection {
             self.put_status(credit);
         }
         lock(&self.peer.shared).outbox.fill(&mut self.batch, self.cost_max);
+        let settings = self.remote.settings();
+        self.tells.shrink_to(KEPT_BYTES_MAX.max(settings.window_bytes + settings.message_bytes_max));
         let before = self.sent;
         let oversized = self.encode_batch();
         self.remote.0.counters.sent.fetch_add(self.sent - before, Ordering::Relaxed);
@@ -226,15 +266,21 @@ impl Connection {
 
     /// Returns what is too large for the peer.
     fn encode_batch(&mut self) -> Vec<Frame> {
-        let Self { batch, framed, sent, cost_max, .. } = self;
+        let Self { batch, framed, sent, cost_max, tells, .. } = self;
         let urgent = batch.urgent.consume(*cost_max, |packet| {
             *sent += 1;
             framed.put(&Frame::Urgent(packet.clone()));
         });
-        let ordinary = batch.ordinary.consume(*cost_max, |packet| {
+        let mut ordinary = Vec::new();
+        for (packet, cost) in batch.ordinary.drain() {
+            if cost > *cost_max {
+                ordinary.push(packet);
+                continue;
+            }
             *sent += 1;
-            framed.put_message(packet);
-        });
+            framed.put_message(&packet);
+            tells.keep(packet, cost);
+        }
         let answers = batch.answers.consume(*cost_max, |frame| {
             *sent += u64::from(frame.is_message());
             framed.put(frame);
@@ -251,10 +297,12 @@ impl Connection {
     }
 
     fn put_status(&mut self, credit: i64) {
+        let credit = credit.max(take(&mut self.tells.credit_owed));
         self.credit += credit;
         self.is_status_due = false;
         let signals = lock(&self.peer.shared).outbox.signals.received();
-        self.framed.put(&Frame::Status { credit: credit as u64, signals, messages: self.received });
+        let (messages, tells) = (self.received, Some(self.tells.received));
+        self.framed.put(&Frame::Status { credit: credit as u64, signals, messages, tells });
     }
 
     /// Puts the last frames: a status, so that the peer knows what has arrived, and our goodbye if we have one.
@@ -279,7 +327,7 @@ impl Connection {
         }
         loop {
             match self.framed.next_frame() {
-                Ok(Some(Frame::Status { messages, .. })) if self.confirm(messages).is_ok() => {}
+                Ok(Some(Frame::Status { messages, tells, .. })) if self.confirm(messages, tells).is_ok() => {}
                 Ok(Some(Frame::Status { .. } | Frame::Goodbye(_))) | Err(_) => return flushed.map(Result::ok),
                 Ok(Some(_)) => {}
                 Ok(None) if ready!(self.framed.poll_read(cx)).is_ok() => {}

@@ -11,17 +11,20 @@ use std::task::{Context, Poll, ready};
 use futures_util::FutureExt;
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 
-use super::connection::Connection;
+use super::connection::{Balance, Connection};
 use super::handshake::{self, Offer};
 use super::machine::{Effect, Event, Machine};
+use super::outbox::Outbox;
+use super::tells::Tells;
 use super::{Peer, Stage};
 use crate::failure::guarded;
 use crate::remote::Remote;
+use crate::remote::housekeeping::is_housekeeping;
 use crate::remote::name::ANY_INCARNATION;
 use crate::remote::network::{Pending, Stream};
-use crate::remote::packet::Signal;
+use crate::remote::packet::{Packet, Signal};
 use crate::remote::status::PeerEvent;
-use crate::remote::wire::{Goodbye, Hello};
+use crate::remote::wire::{Frame, Goodbye, Hello};
 use crate::{SendError, lock};
 
 /// The stream to the peer, as far as it has got.
@@ -45,6 +48,8 @@ pub(super) struct Driver {
     welcome: Option<Hello>,
     /// The peer's incarnation, while there is a session.
     incarnation: Option<u64>,
+    /// Those of the session, while no connection has them.
+    tells: Tells,
     is_leaving: bool,
     is_retired: bool,
 }
@@ -54,9 +59,9 @@ impl Driver {
     pub(super) fn start(remote: Remote, peer: Arc<Peer>) -> impl Future<Output = ()> {
         let (settings, seed) = (remote.settings().clone(), remote.system().random());
         let machine = Machine::new(Instant::now(), remote.node(), &peer.node, settings, seed);
-        let (stream, offered, welcome, incarnation) = Default::default();
+        let (stream, offered, welcome, incarnation, tells) = Default::default();
         let (link, is_leaving, is_retired) = (Link::None, false, false);
-        Self { remote, peer, machine, link, stream, offered, welcome, incarnation, is_leaving, is_retired }.run()
+        Self { remote, peer, machine, link, stream, offered, welcome, incarnation, tells, is_leaving, is_retired }.run()
     }
 
     /// A panic ends this endpoint only. The next message or connection starts a new one.
@@ -195,6 +200,7 @@ impl Driver {
             Effect::Unreachable(kind, reason) => remote.report(PeerEvent::Unreachable { node, kind, reason }),
             Effect::BlockedBy { reason, remaining } => remote.report(PeerEvent::BlockedBy { node, reason, remaining }),
             Effect::Flush => self.flush(),
+            Effect::FlushExceptTells => self.refuse(|outbox| outbox.flush_except(is_users_tell)),
             Effect::Renew(reason) => {
                 let dropped = lock(&self.peer.shared).outbox.signals.renew();
                 self.end_session(dropped, reason);
@@ -211,7 +217,8 @@ impl Driver {
 
     fn open(&mut self, hello: &Hello) {
         let Some(stream) = self.stream.take() else { return };
-        let connection = Connection::new(self.remote.clone(), self.peer.clone(), stream, hello, self.welcome.take());
+        let (welcome, tells) = (self.welcome.take(), take(&mut self.tells));
+        let connection = Connection::new(self.remote.clone(), self.peer.clone(), stream, hello, welcome, tells);
         self.link = Link::Open(Box::new(connection));
         self.incarnation = Some(hello.incarnation);
         let mut shared = lock(&self.peer.shared);
@@ -229,33 +236,58 @@ impl Driver {
         if self.is_leaving {
             connection.linger().await;
         }
-        let in_doubt = connection.in_doubt();
+        let balance = connection.settle();
         if is_orderly && !self.is_leaving {
             self.remote.spawn_task(async move { connection.linger().await });
         }
-        self.disconnect(reason, in_doubt);
+        self.disconnect(reason, balance);
     }
 
-    fn disconnect(&mut self, reason: String, in_doubt: u64) {
+    fn disconnect(&mut self, reason: String, Balance { unconfirmed, mut given_up, tells }: Balance) {
+        self.tells = tells;
+        if !self.tells.kept().items.iter().any(|(packet, _)| is_users_tell(packet)) {
+            given_up += self.tells.shrink_to(0);
+        }
         let mut shared = lock(&self.peer.shared);
         (shared.incarnation, shared.is_down) = (None, true);
         shared.outbox.disconnect();
+        shared.outbox.is_resend_due = self.tells.kept().bytes > 0;
         let unsent = shared.outbox.packets().filter_map(|packet| self.remote.own_request(packet)).collect();
         drop(shared);
-        self.remote.0.counters.in_doubt.fetch_add(in_doubt, Relaxed);
-        self.remote.system().count_dead_letters(SendError::ConnectionLost, in_doubt);
-        self.remote.system().note_undelivered(&self.peer.node, in_doubt);
-        self.remote.report(PeerEvent::Lost { node: self.peer.node.clone(), reason, in_doubt });
+        self.count_in_doubt(given_up);
+        self.remote.report(PeerEvent::Lost { node: self.peer.node.clone(), reason, in_doubt: unconfirmed });
         self.remote.fail_asks_except(&self.peer.node, &unsent);
     }
 
+    fn count_in_doubt(&self, count: u64) {
+        self.remote.0.counters.in_doubt.fetch_add(count, Relaxed);
+        self.remote.system().count_dead_letters(SendError::ConnectionLost, count);
+        self.remote.system().note_undelivered(&self.peer.node, count);
+    }
+
+    fn give_up_tells(&mut self) {
+        if let in_doubt @ 1.. = self.tells.shrink_to(0) {
+            let (me, node) = (self.remote.node(), &self.peer.node);
+            tracing::warn!(%me, %node, in_doubt, "the peer is gone; messages that it has not confirmed may be lost");
+            self.count_in_doubt(in_doubt);
+        }
+        lock(&self.peer.shared).outbox.is_resend_due = false;
+    }
+
     fn flush(&mut self) {
+        self.give_up_tells();
+        self.refuse(Outbox::flush);
+    }
+
+    /// Turns what `flush` takes into dead letters.
+    fn refuse(&mut self, flush: impl FnOnce(&mut Outbox) -> Vec<Frame>) {
         let mut shared = lock(&self.peer.shared);
         (shared.is_wanted, shared.is_down) = (false, true);
-        let frames = shared.outbox.flush();
-        drop(shared);
+        let frames = flush(&mut shared.outbox);
         // The asks in the queue are known not to have left. The others may have been handled.
-        let unsent = frames.iter().filter_map(|frame| self.remote.own_request(frame.packet()?)).collect();
+        let queued = frames.iter().filter_map(Frame::packet).chain(shared.outbox.packets());
+        let unsent = queued.filter_map(|packet| self.remote.own_request(packet)).collect();
+        drop(shared);
         self.remote.fail_asks_except(&self.peer.node, &unsent);
         frames.into_iter().for_each(|frame| self.remote.refuse_frame(&self.peer.node, frame, SendError::Unreachable));
     }
@@ -266,6 +298,8 @@ impl Driver {
     }
 
     fn end_session(&mut self, dropped: Vec<Signal>, reason: String) {
+        self.give_up_tells();
+        self.tells = Tells::default();
         let (remote, node) = (&self.remote, &self.peer.node);
         let unsent = lock(&self.peer.shared).outbox.signals.watches().collect();
         remote.end_watches_except(node, &unsent);
@@ -279,8 +313,8 @@ impl Driver {
     fn abandon(&mut self, reason: &str) {
         self.is_retired = true;
         lock(&self.peer.shared).stage = Stage::Retired;
-        if let Link::Open(connection) = replace(&mut self.link, Link::None) {
-            self.disconnect(reason.into(), connection.in_doubt());
+        if let Link::Open(mut connection) = replace(&mut self.link, Link::None) {
+            self.disconnect(reason.into(), connection.settle());
         }
         self.flush();
         self.give_up(reason.into());
@@ -298,6 +332,11 @@ impl Driver {
             (shared.stage, self.is_retired) = (Stage::Retired, true);
         }
     }
+}
+
+/// The library repeats its own messages, so they are not worth waiting for.
+fn is_users_tell(packet: &Packet) -> bool {
+    packet.reply_to.is_none() && !is_housekeeping(&packet.target, &packet.payload.type_name)
 }
 
 impl Drop for Driver {

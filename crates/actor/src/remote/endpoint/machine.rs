@@ -10,9 +10,9 @@
 //!   A hello from the peer leads to Up from every state, unless it is stale or loses a tie.
 //! ```
 //!
-//! A *session* outlives connections. Watches and the numbers of signals belong to it. The accepting node resumes it if
-//! the hello names the session that it has itself, and otherwise starts a new one. So after each handshake, either both
-//! nodes have kept their state or both have dropped it.
+//! A *session* outlives connections. Watches and the numbers of signals and tells belong to it. The accepting node
+//! resumes it if the hello names the session that it has itself, and otherwise starts a new one. So after each
+//! handshake, either both nodes have kept their state or both have dropped it.
 //!
 //! Invariants:
 //! - There is at most one connection or dial.
@@ -79,6 +79,8 @@ pub(super) enum Effect {
     BlockedBy { reason: String, remaining: Duration },
     /// Turn the queued messages into dead letters, and fail all asks.
     Flush,
+    /// The same, but tells go on waiting: the peer may only be paused or cut off.
+    FlushExceptTells,
     /// A new session replaces the old one. Fire the watches, except those that have not been sent yet.
     Renew(String),
     /// Fire all watches and drop all signals.
@@ -272,7 +274,8 @@ impl Machine {
             return self.give_up(reason);
         }
         self.is_wanted = false;
-        self.effects.push_back(Effect::Flush);
+        let may_resume = self.has_session && kind != ErrorKind::ConnectionRefused;
+        self.effects.push_back(if may_resume { Effect::FlushExceptTells } else { Effect::Flush });
     }
 
     fn is_overdue(&self, now: Instant) -> bool {

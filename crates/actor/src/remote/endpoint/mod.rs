@@ -1,7 +1,7 @@
 //! The endpoints of a node: one for each peer, with one task and at most one connection.
 //!
-//! - [`machine`] decides when to dial and when to give up; [`outbox`], [`inbox`] and [`signals`] hold what waits.
-//!   These four know no socket and no task.
+//! - [`machine`] decides when to dial and when to give up; [`outbox`], [`inbox`], [`signals`] and [`tells`] hold what
+//!   waits. These five know no socket and no task.
 //! - [`driver`] is the task. It runs a [`handshake`], and then a [`connection`] over a [`framed`] stream.
 //! - This file has what the task shares with senders, and the table of endpoints.
 //!
@@ -18,6 +18,7 @@ mod machine;
 mod outbox;
 mod queue;
 mod signals;
+mod tells;
 mod ticket;
 
 use std::cell::Cell;
@@ -54,7 +55,8 @@ const PEERS_MAX: usize = 4096;
 /// How many of them may be known only by [hearsay](Source::Hearsay). So invented askers can't crowd out real peers.
 const STRANGERS_MAX: usize = 256;
 
-/// How many connections from one peer may wait for its task. An honest peer has one, and perhaps a stale one.
+/// How many connections from one peer may wait for its task. One more ends the oldest: a node that wakes from a
+/// freeze finds all the dials that its peer has given up.
 const OFFERS_MAX: usize = 4;
 
 /// The longest name of a node: a host name, a colon and a port.
@@ -245,12 +247,11 @@ fn offer(remote: &Remote, offer: Offer) -> Result<(), (Box<dyn Stream>, &'static
     let node = offer.hello.from.clone();
     let offered = update(remote, &node, Source::FirstHand, offer, |_, shared, offer| {
         if shared.offers.len() == OFFERS_MAX {
-            return Err((offer.stream, "too many connections are being made at once"));
+            shared.offers.pop_front();
         }
         shared.offers.push_back(offer);
-        Ok(())
     });
-    offered.map_err(|offer| (offer.stream, "the node is shutting down, or has too many peers"))?
+    offered.map_err(|offer| (offer.stream, "the node is shutting down, or has too many peers"))
 }
 
 impl Endpoints {

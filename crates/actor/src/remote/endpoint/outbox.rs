@@ -101,6 +101,8 @@ pub(super) struct Outbox {
     held_bytes: usize,
     /// A packet may go while this is positive, so a packet larger than the window goes too.
     credit: i64,
+    /// Whether [tells](super::tells) from a broken connection have yet to be sent again. Signals must follow them.
+    pub(super) is_resend_due: bool,
 }
 
 impl Outbox {
@@ -120,6 +122,7 @@ impl Outbox {
             held: BTreeMap::new(),
             held_bytes: 0,
             credit: 0,
+            is_resend_due: false,
         }
     }
 
@@ -225,7 +228,7 @@ impl Outbox {
 
     /// Whether it holds ordinary packets or answers. Urgent packets, such as heartbeats, never stop coming.
     pub(super) fn has_messages(&self) -> bool {
-        self.bytes() > self.urgent.bytes
+        self.bytes() > self.urgent.bytes || self.is_resend_due
     }
 
     /// Whether the peer asks faster than it reads the answers.
@@ -238,13 +241,15 @@ impl Outbox {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.bytes() == 0 && self.signals.is_empty() && self.held.values().all(|held| held.waiters.is_empty())
+        let has_waiters = self.held.values().any(|held| !held.waiters.is_empty());
+        self.bytes() == 0 && self.signals.is_empty() && !has_waiters && !self.is_resend_due
     }
 
     /// Whether [`Self::fill`] has anything to do.
     pub(super) fn is_ready(&self) -> bool {
         let has_ordinary = self.ordinary.bytes > 0 && self.credit > 0;
-        has_ordinary || self.urgent.bytes > 0 || self.answers.bytes > 0 || self.signals.has_unwritten()
+        let has_signals = self.signals.has_unwritten() && !self.is_resend_due;
+        has_ordinary || self.urgent.bytes > 0 || self.answers.bytes > 0 || has_signals
     }
 
     /// Fills an empty batch. Packets that cost more than `cost_max` will be refused, and use no credit.
@@ -258,7 +263,9 @@ impl Outbox {
             self.share_one_by_one(&mut batch.ordinary, cost_max);
         }
         self.answers.share(&mut batch.answers);
-        batch.signals.extend(std::iter::from_fn(|| self.signals.next_frame()).take(SHARE_BYTES / PACKET_COST));
+        if !self.is_resend_due {
+            batch.signals.extend(std::iter::from_fn(|| self.signals.next_frame()).take(SHARE_BYTES / PACKET_COST));
+        }
         self.admit();
     }
 
@@ -281,6 +288,12 @@ impl Outbox {
 
     pub(super) fn grant(&mut self, credit: u64) {
         self.credit = self.credit.saturating_add_unsigned(credit);
+    }
+
+    /// The tells from the last connection have been written again, at this cost.
+    pub(super) fn note_resent(&mut self, cost: usize) {
+        self.credit -= cost as i64;
+        self.is_resend_due = false;
     }
 
     pub(super) fn pause(&mut self, target: Name) -> Result<(), WireError> {
@@ -327,9 +340,22 @@ impl Outbox {
         while let Some(target) = self.deferred.keys().next().cloned() {
             self.release_signals(&target, usize::MAX);
         }
-        let waiters =
-            take(&mut self.urgent_waiters).into_values().chain(take(&mut self.ordinary_waiters).into_values());
-        let packets = self.urgent.take().chain(self.ordinary.take()).chain(waiters.map(|waiter| waiter.packet));
-        packets.map(Frame::Message).chain(self.answers.take()).collect()
+        self.flush_except(|_| false)
+    }
+
+    /// The same, but leaves some ordinary packets, and those that a signal waits for.
+    pub(super) fn flush_except(&mut self, is_kept: impl Fn(&Packet) -> bool) -> Vec<Frame> {
+        let mut packets: Vec<Packet> = self.urgent.take().collect();
+        for (packet, cost) in take(&mut self.ordinary).items {
+            if is_kept(&packet) || self.deferred.contains_key(&packet.target) {
+                self.ordinary.push(packet, cost);
+            } else {
+                packets.push(packet);
+            }
+        }
+        let waiters = self.ordinary_waiters.extract_if(.., |_, waiter| !is_kept(&waiter.packet));
+        packets.extend(take(&mut self.urgent_waiters).into_iter().chain(waiters).map(|(_, waiter)| waiter.packet));
+        self.admit();
+        packets.into_iter().map(Frame::Message).chain(self.answers.take()).collect()
     }
 }

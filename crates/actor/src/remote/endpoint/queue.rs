@@ -53,6 +53,12 @@ impl<T> Queue<T> {
         self.items.drain(..).filter_map(|(item, cost)| (cost > cost_max).then_some(item)).collect()
     }
 
+    /// Empties it, and keeps its allocation.
+    pub(super) fn drain(&mut self) -> impl Iterator<Item = (T, usize)> {
+        self.bytes = 0;
+        self.items.drain(..)
+    }
+
     pub(super) fn take(&mut self) -> impl Iterator<Item = T> + use<T> {
         take(self).items.into_iter().map(|(item, _)| item)
     }

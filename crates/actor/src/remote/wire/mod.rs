@@ -58,6 +58,8 @@ mod has {
     pub(super) const HEADERS: u8 = 8;
     /// The byte after the target of a watch, if the name of its watcher follows.
     pub(super) const WATCHER: u8 = 1;
+    /// The byte after the messages of a status, if the number of tells follows.
+    pub(super) const TELLS: u8 = 1;
 }
 
 /// One unit on the wire.
@@ -75,6 +77,8 @@ pub enum Frame {
         signals: u64,
         /// How many packets and answers have been received on this connection.
         messages: u64,
+        /// How many messages without an asker have been received in this session. The first release does not say.
+        tells: Option<u64>,
     },
     /// A packet that uses credit.
     Message(Packet),

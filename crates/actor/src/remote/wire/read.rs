@@ -47,7 +47,7 @@ impl Fields<'_> {
         Ok(match self.byte()? {
             kind::HELLO => Frame::Hello(self.hello()?),
             kind::GOODBYE => Frame::Goodbye(self.goodbye()?),
-            kind::STATUS => Frame::Status { credit: self.number()?, signals: self.number()?, messages: self.number()? },
+            kind::STATUS => self.status()?,
             kind::MESSAGE => Frame::Message(self.packet(headers_max)?),
             kind::URGENT => Frame::Urgent(self.packet(headers_max)?),
             kind::ANSWER => Frame::Answer(self.ask()?, Ok(self.payload()?)),
@@ -70,6 +70,12 @@ impl Fields<'_> {
             from: self.text()?.into(),
             to: self.text()?.into(),
         })
+    }
+
+    fn status(&mut self) -> Result<Frame, WireError> {
+        let (credit, signals, messages) = (self.number()?, self.number()?, self.number()?);
+        let tells = if self.rest.split_off_first() == Some(&has::TELLS) { Some(self.number()?) } else { None };
+        Ok(Frame::Status { credit, signals, messages, tells })
     }
 
     fn goodbye(&mut self) -> Result<Goodbye, WireError> {

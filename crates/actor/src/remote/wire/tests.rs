@@ -31,7 +31,7 @@ fn golden() -> Vec<(Frame, &'static [u8])> {
     let blocked = Goodbye::Blocked { reason: "no".into(), remaining: Duration::from_secs(1) };
     vec![
         (Frame::Hello(hello), b"\x01\x01\x01\xac\x02\x02\x00\x80\x20\x03a:1\x03b:1"),
-        (Frame::Status { credit: 1 << 20, signals: 3, messages: 4 }, b"\x03\x80\x80\x40\x03\x04"),
+        (Frame::Status { credit: 1 << 20, signals: 3, messages: 4, tells: None }, b"\x03\x80\x80\x40\x03\x04"),
         (Frame::Message(add.clone()), b"\x04\x00\x01\x07counter\x01\x03Add\x02\x01\x02"),
         (Frame::Message(add.clone()), b"\x04\x00\x02\x03\x02\x01\x02"),
         (Frame::Urgent(add), b"\x05\x00\x02\x03\x02\x01\x02"),
@@ -54,6 +54,7 @@ fn golden() -> Vec<(Frame, &'static [u8])> {
         (signal(Signal::Terminated { watch: 5, reason: failed }), b"\x09\x01\x03\x05\x02\x02oh"),
         (signal(Signal::Stop { target: target(), incarnation: 0 }), b"\x09\x01\x04\x00\x02"),
         (signal(Signal::Kill { target: target(), incarnation: 9 }), b"\x09\x01\x05\x09\x02"),
+        (Frame::Status { credit: 0, signals: 3, messages: 4, tells: Some(9) }, b"\x03\x00\x03\x04\x01\x09"),
         (Frame::Pause(target()), b"\x0a\x02"),
         (Frame::Resume(target()), b"\x0b\x02"),
         (Frame::Goodbye(Goodbye::Other("bye".into())), b"\x02\x00\x00\x03bye"),
@@ -127,7 +128,12 @@ fn both_ends_agree_on_names_when_the_table_fills_up() {
 #[test]
 fn numbers_of_every_length_are_read_back() {
     for number in (0..64).map(|shift| u64::MAX >> shift) {
-        let frame = Frame::Status { credit: number, signals: number.wrapping_add(1), messages: number / 3 };
+        let frame = Frame::Status {
+            credit: number,
+            signals: number.wrapping_add(1),
+            messages: number / 3,
+            tells: Some(number),
+        };
         let mut bytes = Vec::new();
         Encoder::default().put(&mut bytes, &frame);
         assert_eq!(Decoder::new(4096).read(&bytes), Ok(Some((frame, bytes.len()))));

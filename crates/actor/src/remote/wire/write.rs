@@ -37,7 +37,13 @@ impl Encoder {
         match frame {
             Frame::Hello(hello) => put_hello(out, hello),
             Frame::Goodbye(goodbye) => put_goodbye(out, goodbye),
-            Frame::Status { credit, signals, messages } => put_head(out, kind::STATUS, [*credit, *signals, *messages]),
+            Frame::Status { credit, signals, messages, tells } => {
+                put_head(out, kind::STATUS, [*credit, *signals, *messages]);
+                if let Some(tells) = tells {
+                    out.push(has::TELLS);
+                    put_number(out, *tells);
+                }
+            }
             Frame::Message(packet) => self.put_packet(out, kind::MESSAGE, packet),
             Frame::Urgent(packet) => self.put_packet(out, kind::URGENT, packet),
             Frame::Answer(Ask { incarnation, request }, Ok(payload)) => {
