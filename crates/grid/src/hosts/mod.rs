@@ -60,7 +60,7 @@
 //! | a subsystem is moved, or a host [leaves](Host::leave) | the same outputs | the same outputs |
 //! | a move fails | the same outputs. The subsystem runs where it was, and the new host [says why](Host::troubles) and tries again | the same |
 //! | a connection breaks, or a host is cut off or frozen and is waited for | the same outputs | the same outputs |
-//! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states are reset, and subsystems inside those that it ran can get a signal twice |
+//! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states are reset, and subsystems inside those that it ran can get a signal twice. Their hosts log a warning |
 //! | a host dies or is evicted while a subsystem moves from it or to it | the same outputs | as if it had died with that subsystem |
 //! | hosts leave, and return with a new build | Each signal is run once in each subsystem, by one of the two builds | the same |
 //! | a host dies during such a change | The same: a host of its build repeats the signals since the last snapshot. If none is left and the other build differs, the subsystem is stuck until you start one | as any death |
@@ -69,9 +69,9 @@
 //! | the process that has opened the deployment dies | Its last inputs may or may not have been run, and their outputs are lost. If a host dies too, some subsystems may have run one that others have not | the same |
 //!
 //! Signals are run again after a death. So what a closure does outside its states can happen twice, and it has to give
-//! the same results again: it must not depend on the time, on chance, or on the order of a `HashMap`. If the results
-//! differ, the subsystem is [stuck](OnDivergence). The outlet and [`Host::troubles`] say why one is. A value that can't
-//! be encoded or decoded becomes an [`Error`](crate::Error) among the outputs.
+//! the same results again: it must not depend on the time, on chance, or on the order of a `HashMap`. If a replay from a
+//! snapshot differs, the subsystem is [stuck](OnDivergence). The outlet and [`Host::troubles`] say why one is. A value
+//! that can't be encoded or decoded becomes an [`Error`](crate::Error) among the outputs.
 //!
 //! States of 64 KiB or more are copied while their subsystem runs, and the new host then runs the signals since the
 //! copy again. If a subsystem has a `for_each` link or one labelled `inspect`, it pauses for the whole move instead.

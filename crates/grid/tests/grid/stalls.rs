@@ -127,23 +127,40 @@ async fn a_panic_without_snapshots_does_not_reset_the_states() {
     flow.expect_stall(&["/inner/in = 2"]).await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_hash_map_that_is_drained_in_a_different_order_is_noticed() {
-    static SEEN: AtomicUsize = AtomicUsize::new(0);
-    let system = around(|input: Contact<'_, u64>| {
-        let keys = input.flat_map(|count| HashMap::<u64, _>::from_iter((0..count).map(|it| (it, "x".repeat(9_000)))));
-        leaf(keys, |it| it.inspect(|_| _ = SEEN.fetch_add(1, Relaxed)).map(|(key, _)| key))
+const KEYS: usize = 50_000;
+
+/// A link drains a `HashMap`, and its host dies when some of the keys have arrived.
+async fn lose_a_host_while_it_drains(descriptor: Descriptor, seen: &'static AtomicUsize) -> Flow {
+    let system = around(move |input: Contact<'_, u64>| {
+        let keys = input.flat_map(|count| HashMap::<u64, _>::from_iter((0..count).map(|it| (it, "x".repeat(30)))));
+        leaf(keys, move |it| it.inspect(move |_| _ = seen.fetch_add(1, Relaxed)).map(|(key, _)| key))
     });
-    let mut flow = Flow::start(system.clone(), saved(1).place("/inner/leaf", "a", OnDeath::Wait)).await;
-    flow.send([200]).await;
-    while SEEN.load(Relaxed) == 0 {
+    let mut flow = Flow::start(system.clone(), descriptor.place("/inner/leaf", "a", OnDeath::Wait)).await;
+    flow.send([KEYS as u64]).await;
+    while seen.load(Relaxed) == 0 {
         pass(1).await;
     }
     flow.restart_b(system).await;
+    flow
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hash_map_that_is_drained_in_a_different_order_is_noticed() {
+    static SEEN: AtomicUsize = AtomicUsize::new(0);
+    let mut flow = lose_a_host_while_it_drains(saved(1), &SEEN).await;
     flow.expect_stall(&["different", "/inner/leaf", "HashMap"]).await;
-    assert!(SEEN.load(Relaxed) < 200);
+    assert!(SEEN.load(Relaxed) < KEYS);
     flow.machines.apply(saved(2).place("/inner/leaf", "a", OnDeath::Wait).on_divergence(OnDivergence::Continue)).await;
-    assert_eq!(flow.signals(200).await.len(), 200);
+    assert_eq!(flow.signals(KEYS).await.len(), KEYS);
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_snapshots_each_key_of_a_drained_hash_map_comes_out_once() {
+    static SEEN: AtomicUsize = AtomicUsize::new(0);
+    let mut flow = lose_a_host_while_it_drains(plain(1), &SEEN).await;
+    let mut keys = flow.signals(KEYS).await.on::<u64>(flow.system.port("/out").unwrap()).to_vec();
+    keys.sort_unstable();
+    assert!(keys.into_iter().eq(0..KEYS as u64));
 }
 
 #[tokio::test(start_paused = true)]

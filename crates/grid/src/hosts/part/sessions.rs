@@ -101,6 +101,10 @@ impl Part {
             return false;
         }
         if !is_sequel {
+            if self.upstream.ledger.read > 0 && self.upstream.theirs != GATEWAY && self.saves.every_ticks.is_none() {
+                let caller = &self.upstream.theirs;
+                tracing::warn!(%caller, "a subsystem has restarted without a snapshot, and may send signals twice");
+            }
             self.last_caller = caller.generation;
             self.upstream.restart(open.lineage, open.oldest);
             self.upstream.digest_from(open.read);
