@@ -1,15 +1,24 @@
-"""Hosts of the last release and of this one in one grid, while lines flow.
+"""Hosts of the last release and of this one in one grid, while lines flow."""
 
-RELEASED_ANALYSER is the example `log_analyser` as that release builds it.
-"""
-
-import os
 import signal
+import subprocess
 
 import story
-from stage import SECONDS_MAX, Stage, expect
+from lib import reference
+from stage import ROOT, SECONDS_MAX, Stage, expect
 
-RELEASED = os.environ.get("RELEASED_ANALYSER")
+RELEASE = "058a797"
+SOURCE = reference.cache_directory() / f"log-analyser-{RELEASE}"
+RELEASED = f"{SOURCE}/target/debug/examples/log_analyser"
+
+
+def build_released() -> None:
+    if not (SOURCE / "Cargo.lock").exists():
+        SOURCE.mkdir(parents=True, exist_ok=True)
+        tree = subprocess.run(["git", "archive", RELEASE], cwd=ROOT, check=True, stdout=subprocess.PIPE)
+        subprocess.run(["tar", "-x"], cwd=SOURCE, input=tree.stdout, check=True)
+    command = ["cargo", "build", "--quiet", "--target-dir=target", "--package=quorate-grid", "--example=log_analyser"]
+    subprocess.run(command, cwd=SOURCE, check=True)
 
 
 def arrange(stage: Stage, version: int, root: str, count: str) -> None:
