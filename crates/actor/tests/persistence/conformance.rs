@@ -21,6 +21,7 @@ pub(crate) async fn check(journal: Arc<dyn Journal>) {
     a_replaced_state_takes_a_number(&*journal).await;
     streams_are_apart_whatever_their_names(&*journal).await;
     the_largest_write_fits_and_a_larger_one_is_refused(&*journal).await;
+    any_bytes_come_back_unchanged(&*journal).await;
     one_of_many_writers_wins(&journal).await;
 }
 
@@ -147,6 +148,18 @@ async fn the_largest_write_fits_and_a_larger_one_is_refused(journal: &dyn Journa
     }
     assert!(read_all(journal, &name, 0).await == largest);
     assert!(matches!(journal.open(&format!("{name}/"), ZERO).await, Err(TooLarge { .. })));
+}
+
+/// A journal sees only bytes. So with the tests of the encoding, this shows that any value survives in it.
+async fn any_bytes_come_back_unchanged(journal: &dyn Journal) {
+    let all = Vec::from_iter(0..=u8::MAX);
+    let mut events =
+        vec![all.clone(), Vec::new(), b"12.100000000000001".to_vec(), b"{ \"b\": -0.0, \"a\": 1e400 } ".to_vec()];
+    events.extend([&b"\0"[..], b"\\x00'", b"\xc1\xff\r\n"].map(<[u8]>::to_vec));
+    let last = journal.write("bytes", ZERO, 0, Change::Append(events.clone())).await.unwrap().last;
+    assert_eq!(read_all(journal, "bytes", 0).await, events);
+    journal.write("bytes", ZERO, last, Change::Snapshot(all.clone())).await.unwrap();
+    assert_eq!(journal.open("bytes", ZERO).await.unwrap().snapshot, Some(all));
 }
 
 async fn one_of_many_writers_wins(journal: &Arc<dyn Journal>) {

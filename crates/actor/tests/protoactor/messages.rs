@@ -5,6 +5,31 @@ use quorate_actor::remote::RemoteSpawnError;
 use quorate_actor::remote::protoactor::{AlreadyStarted, CallError, Pattern};
 
 use crate::protoactor::*;
+use crate::values::model::{Any, values};
+
+#[derive(Debug, Protocol)]
+#[protocol(json)]
+enum Parcel {
+    Json(Any),
+}
+
+#[test]
+fn a_random_value_arrives_as_it_was_or_is_refused() {
+    in_both_dialects(async |_, a, b, _| {
+        b.remote.register::<Parcel>().unwrap();
+        let (mut probe, mut arrivals) = (Probe::<Parcel>::named(b.remote.system(), "probe"), 0);
+        for value in values(100) {
+            if let Err(error) = a.remote.address(B, "probe").tell(Parcel::Json(value.clone())).await {
+                assert_eq!(error, SendError::Unencodable);
+                continue;
+            }
+            let Parcel::Json(arrived) = probe.expect().await;
+            assert_eq!(arrived, value);
+            arrivals += 1;
+        }
+        assert!(arrivals > 20, "{arrivals}");
+    });
+}
 
 #[test]
 fn the_dialect_is_learned_without_a_dead_letter() {

@@ -1,5 +1,5 @@
 //! A value arrives as it was sent, or is refused when it is sent.
 
 mod cases;
-mod model;
+pub(crate) mod model;
 mod paths;
