@@ -10,7 +10,7 @@
 //! Type a number, and the member tells each tally that many marks. Type `count`, and it asks them for their counts. At
 //! the end of its input it leaves. The member that listens at `SUPPORT_NODE` is also the support node.
 
-// testing/acceptance/actor-upgrade also builds this file with the first release.
+// testing/acceptance/actor-upgrade also builds this file with release 058a797.
 
 use std::error::Error;
 use std::sync::Arc;

@@ -40,6 +40,12 @@ fn seeds_pass_with_the_register() {
     assert!(passes("--runs 4 --provider register").ends_with("4 passed, 0 failed\n"));
 }
 
+/// The very first dial between two members is reset.
+#[test]
+fn a_reset_run_passes() {
+    passes("--seed 1862");
+}
+
 #[test]
 fn seeds_pass_with_support_nodes() {
     assert!(passes("--runs 4 --provider support-node").ends_with("4 passed, 0 failed\n"));

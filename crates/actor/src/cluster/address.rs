@@ -41,7 +41,7 @@ impl VirtualActors for Shared {
     }
 
     fn arrival(&self, name: &Name) -> Option<BoxFuture<'static, ()>> {
-        Some(Box::pin(name.starts_with(PREFIX).then(|| self.host.arrival(name))??))
+        Some(Box::pin(name.starts_with(PREFIX).then(|| self.host.arrival(name))?))
     }
 }
 

@@ -25,7 +25,7 @@ impl Remote {
 
     /// Like [`address`](Self::address), for small and rare control messages. They need no credit, and do not wait
     /// for messages to other actors. But if their own actor's mailbox is full, they wait there behind what has arrived
-    /// before. If the receiver is far behind, they are dead letters.
+    /// before. If the receiver is far behind, they are dead letters. They are not sent again if the connection breaks.
     pub fn urgent_address<M: Protocol>(&self, node: impl Into<Name>, name: impl Into<Name>) -> Address<M> {
         self.route(ActorId::new(node, name), Lane::Urgent)
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::packet::Signal;
-use super::{Name, Node, Remote};
+use super::{Node, Remote};
 use crate::system::shutdown::Transport;
 
 impl Transport for Node {
@@ -16,12 +16,10 @@ impl Transport for Node {
         self.endpoints.unflushed().into_iter().chain(second).map(|node| node.to_string()).collect()
     }
 
-    /// A peer acknowledges a signal at once, and has then read all that was written before it. This signal does nothing
-    /// else, since no watch has the number 0.
     fn request_receipts(self: Arc<Self>) {
         let remote = Remote(self);
         for peer in remote.peers().iter().filter(|peer| peer.incarnation.is_some()) {
-            remote.signal(&peer.node, Signal::Unwatch { watch: 0, target: Name::from_static("") });
+            remote.signal(&peer.node, Signal::receipt());
         }
     }
 }

@@ -48,7 +48,7 @@
 //! | what | promise | if it fails |
 //! |---|---|---|
 //! | a message | at most once; in order from one sender to one actor | a dead letter on the node that drops it |
-//! | a tell on a connection that breaks | is sent again unless it has arrived, if the peer comes back | counted in [`Statistics::in_doubt`], and among the dead letters as `connection_lost` |
+//! | a tell on a connection that breaks | is sent again unless it has arrived, until the [peer is given up](#a-peer-that-goes-away) | counted in [`Statistics::in_doubt`], and among the dead letters as `connection_lost` |
 //! | an ask | one answer or one error | fails as soon as the request is dropped or the peer is lost |
 //! | watch, unwatch, stop, kill | once and in order, across broken connections | a dead letter, or the watch fires |
 //! | poison | like a message, after those sent before it | like a message |
@@ -90,11 +90,13 @@
 //! # A peer that goes away
 //!
 //! Two nodes share one connection, which is dialled for the first message. If it breaks or falls silent, it is dialled
-//! again. Asks wait for the next dial, and fail with it. Tells and watches survive a short outage. Tells become dead
-//! letters if the peer's address refuses connections, or when the peer is given up. Watches
-//! fire with [`Unreachable`](crate::Reason::Unreachable) when the peer shuts down, restarts, or stays away for
-//! [`Settings::peer_timeout`]. No peer is given up for good: the next message dials it again. [`PeerEvent`]s report
-//! all of this.
+//! again. Asks wait for the next dial, and fail with it. Tells and watches last until the peer is *given up*: it
+//! shuts down, restarts, is blocked, or stays away for [`Settings::peer_timeout`]. Watches then fire with
+//! [`Unreachable`](crate::Reason::Unreachable). No peer is given up for good: the next message dials it again, and is a
+//! dead letter at once if the address is wrong or refuses it. [`PeerEvent`]s report all of this.
+//!
+//! A peer that refuses connections has probably crashed. So senders don't wait for room in its queue, and a shutdown does
+//! not wait for it. Nothing is sent again to nodes of Proto.Actor or of release 058a797.
 //!
 //! Each start of a node is a new *incarnation*. An address from [`Remote::address`] means a name, and works across
 //! restarts. An [`ActorId`], a sender and a spawned actor belong to one incarnation, and never reach a later one.

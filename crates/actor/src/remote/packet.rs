@@ -69,6 +69,12 @@ pub enum Signal {
 }
 
 impl Signal {
+    /// A peer acknowledges a signal at once, and has then read all that was written before it. This one does nothing
+    /// else, since no watch has the number 0.
+    pub(crate) fn receipt() -> Self {
+        Self::Unwatch { watch: 0, target: Name::from_static("") }
+    }
+
     pub(crate) fn target(&self) -> Option<&Name> {
         match self {
             Self::Watch { target, .. } | Self::Unwatch { target, .. } => Some(target),

@@ -17,7 +17,7 @@ pub struct Settings {
     /// way. Default: 2 s.
     pub silence_timeout: Duration,
     /// How long connecting may take, with TLS and the handshake. Asks for a node that does not answer wait this
-    /// long before they fail, and so do tells for one that has not been connected. Default: 2 s.
+    /// long before they fail. Default: 2 s.
     pub connect_timeout: Duration,
     /// The longest pause between two dials. Pauses start at a thirty-second of it and double. Default: 500 ms.
     pub backoff_max: Duration,
@@ -33,7 +33,8 @@ pub struct Settings {
     /// How much may be queued for a peer before senders have to wait. At least 4 KiB. Default: 1 MiB.
     pub queue_bytes: usize,
     /// The credit that a peer gets: how much it may send before this node has read it. A connection carries at most
-    /// this much per round trip. From 4 KiB to 1 GiB. Default: 1 MiB.
+    /// this much per round trip. From 4 KiB to 1 GiB. Above 64 MiB, give both nodes the same, or the peer may keep too
+    /// little to send again after a broken connection. Default: 1 MiB.
     pub window_bytes: usize,
     /// How much of a peer's messages may wait here for room in mailboxes. An actor that is stuck holds up to one
     /// window. When all of it is taken, the peer gets no more credit, and its other messages wait too. At least

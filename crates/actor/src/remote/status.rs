@@ -39,7 +39,7 @@ pub enum PeerEvent {
         /// Why.
         reason: String,
         /// How many messages and answers were written and not confirmed. Each may or may not have arrived. The tells
-        /// among them are sent again if the peer comes back.
+        /// among them are sent again unless the [peer is given up](super#a-peer-that-goes-away).
         in_doubt: u64,
     },
     /// A dial has failed. The messages that waited for it are dead letters, except tells for a peer that may come back.
@@ -120,7 +120,7 @@ impl Remote {
     }
 
     /// Whether the last dial of this node, or the last connection to it, has failed. A caller that has a choice can
-    /// then hold its messages, which would probably become dead letters.
+    /// then hold its messages, which might become dead letters.
     ///
     /// If it is down, asking leads to another dial, so a [`PeerEvent::Connected`] or [`PeerEvent::Unreachable`]
     /// follows. A node that nobody has asked about for [`peer_timeout`](super::Settings::peer_timeout) is forgotten,

@@ -166,7 +166,7 @@ fn a_peer_that_ignores_credit_can_not_fill_the_memory() {
 }
 
 #[test]
-fn a_peer_of_the_first_release_gets_no_tell_twice() {
+fn a_peer_that_counts_no_tells_gets_none_twice() {
     with_two_nodes(async |world, _, b| {
         let (mut session, status) = (0, Frame::Status { credit: 4096, signals: 0, messages: 0, tells: None });
         for (serial, name) in [(1, "first"), (2, "second")] {

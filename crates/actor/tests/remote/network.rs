@@ -69,6 +69,13 @@ impl World {
         self.change(|state| state.connections.drain(..).for_each(|task| task.abort()));
     }
 
+    /// Refuses all dials for this long, as a proxy that restarts does.
+    pub(crate) async fn refuse_for(&self, time: Duration) {
+        let ports = self.change(|state| std::mem::take(&mut state.ports));
+        tokio::time::sleep(time).await;
+        self.change(|state| state.ports = ports);
+    }
+
     /// Holds back all bytes, without an error.
     pub(crate) fn silence(&self) {
         self.is_silent.send_replace(true);

@@ -80,6 +80,15 @@ fn terminated_follows_the_messages_for_its_watcher_and_waits_for_no_others() {
 
 #[test]
 fn terminated_follows_the_messages_that_pass_the_home_of_a_virtual_watcher() {
+    watch_from_a_virtual_actor(|_| {});
+}
+
+#[test]
+fn it_also_does_if_connections_break() {
+    watch_from_a_virtual_actor(World::cut);
+}
+
+fn watch_from_a_virtual_actor(meanwhile: fn(&World)) {
     with_two_nodes(async |world, a, b| {
         let (c, provider, mut probe) = (start(world.node("c:1")).await, providers::Test::new(), Probe::new(a.system()));
         let mut hosts = Vec::new();
@@ -106,6 +115,8 @@ fn terminated_follows_the_messages_that_pass_the_home_of_a_virtual_watcher() {
         world.set_latency(SECOND / 50);
         (1..20).for_each(|number| client.address("tally", &identity).try_tell(Note::Number(number)).unwrap());
         b.system().lookup("echo").unwrap().stop();
+        testkit::settle().await;
+        meanwhile(&world);
         assert_eq!(probe.expect().await, 20);
     });
 }

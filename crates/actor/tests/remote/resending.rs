@@ -95,6 +95,49 @@ fn a_shutdown_waits_for_the_tells_that_are_sent_again() {
     });
 }
 
+#[test]
+fn so_does_the_shutdown_of_a_node() {
+    with_two_nodes(async |world, a, b| {
+        let (mut probe, address) = connected_probe(&a, &b).await;
+        world.silence();
+        address.tell(Note::Number(7)).await.unwrap();
+        tokio::join!(a.shutdown(), async {
+            testkit::advance(SECOND / 2).await;
+            world.cut();
+            world.heal();
+        });
+        assert_eq!(probe.expect().await.number(), 7);
+    });
+}
+
+#[test]
+fn tells_outlast_refused_dials() {
+    with_two_nodes(async |world, a, b| {
+        let (mut probe, address) = connected_probe(&a, &b).await;
+        world.silence();
+        for number in 0..2 {
+            address.tell(Note::Number(number)).await.unwrap();
+            testkit::settle().await;
+            world.cut();
+            world.refuse_for(SECOND).await;
+        }
+        world.heal();
+        assert_eq!([probe.expect().await.number(), probe.expect().await.number()], [0, 1]);
+    });
+}
+
+#[test]
+fn a_crashed_peer_holds_up_neither_senders_nor_a_shutdown() {
+    with_two_nodes(async |world, a, b| {
+        let (_probe, address) = connected_probe(&a, &b).await;
+        world.crash("b:1");
+        let crashed_at = tokio::time::Instant::now();
+        while address.tell(Note::Text("x".repeat(100_000))).await.is_ok() {}
+        assert!(a.system().try_shutdown(60 * SECOND).await.unwrap_err().undelivered > 0);
+        assert!(crashed_at.elapsed() < SECOND);
+    });
+}
+
 struct Slow(Address<Note>);
 
 impl Actor for Slow {

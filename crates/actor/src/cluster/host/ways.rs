@@ -152,18 +152,18 @@ impl Host {
     }
 
     /// Sends a marker after this node's messages for an actor. The future ends when they are in its mailbox, or lost.
-    pub(in crate::cluster) fn arrival(self: &Arc<Self>, name: &Name) -> Option<impl Future<Output = ()> + use<>> {
-        let (reply, answer) = Reply::channel();
-        let packet = self.remote.encode(name, Envelope::new(Marker::Flush(reply))).ok()?;
-        let (trail, lane) = (Trail::new(self.remote.node().clone()), Lane { name: name.clone(), hops: 0 });
-        let sent = self.route(lock(&self.state), Parcel { packet, trail, lane });
-        Some(async { _ = timeout(FLUSH_TIMEOUT, futures_util::future::join(sent, answer)).await })
+    pub(in crate::cluster) fn arrival(self: &Arc<Self>, name: &Name) -> impl Future<Output = ()> + use<> {
+        let (host, lane) = (self.clone(), Lane { name: name.clone(), hops: 0 });
+        async move {
+            let answered = host.send_marker(&lane, |marker| host.route(lock(&host.state), marker));
+            _ = timeout(FLUSH_TIMEOUT, answered).await;
+        }
     }
 
     async fn send_markers(&self, lane: &Lane) {
         let (mut markers, mut interval) = (FuturesUnordered::new(), MARKER_INTERVAL_MIN);
         loop {
-            markers.push(self.send_marker(lane));
+            markers.push(self.send_marker(lane, |marker| self.pass_marker(lock(&self.state), marker)));
             tokio::select! {
                 biased;
                 _ = markers.next() => return,
@@ -175,15 +175,14 @@ impl Host {
 
     /// Ends when it is answered, or the way is broken. Tells outlive a connection, so an outage counts only once they
     /// would have been given up.
-    async fn send_marker(&self, lane: &Lane) {
+    async fn send_marker(&self, lane: &Lane, send: impl Fn(Parcel) -> Delivery) {
         let Settings { peer_timeout, backoff_max, connect_timeout, .. } = *self.remote.settings();
         let (mut tries, mut failing_since) = (0, None);
         while tries < MARKER_TRIES {
             let (reply, answer) = Reply::channel();
             let Ok(packet) = self.remote.encode(&lane.name, Envelope::new(Marker::Flush(reply))) else { return };
             let marker = Parcel { packet, trail: Trail::new(self.remote.node().clone()), lane: lane.clone() };
-            let sent = self.pass_marker(lock(&self.state), marker);
-            let error = match sent.await {
+            let error = match send(marker).await {
                 Ok(()) => match answer.await {
                     Ok(Ok(())) => return,
                     Ok(Err(error)) => error,
@@ -194,7 +193,7 @@ impl Host {
             let failing_for = failing_since.get_or_insert_with(Instant::now).elapsed();
             let is_outage = matches!(error, AskError::Undelivered(SendError::ConnectionLost | SendError::Unreachable));
             tries += usize::from(!is_outage || failing_for > peer_timeout + backoff_max + connect_timeout);
-            sleep(MARKER_PAUSE.max(failing_for / 4)).await;
+            sleep(MARKER_PAUSE.max(backoff_max.min(failing_for / 4))).await;
         }
     }
 

@@ -23,7 +23,7 @@ const TIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// use std::time::Duration;
 /// use quorate_actor::cluster::membership::Settings;
 ///
-/// // For machines that sometimes pause for seconds. Raise the node's `remote::Settings::silence_timeout` too.
+/// // For machines that sometimes pause for seconds. Raise the node's `silence_timeout` and `peer_timeout` too.
 /// let (lease, suspect_after) = (Duration::from_secs(10), Duration::from_secs(6));
 /// let patient = Settings { lease, suspect_after, ..Settings::default() };
 /// ```

@@ -12,11 +12,11 @@ use std::task::{Context, Poll, ready};
 
 use tokio::time::timeout;
 
-use super::Peer;
 use super::framed::Framed;
 use super::machine::Event;
 use super::outbox::Batch;
 use super::tells::Tells;
+use super::{Peer, Stage, wake};
 use crate::remote::Remote;
 use crate::remote::name::Name;
 use crate::remote::network::Stream;
@@ -112,6 +112,11 @@ impl Connection {
         self.has_read_goodbye
     }
 
+    /// Whether a user's tell would have to be sent again if it broke now.
+    pub(super) fn awaits_confirmation(&self) -> bool {
+        self.tells.has_users()
+    }
+
     /// Closes its accounts.
     pub(super) fn settle(&mut self) -> Balance {
         let mut tells = self.tells.hand_over();
@@ -172,9 +177,12 @@ impl Connection {
                     if !replace(&mut self.has_resumed, true) {
                         self.resend(tells.unwrap_or(0));
                     }
-                    let outbox = &mut lock(&self.peer.shared).outbox;
-                    outbox.grant(credit);
-                    outbox.signals.acknowledge(signals)?;
+                    let mut shared = lock(&self.peer.shared);
+                    shared.outbox.grant(credit);
+                    shared.outbox.signals.acknowledge(signals)?;
+                    if shared.stage == Stage::Draining {
+                        wake(shared);
+                    }
                 }
                 Frame::Signal { number, signal } => {
                     self.is_status_due = true;
@@ -203,7 +211,7 @@ impl Connection {
         tells.map_or(Ok(()), |tells| self.tells.confirm(tells))
     }
 
-    /// Writes the tells that the peer has missed. Nothing can overtake them, since there has been no credit yet.
+    /// Writes the tells that the peer has missed. No other tell can overtake them, since there has been no credit yet.
     fn resend(&mut self, received: u64) {
         self.tells.resume_after(received);
         let missed = self.tells.kept();

@@ -19,10 +19,10 @@ use super::tells::Tells;
 use super::{Peer, Stage};
 use crate::failure::guarded;
 use crate::remote::Remote;
-use crate::remote::housekeeping::is_housekeeping;
+use crate::remote::housekeeping::is_users_tell;
 use crate::remote::name::ANY_INCARNATION;
 use crate::remote::network::{Pending, Stream};
-use crate::remote::packet::{Packet, Signal};
+use crate::remote::packet::Signal;
 use crate::remote::status::PeerEvent;
 use crate::remote::wire::{Frame, Goodbye, Hello};
 use crate::{SendError, lock};
@@ -134,7 +134,11 @@ impl Driver {
                 self.is_retired = true;
                 return dismiss("too many peers; this one was down, and has made room");
             }
-            if shared.stage == Stage::Leaving || (shared.stage == Stage::Draining && shared.outbox.is_empty()) {
+            let is_drained = shared.stage == Stage::Draining && shared.outbox.is_empty();
+            if is_drained && matches!(&self.link, Link::Open(connection) if connection.awaits_confirmation()) {
+                // The outbox is empty, so there is room.
+                shared.outbox.signals.push(Signal::receipt()).ok();
+            } else if is_drained || shared.stage == Stage::Leaving {
                 self.is_leaving = true;
                 return dismiss("shutting down");
             }
@@ -200,7 +204,11 @@ impl Driver {
             Effect::Unreachable(kind, reason) => remote.report(PeerEvent::Unreachable { node, kind, reason }),
             Effect::BlockedBy { reason, remaining } => remote.report(PeerEvent::BlockedBy { node, reason, remaining }),
             Effect::Flush => self.flush(),
-            Effect::FlushExceptTells => self.refuse(|outbox| outbox.flush_except(is_users_tell)),
+            // A peer that has probably crashed holds up neither a shutdown nor senders.
+            Effect::FlushExceptTells { was_refused: true } if self.is_shutting_down() => self.flush(),
+            Effect::FlushExceptTells { was_refused } => {
+                self.refuse(|outbox| outbox.flush_except(is_users_tell, !was_refused));
+            }
             Effect::Renew(reason) => {
                 let dropped = lock(&self.peer.shared).outbox.signals.renew();
                 self.end_session(dropped, reason);
@@ -208,6 +216,10 @@ impl Driver {
             Effect::GiveUp(reason) => self.give_up(reason),
             Effect::Retire => self.try_to_retire(),
         }
+    }
+
+    fn is_shutting_down(&self) -> bool {
+        self.remote.system().is_shutting_down() || lock(&self.peer.shared).stage != Stage::Serving
     }
 
     fn reject(&self, stream: Box<dyn Stream>, goodbye: Goodbye) {
@@ -245,7 +257,7 @@ impl Driver {
 
     fn disconnect(&mut self, reason: String, Balance { unconfirmed, mut given_up, tells }: Balance) {
         self.tells = tells;
-        if !self.tells.kept().items.iter().any(|(packet, _)| is_users_tell(packet)) {
+        if !self.tells.has_users() {
             given_up += self.tells.shrink_to(0);
         }
         let mut shared = lock(&self.peer.shared);
@@ -332,11 +344,6 @@ impl Driver {
             (shared.stage, self.is_retired) = (Stage::Retired, true);
         }
     }
-}
-
-/// The library repeats its own messages, so they are not worth waiting for.
-fn is_users_tell(packet: &Packet) -> bool {
-    packet.reply_to.is_none() && !is_housekeeping(&packet.target, &packet.payload.type_name)
 }
 
 impl Drop for Driver {

@@ -31,6 +31,15 @@ use crate::remote::wire::{Goodbye, Hello, NO_SESSION};
 /// How many times the pause between dials doubles before it reaches `backoff_max`.
 const DOUBLINGS: u32 = 5;
 
+/// After these errors, tells wait even for a peer that has never been reached.
+const TRANSIENT: [ErrorKind; 5] = [
+    ErrorKind::TimedOut,
+    ErrorKind::ConnectionReset,
+    ErrorKind::ConnectionAborted,
+    ErrorKind::BrokenPipe,
+    ErrorKind::UnexpectedEof,
+];
+
 /// What happened.
 #[derive(Clone, Debug)]
 pub(super) enum Event {
@@ -79,8 +88,9 @@ pub(super) enum Effect {
     BlockedBy { reason: String, remaining: Duration },
     /// Turn the queued messages into dead letters, and fail all asks.
     Flush,
-    /// The same, but tells go on waiting: the peer may only be paused or cut off.
-    FlushExceptTells,
+    /// The same, but tells go on waiting: the peer may only be paused or cut off. If the dial `was_refused`, it has
+    /// probably crashed, but a proxy or a firewall may be to blame.
+    FlushExceptTells { was_refused: bool },
     /// A new session replaces the old one. Fire the watches, except those that have not been sent yet.
     Renew(String),
     /// Fire all watches and drop all signals.
@@ -274,8 +284,9 @@ impl Machine {
             return self.give_up(reason);
         }
         self.is_wanted = false;
-        let may_resume = self.has_session && kind != ErrorKind::ConnectionRefused;
-        self.effects.push_back(if may_resume { Effect::FlushExceptTells } else { Effect::Flush });
+        let was_refused = kind == ErrorKind::ConnectionRefused;
+        let may_come = self.has_session || TRANSIENT.contains(&kind);
+        self.effects.push_back(if may_come { Effect::FlushExceptTells { was_refused } } else { Effect::Flush });
     }
 
     fn is_overdue(&self, now: Instant) -> bool {

@@ -340,11 +340,11 @@ impl Outbox {
         while let Some(target) = self.deferred.keys().next().cloned() {
             self.release_signals(&target, usize::MAX);
         }
-        self.flush_except(|_| false)
+        self.flush_except(|_| false, false)
     }
 
     /// The same, but leaves some ordinary packets, and those that a signal waits for.
-    pub(super) fn flush_except(&mut self, is_kept: impl Fn(&Packet) -> bool) -> Vec<Frame> {
+    pub(super) fn flush_except(&mut self, is_kept: impl Fn(&Packet) -> bool, may_senders_wait: bool) -> Vec<Frame> {
         let mut packets: Vec<Packet> = self.urgent.take().collect();
         for (packet, cost) in take(&mut self.ordinary).items {
             if is_kept(&packet) || self.deferred.contains_key(&packet.target) {
@@ -353,7 +353,7 @@ impl Outbox {
                 packets.push(packet);
             }
         }
-        let waiters = self.ordinary_waiters.extract_if(.., |_, waiter| !is_kept(&waiter.packet));
+        let waiters = self.ordinary_waiters.extract_if(.., |_, waiter| !(may_senders_wait && is_kept(&waiter.packet)));
         packets.extend(take(&mut self.urgent_waiters).into_iter().chain(waiters).map(|(_, waiter)| waiter.packet));
         self.admit();
         packets.into_iter().map(Frame::Message).chain(self.answers.take()).collect()

@@ -3,6 +3,7 @@
 //! A *tell* is an ordinary packet that awaits no answer. Requests are not kept: their askers get an error instead.
 
 use super::queue::Queue;
+use crate::remote::housekeeping::is_users_tell;
 use crate::remote::packet::Packet;
 use crate::remote::wire::WireError;
 
@@ -12,7 +13,7 @@ pub(super) struct Tells {
     /// The last ones that were written. The peer's credit limits them to about one of its windows.
     kept: Queue<Packet>,
     written: u64,
-    /// Whether the peer counts tells. The first release does not, so nothing is kept for it.
+    /// Whether the peer counts tells. Release 058a797 does not, so nothing is kept for it.
     is_counted: bool,
     /// How many of the peer's have arrived.
     pub(super) received: u64,
@@ -32,6 +33,11 @@ impl Tells {
 
     pub(super) fn kept(&self) -> &Queue<Packet> {
         &self.kept
+    }
+
+    /// Whether any that is kept is worth waiting for.
+    pub(super) fn has_users(&self) -> bool {
+        self.kept.items.iter().any(|(packet, _)| is_users_tell(packet))
     }
 
     /// The peer has received this many in the session.
