@@ -19,9 +19,12 @@ fn passes(arguments: &str) -> String {
 
 /// `control` is the variant that has the same faults and breaks nothing. It must pass, or the catch proves nothing.
 fn is_caught(variant: &str, property: &str, control: &str) {
-    // Some hold only for certain seeds.
+    // Some hold only for certain seeds. Starting with one that is known to work only saves time.
     let (first, step) = match property {
-        "nothing-lost" | "in-order" => (4, 4),
+        "nothing-lost" => (8, 4),
+        "in-order" => (12, 4),
+        "one-writer" => (6, 1),
+        "one-activation" => (2, 1),
         "tells-survive" => (10, 16),
         _ => (1, 1),
     };

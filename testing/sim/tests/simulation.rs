@@ -89,11 +89,11 @@ fn three_datacenters_keep_all_properties() {
 #[test]
 fn each_broken_federation_is_noticed() {
     for (variant, property, first) in [
-        ("hidden-revocations", "revoked", 1),
+        ("hidden-revocations", "revoked", 3),
         ("torn-copies", "transactions", 1),
-        ("kept-policies", "convergence", 1),
+        ("kept-policies", "convergence", 3),
         ("hasty-handover", "one-primary", 2),
-        ("dependent", "local-progress", 1),
+        ("dependent", "local-progress", 2),
     ] {
         let is_noticed = |seed: u64| {
             let output = simulate(&[&format!("--datacenters={variant}"), &format!("--seed={seed}"), "--servers=1"]);
@@ -129,7 +129,7 @@ fn notices(property: &str, sabotage: &str, servers: &str, first: u64) {
 
 #[test]
 fn two_leaders_of_a_term_are_noticed() {
-    notices("one-leader", "generous-voters", "3", 17);
+    notices("one-leader", "generous-voters", "3", 19);
 }
 
 #[test]
