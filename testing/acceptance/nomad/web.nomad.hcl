@@ -31,7 +31,7 @@ job "web" {
         type     = "http"
         path     = "/page"
         interval = "1s"
-        timeout  = "1s"
+        timeout  = "10s"
       }
     }
 
