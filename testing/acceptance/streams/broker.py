@@ -73,6 +73,11 @@ class Broker:
         self.admin.create_topics([NewTopic(topic, partitions, config=settings or {})])[topic].result()
         wait_until(lambda: self.partitions(topic) == partitions, SECONDS_MAX, f"{topic} exists")
 
+    def delete(self, topic: str) -> None:
+        """Waits for the broker too, which learns of it after the controller has answered."""
+        self.admin.delete_topics([topic])[topic].result()
+        wait_until(lambda: self.partitions(topic) == 0, SECONDS_MAX, f"{topic} is gone")
+
     def delete_before(self, topic: str, offset: int) -> None:
         """Does to the first partition what retention does."""
         for deletion in self.admin.delete_records([TopicPartition(topic, 0, offset)]).values():

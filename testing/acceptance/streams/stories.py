@@ -163,7 +163,7 @@ def deleted_records_stop_it_unless_they_may_be_skipped(broker: Broker) -> None:
         process.send_signal(signal.SIGCONT)
         relay.wait_until(lambda: "6" in relay.copies(2), "it goes on")
         same([value for value in relay.copies(2) if value != "4"], ["3", "6"])
-    broker.admin.delete_topics([relay.source])[relay.source].result()
+    broker.delete(relay.source)
     broker.create(relay.source, 2)
     relay.fail("truncated or created anew", "--skip-lost")
     broker.write(relay.source, *"abcdefghi", partition=0)
@@ -177,7 +177,7 @@ def a_recreated_topic_stops_it_even_if_the_offsets_fit(broker: Broker) -> None:
     with relay.running("--follow") as process:
         relay.expect("old", "same")
         process.send_signal(signal.SIGSTOP)
-        broker.admin.delete_topics([relay.source])[relay.source].result()
+        broker.delete(relay.source)
         broker.create(relay.source, 1)
         broker.write(relay.source, "skipped", "same", "new", timestamp=MINUTE_MS)
         process.send_signal(signal.SIGCONT)
