@@ -44,6 +44,12 @@ def is_alarmed(stage: Stage, reason: str) -> None:
     assert checked.returncode == 2 and reason in checked.stdout.splitlines()[0], checked
 
 
+def wait_until_seen_read_only(stage: Stage, database: Database) -> None:
+    """Until a probe has reached a restarted primary, the alarm says that it does not answer."""
+    seen = lambda: stage.api("GET", f"instance/{at(database)}")
+    wait(lambda: (it := seen())["IsLastCheckValid"] and it["ReadOnly"], f"{database} answers, and is read-only")
+
+
 def take_over(stage: Stage, new: Database) -> None:
     stage.api("POST", f"graceful-master-takeover-auto/{ALIAS}/{at(new)}")
 
@@ -386,7 +392,7 @@ def primary_restarts_read_only(stage: Stage, old: Database, *replicas: Database)
     new = stage.kill(old)
     last_recovery(stage)
     new.restart("--read-only")
-    wait(lambda: stage.api("GET", f"instance/{at(new)}")["IsLastCheckValid"], "it answers")
+    wait_until_seen_read_only(stage, new)
     is_alarmed(stage, "is read-only")
 
 

@@ -8,7 +8,7 @@ import time
 import pymysql
 from commands import Operator
 from databases import IS_MARIADB, IS_MYSQL_8, Database, wait, worded
-from pitfalls import AN_HOUR_MS, errant, is_alarmed, last_recovery, make_semi_sync, take_over
+from pitfalls import AN_HOUR_MS, errant, is_alarmed, last_recovery, make_semi_sync, take_over, wait_until_seen_read_only
 from scenarios import at
 from stage import ALIAS, Stage, scenario
 
@@ -109,6 +109,7 @@ def all_servers_restart(stage: Stage, primary: Database, *replicas: Database) ->
         database.kill()
     for database in primary, *replicas:
         database.restart("--read-only", "--skip-slave-start")
+    wait_until_seen_read_only(stage, primary)
     is_alarmed(stage, "is read-only")
     for replica in replicas:
         stage.api("POST", f"start-replica/{at(replica)}")
