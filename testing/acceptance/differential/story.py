@@ -163,11 +163,11 @@ class Both:
     def delete(self, target, **options) -> "Step":
         return self.request("DELETE", target, **options)
 
-    def request(self, method, target, body=None, *, headers=None, chunked=False, until=None, **view) -> "Step":
+    def request(self, method, target, body=None, *, headers=None, chunked=False, until=None, since=None, **view) -> "Step":
         """Sends one request to both and compares the answers.
 
         `body` is text, bytes or a value sent as JSON; `until` repeats the request until it is true of the JSON body;
-        the rest are fields of `compare.View`.
+        its seconds count from `since`, a `time.monotonic()`, if that is given. The rest are fields of `compare.View`.
         """
         payload = encoded(body)
         if until is None:
@@ -177,7 +177,7 @@ class Both:
         else:
             # At the same time, so that each is measured from the step before.
             with ThreadPoolExecutor(2) as pool:
-                polls = [pool.submit(poll, side, method, target, payload, until) for side in self.sides]
+                polls = [pool.submit(poll, side, method, target, payload, until, since) for side in self.sides]
                 answers = [result.result() for result in polls]
         self._record(payload, method, target, answers, view_of(target, **view))
         for side, answer in zip(self.sides, answers):
@@ -417,9 +417,9 @@ def exchange(side: Side, method, target, payload, headers, chunked) -> Answer | 
         return error
 
 
-def poll(side: Side, method, target, payload, until) -> Answer | WireError:
+def poll(side: Side, method, target, payload, until, since=None) -> Answer | WireError:
     """Repeats a request until its JSON body is as wanted. The answer's seconds cover all attempts."""
-    started = time.monotonic()
+    started = since or time.monotonic()
     while True:
         answer = exchange(side, method, target, payload, None, False)
         if isinstance(answer, WireError):

@@ -60,7 +60,7 @@ func catalogRegisterAndRead(t *tester) {
 	instances, _, err := catalog.Service(t.name+"-web", "", nil)
 	t.must(err)
 	t.equal(len(instances), 2)
-	first := instances[0]
+	first, second := instances[0], instances[1]
 	t.equal(first.ServiceTags, []string{"v1", "main"})
 	t.equal(first.ServiceAddress, "127.0.4.1")
 	t.equal(first.ServiceTaggedAddresses["virtual"], api.ServiceAddress{Address: "127.0.5.1", Port: 81})
@@ -69,7 +69,9 @@ func catalogRegisterAndRead(t *tester) {
 	instances, _, err = catalog.ServiceMultipleTags(t.name+"-web", []string{"v1", "main"}, nil)
 	t.must(err)
 	t.equal(len(instances), 1)
-	instances, _, err = catalog.Service(t.name+"-web", "v2", &api.QueryOptions{AllowStale: true})
+	// A follower may not have the second instance yet.
+	stale := &api.QueryOptions{AllowStale: true, WaitIndex: second.ModifyIndex - 1, WaitTime: answerTimeMax}
+	instances, _, err = catalog.Service(t.name+"-web", "v2", stale)
 	t.must(err)
 	t.equal(len(instances), 1)
 
@@ -119,6 +121,9 @@ func healthReads(t *tester) {
 	for _, status := range []string{api.HealthPassing, api.HealthWarning, api.HealthCritical} {
 		t.registerWeb(t.name+"-"+status, status, "all", status)
 	}
+	// A client agent may fill its cache from a follower that lacks the last instance.
+	last := answer(health.Node(t.name+"-critical", nil))(t)[0].ModifyIndex
+	cached := &api.QueryOptions{UseCache: true, MaxAge: time.Minute, WaitIndex: last - 1, WaitTime: answerTimeMax}
 	for _, each := range []struct {
 		tags     []string
 		passing  bool
@@ -132,7 +137,7 @@ func healthReads(t *tester) {
 		{[]string{"all"}, true, &api.QueryOptions{RequireConsistent: true}, "passing"},
 		{nil, false, &api.QueryOptions{Filter: `Service.Meta.status != "passing"`}, "critical warning"},
 		{nil, false, &api.QueryOptions{NodeMeta: map[string]string{"node": t.name + "-passing"}}, "passing"},
-		{nil, false, &api.QueryOptions{UseCache: true, MaxAge: time.Minute}, "critical passing warning"},
+		{nil, false, cached, "critical passing warning"},
 	} {
 		entries, _, err := health.ServiceMultipleTags(service, each.tags, each.passing, each.options)
 		t.must(err)

@@ -112,13 +112,14 @@ func services(t *testing.T, server *testutil.TestServer) {
 	expect(t, local["up"].Port, 8080)
 	expect(t, local["up"].Tags, []string{"v1", "up"})
 
-	var health []struct {
+	var health, bare []struct {
 		Checks []struct{ CheckID, Status string }
 	}
 	// The agent syncs what is registered a moment after it has answered, as Consul's does.
 	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		get(t, server, "/v1/health/service/up", &health)
-		if len(health) == 1 && len(health[0].Checks) == 3 {
+		get(t, server, "/v1/health/service/bare?passing", &bare)
+		if len(health) == 1 && len(health[0].Checks) == 3 && len(bare) == 1 && len(bare[0].Checks) == 2 {
 			break
 		}
 	}

@@ -382,8 +382,8 @@ def a_ttl_check_is_updated(both):
 
 @case
 def a_ttl_check_expires(both):
-    both.put(CHECK, {"Name": "heartbeat", "TTL": "1s"})
-    both.put(CHECK, {"Name": "silent", "TTL": "1s", "Status": "passing"})
+    both.put(CHECK, {"Name": "heartbeat", "TTL": "3s"})
+    both.put(CHECK, {"Name": "silent", "TTL": "3s", "Status": "passing"})
     both.put("/v1/agent/check/pass/heartbeat?note=fine")
     both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output"))
     expired = lambda body: all(check["Status"] == "critical" for check in body.values())  # noqa: E731
@@ -541,7 +541,7 @@ def outputs_that_are_long(both):
         both.put(f"/v1/agent/check/update/{check}", {"Status": "passing", "Output": long})
     both.get("/v1/agent/checks", select=output)
     kept = lambda body: {check["CheckID"]: check["Output"] for check in body}  # noqa: E731
-    both.get("/v1/health/checks/web", until=lambda body: all(check["Status"] == "passing" for check in body), select=kept)
+    both.get("/v1/health/checks/web", until=lambda body: [check["Status"] for check in body] == ["passing"] * 2, select=kept)
     for check in ["all", "short"]:
         both.put(f"/v1/agent/check/warn/{check}?note={long}")
     both.get("/v1/agent/checks", select=output)

@@ -264,15 +264,16 @@ def delete_removes_keys(both):
 
 @case
 def the_lock_delay_holds_after_a_destroy(both):
-    session = create(both, LockDelay="1s")
+    session = create(both, LockDelay="3s")
     other = create(both)
     both.put(f"/v1/kv/delay/destroyed?acquire={session}", "x")
+    started = time.monotonic()
     both.put(f"/v1/session/destroy/{session}")
     both.put(f"/v1/kv/delay/destroyed?acquire={other}", "y")
     both.put("/v1/kv/delay/destroyed", "a plain write passes")
     both.put(f"/v1/kv/delay/other?acquire={other}", "y")
     both.get("/v1/kv/delay/?recurse")
-    both.put(f"/v1/kv/delay/destroyed?acquire={other}", "y", until=bool).took(0.8, 3)
+    both.put(f"/v1/kv/delay/destroyed?acquire={other}", "y", until=bool, since=started).took(2.8, 5)
     both.get("/v1/kv/delay/destroyed")
 
 
