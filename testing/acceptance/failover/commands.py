@@ -59,7 +59,7 @@ class Operator:
         for replica, source in sources.items():
             wait(lambda: replica.follows(source), f"{replica} follows {source}")
         row = self.stage.writers.first_row(time.monotonic())
-        ids = {it.id for it in self.stage.writers.rows if it.id <= row.id}
+        ids = {it.id for it in self.stage.writers.rows if it.acknowledged < row.sent}
         for replica in sources:
             wait(lambda: replica.read(f"SELECT 1 FROM test.t WHERE id = {row.id}"), f"{replica} gets the next row")
             assert replica.ids() >= ids, f"{replica} has skipped {sorted(ids - replica.ids())}"
@@ -171,6 +171,19 @@ def move_amid_a_transaction(do: Operator, top: Database, a: Database, b: Databas
     do.moves(f"move-up -i {a}", a, top)
 
 
+def move_while_one_lags(do: Operator, top: Database, a: Database, b: Database) -> None:
+    """Whichever of two siblings is behind catches up to the other's position, and no further."""
+    for slow in a, b:
+        slow.run("SET GLOBAL read_binlog_speed_limit = 50")
+        for _ in range(20):
+            top.run("INSERT INTO test.bulk VALUES (REPEAT('x', 5000))")
+        do.prints(f"move-below -i {a} -d {b}", f"{a}<{b}")
+        slow.run("SET GLOBAL read_binlog_speed_limit = 0")
+        do.leaves({a: b, b: top})
+        assert len({it.value("SELECT COUNT(*) FROM test.bulk") for it in (top, a, b)}) == 1
+        do.moves(f"move-up -i {a}", a, top)
+
+
 def move_by_position(do: Operator, top: Database, a: Database, b: Database) -> None:
     uses_gtids = lambda it: it.channel().get("Auto_Position", it.channel().get("Using_Gtid") != "No")  # noqa: E731
     for replica in a, b:
@@ -183,6 +196,7 @@ def move_by_position(do: Operator, top: Database, a: Database, b: Database) -> N
     do.moves(f"move-up -i {b}", b, top)
     if IS_MARIADB:
         move_amid_a_transaction(do, top, a, b)
+        move_while_one_lags(do, top, a, b)
     # What is only in its relay log is not discarded.
     a.run("STOP SLAVE SQL_THREAD")
     do.stage.writers.write(top, 5)
@@ -227,6 +241,7 @@ def repair(do: Operator, top: Database, a: Database, b: Database) -> None:
     a.run("SET sql_log_bin = 0", "INSERT INTO test.t (id) VALUES (0)")
     top.run("INSERT INTO test.t (id) VALUES (0)")
     do.comes_to_print(f"which-broken-replicas -i {top}", a)
+    wait(lambda: a.channel()["Slave_SQL_Running"] == "No", "its applier has stopped")
     do.prints(f"skip-query -i {a}", a)
     do.leaves({a: top})
 

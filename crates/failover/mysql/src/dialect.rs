@@ -115,6 +115,12 @@ impl Dialect {
         self.on_channel(&format!("START {}", self.word("SLAVE", "REPLICA")), channel, threads.words())
     }
 
+    pub(crate) fn start_until(self, channel: &str, at: &Position) -> String {
+        let (source, file) = (self.word("MASTER", "SOURCE"), literal(&at.file));
+        let until = format!(" UNTIL {source}_LOG_FILE = {file}, {source}_LOG_POS = {}", at.offset);
+        self.on_channel(&format!("START {}", self.word("SLAVE", "REPLICA")), channel, &until)
+    }
+
     pub(crate) fn stop(self, channel: &str, threads: Threads) -> String {
         self.on_channel(&format!("STOP {}", self.word("SLAVE", "REPLICA")), channel, threads.words())
     }
@@ -247,7 +253,7 @@ mod tests {
     #[test]
     fn each_release_gets_its_own_words() {
         let account = Account { user: "repl".to_owned(), password: r"it's a \".to_owned() };
-        let at = Resume::At(Position { file: "bin.000002".to_owned(), offset: 4 });
+        let at = Position { file: "bin.000002".to_owned(), offset: 4 };
         let mut text = String::new();
         for version in ["10.11.6-MariaDB", "5.7.24", "8.0.21", "8.0.36", "8.4.2"] {
             let dialect = Dialect::of(&Version::parse(version, ""));
@@ -260,7 +266,8 @@ mod tests {
                 dialect.remove("east"),
                 dialect.skip("east"),
                 dialect.change("", &new.concat()),
-                dialect.change("east", &dialect.resume(&at)),
+                dialect.change("east", &dialect.resume(&Resume::At(at.clone()))),
+                dialect.start_until("east", &at),
             ];
             writeln!(text, "# {version}\n{}\n", statements.join("\n")).unwrap();
         }

@@ -92,6 +92,8 @@ pub enum Action {
     Reconnect(String),
     /// Starts both threads.
     Start(String),
+    /// Starts both threads of a stopped channel. The applier goes no further than this position of the source.
+    StartUntil(String, Position),
     /// Stops both threads.
     Stop(String),
     /// Names the sessions whose locks the applier waits for.

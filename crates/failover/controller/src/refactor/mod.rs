@@ -15,6 +15,7 @@ mod method;
 mod moves;
 mod planned;
 mod request;
+mod siblings;
 mod single;
 #[cfg(test)]
 mod tests;

@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use quorate_topology::{Action, Channel, Instance, InstanceKey, Resume};
 use regex::Regex;
 
 use super::Refactored;
 use super::method::{Means, Method, Threads, best_of_replicas, choose, goes_by_gtids, obstacle_between, source_of};
-use super::work::{Access, Work, check_restorable, refused};
+use super::work::{Access, Work, applied, check_restorable, refused};
 use crate::Error;
 
 /// How many replicas are moved at a time. The others go on serving fresh data.
 const MOVES_MAX: usize = 5;
-/// How often two siblings are stopped in the hope that no transaction arrives between the two stops.
-const ALIGNMENTS_MAX: usize = 5;
 
 impl<A: Access> Work<'_, A> {
     /// The replicas whose first channel is from `key`, and that match the pattern.
@@ -116,7 +114,10 @@ impl<A: Access> Work<'_, A> {
             let (stopped, from) = match &method {
                 Method::Gtids => (self.stop_for_gtids(key, before, below).await?, Resume::Gtids),
                 Method::SameSource => self.stop_in_place(key, before, below).await?,
-                Method::Sibling => self.stop_with_sibling(key, before, below).await?,
+                Method::Sibling => {
+                    let (stopped, end) = self.stop_with_sibling(key, before, below).await?;
+                    (stopped, Resume::At(end))
+                }
                 Method::Grandparent(parent) => self.stop_with_parent(key, before, parent).await?,
             };
             self.switch(key, before, &stopped, below, from).await
@@ -154,32 +155,6 @@ impl<A: Access> Work<'_, A> {
         self.act(key, Action::VerifyRelayLogIsSpare(before.name.clone())).await?;
         let from = applied(key, &stopped)?;
         Ok((stopped, from))
-    }
-
-    async fn stop_with_sibling(
-        &self,
-        key: &InstanceKey,
-        before: &Channel,
-        sibling: &InstanceKey,
-    ) -> Result<(Channel, Resume), Error> {
-        let theirs = self.channel(sibling).await?;
-        for _ in 0..ALIGNMENTS_MAX {
-            let steps = async {
-                let (own, other) = join(self.drain(key, &before.name), self.drain(sibling, &theirs.name)).await;
-                Ok((own?, other?, self.binlog_end(sibling).await?))
-            };
-            let (own, other, end) = self.restoring(sibling, &theirs, steps).await?;
-            if applied(key, &own)? == applied(sibling, &other)? {
-                return Ok((own, Resume::At(end)));
-            }
-            self.restore(key, before).await?;
-            let further = own.applied_position.max(other.applied_position);
-            self.wait_for_position(key, &further).await?;
-            self.wait_for_position(sibling, &further).await?;
-        }
-        Err(refused(format!(
-            "{key} and {sibling} don't stop at one position, as their source is busy; see enable-gtid"
-        )))
     }
 
     async fn stop_with_parent(
@@ -330,12 +305,4 @@ pub(super) fn check_move(
         return Err(refused(format!("{below} has purged transactions that {key} still needs")));
     }
     replica.channel().map_or(Ok(()), |channel| check_restorable(key, channel))
-}
-
-/// The place in its source's binary log up to which a stopped channel has applied.
-pub(super) fn applied(key: &InstanceKey, channel: &Channel) -> Result<Resume, Error> {
-    if channel.applied_position.file.is_empty() {
-        return Err(refused(format!("{key} has no position in its source's binary log yet")));
-    }
-    Ok(Resume::At(channel.applied_position.clone()))
 }

@@ -178,6 +178,7 @@ fn describe(key: &InstanceKey, action: &Action) -> Option<String> {
             format!("{key} is pointed at {source} at {position}")
         }
         Action::Start(_) => format!("{key} has started replicating"),
+        Action::StartUntil(_, position) => format!("{key} is catching up to {position}"),
         Action::StartApplier(_) => format!("{key} has started its applier"),
         Action::Reset(_) => format!("{key} has no source any more"),
         _ => return None,

@@ -4,8 +4,7 @@ use quorate_topology::{Action, Gtids, InstanceKey, Position, Resume, Standing, T
 
 use super::Refactored;
 use super::method::Threads;
-use super::moves::applied;
-use super::work::{Access, Work, check_restorable, refused};
+use super::work::{Access, Work, applied, check_restorable, refused};
 use crate::Error;
 
 impl<A: Access> Work<'_, A> {

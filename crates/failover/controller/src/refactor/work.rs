@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use quorate_topology::{Action, Channel, Gtids, Instance, InstanceKey, Picture, Position, Refused, Thread};
+use quorate_topology::{Action, Channel, Gtids, Instance, InstanceKey, Picture, Position, Refused, Resume, Thread};
 use tokio::time::{Instant, sleep};
 
 use super::method::{Threads, is_drained, source_of};
@@ -50,6 +50,14 @@ pub(super) fn check_restorable(key: &InstanceKey, channel: &Channel) -> Result<(
         return Err(refused(format!("only the receiver of {key} runs; start or stop its replication first")));
     }
     Ok(())
+}
+
+/// The place in its source's binary log up to which a stopped channel has applied.
+pub(super) fn applied(key: &InstanceKey, channel: &Channel) -> Result<Resume, Error> {
+    if channel.applied_position.file.is_empty() {
+        return Err(refused(format!("{key} has no position in its source's binary log yet")));
+    }
+    Ok(Resume::At(channel.applied_position.clone()))
 }
 
 impl<'a, A: Access> Work<'a, A> {
@@ -153,6 +161,30 @@ impl<'a, A: Access> Work<'a, A> {
         })
         .await?;
         self.stop(key, channel).await
+    }
+
+    /// Lets a stopped replica apply its source's binary log up to a position, and stops it again.
+    pub(super) async fn run_until(
+        &self,
+        key: &InstanceKey,
+        channel: &str,
+        position: &Position,
+    ) -> Result<Channel, Error> {
+        let steps = async {
+            self.act(key, Action::StartUntil(channel.to_owned(), position.clone())).await?;
+            self.wait_for_position(key, position).await
+        };
+        // Also after a failure: an applier that still runs would keep the position, and stop there later.
+        steps.await.and(self.stop(key, channel).await)
+    }
+
+    /// Waits until a replica has received its source's binary log up to a position.
+    pub(super) async fn wait_for_receipt(&self, key: &InstanceKey, position: &Position) -> Result<(), Error> {
+        self.wait(key, "caught up with its source", |instance| match instance.channel() {
+            Some(channel) if channel.received_position >= *position => Progress::Done,
+            channel => replication_progress(instance, channel),
+        })
+        .await
     }
 
     /// Waits until a replica has applied its source's binary log up to a position.

@@ -79,8 +79,9 @@ fn without_password(failure: Failure, settings: &Settings) -> String {
 
 impl Actor<'_> {
     async fn perform(&mut self, action: &Action) -> Outcome {
-        use Action::{Delay, SkipTransaction, Start, StartApplier};
-        let starts_applier = matches!(action, Start(_) | StartApplier(_) | Delay(..) | SkipTransaction(_));
+        use Action::{Delay, SkipTransaction, Start, StartApplier, StartUntil};
+        let starts_applier =
+            matches!(action, Start(_) | StartUntil(..) | StartApplier(_) | Delay(..) | SkipTransaction(_));
         if starts_applier && self.refuses_privileged_writes().await? {
             return self.with_writable_applier(action).await;
         }
@@ -92,7 +93,8 @@ impl Actor<'_> {
             Action::StartApplier(channel) => self.start_applier(channel).await,
             Action::StopReceiver(channel) => self.stop(channel, Threads::Receiver).await,
             Action::Reconnect(channel) => self.reconnect(channel).await,
-            Action::Start(channel) => self.start(channel).await,
+            Action::Start(channel) => self.start(channel, self.dialect.start(channel, Threads::Both)).await,
+            Action::StartUntil(channel, at) => self.start(channel, self.dialect.start_until(channel, at)).await,
             Action::Stop(channel) => self.stop(channel, Threads::Both).await,
             Action::NameBlockers(channel) => self.name_blockers(channel).await.map(drop),
             Action::KillBlockers(channel) => self.kill_blockers(channel).await,

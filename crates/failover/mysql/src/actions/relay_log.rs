@@ -110,7 +110,8 @@ impl Actor<'_> {
         self.connection.run(&self.dialect.start(name, Threads::Applier)).await
     }
 
-    pub(super) async fn start(&mut self, name: &str) -> Outcome {
+    /// Runs the statement `start`, which starts both threads.
+    pub(super) async fn start(&mut self, name: &str, start: String) -> Outcome {
         let mut seen = self.channel(name).await?;
         let is_at_risk = seen.channel.receiver == Thread::Stopped && seen.is_relay_log_at_risk()?;
         if (is_at_risk || seen.way_back().is_some()) && !self.can_spare_relay_log(&seen).await? {
@@ -119,7 +120,6 @@ impl Actor<'_> {
                 |why: String| format!("the receiver stays stopped, as its source can't replace the relay log: {why}");
             seen = self.drain(name).await.map_err(|failure| stays(failure.message))?;
         }
-        let start = self.dialect.start(name, Threads::Both);
         let Some(options) = seen.way_back() else { return self.connection.run(&start).await };
         self.stop_and(&seen.answers, name, Threads::Both, &[self.dialect.change(name, &options), start]).await?;
         self.notes.push("the channel goes by GTID again".to_owned());
