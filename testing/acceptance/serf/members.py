@@ -94,6 +94,8 @@ class Ours(Member):
         with self.log.open("ab") as log:
             process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
         threading.Thread(target=self._read, args=[process], daemon=True).start()
+        self.process = process
+        self.members()
         return process
 
     def _read(self, process: subprocess.Popen) -> None:
