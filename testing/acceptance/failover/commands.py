@@ -60,9 +60,11 @@ class Operator:
             wait(lambda: replica.follows(source), f"{replica} follows {source}")
         row = self.stage.writers.first_row(time.monotonic())
         ids = {it.id for it in self.stage.writers.rows if it.acknowledged < row.sent}
+        lower = {it.id for it in self.stage.writers.rows if it.id <= row.id}
         for replica in sources:
             wait(lambda: replica.read(f"SELECT 1 FROM test.t WHERE id = {row.id}"), f"{replica} gets the next row")
             assert replica.ids() >= ids, f"{replica} has skipped {sorted(ids - replica.ids())}"
+            wait(lambda: replica.ids() >= lower, f"{replica} gets the rows that were written at the same time")
 
     def moves(self, line: str, replica: Database, source: Database) -> None:
         """It must give a replica this source, and say so."""
