@@ -5,7 +5,7 @@ import time
 
 from cases.acl_matrix import NARROW, READ_ONLY, error_only, fill_catalog, fill_keys, register
 from cases.txn import check
-from closed import ANONYMOUS, MANAGEMENT, RECOVERY, UNKNOWN, leader_of, policy, shared, token
+from closed import ANONYMOUS, MANAGEMENT, PLACES, RECOVERY, TOKENS, UNKNOWN, Pair, leader_of, policy, shared, token
 from compare import Disagreement, compare
 from sides import done
 from story import WATCH_SECONDS, Outcome, Watcher, case, exchange, shown, view_of
@@ -122,7 +122,9 @@ def a_check_that_names_the_wrong_service(both):
 
 @case
 def rights_for_everybody(both):
-    with shared(both, "deny") as (server, client):
+    # In a shared cluster, the client agent's cache would keep these rights for the cases that follow.
+    pair = Pair(both, {"acl": {"enabled": True, "default_policy": "deny", "tokens": TOKENS}}, PLACES)
+    with pair.at(both, *PLACES) as (server, client):
         fill_keys(server)
         register(server, "seen", "seen")
         anonymous = {"Description": "Anonymous Token"}
@@ -135,6 +137,8 @@ def rights_for_everybody(both):
                 # A token doesn't add to the anonymous one's rights; it replaces them.
                 with agent.holding("no rights", token(server).secret):
                     agent.get("/v1/kv/?keys")
+    pair.check_alive()
+    pair.stop()
 
 
 @case
