@@ -56,6 +56,7 @@ impl Controller {
 
     /// Fails only if the primary does not answer.
     async fn probe_with_replicas(&self, primary: &InstanceKey) -> Result<(), Error> {
+        self.probe_inherited(primary).await;
         let picture = self.picture();
         let replicas: Vec<_> = picture.replicas(primary).iter().map(|key| self.probe(key)).collect();
         join(self.probe(primary), join_all(replicas)).await.0.map(drop)

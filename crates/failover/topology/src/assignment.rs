@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::observations::{ObserverId, Verdict};
 use crate::{Heartbeat, InstanceKey, LastAddress, Picture, Policy, Recovery, Standing};
 
-/// How often a server is probed while trouble with it, or with its source, is new.
+/// How often a server is probed while trouble with it, its source or its primary is new.
 const URGENT_INTERVAL_MS: u64 = 200;
 /// How long trouble counts as new. That is enough to confirm any failure with the default settings.
 const URGENT_MS: u64 = 15_000;
@@ -33,7 +33,8 @@ pub fn assign(picture: &Picture, observers: &[ObserverId], policy: &Policy) -> B
     let mut targets: BTreeMap<ObserverId, Vec<Target>> = observers.iter().map(|id| (*id, Vec::new())).collect();
     let mut ranked = observers.to_vec();
     for (key, server) in picture.registry.names() {
-        let concerned = picture.sources(key).into_iter().chain([key]);
+        let primary = picture.registry.cluster_of(key).map(|cluster| &cluster.primary);
+        let concerned = picture.sources(key).into_iter().chain([key]).chain(primary);
         let troubled_since_ms = concerned.filter_map(|key| troubled_since_ms(picture, key)).max();
         let is_urgent = troubled_since_ms.is_some_and(|since_ms| picture.now_ms < since_ms + URGENT_MS);
         let interval_ms = if is_urgent {

@@ -3,7 +3,7 @@
 //! MySQL lists all that a server has. MariaDB only lists the last transaction of each origin, and a server that was
 //! rebuilt from a dump knows none of the earlier origins. So the cluster remembers what its primaries had.
 
-use crate::{Cluster, Flavor, Gtids, Instance, InstanceKey, Picture, Standing, Thread};
+use crate::{Cluster, Flavor, Gtids, Instance, InstanceKey, Kind, Picture, Standing, Thread};
 
 impl Picture {
     /// The transactions that a server has and its sources lack. For one that a recovery has left out: those that its
@@ -31,7 +31,7 @@ impl Picture {
                 let around = sources.iter().filter_map(|it| self.instance(it)).collect::<Vec<_>>();
                 let around =
                     if around.is_empty() { siblings.filter_map(|it| self.instance(it)).collect() } else { around };
-                (if around.is_empty() { Gtids::default() } else { instance.own_transactions() }, around)
+                (if around.is_empty() { Gtids::default() } else { self.not_handed_over(key, instance) }, around)
             }
         };
         let errant = others.iter().fold(suspect, |left, other| left.without(&other.executed));
@@ -39,6 +39,13 @@ impl Picture {
             Some(cluster) if !errant.is_empty() => self.unexplained(&errant, &instance.executed, &others, cluster),
             _ => errant,
         }
+    }
+
+    /// What was written on a server, without what its successor in a takeover has got.
+    fn not_handed_over(&self, key: &InstanceKey, instance: &Instance) -> Gtids {
+        let takeover = self.registry.replacement_of(key).filter(|it| it.kind == Kind::Takeover);
+        let handed_over = takeover.and_then(|it| it.members.get(it.successor.as_ref()?)?.received.clone());
+        instance.own_transactions().without(&handed_over.unwrap_or_default())
     }
 
     /// A replica that has stopped receiving, with transactions of this server that the server itself has lost.

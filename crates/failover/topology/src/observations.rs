@@ -77,6 +77,8 @@ pub struct Sighting {
     pub instance: Option<Arc<Instance>>,
     /// When the probe with that answer began; 0 for never.
     pub seen_ms: u64,
+    /// Takes the place of `instance` if a recovery has moved the server since. Only the settings in it still hold.
+    pub(crate) superseded: Option<Arc<Instance>>,
     /// When the last probe began; 0 for never.
     pub checked_ms: u64,
     /// Whether it answers at least one observer.

@@ -51,6 +51,10 @@ impl Picture {
                 (sighting.seen_ms, sighting.instance) = (seen_ms, Some(instance));
             }
         }
+        // Observers tell a new leader their last answers, which may be from before its predecessor's last recovery.
+        for (key, sighting) in sightings.iter_mut().filter(|(_, sighting)| !sighting.is_up) {
+            sighting.superseded = sighting.instance.take_if(|answer| registry.has_moved_since(key, answer));
+        }
         let mut picture = Self { registry, sightings, now_ms, replicas: BTreeMap::new() };
         let mut replicas: BTreeMap<InstanceKey, Vec<InstanceKey>> = BTreeMap::new();
         for (key, _) in picture.registry.servers() {
@@ -179,6 +183,17 @@ impl Picture {
             Thread::Running if silence_ms >= QUIET_MS => Hearing::Quiet,
             _ => Hearing::Hears,
         }
+    }
+
+    /// If this is a primary that is down: how many servers of its cluster may have become its replicas unnoticed,
+    /// because their last answers are older than its failure.
+    pub(crate) fn possible_replicas(&self, key: &InstanceKey) -> usize {
+        let Verdict::Down(_, since_ms) = self.verdict(key) else { return 0 };
+        let Some(cluster) = self.registry.cluster_of(key).filter(|cluster| cluster.primary == *key) else { return 0 };
+        let is_outdated = |it: &Sighting| it.verdict == Verdict::Unknown || (it.is_up && it.seen_ms < since_ms);
+        let all = self.registry.servers_of(cluster.id).map(|(other, _)| other);
+        let others = all.filter(|other| *other != key && !self.replicas(key).contains(other));
+        others.filter(|other| self.sightings.get(other).is_none_or(is_outdated)).count()
     }
 
     /// Whether a replica leaves out what its cluster's primary has. With the primary's own filters it does not: what

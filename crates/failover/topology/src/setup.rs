@@ -1,7 +1,7 @@
 //! Makes the record with which a recovery, or its rehearsal, begins.
 
 use crate::recovery::{Kind, Recovery, Step};
-use crate::{Cluster, InstanceKey, Picture, Policy, members};
+use crate::{Cluster, Events, InstanceKey, Picture, Policy, members};
 
 /// The server that would be promoted if a cluster's primary died now and nothing hindered the recovery.
 pub(crate) fn likely_successor(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result<InstanceKey, String> {
@@ -58,10 +58,13 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
         has_stopped_writes: false,
         is_of_stall: false,
         stalled_at: None,
-        events: picture
-            .instance(failed)
-            .filter(|_| kind != Kind::Rehome)
-            .map(|it| it.events.clone())
-            .unwrap_or_default(),
+        events: events_of(failed, picture).filter(|_| kind != Kind::Rehome).cloned().unwrap_or_default(),
     }
+}
+
+/// The events that a primary runs: as it was last seen, or else as it was promoted.
+fn events_of<'a>(primary: &InstanceKey, picture: &'a Picture) -> Option<&'a Events> {
+    let is_just_promoted = picture.sightings.get(primary)?.superseded.is_some();
+    let promotion = picture.registry.last_move_of(primary).filter(|_| is_just_promoted);
+    picture.instance(primary).map(|it| &it.events).or(promotion.map(|it| &it.events))
 }

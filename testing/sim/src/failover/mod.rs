@@ -20,7 +20,7 @@ mod world;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -66,6 +66,9 @@ pub async fn run(seed: u64, servers: usize, variant: Variant) -> Result<u64, Vio
     run.converge().await?;
     for _ in 0..EPISODES {
         run.episode().await?;
+    }
+    if seed % 4 == 1 {
+        run.die_after_takeover().await?;
     }
     Ok(run.world.lock().promotions)
 }
@@ -118,6 +121,46 @@ impl Run {
             // Longer than a server may hang.
             self.pass(15_000).await?;
         }
+        self.mend(primary, is_dead).await
+    }
+
+    /// The leader and the new primary die before observers have seen what a takeover has changed.
+    async fn die_after_takeover(&mut self) -> Result<(), Violation> {
+        let Some(leader) = self.leader() else { return Ok(()) };
+        self.world.lock().is_taking_over = true;
+        let call = self.take_over_at(leader);
+        while call.strong_count() > 0 {
+            self.pass(TICK_MS).await?;
+        }
+        let pause_ms = self.random.u64(..300);
+        self.pass(pause_ms).await?;
+        let primary = self.world.lock().primary;
+        {
+            let mut world = self.world.lock();
+            (world.databases.all[primary].power, world.is_taking_over) = (Power::Off, false);
+            world.troubled.insert(primary);
+        }
+        self.cluster.kill(leader).await;
+        self.pass(8_000).await?;
+        self.mend(primary, true).await
+    }
+
+    /// Asks a server for a takeover. What is returned lives as long as the call.
+    fn take_over_at(&self, server: usize) -> Weak<()> {
+        let call = Arc::new(());
+        let watch = Arc::downgrade(&call);
+        if let Some((failover, life)) = self.failovers[server].clone().zip(self.cluster.machines[server].life()) {
+            life.host.spawn(async move { drop((failover.call(Bytes::new()).await, call)) });
+        }
+        watch
+    }
+
+    fn leader(&self) -> Option<usize> {
+        self.cluster.machines.iter().position(|it| it.node().is_some_and(|node| node.leads()))
+    }
+
+    /// Ends all faults; that of a dead primary only once it is replaced.
+    async fn mend(&mut self, primary: usize, is_dead: bool) -> Result<(), Violation> {
         self.mend_quorate().await?;
         self.mend_databases(Some(primary).filter(|_| is_dead));
         let is_replaced = |run: &Self| {
@@ -182,10 +225,7 @@ impl Run {
             _ => {
                 (world.is_taking_over, world.privileged) = (true, self.quirks.bool().then_some(primary));
                 let asked = self.random.usize(..self.failovers.len());
-                let (failover, life) = (self.failovers[asked].clone(), self.cluster.machines[asked].life());
-                if let Some((failover, life)) = failover.zip(life) {
-                    life.host.spawn(async move { drop(failover.call(Bytes::new()).await) });
-                }
+                self.take_over_at(asked);
             }
         }
         if let Some(agent) = self.cluster.machines.get(self.failovers.len() + primary).filter(|_| choice == 3) {
@@ -196,7 +236,7 @@ impl Run {
     }
 
     async fn interfere(&mut self, primary: usize) {
-        let leader = self.cluster.machines.iter().position(|it| it.node().is_some_and(|node| node.leads()));
+        let leader = self.leader();
         let (server, observer) = (self.random.usize(..DATABASES), self.random.usize(..self.failovers.len()));
         match (self.random.u8(..6), leader) {
             (0..=1, Some(leader)) => self.cluster.kill(leader).await,

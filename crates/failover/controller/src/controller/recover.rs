@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use quorate_topology::{
     AuditEntry, Event, Finding, HookKind, InstanceKey, Kind, Picture, Recovery, Refused, Registry, Request, Task,
     TaskResult, Work, analyse, hindrance, react, requested,
@@ -27,6 +27,7 @@ impl Controller {
         let cluster = self.registry().cluster_of(&request.key).map(|cluster| cluster.id);
         // Only a graceful takeover can wait for a refactoring to end.
         let _reservation = cluster.filter(|_| request.kind == Kind::Takeover).map(|id| self.reserve(id)).transpose()?;
+        self.probe_inherited(&request.key).await;
         let id = self.begin_recovery(|picture| requested(&request, picture, self.policy())).await?;
         loop {
             match self.registry().recovery(id).ok_or_else(Error::deposed)? {
@@ -35,6 +36,17 @@ impl Controller {
             }
             sleep(POLL_PAUSE).await;
         }
+    }
+
+    /// Probes the servers in a server's cluster whose answers are from before this term. The last leader may have moved
+    /// them since.
+    pub(crate) async fn probe_inherited(&self, key: &InstanceKey) {
+        let picture = self.picture();
+        let servers = picture.registry.cluster_of(key).into_iter().flat_map(|it| picture.registry.servers_of(it.id));
+        let is_inherited =
+            |key: &&InstanceKey| picture.sightings.get(*key).is_none_or(|it| it.is_up && it.seen_ms < self.0.clock.1);
+        let probes: Vec<_> = servers.map(|(key, _)| key).filter(is_inherited).map(|key| self.probe(key)).collect();
+        join_all(probes).await;
     }
 
     /// Begins the recovery that `decide` makes of the latest picture, and returns its id.

@@ -55,7 +55,7 @@ pub struct Counts {
     pub answering: usize,
     /// Both threads work.
     pub replicating: usize,
-    /// They hear the server, or might.
+    /// They hear the server, or might. That includes servers that may be replicas without our knowing yet.
     pub connected: usize,
     /// They have lost the server.
     pub lost: usize,
@@ -88,7 +88,7 @@ struct Subject<'a> {
 
 impl<'a> Subject<'a> {
     fn of(key: &'a InstanceKey, picture: &'a Picture, policy: &'a Policy) -> Self {
-        let mut counts = Counts::default();
+        let mut counts = Counts { connected: picture.possible_replicas(key), ..Counts::default() };
         for replica in picture.replicas(key) {
             counts.replicas += 1;
             let hearing = picture.hearing(replica, key);

@@ -13,7 +13,11 @@ impl Recovery {
     pub(super) fn check_acknowledgements(&mut self, round: &Round) -> Result<(), String> {
         let picture = round.picture;
         let Some(sighting) = picture.sightings.get(&self.failed) else { return Ok(()) };
-        let Some(sync) = sighting.instance.as_ref().map(|it| &it.semi_sync) else { return Ok(()) };
+        let (sync, has_waited) = match (&sighting.instance, &sighting.superseded) {
+            (Some(primary), _) => (&primary.semi_sync, primary.semi_sync.is_source_active),
+            (None, Some(as_replica)) => (&as_replica.semi_sync, self.was_semi_sync),
+            (None, None) => return Ok(()),
+        };
         let may_acknowledge = |key: &&InstanceKey| {
             let silent_since_ms = picture.registry.server(key).and_then(|server| server.silent_since_ms);
             picture.current(key).is_none()
@@ -24,7 +28,7 @@ impl Recovery {
         };
         let vanished: Vec<_> =
             picture.replicas(&self.failed).iter().filter(may_acknowledge).map(ToString::to_string).collect();
-        if !sync.is_source_active || vanished.len() < sync.wait_count.max(1) as usize {
+        if !has_waited || vanished.len() < sync.wait_count.max(1) as usize {
             return Ok(());
         }
         let risk =

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::annotations::check_text;
 use super::{Cluster, ClusterId, Hold, LOST_IN_RECOVERY, Refused, Registry, Standing, edit};
-use crate::InstanceKey;
 use crate::recovery::{Acknowledgement, Fate, Kind, Member, Recovery};
+use crate::{Instance, InstanceKey};
 
 /// How many recoveries are kept. One of the older half is dropped; if possible, none that may block its cluster.
 const RECOVERIES_MAX: usize = 500;
@@ -56,6 +56,20 @@ impl Registry {
     /// The last recovery that has replaced this server as a primary.
     pub(crate) fn replacement_of(&self, key: &InstanceKey) -> Option<&Recovery> {
         self.recoveries().rev().find(|it| it.failed == *key && it.is_promoted)
+    }
+
+    /// The last recovery that has promoted this server, or pointed it at a successor.
+    pub(crate) fn last_move_of(&self, key: &InstanceKey) -> Option<&Recovery> {
+        let has_moved = |member: &Member| matches!(member.fate, Fate::Promoted | Fate::Moved);
+        self.recoveries().rev().find(|it| it.is_successful() && it.members.get(key).is_some_and(has_moved))
+    }
+
+    /// Whether an answer shows a server in the place from which a recovery has moved it. Times can't tell, because the
+    /// clocks of leaders differ.
+    pub(crate) fn has_moved_since(&self, key: &InstanceKey, answer: &Instance) -> bool {
+        let shown = answer.upstream().map(|source| self.canonical(source));
+        self.server(key).is_some_and(|server| server.source.as_ref() != shown)
+            && self.last_move_of(key).is_some_and(|recovery| *shown.unwrap_or(key) == recovery.failed)
     }
 
     pub(super) fn is_deposed(&self, key: &InstanceKey) -> bool {
@@ -144,7 +158,10 @@ impl Registry {
             }
             match member.fate {
                 Fate::Undecided | Fate::Promoted | Fate::Moves(_) => {}
-                Fate::Moved => self.readmit(key),
+                Fate::Moved => {
+                    self.edit_if_known(key, |server| server.source.clone_from(&recovery.successor));
+                    self.readmit(key);
+                }
                 Fate::Stray | Fate::Lost if self.is_deposed(key) || recovery.failure.is_some() => {}
                 Fate::Stray | Fate::Lost => {
                     self.edit_if_known(key, |server| server.standing = Standing::Stray(member.channel.clone()));

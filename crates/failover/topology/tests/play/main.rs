@@ -6,6 +6,8 @@
 //! policy WORD...       changes the policy, which at first recovers everything
 //! wait SECONDS
 //! restart              forgets all that is not in the registry
+//! note                 keeps the servers' answers for `restart late`
+//! restart late NAME... like `restart`; observers send the noted answers again, and probe the named servers only later
 //! clusters | analyse | upkeep | check | heartbeats
 //! recover [KIND [CANDIDATE]]   runs what the findings call for, or `forced` or `takeover`, to its end
 //! before KIND LINE, LINE...    changes servers when the next recovery reaches the hooks of this kind
@@ -23,7 +25,7 @@ use quorate_topology::*;
 
 use self::servers::{Described, OBSERVERS, key};
 
-quorate_transcript::transcripts!(play: analysis, discovery, evidence, losses, outages, promotion, rivals, setbacks, takeover, upkeep_after);
+quorate_transcript::transcripts!(play: analysis, discovery, evidence, losses, outages, overtaken, promotion, rivals, setbacks, takeover, upkeep_after);
 
 #[derive(Default)]
 struct World {
@@ -35,6 +37,8 @@ struct World {
     failing_hook: String,
     /// The kind of hooks at which servers change, and the lines that say how.
     surprise: Option<(String, String)>,
+    /// The servers as they were at some time.
+    noted: (u64, BTreeMap<InstanceKey, Described>),
     now_ms: u64,
 }
 
@@ -74,6 +78,8 @@ impl World {
                 self.observations = Observations::default();
                 self.describe(&[]);
             }
+            ["note"] => self.noted = (self.now_ms, self.servers.clone()),
+            ["restart", "late", names @ ..] => self.restart_with_old_answers(names),
             ["restore"] => self.registry.adjust_to_restore(self.now_ms, self.now_ms),
             ["before", kind, line @ ..] => self.surprise = Some(((*kind).to_owned(), line.join(" "))),
             ["clusters"] => return Some(self.clusters()),
@@ -104,6 +110,14 @@ impl World {
         (0..3).for_each(|_| self.observe());
     }
 
+    fn restart_with_old_answers(&mut self, late: &[&str]) {
+        self.observations = Observations::default();
+        let ((noted_ms, noted), mut current) = (self.noted.clone(), self.servers.clone());
+        current.retain(|key, _| !late.contains(&key.host()));
+        self.report(&noted, self.now_ms - noted_ms);
+        self.report(&current, 0);
+    }
+
     fn set_policy(&mut self, word: &str) {
         match word.split_once('=').unwrap_or((word, "")) {
             ("manual", _) => self.policy.recover_primaries.clear(),
@@ -121,16 +135,20 @@ impl World {
 
     fn observe(&mut self) {
         self.now_ms += 250;
+        self.report(&self.servers.clone(), 0);
+        self.registry.follow(&self.picture().sightings, &self.policy, self.now_ms);
+    }
+
+    fn report(&mut self, servers: &BTreeMap<InstanceKey, Described>, age_ms: u64) {
         for observer in OBSERVERS {
             let probe = |(key, server): (&InstanceKey, &Described)| Probed {
                 key: key.clone(),
-                age_ms: 0,
-                valid_ms: 5_000,
+                age_ms,
+                valid_ms: age_ms + 5_000,
                 result: server.probe(observer).map(Into::into),
             };
-            self.observations.report(observer, self.servers.iter().map(probe).collect(), self.now_ms);
+            self.observations.report(observer, servers.iter().map(probe).collect(), self.now_ms);
         }
-        self.registry.follow(&self.picture().sightings, &self.policy, self.now_ms);
     }
 
     fn picture(&self) -> Picture {
