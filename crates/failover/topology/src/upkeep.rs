@@ -310,7 +310,7 @@ fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chor
         Code::ReadOnlyPrimary if policy.recovers_read_only || cluster.is_left_read_only => {
             // If another server takes writes or has become its source, somebody is moving the primary by hand.
             let is_alone = !picture.registry.servers_of(finding.cluster).any(|(key, _)| is_writable(key));
-            let is_top = |key: &InstanceKey| picture.current(key).is_some_and(|it| it.channels.is_empty());
+            let is_top = |key| picture.current(key).is_some_and(|it| picture.registry.is_cut_loose_by_hand(key, it));
             let is_alone = is_alone && !picture.ancestors(&finding.key).into_iter().any(is_top);
             let mut tried = picture.registry.failed_candidates(cluster).into_iter();
             let is_alone = is_alone && tried.all(|(key, member)| is_closed(key, member, picture));

@@ -144,7 +144,13 @@ impl Registry {
     /// Whether an operator has failed back by hand: the cluster's primary has become a replica of this server.
     pub(crate) fn is_reinstated(&self, key: &InstanceKey, instance: &Instance, primary: &Instance) -> bool {
         let follows = primary.upstream().is_some_and(|source| self.canonical(source) == key);
-        follows && primary.is_read_only && primary.is_replicating() && instance.channels.is_empty()
+        follows && primary.is_read_only && primary.is_replicating() && self.is_cut_loose_by_hand(key, instance)
+    }
+
+    /// Whether a server has no source, unless it is a co-primary that a recovery has reset and then given up.
+    pub(crate) fn is_cut_loose_by_hand(&self, key: &InstanceKey, instance: &Instance) -> bool {
+        let was_reset = |cluster| self.failed_candidates(cluster).get(key).is_some_and(|it| it.is_co_primary);
+        instance.channels.is_empty() && !(instance.is_read_only && self.cluster_of(key).is_some_and(was_reset))
     }
 
     /// The servers above one, nearest first, up to one without a source or until they repeat.
