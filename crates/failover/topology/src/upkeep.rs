@@ -287,8 +287,10 @@ fn rejoin(
     // An operator has to say what becomes of one that is detached, or whose channel was removed.
     let is_detached = channel.map_or(*standing != Standing::Deposed, |channel| channel.detached_from.is_some());
     let can_follow = instance.obstacle_to_following(primary).is_none() && !instance.needs_purged_logs_of(primary);
-    let makes_ring = channel.is_none() && picture.ancestors(primary_key).contains(&key);
-    if !is_subset || is_detached || makes_ring || key == primary_key || !can_follow {
+    let makes_new_ring = channel.is_none()
+        && picture.ancestors(primary_key).contains(&key)
+        && !picture.registry.is_failed_co_primary(key);
+    if !is_subset || is_detached || makes_new_ring || key == primary_key || !can_follow {
         return None;
     }
     let before = if *standing == Standing::Deposed {

@@ -149,8 +149,7 @@ impl Registry {
 
     /// Whether a server has no source, unless it is a co-primary that a recovery has reset and then given up.
     pub(crate) fn is_cut_loose_by_hand(&self, key: &InstanceKey, instance: &Instance) -> bool {
-        let was_reset = |cluster| self.failed_candidates(cluster).get(key).is_some_and(|it| it.is_co_primary);
-        instance.channels.is_empty() && !(instance.is_read_only && self.cluster_of(key).is_some_and(was_reset))
+        instance.channels.is_empty() && !(instance.is_read_only && self.is_failed_co_primary(key))
     }
 
     /// The servers above one, nearest first, up to one without a source or until they repeat.

@@ -49,6 +49,12 @@ impl Registry {
         candidates
     }
 
+    /// Whether it is one of those, and was the primary's co-primary.
+    pub(crate) fn is_failed_co_primary(&self, key: &InstanceKey) -> bool {
+        self.cluster_of(key)
+            .is_some_and(|cluster| self.failed_candidates(cluster).get(key).is_some_and(|it| it.is_co_primary))
+    }
+
     pub(super) fn depose(&mut self, key: &InstanceKey) {
         self.edit_if_known(key, |server| (server.standing, server.was_deposed) = (Standing::Deposed, true));
     }
