@@ -9,6 +9,7 @@
 //!   the process. A reload that is requested during the start happens after it; a stop happens immediately.
 //! - The agent reports that it is ready only when nothing can fail any more.
 
+mod auto_reload;
 mod banner;
 mod certificates;
 mod cluster;
@@ -19,6 +20,7 @@ mod failover;
 mod files;
 mod identity;
 mod introducer;
+mod last_seen;
 mod lease;
 mod listening;
 mod local;
@@ -70,7 +72,8 @@ pub(crate) fn run(configuration: Configuration, log: Log) -> anyhow::Result<()> 
 
 async fn serve(configuration: Configuration, log: Log) -> anyhow::Result<()> {
     let (reload, reloads) = mpsc::channel(RELOADS_WAITING);
-    let mut signals = Signals::listen(reloads).context("signals")?;
+    let changes = auto_reload::watch(&configuration).context("auto_reload_config")?;
+    let mut signals = Signals::listen(reloads, changes).context("signals")?;
     let (leave, mut leaves) = mpsc::channel(LEAVES_WAITING);
     let program = local::Program { log: log.clone(), leave, reload };
     let started = tokio::select! {

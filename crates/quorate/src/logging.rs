@@ -19,9 +19,12 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Registry, reload};
 
+use quorate_base::metrics;
 use quorate_base::printable;
 use quorate_config::settings::LogSettings;
+use quorate_http::AuditSink;
 
+mod audit;
 mod file;
 mod followers;
 mod lost;
@@ -42,7 +45,7 @@ pub(crate) struct Log {
     /// Those who follow it.
     pub(crate) followers: Arc<Followers>,
     /// How many lines were lost.
-    pub(crate) lost: Lost,
+    lost: Lost,
 }
 
 /// Starts logging.
@@ -66,6 +69,21 @@ impl Log {
     /// Changes the lowest level that is logged.
     pub(crate) fn set_level(&self, level: Level) {
         self.wanted.change(|readers| readers.own.level = level);
+    }
+
+    /// Where audit events go, if the audit log is on.
+    pub(crate) fn audit_sink(&self) -> Option<AuditSink> {
+        let sinks = self.sinks.clone();
+        let sink: AuditSink = Arc::new(move |line: &[u8]| sinks.audit.iter().for_each(|queue| queue.put(line)));
+        (!self.sinks.audit.is_empty()).then_some(sink)
+    }
+
+    /// Counts lost lines and audit events in these metrics from now on.
+    pub(crate) fn count_losses(&self, metrics: &metrics::Registry) {
+        self.lost.count_into(metrics.counter("quorate.log.lines_lost"));
+        if !self.sinks.audit.is_empty() {
+            self.sinks.audit_lost.count_into(metrics.counter("quorate.audit.events_lost"));
+        }
     }
 
     /// Prints text as it is on standard output. Nothing is printed if lines are JSON: a reader of those can't use it.

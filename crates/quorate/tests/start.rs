@@ -66,7 +66,7 @@ impl Drop for Watched {
 }
 
 /// A key that causes a warning, which is logged before anything is started.
-const WARNED: &str = "auto_reload_config = true\n";
+const WARNED: &str = "raft_snapshot_threshold = 8192\n";
 
 /// Watches, which take some time to start.
 fn watches() -> String {
@@ -87,7 +87,7 @@ fn a_reload_right_after_the_start_happens() {
 #[test]
 fn a_reload_during_the_start_happens_after_it() {
     let (agent, mut log) = Watched::start("early", WARNED);
-    assert!(log.any(|line| line.contains("auto_reload_config")));
+    assert!(log.any(|line| line.contains("raft_snapshot_threshold")));
     agent.send(Signal::SIGHUP);
     std::thread::spawn(move || log.count());
     agent.until("READY=1");
@@ -97,7 +97,7 @@ fn a_reload_during_the_start_happens_after_it() {
 #[test]
 fn a_signal_during_the_start_stops_it() {
     let (mut agent, mut log) = Watched::start("stop", WARNED);
-    assert!(log.any(|line| line.contains("auto_reload_config")));
+    assert!(log.any(|line| line.contains("raft_snapshot_threshold")));
     agent.send(Signal::SIGTERM);
     std::thread::spawn(move || log.count());
     assert_eq!(agent.wait().code(), Some(0));

@@ -209,7 +209,7 @@ pub(crate) async fn revoke(node: &Handle, term: u64, database: &InstanceKey) -> 
 }
 
 fn key_name(database: &InstanceKey) -> String {
-    format!("quorate/leases/{database}")
+    format!("{}{database}", quorate_node::LEASE_PREFIX)
 }
 
 async fn read(node: &Handle, caller: &Caller, database: &InstanceKey) -> Result<Option<Entry>, Error> {

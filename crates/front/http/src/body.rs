@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::reply::Refused;
+use crate::settings::Settings;
 
 /// The body of a request as its handler reads it.
 pub(crate) struct RequestBody {
@@ -77,20 +78,20 @@ impl Unread {
     }
 
     /// Reads and discards what has been left so far. Returns whether the connection can serve another request.
-    pub(crate) async fn discard(&mut self, stall_timeout: Duration) -> bool {
+    pub(crate) async fn discard(&mut self, settings: &Settings) -> bool {
         match self.0.as_mut().and_then(|rest| rest.try_recv().ok()) {
             None => true,
             Some(None) => false,
-            Some(Some(incoming)) => discard(RequestBody::new(incoming), stall_timeout).await,
+            Some(Some(incoming)) => discard(RequestBody::new(incoming), settings).await,
         }
     }
 }
 
 /// Reads a body to its end; false if it is too long or too slow for that.
-async fn discard(mut body: RequestBody, stall_timeout: Duration) -> bool {
+async fn discard(mut body: RequestBody, settings: &Settings) -> bool {
     // A client that sends even more is disconnected.
     const BYTES_MAX: usize = 256 << 20;
-    let mut pace = Pace::new(stall_timeout);
+    let mut pace = Pace::new(settings.stall_timeout).within(settings.read_timeout);
     let mut bytes = 0;
     while bytes < BYTES_MAX {
         match pace.next_piece(&mut body).await {
@@ -117,6 +118,8 @@ pub(crate) struct Pace {
     bytes_per_second_min: u64,
     /// How long the transfer may stall.
     stall_timeout: Duration,
+    /// How long all of it may take.
+    timeout: Option<Duration>,
 }
 
 impl Pace {
@@ -128,11 +131,17 @@ impl Pace {
             bytes: 0,
             bytes_per_second_min: BYTES_PER_SECOND_MIN,
             stall_timeout,
+            timeout: None,
         }
     }
 
     pub(crate) fn of_archive(stall_timeout: Duration) -> Self {
         Self { bytes_per_second_min: ARCHIVE_BYTES_PER_SECOND_MIN, ..Self::new(stall_timeout) }
+    }
+
+    /// The same pace, with a limit on the whole transfer.
+    pub(crate) fn within(self, timeout: Option<Duration>) -> Self {
+        Self { timeout, ..self }
     }
 
     /// Counts a piece. A fast start earns no time for later.
@@ -148,7 +157,7 @@ impl Pace {
 
     /// When the next piece must have arrived.
     pub(crate) fn deadline(&self) -> Instant {
-        self.deadline
+        self.timeout.map_or(self.deadline, |timeout| self.deadline.min(self.started + timeout))
     }
 
     /// The next piece of a body; `None` at its end.
@@ -178,6 +187,10 @@ impl Pace {
     }
 
     fn too_slow(&self) -> Refused {
+        if let Some(timeout) = self.timeout.filter(|timeout| self.started.elapsed() >= *timeout) {
+            let text = format!("the request's body did not arrive within http_config.read_timeout ({timeout:?})");
+            return Refused { status: StatusCode::REQUEST_TIMEOUT, text: text.into() };
+        }
         let Self { started, bytes, bytes_per_second_min, .. } = self;
         let text = format!(
             "the request's body arrives too slowly: {bytes} bytes in {} s; after {} s it must be at least \

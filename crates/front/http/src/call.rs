@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
+use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
 use quorate_node::AgentToken;
 use quorate_protocol as protocol;
@@ -58,6 +58,25 @@ fn bearer_token(header: &[u8]) -> &[u8] {
     }
 }
 
+/// The first value of a header that is not empty; empty if there is none.
+fn first_value(headers: &HeaderMap, name: HeaderName) -> &[u8] {
+    headers.get_all(name).into_iter().find(|value| !value.is_empty()).map_or(&[], HeaderValue::as_bytes)
+}
+
+/// The token that the client sent. As in Consul, one in the query comes before one in a header. One that can't be
+/// read is unknown, never absent: that would give the client the agent's default token.
+pub(crate) fn token_of<'a>(parameters: &'a Parameters, headers: &'a HeaderMap) -> Cow<'a, str> {
+    String::from_utf8_lossy(match (parameters.first_bytes("token"), first_value(headers, TOKEN)) {
+        ([], []) => bearer_token(first_value(headers, AUTHORIZATION)),
+        ([], token) | (token, _) => token,
+    })
+}
+
+/// The caller that sent this token. A request without one gets the agent's default token.
+pub(crate) fn caller_with(token: &str, server: &Shared) -> Caller {
+    Caller::with_token(token).or_else(|| server.node.tokens().get(AgentToken::Default))
+}
+
 impl Call {
     /// The rest of the path, decoded. The escapes were checked earlier.
     pub(crate) fn rest(&self) -> Cow<'_, [u8]> {
@@ -91,24 +110,18 @@ impl Call {
         reply::json(encode::json(value, self.pretty()))
     }
 
-    /// The first value of a header that is not empty; empty if there is none.
     fn header(&self, name: HeaderName) -> &[u8] {
-        let mut values = self.head.headers.get_all(name).into_iter();
-        values.find(|value| !value.is_empty()).map_or(&[], HeaderValue::as_bytes)
+        first_value(&self.head.headers, name)
     }
 
-    /// The token that the client sent. As in Consul, one in the query comes before one in a header. One that can't be
-    /// read is unknown, never absent: that would give the client the agent's default token.
+    /// The token that the client sent.
     pub(crate) fn token(&self) -> Cow<'_, str> {
-        String::from_utf8_lossy(match (self.parameters.first_bytes("token"), self.header(TOKEN)) {
-            ([], []) => bearer_token(self.header(AUTHORIZATION)),
-            ([], token) | (token, _) => token,
-        })
+        token_of(&self.parameters, &self.head.headers)
     }
 
-    /// Who is asking. A request without a token gets the agent's default one.
+    /// Who is asking.
     pub(crate) fn caller(&self) -> Caller {
-        Caller::with_token(&self.token()).or_else(|| self.server.node.tokens().get(AgentToken::Default))
+        caller_with(&self.token(), &self.server)
     }
 
     /// The caller's permissions, for what the agent answers itself.

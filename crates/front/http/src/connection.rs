@@ -12,6 +12,7 @@
 //! client has been quiet for a while.
 
 mod attached;
+mod audited;
 mod head;
 mod multiplexed;
 mod request_line;
@@ -29,6 +30,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
 use crate::reply::Reply;
+use crate::settings::Settings;
 use crate::shared::{Shared, stopping};
 use crate::stream::{Arrival, Peer, Stream};
 use attached::{Detached, Parked};
@@ -113,7 +115,7 @@ async fn send(server: &Shared, parked: Parked, mut reply: Reply) -> Option<Detac
     server.date(&mut reply);
     let stay_open = !server.is_draining();
     let (head, body) = head::encode(reply, stay_open);
-    if !write(&mut stream, &head, &body, server.settings.stall_timeout).await || !stay_open {
+    if !write(&mut stream, &head, &body, &server.settings).await || !stay_open {
         return None;
     }
     Some(if rest.is_empty() { Detached::quiet(stream) } else { Detached::Begun(Wire::new(stream, rest)) })
@@ -129,13 +131,15 @@ async fn closed(stream: &Stream) {
 }
 
 /// Writes an answer; `false` if the client did not read it.
-async fn write(stream: &mut Stream, head: &[u8], body: &[u8], stall_timeout: Duration) -> bool {
+async fn write(stream: &mut Stream, head: &[u8], body: &[u8], settings: &Settings) -> bool {
+    let end = settings.write_timeout.map(|timeout| Instant::now() + timeout);
     let mut written = 0;
     while written < head.len() + body.len() {
         let rest_of_head = head.get(written..).unwrap_or(&[]);
         let rest_of_body = &body[written.saturating_sub(head.len())..];
         let rest = [IoSlice::new(rest_of_head), IoSlice::new(rest_of_body)];
-        match tokio::time::timeout(stall_timeout, stream.write_vectored(&rest)).await {
+        let stalled = Instant::now() + settings.stall_timeout;
+        match tokio::time::timeout_at(end.map_or(stalled, |end| end.min(stalled)), stream.write_vectored(&rest)).await {
             Ok(Ok(count @ 1..)) => written += count,
             _ => return false,
         }

@@ -15,6 +15,7 @@
 mod acl;
 mod answers;
 mod ask;
+mod audit;
 mod body;
 mod call;
 mod catalog_log;
@@ -49,6 +50,7 @@ mod ui;
 mod ui_files;
 mod views;
 
+pub use audit::AuditSink;
 pub use local::{Hooks, Leaving, Local, LogSource, Reloading, SettingToken};
 pub use networks::{InvalidNetwork, Network};
 pub use origins::{InvalidOrigin, Origin};

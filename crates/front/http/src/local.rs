@@ -11,6 +11,8 @@ use quorate_state::Secret;
 use tokio::sync::mpsc;
 use tracing::Level;
 
+use crate::audit::AuditSink;
+
 /// The agent that a server speaks for, with its hooks.
 #[derive(Clone)]
 pub struct Local {
@@ -33,6 +35,8 @@ pub struct Hooks {
     pub set_token: Option<Arc<dyn Fn(AgentToken, Secret) -> SettingToken + Send + Sync>>,
     /// The source of log lines.
     pub logs: Option<Arc<dyn LogSource>>,
+    /// Where audit events go. Without it, there are none.
+    pub audit: Option<AuditSink>,
 }
 
 /// A reload in progress.

@@ -34,20 +34,25 @@ impl RequestLog {
 }
 
 /// What replaces a token.
-const HIDDEN: &str = "<hidden>";
+pub(crate) const HIDDEN: &str = "<hidden>";
 
 /// What can follow `/v1/acl/` without a secret after it. Older versions of the API put tokens there, as in
 /// `/v1/acl/info/TOKEN`, and people mistake a token's secret for its accessor.
 const NAMED_BY_NO_SECRET: &[&str] = &["auth-method", "binding-rule", "policy", "role", "rules", "templated-policy"];
 
+/// The path of a request, with anything replaced that may be a token.
+pub(crate) fn path_without_tokens(raw: &str) -> String {
+    let clean = path::cleaned(raw);
+    let below_acl = clean.as_deref().unwrap_or(raw).strip_prefix("/v1/acl/");
+    match below_acl.and_then(|rest| rest.split_once(['/', '%'])) {
+        Some((kind, _)) if !NAMED_BY_NO_SECRET.contains(&kind) => format!("/v1/acl/{kind}/{HIDDEN}"),
+        _ => raw.to_owned(),
+    }
+}
+
 /// The path and query of a request, with its tokens replaced.
 fn without_tokens(uri: &Uri) -> String {
-    let clean = path::cleaned(uri.path());
-    let below_acl = clean.as_deref().unwrap_or(uri.path()).strip_prefix("/v1/acl/");
-    let mut url = match below_acl.and_then(|rest| rest.split_once(['/', '%'])) {
-        Some((kind, _)) if !NAMED_BY_NO_SECRET.contains(&kind) => format!("/v1/acl/{kind}/{HIDDEN}"),
-        _ => uri.path().to_owned(),
-    };
+    let mut url = path_without_tokens(uri.path());
     let mut separator = '?';
     for parameter in uri.query().into_iter().flat_map(|query| query.split('&')) {
         url.push(separator);

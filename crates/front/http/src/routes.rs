@@ -49,6 +49,7 @@ use std::sync::LazyLock;
 
 use hyper::{Method, StatusCode};
 use quorate_base::account::NoRoom;
+use quorate_node::RequestLimits;
 use quorate_protocol::{Access, Body, Proposal, ProposeError, ReadError, Refusal, Reply, Resource};
 use quorate_state::{Operation, Response};
 
@@ -238,6 +239,10 @@ impl From<Refusal> for Refused {
             Refusal::NoRoom(error) => error.into(),
             Refusal::Busy(error) => Self::overloaded(error.to_string()),
             Refusal::LinkBusy(text) => Self::overloaded(text),
+            Refusal::Other(text) if text == RequestLimits::RETRY_ELSEWHERE => Self::overloaded(text),
+            Refusal::Other(text) if text == RequestLimits::RETRY_LATER => {
+                Self { status: StatusCode::SERVICE_UNAVAILABLE, text: text.into() }
+            }
             Refusal::TooCostly(text) => Self::bad_request(text),
             Refusal::Denied(text) => Self::forbidden(text),
             off @ Refusal::AclsDisabled => Self { status: StatusCode::UNAUTHORIZED, text: off.to_string().into() },

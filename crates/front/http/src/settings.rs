@@ -125,12 +125,23 @@ pub struct Settings {
     pub idle_timeout: Duration,
     /// How long a client may stall while sending its body or reading its answer.
     pub stall_timeout: Duration,
+    /// How long a client may take in total to send a body.
+    pub read_timeout: Option<Duration>,
+    /// How long a client may take in total to read an answer. The wait of a blocking query doesn't count.
+    pub write_timeout: Option<Duration>,
     /// How many bytes of encoded answers are kept for the next client; 0 for none.
     pub answer_cache_bytes_max: usize,
     /// Whether the agent serves DNS.
     pub serves_dns: bool,
     /// The web UI, if it is served.
     pub ui: Option<Ui>,
+}
+
+impl Settings {
+    /// The shorter of the timeouts that apply after a request has been handled.
+    pub(crate) fn idle_or_write_timeout(&self) -> Duration {
+        self.write_timeout.map_or(self.idle_timeout, |timeout| timeout.min(self.idle_timeout))
+    }
 }
 
 /// A web UI, and where it is served.
@@ -166,6 +177,8 @@ impl Default for Settings {
             head_timeout: Duration::from_secs(10),
             idle_timeout: Duration::from_secs(600),
             stall_timeout: Duration::from_secs(60),
+            read_timeout: None,
+            write_timeout: None,
             answer_cache_bytes_max: 16 * 1024 * 1024,
             serves_dns: false,
             ui: None,

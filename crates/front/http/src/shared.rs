@@ -18,6 +18,7 @@ use quorate_protocol::{Answer, translate};
 use tokio::sync::watch;
 
 use crate::answers::RenderedAnswers;
+use crate::audit::Auditor;
 use crate::catalog_log::CatalogLog;
 use crate::date::Dates;
 use crate::large::LargeAnswers;
@@ -48,6 +49,7 @@ pub(crate) struct Shared {
     pub(crate) answers: RenderedAnswers,
     pub(crate) large: LargeAnswers,
     pub(crate) catalog_log: CatalogLog,
+    pub(crate) auditor: Option<Arc<Auditor>>,
     decoding: Permits,
     dates: Dates,
     /// Whether the server is stopping.
@@ -97,6 +99,7 @@ impl Shared {
             answers: RenderedAnswers::new(settings.answer_cache_bytes_max, &metrics),
             large: LargeAnswers::new(node.account().clone()),
             catalog_log: CatalogLog::default(),
+            auditor: local.as_ref().and_then(|local| local.hooks.audit.clone()).map(|sink| Auditor::new(&node, sink)),
             decoding: Permits::default(),
             dates: Dates::default(),
             draining: watch::Sender::new(false),

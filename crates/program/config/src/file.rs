@@ -35,7 +35,7 @@ impl Format {
     }
 
     /// The format of a file; `None` if it can't be determined.
-    fn of(self, path: &Path) -> Option<Self> {
+    pub(super) fn of(self, path: &Path) -> Option<Self> {
         match (self, path.extension().and_then(|extension| extension.to_str())) {
             (Self::ByName, Some("json")) => Some(Self::Json),
             (Self::ByName, Some("hcl")) => Some(Self::Hcl),
@@ -58,7 +58,7 @@ pub(super) fn read_path(path: &Path, format: Format, findings: &mut Findings) ->
 }
 
 /// The path itself, or the files of the directory that it is.
-fn files_of(path: &Path) -> std::io::Result<Vec<PathBuf>> {
+pub(super) fn files_of(path: &Path) -> std::io::Result<Vec<PathBuf>> {
     if !std::fs::metadata(path)?.is_dir() {
         return Ok(vec![path.to_owned()]);
     }

@@ -15,7 +15,7 @@ mod telemetry;
 mod tls;
 
 use self::Treatment::{Moot, MootIf, Served, WarnedThat};
-pub use self::reload::{RELOADED, is_for_bootstrap, is_reloaded};
+pub use self::reload::{RELOADED, is_for_bootstrap, is_own_certificate, is_reloaded, needs_manual_reload};
 use super::blocks;
 use super::kind::Kind::{self, AnyObject, Block, Blocks, Bool, Duration, Float, Int, List, Text, TextMap};
 
@@ -108,7 +108,7 @@ static KEYS: &[Key] = &[
     key("advertise_addr_wan_ipv6", Text, Served),
     key("ae_interval", Duration, WarnedThat("the catalog is compared every one to two minutes")),
     key("alt_domain", Text, Served),
-    key("auto_reload_config", Bool, MootIf("false", "files are only read again on SIGHUP and quorate reload")),
+    key("auto_reload_config", Bool, Served),
     key("bind_addr", Text, Served),
     key("build_date", Text, Moot),
     key("cache.entry_fetch_max_burst", Int, WarnedThat(CACHE_RATE)),

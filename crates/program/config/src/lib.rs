@@ -36,7 +36,7 @@ pub mod template;
 pub mod version;
 pub mod watches;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub use self::entry::{Entry, Origin};
 pub use self::findings::ConfigError;
@@ -76,6 +76,13 @@ pub fn definitions_of(path: &Path, skipped: &mut Vec<String>) -> Result<Vec<defi
     }
     skipped.extend(findings.into_warnings()?);
     Ok(definitions)
+}
+
+/// The configuration files that the sources name at this moment. None is opened.
+pub fn files_of(sources: &Sources) -> Vec<PathBuf> {
+    let format = file::Format::from_flag(sources.config_format.as_deref(), &mut Findings::default());
+    let files = sources.config_paths.iter().flat_map(|path| file::files_of(path).unwrap_or_default());
+    files.filter(|file| format.of(file).is_some()).collect()
 }
 
 /// Reads the files that the sources name and works out what everything means on this machine.

@@ -14,6 +14,7 @@ use super::network::{self, Machine};
 use super::{ConfigError, Finding, Findings, Purpose};
 
 mod acl;
+mod audit;
 mod autopilot;
 mod certificates;
 mod cluster;
@@ -37,6 +38,7 @@ mod ui;
 mod unserved;
 
 pub use self::acl::AclSettings;
+pub use self::audit::AuditFile;
 pub use self::autopilot::AutopilotSettings;
 pub use self::certificates::{CertificateSettings, IntroductionSettings};
 pub use self::cluster::{ClusterSettings, PortsNeeded};
@@ -45,7 +47,7 @@ pub use self::dns::DnsSettings;
 pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
 pub use self::federation::{FederationSettings, WanSettings};
 pub use self::gossip::GossipSettings;
-pub use self::http::{HttpSettings, SocketAccess};
+pub use self::http::{HttpSettings, HttpTimeouts, SocketAccess};
 pub use self::limits::Limits;
 pub use self::node_tls::NodeTls;
 pub use self::peers::PeerSettings;

@@ -73,6 +73,8 @@ impl Checker<'_> {
             (Kind::TextMap, Tree::Object(object)) => self.map(path, Kind::Text, object),
             (Kind::TextsMap, Tree::Object(object)) => self.map(path, Kind::List, object),
             (Kind::BlockMap(fields), Tree::Object(object)) => self.map(path, Kind::Block(fields), object),
+            // HCL makes a list of blocks that differ in their labels.
+            (Kind::BlockMap(_), Tree::List(list)) if list.len() > 1 => self.joined(path, kind, list),
             (Kind::AnyObject, tree @ Tree::Object(_)) => tree,
             (Kind::Block(fields), Tree::Object(object)) => Tree::Object(self.block(path, fields, object)),
             (Kind::Blocks(fields), Tree::List(list)) => self.list(path, Kind::Block(fields), list),
@@ -89,6 +91,21 @@ impl Checker<'_> {
     fn list(&mut self, path: &str, kind: Kind, list: Vec<Value>) -> Tree {
         let elements = list.into_iter().enumerate();
         Tree::List(elements.map(|(position, one)| self.value(&format!("{path}[{position}]"), kind, one)).collect())
+    }
+
+    /// Several maps as one.
+    fn joined(&mut self, path: &str, kind: Kind, maps: Vec<Value>) -> Tree {
+        let mut members: Vec<Member> = Vec::new();
+        for map in maps {
+            let Tree::Object(object) = self.value(path, kind, map).kind else { continue };
+            for member in object.members {
+                if members.iter().any(|known| known.key == member.key) {
+                    return self.report(member.line, format_args!("{path:?} has {:?} twice", member.key));
+                }
+                members.push(member);
+            }
+        }
+        Tree::Object(Object { members })
     }
 
     fn map(&mut self, path: &str, kind: Kind, mut object: Object) -> Tree {

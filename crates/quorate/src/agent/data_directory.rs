@@ -10,8 +10,17 @@ use quorate_base::disk::make_private;
 use quorate_config::introduced;
 
 /// Everything that an agent keeps in its data directory.
-const OWN_NAMES: [&str; 8] =
-    ["acl-tokens.json", "agent", "cluster-id", "formed", "gossip", introduced::DIRECTORY, "node-id", "raft"];
+const OWN_NAMES: [&str; 9] = [
+    "acl-tokens.json",
+    "agent",
+    "cluster-id",
+    "formed",
+    "gossip",
+    introduced::DIRECTORY,
+    "last-seen",
+    "node-id",
+    "raft",
+];
 
 /// The log and the snapshots in the data directory.
 pub(super) fn raft_directory(directory: &Path) -> PathBuf {
@@ -26,6 +35,11 @@ pub(super) fn formed_file(directory: &Path) -> PathBuf {
 /// The file in the data directory that stores the id of the log's cluster.
 pub(super) fn cluster_file(directory: &Path) -> PathBuf {
     directory.join("cluster-id")
+}
+
+/// The file in the data directory whose modification time says when the server last ran.
+pub(super) fn last_seen_file(directory: &Path) -> PathBuf {
+    directory.join("last-seen")
 }
 
 /// The members and keys of gossip in the data directory.

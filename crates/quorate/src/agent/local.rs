@@ -90,6 +90,7 @@ impl Program {
     pub(super) fn hooks(self, tokens: Arc<Tokens>) -> Hooks {
         let Self { log, leave, reload } = self;
         Hooks {
+            audit: log.audit_sink(),
             reload: Some(Arc::new(move || -> Reloading {
                 let reload = reload.clone();
                 Box::pin(async move {

@@ -24,7 +24,7 @@ use super::watches::Watches;
 use super::{failover, local, registration};
 use crate::logging::Log;
 use quorate_config::definitions::Definitions;
-use quorate_config::keys::{is_for_bootstrap, is_reloaded};
+use quorate_config::keys::{is_for_bootstrap, is_reloaded, needs_manual_reload};
 use quorate_config::merge::Merged;
 use quorate_config::network::Machine;
 use quorate_config::settings::{CheckSettings, HttpSettings, Limits, ProcessSettings, TelemetrySettings};
@@ -32,6 +32,14 @@ use quorate_config::{self as config, Configuration, Purpose, Settings, Treatment
 
 /// The reloaded keys that limit how large a write may be.
 const SIZES: &[&str] = &["limits.kv_max_value_size", "limits.txn_max_req_len"];
+
+/// What started a reload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trigger {
+    Signal,
+    Request,
+    FileChange,
+}
 
 /// What a reload can change, where that depends on how the agent was started.
 #[derive(Clone, Copy)]
@@ -69,7 +77,12 @@ impl Changeable {
         if let Some((now, fresh)) = now.failover.as_mut().zip(fresh.failover) {
             now.api.rules = fresh.api.rules;
         }
-        now.process = ProcessSettings { pid_file: now.process.pid_file.take(), ..fresh.process };
+        now.process = ProcessSettings {
+            pid_file: now.process.pid_file.take(),
+            auto_reload: now.process.auto_reload,
+            rejoin_age_max: now.process.rejoin_age_max,
+            ..fresh.process
+        };
         now.checks = CheckSettings {
             enable_scripts: now.checks.enable_scripts,
             enable_local_scripts: now.checks.enable_local_scripts,
@@ -86,6 +99,7 @@ impl Changeable {
             sockets: before.sockets,
             socket_access: before.socket_access,
             https: before.https,
+            timeouts: before.timeouts,
             tls: if self.https { fresh.http.tls } else { before.tls },
             ..fresh.http
         };
@@ -165,8 +179,11 @@ impl Reloader {
 
     /// Reads the configuration again, and says which changes need a restart, if any. An error says why nothing was
     /// changed. If it is cancelled halfway, nothing but certificates has changed.
-    pub(super) async fn reload(&mut self) -> Result<String, String> {
+    pub(super) async fn reload(&mut self, trigger: Trigger) -> Result<String, String> {
         let configuration = apart(read).await??;
+        if trigger == Trigger::FileChange {
+            self.check_automatic(&configuration.merged)?;
+        }
         let zone = self.check(&configuration)?;
         // This is the last step that can fail, and so the first that changes something.
         self.replace_certificates(&configuration.settings).await?;
@@ -209,6 +226,16 @@ impl Reloader {
         } else {
             format!("Changes that need a restart: {}", waiting.join(", "))
         })
+    }
+
+    /// Refuses changes that only an operator's own reload may apply.
+    fn check_automatic(&self, merged: &Merged) -> Result<(), String> {
+        let mut keys = changed_keys(&self.accepted, merged);
+        keys.retain(|key| needs_manual_reload(key));
+        if keys.is_empty() {
+            return Ok(());
+        }
+        Err(format!("changes to {} are not applied automatically; run quorate reload", keys.join(", ")))
     }
 
     /// Checks whether the agent would accept a configuration; returns its zone.
@@ -258,6 +285,7 @@ impl Reloader {
         let Parts { log, server, agent, node, telemetry, .. } = &self.parts;
         log.set_level(self.current.log.level);
         server.set_terms(terms(&self.current));
+        node.set_request_limits(self.current.limits.requests);
         node.set_registration(registration::of_agent(&self.current, node.status().id));
         agent.set_settings(local::agent_settings(&self.current, node));
         telemetry.send_replace(self.current.process.telemetry.clone());
@@ -295,6 +323,7 @@ mod tests {
             limits {
               http_max_conns_per_client = 5 https_handshake_timeout = "1s"
               kv_max_value_size = 5 txn_max_ops = 5 txn_max_req_len = 6
+              request_limits { mode = "enforcing" read_rate = 5 write_rate = 6 }
             }
             leave_on_terminate = true skip_leave_on_interrupt = false performance { leave_drain_time = "1s" }
             log_level = "ERR" node_meta { b = "b" } telemetry { metrics_prefix = "b" }

@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::{error, info};
 
 use super::notify;
-use super::reload::Reloader;
+use super::reload::{Reloader, Trigger};
 
 /// Those who want a reload and wait for its result.
 pub(super) type Reloads = mpsc::Receiver<oneshot::Sender<Result<String, String>>>;
@@ -59,18 +59,20 @@ struct OtherSignals {
     /// Consul prints its metrics at the first of these. The kernel ends processes that don't handle them.
     user: [Stream; 2],
     reloads: Reloads,
+    /// Changes to files, with `auto_reload_config`.
+    changes: mpsc::Receiver<()>,
 }
 
 impl Signals {
     /// Handles signals from now on, those that were held back included.
-    pub(super) fn listen(reloads: Reloads) -> std::io::Result<Self> {
+    pub(super) fn listen(reloads: Reloads, changes: mpsc::Receiver<()>) -> std::io::Result<Self> {
         let stops = StopSignals {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
             quit: signal(SignalKind::quit())?,
         };
         let user = [signal(SignalKind::user_defined1())?, signal(SignalKind::user_defined2())?];
-        let others = OtherSignals { hangup: signal(SignalKind::hangup())?, user, reloads };
+        let others = OtherSignals { hangup: signal(SignalKind::hangup())?, user, reloads, changes };
         SigSet::from_iter(LISTENED).thread_unblock()?;
         Ok(Self { stops, others })
     }
@@ -111,11 +113,12 @@ impl OtherSignals {
     async fn reload_when_asked(&mut self, reloader: &mut Reloader) -> Infallible {
         loop {
             tokio::select! {
-                _ = self.hangup.recv() => drop(reload(reloader, "SIGHUP").await),
+                _ = self.hangup.recv() => drop(reload(reloader, Trigger::Signal).await),
+                Some(()) = self.changes.recv() => drop(reload(reloader, Trigger::FileChange).await),
                 _ = self.user[0].recv() => info!("SIGUSR1: metrics are at /v1/agent/metrics"),
                 Some(asker) = self.reloads.recv() => {
                     // The reload takes effect even if the caller has stopped waiting for the result.
-                    let _ = asker.send(reload(reloader, "a request").await);
+                    let _ = asker.send(reload(reloader, Trigger::Request).await);
                 }
             }
         }
@@ -123,9 +126,14 @@ impl OtherSignals {
 }
 
 /// Reloads the configuration.
-async fn reload(reloader: &mut Reloader, by: &str) -> Result<String, String> {
+async fn reload(reloader: &mut Reloader, trigger: Trigger) -> Result<String, String> {
+    let by = match trigger {
+        Trigger::Signal => "SIGHUP",
+        Trigger::Request => "a request",
+        Trigger::FileChange => "auto_reload_config",
+    };
     notify::report(notify::State::Reloading).await;
-    let outcome = reloader.reload().await;
+    let outcome = reloader.reload(trigger).await;
     // Each error on a line of its own, as at a start.
     for error in outcome.as_ref().err().into_iter().flat_map(|errors| errors.lines()) {
         error!(error, by, "the configuration was refused, and nothing has changed");

@@ -31,8 +31,8 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, cluster, data_directory, events, failover, files, lease, listening, local, measure,
-    open_files, peers_file, preflight, reload, telemetry,
+    Askers, banner, certificates, cluster, data_directory, events, failover, files, last_seen, lease, listening, local,
+    measure, open_files, peers_file, preflight, reload, telemetry,
 };
 use quorate_config::settings::Mode;
 use quorate_config::version;
@@ -119,7 +119,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         enrolled.keep(&node, tls.clone());
     }
     measure::register(&metrics, &node, tls.clone());
-    log.lost.count_into(&metrics);
+    log.count_losses(&metrics);
     let check_thread = Arc::new(SideThread::new("checks"));
     let local = local::start(settings, &host, &directory, &node, check_thread.clone(), program.hooks(tokens.clone()))?;
     let agent = local.agent.clone();
@@ -251,6 +251,8 @@ async fn start_node(
     let cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
     let host = &Host { network: ports.network.clone(), ..host.clone() };
     let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
+    node.set_request_limits(settings.limits.requests);
+    last_seen::start(settings, &node);
     if let Some(reason) = &ports.closed {
         warn!(
             "{reason}; this server runs on its own, and no other node can join it without free ports in \

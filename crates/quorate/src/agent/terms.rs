@@ -139,6 +139,10 @@ pub(super) fn http_settings(settings: &Settings, id: NodeId, file_limit: Option<
             file_limit,
             !settings.dns.addresses.is_empty(),
         ),
+        head_timeout: settings.http.timeouts.head.unwrap_or(defaults.head_timeout),
+        idle_timeout: settings.http.timeouts.idle.unwrap_or(defaults.idle_timeout),
+        read_timeout: settings.http.timeouts.read,
+        write_timeout: settings.http.timeouts.write,
         serves_dns: !settings.dns.addresses.is_empty(),
         ui: settings.ui.is_enabled.then(|| Ui {
             root: settings.ui.content_path.clone(),

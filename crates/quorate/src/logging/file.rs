@@ -4,9 +4,9 @@
 //! nanoseconds since 1970; the newest is written to. A line that can't be written is lost here, but still goes to
 //! standard output.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -16,9 +16,13 @@ use quorate_base::host::RealWallClock;
 use super::queue::Place;
 use quorate_config::settings::LogFileSettings;
 
+/// The default mode: log lines can reveal client activity.
+const PRIVATE: u32 = 0o600;
+
 /// A log file.
 pub(super) struct LogFile {
     settings: LogFileSettings,
+    mode: u32,
     file: File,
     /// When it was begun, in nanoseconds since 1970.
     begun_ns: u64,
@@ -28,25 +32,32 @@ pub(super) struct LogFile {
 impl LogFile {
     /// Begins a file, and removes old ones past their number.
     pub(super) fn open(settings: LogFileSettings, now: Duration) -> io::Result<Self> {
+        Self::with_mode(settings, PRIVATE, now)
+    }
+
+    /// The same with these permissions for its files.
+    pub(super) fn with_mode(settings: LogFileSettings, mode: u32, now: Duration) -> io::Result<Self> {
         prune(&settings)?;
         let begun_ns = nanoseconds(now);
-        let file = create(&settings.path, begun_ns)?;
-        Ok(Self { settings, file, begun_ns, bytes: 0 })
+        let file = create(&settings.path, mode, begun_ns)?;
+        Ok(Self { settings, mode, file, begun_ns, bytes: 0 })
     }
 
     /// Writes a line, rotating the file first if that is due.
-    fn write_line(&mut self, line: &[u8], now: Duration) -> io::Result<()> {
+    pub(super) fn write_line(&mut self, line: &[u8], now: Duration) -> io::Result<()> {
         let is_full = self.settings.bytes_max > 0 && self.bytes >= self.settings.bytes_max;
         let age = Duration::from_nanos(nanoseconds(now).saturating_sub(self.begun_ns));
         if is_full || age >= self.settings.age_max {
             prune(&self.settings)?;
             // The clock may stand still or go back; names must not.
             self.begun_ns = nanoseconds(now).max(self.begun_ns + 1);
-            self.file = create(&self.settings.path, self.begun_ns)?;
+            self.file = create(&self.settings.path, self.mode, self.begun_ns)?;
             self.bytes = 0;
         }
+        self.file.write_all(line)?;
+        // Only what was written counts. Otherwise a full disk would rotate the old files away.
         self.bytes += line.len() as u64;
-        self.file.write_all(line)
+        Ok(())
     }
 }
 
@@ -73,11 +84,16 @@ fn directory(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn create(path: &Path, begun_ns: u64) -> io::Result<File> {
+fn create(path: &Path, mode: u32, begun_ns: u64) -> io::Result<File> {
     let (before, after) = name_parts(path);
     let name = format!("{before}{begun_ns}{after}");
-    // Log lines can reveal client activity.
-    OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(directory(path).join(name))
+    let file =
+        OpenOptions::new().create(true).write(true).truncate(true).mode(mode).open(directory(path).join(name))?;
+    if mode != PRIVATE {
+        // The umask may have taken some away.
+        file.set_permissions(Permissions::from_mode(mode))?;
+    }
+    Ok(file)
 }
 
 /// Removes the oldest files past the number that is kept.
@@ -105,8 +121,6 @@ fn prune(settings: &LogFileSettings) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt as _;
-
     use super::*;
 
     #[test]

@@ -1,9 +1,9 @@
-//! Counts lost lines for the metric `quorate.log.lines_lost`. Logging starts before there are metrics.
+//! Counts lost lines for a metric. Logging starts before there are metrics.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use quorate_base::metrics::{Counter, Registry};
+use quorate_base::metrics::Counter;
 
 /// A count of lost lines that all places share.
 #[derive(Clone, Default)]
@@ -28,8 +28,8 @@ impl Lost {
     }
 
     /// Counts into a metric from now on.
-    pub(crate) fn count_into(&self, registry: &Registry) {
-        let metric = self.0.metric.get_or_init(|| registry.counter("quorate.log.lines_lost"));
+    pub(crate) fn count_into(&self, metric: Counter) {
+        let metric = self.0.metric.get_or_init(|| metric);
         metric.add(self.0.total.load(Ordering::Relaxed) as f64);
     }
 

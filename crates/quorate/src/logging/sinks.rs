@@ -9,6 +9,7 @@ use quorate_base::WallClock as _;
 use quorate_base::host::RealWallClock;
 use tracing::Level;
 
+use super::audit;
 use super::file::LogFile;
 use super::lost::Lost;
 use super::lost_lines;
@@ -25,6 +26,9 @@ pub(super) struct Sinks {
     /// The queue for standard output, then the one for the file, if any.
     queues: Vec<Queue>,
     syslog: Option<Syslog>,
+    /// The queues of the audit log, which get no other lines.
+    pub(super) audit: Vec<Queue>,
+    pub(super) audit_lost: Lost,
 }
 
 impl Sinks {
@@ -42,7 +46,10 @@ impl Sinks {
             queues.push(queue.map_err(failed(place))?);
         }
         let syslog = settings.syslog.map(|facility| Syslog::new(facility, lost.clone())).transpose();
-        Ok(Self { queues, syslog: syslog.map_err(failed("syslog".to_owned()))? })
+        let audit_lost = Lost::default();
+        let audit: std::io::Result<_> = settings.audit.iter().map(|file| audit::start(file, &audit_lost)).collect();
+        let audit = audit.map_err(failed("audit log".to_owned()))?;
+        Ok(Self { queues, audit, audit_lost, syslog: syslog.map_err(failed("syslog".to_owned()))? })
     }
 
     /// Connects to syslog. If that fails, the other sinks get a warning, and the agent starts: syslog may start later.
@@ -71,7 +78,7 @@ impl Sinks {
 
     /// Waits until all lines are written, but not for ever.
     pub(super) fn flush(&self) {
-        for queue in &self.queues {
+        for queue in self.audit.iter().chain(&self.queues) {
             queue.flush(FLUSH_WAIT);
         }
     }

@@ -15,12 +15,13 @@ use quorate_protocol::{
     Access, Ask, Body, Caller, ClusterHealth, Consistency, Execute, Execution, Permissions, Proposal, ProposeError,
     Refusal, Reply, Request, Resource, Served, Status, Waiting, unexpected_reply,
 };
-use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response};
+use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response, Token};
 
 use crate::Gathered;
 use crate::acl::{AclConfig, AgentToken, AgentTokens};
 use crate::client::Subject;
 use crate::leader::{Controller, FailoverGateway, within_answer_time};
+use crate::limits::RequestLimits;
 use crate::node::{Asker, Node, serve_bytes};
 use crate::pool::EventReceiver;
 use crate::reads::{Templates, View, WaitPermit};
@@ -109,6 +110,11 @@ impl Handle {
         self.0.parked.take_place(client)
     }
 
+    /// Limits the rates of requests from now on.
+    pub fn set_request_limits(&self, limits: RequestLimits) {
+        self.0.limiter.set(limits);
+    }
+
     /// Ends all waits for changes, before the server stops. Each is answered with the current state.
     pub fn end_waits(&self) {
         self.0.parked.nudge_all();
@@ -165,6 +171,11 @@ impl Handle {
     /// The agent's own tokens.
     pub fn tokens(&self) -> &AgentTokens {
         &self.0.acl.tokens
+    }
+
+    /// A token in this server's state, for the audit log. No permission is checked, so it must not reach a client.
+    pub fn stored_token(&self, accessor: uuid::Uuid) -> Option<Arc<Token>> {
+        self.0.store.published().token(accessor).cloned()
     }
 
     /// The caller for what the agent does on its own behalf.

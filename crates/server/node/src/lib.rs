@@ -12,7 +12,7 @@
 //! | `local`, `store`, `workers` | who this node is; the published state and its watches; threads for expensive work |
 //! | `route`, `wan` | where a request goes; the links to other datacenters |
 //! | `server`, `client`, `role` | the two kinds of node |
-//! | `acl` | who may do what |
+//! | `acl`, `limits` | who may do what, and how often |
 //! | `reads`, `writes`, `ca`, `leader`, `pool`, `datacenters` | the parts that answer requests |
 //! | `node`, `handle` | which part answers which request; the front |
 //! | `cluster`, `enrolment`, `restore` | connections and bootstrap; a client agent's certificate; snapshot restores |
@@ -34,6 +34,7 @@ mod enrolment;
 mod generations;
 mod handle;
 mod leader;
+mod limits;
 mod local;
 mod members;
 mod node;
@@ -68,6 +69,7 @@ pub use self::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
 pub use self::generations::Generations;
 pub use self::handle::Handle;
 pub use self::leader::{Controller, Duty, FailoverGateway, Leader};
+pub use self::limits::{LEASE_PREFIX, RequestLimits};
 pub use self::node::Asker;
 pub use self::pool::{CoordinateConfig, EventReceiver, Joining, NotJoined, OwnService};
 pub use self::reads::{Templates, View, WaitPermit};

@@ -16,6 +16,7 @@ use crate::config::Config;
 use crate::datacenters::Datacenters;
 use crate::handle::Handle;
 use crate::leader::{Duty, LeaderState, run_duties};
+use crate::limits::Limiter;
 use crate::local::Local;
 use crate::node::Node;
 use crate::pool::Pool;
@@ -112,6 +113,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     let leader =
         LeaderState::new(local.clone(), store.clone(), role.clone(), config.registration, autopilot, tombstone_ttl);
     let pool = Arc::new(Pool::new(base.clone(), acl.clone(), parked.clone(), gossip, config.wan));
+    let limiter = Limiter::new(metrics.clone());
     let datacenters =
         Datacenters::new(base, role.clone(), acl.clone(), reads.clone(), parked.clone(), pool.clone(), metrics);
     Ok(Node {
@@ -126,6 +128,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         workers,
         role,
         acl,
+        limiter,
         parked,
         writes,
         ca,

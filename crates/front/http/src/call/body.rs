@@ -35,7 +35,7 @@ impl Call {
         if announced.is_some_and(|length| length > bytes_max as u64) {
             return Err(too_large(announced));
         }
-        let mut pace = Pace::new(self.server.settings.stall_timeout);
+        let mut pace = Pace::new(self.server.settings.stall_timeout).within(self.server.settings.read_timeout);
         let mut whole = Vec::new();
         while let Some(piece) = pace.next_piece(&mut self.body).await? {
             if whole.len() + piece.len() > bytes_max {

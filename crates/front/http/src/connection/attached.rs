@@ -15,6 +15,7 @@ use hyper::service::{HttpService, service_fn};
 use hyper::{Request, Response, Version};
 use tokio::time::Instant;
 
+use super::audited;
 use super::wire::{Answer, Traffic, Waiting, Wire};
 use crate::body::Unread;
 use crate::dispatch;
@@ -61,19 +62,20 @@ const LOOK: Duration = Duration::from_millis(100);
 
 /// How late an expired timeout may be noticed on a connection that stays with hyper, as a fraction of the shortest
 /// one.
-const LOOKS_IN_HEAD_TIMEOUT: u32 = 4;
+pub(super) const LOOKS_IN_TIMEOUT: u32 = 4;
 
 /// Serves requests until the connection ends, a request is parked, or none has come for a while.
 pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<Detached> {
     let is_plain = wire.is_plain();
     let traffic = wire.traffic();
+    let port = audited::client_port(server, wire.stream());
     let service = {
         let (server, traffic) = (server.clone(), traffic.clone());
         service_fn(move |request| {
             let can_leave = is_plain && can_leave(&request);
             // Before hyper reads again: what is read depends on it.
             traffic.begin(can_leave);
-            serve(server.clone(), traffic.clone(), peer, can_leave, request)
+            serve(server.clone(), traffic.clone(), peer, port, can_leave, request)
         })
     };
     let mut builder = http1::Builder::new();
@@ -84,8 +86,9 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     let mut draining = server.draining.subscribe();
     let mut is_stopping = false;
     let mut timers = Timers::new(traffic.waiting());
-    // A connection that stays with hyper is checked for its timeouts alone, and that is the shortest.
-    let look = if is_plain { LOOK } else { (server.settings.head_timeout / LOOKS_IN_HEAD_TIMEOUT).max(LOOK) };
+    // A connection that stays with hyper is checked for its timeouts alone.
+    let shortest = server.settings.head_timeout.min(server.settings.idle_or_write_timeout());
+    let look = if is_plain { LOOK } else { (shortest / LOOKS_IN_TIMEOUT).max(LOOK) };
     let answer = loop {
         tokio::select! {
             biased;
@@ -99,8 +102,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
                 Pin::new(&mut *connection).graceful_shutdown();
             }
             () = tokio::time::sleep(look) => {
-                let waiting = traffic.waiting();
-                if timers.is_over(waiting, &server.settings) {
+                if timers.is_over(&traffic, &server.settings) {
                     return None;
                 }
                 // It was already quiet at the last check.
@@ -140,13 +142,17 @@ async fn serve(
     server: Arc<Shared>,
     traffic: Arc<Traffic>,
     peer: Peer,
+    port: u16,
     can_leave: bool,
     request: Request<Incoming>,
 ) -> Result<Response<Sent>, Infallible> {
-    let stall_timeout = server.settings.stall_timeout;
     let (request, mut unread) = Unread::of(request);
     let mut goes_on = true;
-    let mut reply = match dispatch::answer(server.clone(), peer, request).await {
+    let outcome = match &server.auditor {
+        None => dispatch::answer(server.clone(), peer, request).await,
+        Some(auditor) => audited::answer(&server, auditor, (peer, port), request).await,
+    };
+    let mut reply = match outcome {
         Outcome::Ready(reply) => reply,
         Outcome::Parked(answer) if can_leave => {
             traffic.wait_long();
@@ -155,12 +161,12 @@ async fn serve(
         }
         Outcome::Parked(answer) => {
             // Hyper notices that a client leaves only once it has read the whole request.
-            goes_on = unread.discard(stall_timeout).await;
+            goes_on = unread.discard(&server.settings).await;
             traffic.wait_long();
             answer.await
         }
     };
-    if !(unread.discard(stall_timeout).await && goes_on) {
+    if !(unread.discard(&server.settings).await && goes_on) {
         reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     server.date(&mut reply);
@@ -220,11 +226,15 @@ struct Timers {
     since: Instant,
     /// Whether the connection was waiting for something else at the last check.
     fresh: bool,
+    /// [`Traffic::progress`] at the last check. Whole requests come and go between two checks.
+    progress: u64,
+    /// Since when the client has been behind in reading its answer.
+    behind_since: Option<Instant>,
 }
 
 impl Timers {
     fn new(waiting: Waiting) -> Self {
-        Self { waiting, since: Instant::now(), fresh: true }
+        Self { waiting, since: Instant::now(), fresh: true, progress: 0, behind_since: None }
     }
 
     fn is_fresh(&self) -> bool {
@@ -232,12 +242,18 @@ impl Timers {
     }
 
     /// Checks what the connection is waiting for; true if it has waited too long.
-    fn is_over(&mut self, waiting: Waiting, settings: &Settings) -> bool {
-        if self.waiting != waiting {
-            *self = Self::new(waiting);
-            return false;
+    fn is_over(&mut self, traffic: &Traffic, settings: &Settings) -> bool {
+        let (waiting, now) = (traffic.waiting(), Instant::now());
+        let is_same_request = std::mem::replace(&mut self.progress, traffic.progress()) == traffic.progress();
+        self.fresh = std::mem::replace(&mut self.waiting, waiting) != waiting;
+        if self.fresh || !is_same_request {
+            self.since = now;
         }
-        self.fresh = false;
+        let behind_since = self.behind_since.filter(|_| is_same_request).unwrap_or(now);
+        self.behind_since = matches!(waiting, Waiting::Client { .. }).then_some(behind_since);
+        if self.behind_since.zip(settings.write_timeout).is_some_and(|(since, timeout)| now - since >= timeout) {
+            return true;
+        }
         let limit = match waiting {
             Waiting::Request => settings.idle_timeout,
             Waiting::Head => settings.head_timeout,

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -20,6 +20,8 @@ use quorate_base::Host;
 use quorate_base::clients::ClientGuard;
 use tokio::time::Instant;
 
+use super::attached::LOOKS_IN_TIMEOUT;
+use super::audited;
 use crate::body::RequestBody;
 use crate::dispatch;
 use crate::reply::{Body, Outcome, Refused, Reply, TooSlow};
@@ -55,9 +57,10 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for Tasks {
 /// Serves requests until the connection ends, has been idle for too long, or its client has read nothing for too long.
 pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
     let progress = Arc::new(Progress::default());
+    let port = audited::client_port(server, &stream);
     let service = {
         let (server, progress) = (server.clone(), progress.clone());
-        service_fn(move |request| serve(server.clone(), progress.clone(), peer, request))
+        service_fn(move |request| serve(server.clone(), progress.clone(), peer, port, request))
     };
     let settings = &server.settings;
     let mut builder = http2::Builder::new(Tasks(server.node.host().clone()));
@@ -70,6 +73,8 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
     let mut draining = server.draining.subscribe();
     let mut is_stopping = false;
     let mut timers = Timers::new();
+    let look = settings.head_timeout.min(settings.idle_or_write_timeout() / LOOKS_IN_TIMEOUT);
+    let stall_timeout = settings.stall_timeout.min(settings.write_timeout.unwrap_or(Duration::MAX));
     loop {
         tokio::select! {
             biased;
@@ -83,9 +88,9 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
                 is_stopping = true;
                 connection.as_mut().graceful_shutdown();
             }
-            () = tokio::time::sleep(settings.head_timeout) => {
+            () = tokio::time::sleep(look) => {
                 timers.look(&progress);
-                if timers.read_nothing_for() >= settings.stall_timeout {
+                if timers.read_nothing_for() >= stall_timeout {
                     tracing::debug!(?peer, "a client was disconnected because it does not read its answers");
                     return;
                 }
@@ -107,6 +112,8 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
 struct Progress {
     /// Requests that are not fully answered.
     under_way: AtomicUsize,
+    /// Whether a request has ended since the last check.
+    has_answered: AtomicBool,
     /// Answers that are complete, but not yet fully taken by hyper.
     unsent: AtomicUsize,
     /// How many pieces of answers hyper has taken.
@@ -132,7 +139,7 @@ impl Timers {
             self.pieces = pieces;
             self.read = Instant::now();
         }
-        if progress.under_way.load(Ordering::Relaxed) > 0 {
+        if progress.has_answered.swap(false, Ordering::Relaxed) || progress.under_way.load(Ordering::Relaxed) > 0 {
             self.asked = Instant::now();
         }
     }
@@ -150,6 +157,7 @@ async fn serve(
     server: Arc<Shared>,
     progress: Arc<Progress>,
     peer: Peer,
+    port: u16,
     request: Request<Incoming>,
 ) -> Result<Response<Sent>, Infallible> {
     let counted = RequestInProgress::new(progress);
@@ -158,9 +166,13 @@ async fn serve(
         let refused = Refused::overloaded("This client has too many concurrent requests; try again later.\n");
         let mut reply = refused.into_reply();
         server.date(&mut reply);
-        return Ok(reply.map(|body| Sent::new(body, counted, None)));
+        return Ok(reply.map(|body| Sent::new(body, counted, None, None)));
     };
-    let mut reply = match dispatch::answer(server.clone(), peer, request.map(RequestBody::new)).await {
+    let outcome = match &server.auditor {
+        None => dispatch::answer(server.clone(), peer, request.map(RequestBody::new)).await,
+        Some(auditor) => audited::answer(&server, auditor, (peer, port), request.map(RequestBody::new)).await,
+    };
+    let mut reply = match outcome {
         Outcome::Ready(reply) => reply,
         Outcome::Parked(answer) => answer.await,
     };
@@ -170,7 +182,8 @@ async fn serve(
     if is_head {
         leave_out_body(&mut reply);
     }
-    Ok(reply.map(|body| Sent::new(body, counted, Some(place))))
+    let deadline = server.settings.write_timeout.map(|timeout| Instant::now() + timeout);
+    Ok(reply.map(|body| Sent::new(body, counted, Some(place), deadline)))
 }
 
 /// Replaces the body by its length. Hyper does that for HTTP/1.1 only.
@@ -193,6 +206,7 @@ impl RequestInProgress {
 
 impl Drop for RequestInProgress {
     fn drop(&mut self) {
+        self.0.has_answered.store(true, Ordering::Relaxed);
         self.0.under_way.fetch_sub(1, Ordering::Relaxed);
     }
 }
@@ -202,17 +216,19 @@ struct Sent {
     body: Body,
     /// Whether the body is complete, so that only the client can hold it up.
     is_made: bool,
+    /// When the client must have read a complete body.
+    deadline: Option<Instant>,
     counted: RequestInProgress,
     _place: Option<ClientGuard>,
 }
 
 impl Sent {
-    fn new(body: Body, counted: RequestInProgress, place: Option<ClientGuard>) -> Self {
+    fn new(body: Body, counted: RequestInProgress, place: Option<ClientGuard>, deadline: Option<Instant>) -> Self {
         let is_made = matches!(body, Body::Whole(_));
         if is_made {
             counted.0.unsent.fetch_add(1, Ordering::Relaxed);
         }
-        Self { body, is_made, counted, _place: place }
+        Self { body, is_made, deadline: deadline.filter(|_| is_made), counted, _place: place }
     }
 }
 
@@ -230,6 +246,9 @@ impl hyper::body::Body for Sent {
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, TooSlow>>> {
         self.counted.0.pieces.fetch_add(1, Ordering::Relaxed);
+        if self.deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+            return Poll::Ready(Some(Err(TooSlow)));
+        }
         match &mut self.body {
             Body::Whole(rest) if rest.len() > PIECE_BYTES => {
                 Poll::Ready(Some(Ok(Frame::data(rest.split_to(PIECE_BYTES)))))

@@ -66,6 +66,10 @@ impl Wire {
         self.stream.inner().as_tcp().is_some()
     }
 
+    pub(super) fn stream(&self) -> &Stream {
+        self.stream.inner()
+    }
+
     pub(super) fn traffic(&self) -> Arc<Traffic> {
         self.traffic.clone()
     }
@@ -125,6 +129,11 @@ impl Traffic {
     /// Whether the last request is finished and nothing of the next one has arrived.
     pub(super) fn is_between_requests(&self) -> bool {
         self.waiting() == Waiting::Request && self.whole.load(Ordering::Relaxed)
+    }
+
+    /// A number that grows when a new request has been read and answered.
+    pub(super) fn progress(&self) -> u64 {
+        self.reads_accounted.load(Ordering::Relaxed)
     }
 
     /// What the connection is waiting for.

@@ -26,7 +26,7 @@ const TABLE: &[Row] = &[
     ("advertise-wan", "advertise_addr_wan", "The address that other datacenters use for this node; default that of -advertise"),
     ("allow-write-http-from", "http_config.allow_write_http_from", "Allow writes over HTTP only from this network (CIDR); may be repeated"),
     ("alt-domain", "alt_domain", "A second DNS domain to answer for; default none"),
-    ("auto-reload-config", "auto_reload_config", ""),
+    ("auto-reload-config", "auto_reload_config", "Reload when a configuration file or a certificate changes"),
     ("bind", "bind_addr", "The address for traffic between nodes; default 0.0.0.0, with -dev 127.0.0.1"),
     ("bootstrap", "bootstrap", "Start a cluster of one server, as -bootstrap-expect=1 does"),
     ("bootstrap-expect", "bootstrap_expect", "How many new servers form a cluster together, typically 1, 3 or 5; without it, the server joins one"),

@@ -1,12 +1,12 @@
 //! The mesh, peering, and what only Consul Enterprise has.
 
 use super::Kind::{Any, AnyObject, BlockMap, Blocks, Bool, Duration, Int, List, Text};
-use super::Treatment::{Moot, MootIf, Renamed, WarnedThat};
+use super::Treatment::{Moot, MootIf, Renamed, Served, WarnedThat};
 use super::{ENTERPRISE, Key, MESH, PEERING, blocks, key};
 
 pub(super) static KEYS: &[Key] = &[
-    key("audit.enabled", Bool, MootIf("false", ENTERPRISE)),
-    key("audit.sink", BlockMap(&blocks::AUDIT_SINK), WarnedThat(ENTERPRISE)),
+    key("audit.enabled", Bool, Served),
+    key("audit.sink", BlockMap(&blocks::AUDIT_SINK), Served),
     key("config_entries.bootstrap", Any, WarnedThat("there are no configuration entries yet")),
     key("connect.ca_config", AnyObject, WarnedThat(MESH)),
     key("connect.ca_provider", Text, WarnedThat(MESH)),

@@ -5,25 +5,25 @@ use super::Treatment::{Moot, MootIf, Renamed, Served, WarnedThat};
 use super::{ENTERPRISE, GRPC, Key, MESH, key};
 
 const LOG: &str = "the log is in a format of its own";
-const TIMEOUTS: &str = "the timeouts of connections are fixed";
 
 pub(super) static KEYS: &[Key] = &[
     // Later ones.
     key("acl.tokens.config_file_service_registration", Text, Served),
     key("acl.tokens.dns", Text, Served),
     key("addresses.grpc_tls", Text, WarnedThat(GRPC)),
+    key("audit.rpc_enabled", Bool, MootIf("false", "only HTTP requests are audited")),
     key("cloud", AnyObject, WarnedThat("HashiCorp's cloud service is not supported")),
     key("default_intention_policy", Text, WarnedThat(MESH)),
     key("disable_kv_key_validation", Bool, MootIf("true", "all keys are accepted")),
     key("enable_xds_load_balancing", Bool, MootIf("false", MESH)),
     key("experiments", List, WarnedThat("Consul's experiments are not served")),
-    key("http_config.idle_timeout", Duration, WarnedThat(TIMEOUTS)),
-    key("http_config.read_header_timeout", Duration, WarnedThat(TIMEOUTS)),
-    key("http_config.read_timeout", Duration, WarnedThat(TIMEOUTS)),
-    key("http_config.write_timeout", Duration, WarnedThat(TIMEOUTS)),
-    key("limits.request_limits.mode", Text, MootIf("\"disabled\"", "the rate of requests is not limited yet")),
-    key("limits.request_limits.read_rate", Float, MootIf("-1", "the rate of requests is not limited yet")),
-    key("limits.request_limits.write_rate", Float, MootIf("-1", "the rate of requests is not limited yet")),
+    key("http_config.idle_timeout", Duration, Served),
+    key("http_config.read_header_timeout", Duration, Served),
+    key("http_config.read_timeout", Duration, Served),
+    key("http_config.write_timeout", Duration, Served),
+    key("limits.request_limits.mode", Text, Served),
+    key("limits.request_limits.read_rate", Float, Served),
+    key("limits.request_limits.write_rate", Float, Served),
     key("locality.region", Text, WarnedThat(ENTERPRISE)),
     key("locality.zone", Text, WarnedThat(ENTERPRISE)),
     key("performance.enable_xds_load_balancing", Bool, MootIf("false", MESH)),
@@ -38,7 +38,7 @@ pub(super) static KEYS: &[Key] = &[
     key("raft_logstore.wal.segment_size_mb", Int, WarnedThat(LOG)),
     key("raft_prevote_disabled", Bool, MootIf("false", "pre-vote is always on")),
     key("reporting.snapshot_retention_time", Duration, WarnedThat(ENTERPRISE)),
-    key("server_rejoin_age_max", Duration, WarnedThat("a server may come back after any absence")),
+    key("server_rejoin_age_max", Duration, Served),
     key("telemetry.disable_per_tenancy_usage_metrics", Bool, Moot),
     key("telemetry.enable_host_metrics", Bool, MootIf("false", "the machine itself is not measured")),
     key("xds.update_max_per_second", Float, WarnedThat(MESH)),

@@ -34,6 +34,7 @@ pub const RELOADED: &[&str] = &[
     "limits.http_max_conns_per_client",
     "limits.https_handshake_timeout",
     "limits.kv_max_value_size",
+    "limits.request_limits.",
     "limits.txn_max_ops",
     "limits.txn_max_req_len",
     "log_level",
@@ -64,6 +65,18 @@ pub fn is_reloaded(key: &str) -> bool {
 /// Whether a key applies only when a cluster is formed.
 pub fn is_for_bootstrap(key: &str) -> bool {
     is_among(BOOTSTRAP, key)
+}
+
+/// Whether a key names a certificate of the agent, or its private key, that a reload reads again.
+pub fn is_own_certificate(key: &str) -> bool {
+    is_among(&["tls.", "failover.api."], key) && (key.ends_with(".cert_file") || key.ends_with(".key_file"))
+}
+
+/// Whether a key decides whom TLS trusts, so that `auto_reload_config` must not apply a change to it.
+pub fn needs_manual_reload(key: &str) -> bool {
+    const TRUST: &[&str] =
+        &["auto_config.enabled", "auto_encrypt.tls", "failover.api.ca_file", "failover.api.verify_incoming", "tls."];
+    is_among(TRUST, key) && !is_own_certificate(key)
 }
 
 fn is_among(keys: &[&str], key: &str) -> bool {

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use quorate_http::tls::{TlsError, TlsFiles};
 use quorate_http::{Network, Origin};
 
+use super::resolver::{DAY, seconds};
 use super::tls::{Culprits, explained};
 use super::{Resolver, network};
 
@@ -33,6 +35,21 @@ pub struct HttpSettings {
     pub blocked_paths: Vec<String>,
     /// The largest head of a request in bytes; 256 KiB by default.
     pub head_bytes_max: usize,
+    /// How long clients may take.
+    pub timeouts: HttpTimeouts,
+}
+
+/// How long clients may take, from a second to a day. `None` leaves it to the HTTP server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HttpTimeouts {
+    /// To send the head of a request.
+    pub head: Option<Duration>,
+    /// To send its body.
+    pub read: Option<Duration>,
+    /// To read an answer.
+    pub write: Option<Duration>,
+    /// To begin the next request.
+    pub idle: Option<Duration>,
 }
 
 /// The largest head of a request unless the configuration says otherwise: the longest path with a few long headers.
@@ -91,6 +108,17 @@ impl Resolver<'_> {
             allowed_origins: self.allowed_origins(),
             blocked_paths: self.texts("http_config.block_endpoints"),
             head_bytes_max: self.head_bytes_max(),
+            timeouts: self.http_timeouts(),
+        }
+    }
+
+    fn http_timeouts(&self) -> HttpTimeouts {
+        let timeout = |path| self.time_limit(path, seconds(1)..=DAY);
+        HttpTimeouts {
+            head: timeout("http_config.read_header_timeout"),
+            read: timeout("http_config.read_timeout"),
+            write: timeout("http_config.write_timeout"),
+            idle: timeout("http_config.idle_timeout"),
         }
     }
 

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
+use quorate_node::RequestLimits;
 
 use super::resolver::seconds;
 use super::{Resolver, SIZE_LIMIT_MAX};
 
 /// What requests may ask for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Limits {
     /// The limit on concurrent connections per client address; 200 by default. The processes on one machine share them.
     pub connections_per_client_max: usize,
@@ -33,6 +34,8 @@ pub struct Limits {
     /// How long a deleted key's tombstone is kept; 15 min by default. A watcher that is away for longer gets one
     /// spurious answer; a long TTL holds memory after mass deletes.
     pub tombstone_ttl: Duration,
+    /// The rates of reads and writes that a server accepts; unlimited by default.
+    pub requests: RequestLimits,
 }
 
 /// The upper bound for operations per transaction: applying a transaction blocks all other writes.
@@ -64,6 +67,37 @@ impl Resolver<'_> {
             wait_max: wait_max.to_std(),
             discovery_max_stale: self.max_stale("discovery_max_stale", Duration::ZERO),
             tombstone_ttl: self.duration("tombstone_ttl", seconds(15 * 60)).to_std(),
+            requests: self.request_limits(),
+        }
+    }
+
+    fn request_limits(&self) -> RequestLimits {
+        const MODE: &str = "limits.request_limits.mode";
+        let is_enforced = match self.text(MODE).unwrap_or_default() {
+            "" | "disabled" => return RequestLimits::default(),
+            _ if !self.is_server() => {
+                self.warn(MODE, "it has no effect on a client agent; see limits.rpc_rate");
+                return RequestLimits::default();
+            }
+            "enforcing" => true,
+            "permissive" => false,
+            // Not an error, since earlier releases started with any value.
+            _ => {
+                self.warn(MODE, "it must be disabled, permissive or enforcing, so permissive is used");
+                false
+            }
+        };
+        let rate = |path: &str| {
+            let rate = self.entry(path)?.value.as_f64().filter(|rate| *rate >= 0.0)?;
+            if rate == 0.0 && is_enforced {
+                self.warn(path, "0 refuses all such requests; -1 means no limit");
+            }
+            Some(rate)
+        };
+        RequestLimits {
+            is_enforced,
+            read_rate: rate("limits.request_limits.read_rate"),
+            write_rate: rate("limits.request_limits.write_rate"),
         }
     }
 }

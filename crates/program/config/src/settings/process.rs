@@ -6,6 +6,8 @@ use std::time::Duration;
 use quorate_base::duration::GoDuration;
 
 use super::Resolver;
+use super::audit::AuditFile;
+use super::resolver::hours;
 
 /// How the process behaves on its machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +18,10 @@ pub struct ProcessSettings {
     pub leave_on_terminate: bool,
     /// Whether SIGINT makes it stop without leaving; by default a server and an agent with a lease do.
     pub skip_leave_on_interrupt: bool,
+    /// Whether it reloads when a configuration file or a certificate changes; not by default.
+    pub auto_reload: bool,
+    /// How long a server may have been offline and still start: at least 6 h, as in Consul, and by default for ever.
+    pub rejoin_age_max: Option<Duration>,
     /// Where metrics are sent.
     pub telemetry: TelemetrySettings,
 }
@@ -31,6 +37,8 @@ pub struct LogSettings {
     pub file: Option<LogFileSettings>,
     /// The facility of syslog that it is also sent to.
     pub syslog: Option<SyslogFacility>,
+    /// The files of the audit log; none if it is off.
+    pub audit: Vec<AuditFile>,
 }
 
 /// A log file that is replaced by a new one from time to time.
@@ -89,10 +97,13 @@ impl Resolver<'_> {
         let stays = self.is_server() || self.entry("failover.lease.database").is_some();
         let leave_on_terminate = self.flag("leave_on_terminate").unwrap_or(!stays);
         let skip_leave_on_interrupt = self.flag("skip_leave_on_interrupt").unwrap_or(stays);
+        let rejoin_age_max = self.time_limit("server_rejoin_age_max", hours(6)..=GoDuration(i64::MAX));
         ProcessSettings {
             pid_file: self.text("pid_file").filter(|path| !path.is_empty()).map(PathBuf::from),
             leave_on_terminate,
             skip_leave_on_interrupt,
+            auto_reload: self.is_on("auto_reload_config"),
+            rejoin_age_max: rejoin_age_max.filter(|_| self.is_server()),
             telemetry: self.telemetry(),
         }
     }
@@ -108,6 +119,7 @@ impl Resolver<'_> {
             is_json: self.flag("log_json").unwrap_or(false),
             file: self.log_file(),
             syslog: self.syslog(),
+            audit: self.audit_files(),
         }
     }
 

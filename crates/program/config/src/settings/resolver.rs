@@ -152,6 +152,15 @@ impl<'a> Resolver<'a> {
         }
     }
 
+    /// A limit within these bounds; `None` unless a positive one is given.
+    pub(super) fn time_limit(&self, path: &str, bounds: RangeInclusive<GoDuration>) -> Option<std::time::Duration> {
+        let given = self.given_duration(path)?;
+        if given.0 < 0 {
+            self.warn(path, "it is negative, so the default is used");
+        }
+        (given.0 > 0).then(|| self.nearest(path, given, bounds).to_std())
+    }
+
     /// The duration of a key; `None` if none is given. One that can't be read was noted when all durations were looked
     /// at.
     pub(super) fn given_duration(&self, path: &str) -> Option<GoDuration> {

@@ -13,9 +13,14 @@ const OF_CLUSTERS: [&str; 5] =
 const OF_ACLS: [&str; 5] = ["acl.default_policy", "acl.down_policy", "acl.policy_ttl", "acl.role_ttl", "acl.token_ttl"];
 
 impl Resolver<'_> {
+    /// Whether the configuration turns ACLs on.
+    pub(super) fn has_acls(&self) -> bool {
+        self.is_on("acl.enabled") || self.text("acl_datacenter").is_some_and(|name| !name.is_empty())
+    }
+
     /// Whether an invalid value of this key is ignored.
     pub(super) fn tolerates(&self, path: &str) -> bool {
-        let has_acls = self.is_on("acl.enabled") || self.text("acl_datacenter").is_some_and(|name| !name.is_empty());
+        let has_acls = self.has_acls();
         let is_unused =
             OF_CLUSTERS.iter().any(|start| path.starts_with(start)) || (OF_ACLS.contains(&path) && !has_acls);
         // The second release accepted any value in these, on every agent.

@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use self::contact::Contact;
 pub(crate) use self::lookups::Lookups;
 pub use self::rate::RequestRate;
+pub(crate) use self::rate::Throttle;
 use self::route::ToServers;
 pub use self::views::Subject;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Rate-limits a client agent's requests to servers.
+//! A token bucket for a client agent's requests to servers. Servers use it for their own limits, too.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -15,19 +15,19 @@ pub struct RequestRate {
 }
 
 /// Counts the requests that may still be sent.
-pub(super) struct Throttle {
+pub(crate) struct Throttle {
     rate: RequestRate,
     /// The remaining allowance, and when it was computed.
     left: Mutex<(f64, Instant)>,
 }
 
 impl Throttle {
-    pub(super) fn new(rate: RequestRate) -> Self {
+    pub(crate) fn new(rate: RequestRate) -> Self {
         Self { rate, left: Mutex::new((rate.burst.into(), Instant::now())) }
     }
 
     /// Counts a request, or refuses it with Consul's wording.
-    pub(super) fn admit(&self) -> Result<(), Refusal> {
+    pub(crate) fn admit(&self) -> Result<(), Refusal> {
         // Both values are always valid, so a panic elsewhere does no harm.
         let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
         let (before, at) = *left;

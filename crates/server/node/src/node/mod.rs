@@ -17,6 +17,7 @@ use crate::acl::{Acl, AclWriter};
 use crate::ca::Ca;
 use crate::datacenters::{Datacenters, is_about_acls};
 use crate::leader::LeaderState;
+use crate::limits::Limiter;
 use crate::local::Local;
 use crate::pool::Pool;
 use crate::reads::{Parked, Reads};
@@ -34,6 +35,7 @@ pub(crate) struct Node {
     pub(crate) role: Role,
     pub(crate) acl: Arc<Acl>,
     pub(crate) acl_writer: AclWriter,
+    pub(crate) limiter: Limiter,
     pub(crate) parked: Arc<Parked>,
     pub(crate) reads: Arc<Reads>,
     pub(crate) writes: Writes,
@@ -125,6 +127,11 @@ impl Node {
     pub(crate) async fn serve_here(&self, request: &Request, wait: LeaderWait) -> Served {
         if self.local.is_remote(&request.datacenter) {
             return Served::Now(Err(Refusal::NoPath));
+        }
+        if self.limiter.is_on()
+            && let Some(refusal) = self.limiter.refusal(request, || self.role.leads())
+        {
+            return Served::Now(Err(refusal));
         }
         match &request.body {
             Body::Ask(ask) => self.reads.ask(request, ask, wait).await,
