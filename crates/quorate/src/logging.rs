@@ -315,6 +315,8 @@ const MODULES: &[(&str, &str)] = &[
     ("quorate", "agent"),
     ("quorate_agent", "agent"),
     ("quorate_base", "agent"),
+    // No other command logs.
+    ("quorate_cli", "snapshot"),
     ("quorate_consensus", "agent.server.raft"),
     ("quorate_gossip", "agent.serf.lan"),
     ("quorate_dns", "agent.dns"),

@@ -11,6 +11,7 @@ use std::process::ExitCode;
 
 use quorate_agent::run::{GUARD_COMMAND, guard_scripts};
 use quorate_config::network::Machine;
+use quorate_config::settings::LogSettings;
 use quorate_config::{ConfigError, Purpose, Settings, Sources};
 
 fn main() -> ExitCode {
@@ -43,6 +44,11 @@ impl quorate_cli::Agent for Agent {
 
     fn validate(&self, settings: &Settings) -> Result<Vec<String>, ConfigError> {
         agent::check(settings, Purpose::Validate)
+    }
+
+    fn start_log(&self, settings: &LogSettings) -> Result<Box<dyn FnOnce()>, String> {
+        let log = logging::start(settings)?;
+        Ok(Box::new(move || log.flush()))
     }
 
     fn plan_recovery(&self, data_directory: &Path) -> anyhow::Result<Box<dyn quorate_cli::Recovery>> {

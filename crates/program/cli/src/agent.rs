@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use quorate_config::settings::LogSettings;
 use quorate_config::{ConfigError, Settings, Sources};
 
 /// The commands that run an agent or work on its files.
@@ -11,6 +12,9 @@ pub trait Agent {
 
     /// Checks whether an agent would start with these settings, and returns warnings. Changes nothing.
     fn validate(&self, settings: &Settings) -> Result<Vec<String>, ConfigError>;
+
+    /// Starts to log as an agent does. The returned function waits until all lines are written.
+    fn start_log(&self, settings: &LogSettings) -> Result<Box<dyn FnOnce()>, String>;
 
     /// Finds out how the server with this data directory can continue alone. Changes nothing.
     fn plan_recovery(&self, data_directory: &Path) -> anyhow::Result<Box<dyn Recovery>>;

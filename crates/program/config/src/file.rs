@@ -47,6 +47,11 @@ impl Format {
 
 /// Reads a file, or all files in a directory: one layer for each file that can be read.
 pub(super) fn read_path(path: &Path, format: Format, findings: &mut Findings) -> Vec<Layer> {
+    read_values(path, format, findings).into_iter().map(|(file, values)| layer::of(&file, values)).collect()
+}
+
+/// The same files, each with its values as they are.
+pub(super) fn read_values(path: &Path, format: Format, findings: &mut Findings) -> Vec<(PathBuf, quorate_hcl::Object)> {
     let files = match files_of(path) {
         Ok(files) => files,
         Err(error) => {
@@ -54,7 +59,7 @@ pub(super) fn read_path(path: &Path, format: Format, findings: &mut Findings) ->
             return Vec::new();
         }
     };
-    files.iter().filter_map(|file| read_file(file, format, findings)).collect()
+    files.into_iter().filter_map(|file| read_file(&file, format, findings).map(|values| (file, values))).collect()
 }
 
 /// The path itself, or the files of the directory that it is.
@@ -73,7 +78,7 @@ fn unreadable(path: &Path, error: &std::io::Error) -> Finding {
 }
 
 /// What a file says; nothing if it is skipped or can't be read.
-fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<Layer> {
+fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<quorate_hcl::Object> {
     let Some(format) = format.of(path) else {
         let text = format!("{}: skipped, because its name ends in neither .hcl nor .json", path.display());
         findings.warnings.push(Finding::new(text));
@@ -85,7 +90,7 @@ fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<Lay
         findings.warnings.push(Finding::new(format!("{}: skipped, because it is empty", path.display())));
         return None;
     }
-    parse(path, format, &text).map_err(|error| findings.add_unreadable(error)).ok()
+    values(path, format, &text).map_err(|error| findings.add_unreadable(error)).ok()
 }
 
 /// The values of a JSON file that is not in our own terms.
@@ -110,9 +115,13 @@ fn text(path: &Path) -> Result<String, Finding> {
 
 /// What a text of a file says.
 pub(super) fn parse(path: &Path, format: Format, text: &str) -> Result<Layer, Finding> {
+    Ok(layer::of(path, values(path, format, text)?))
+}
+
+fn values(path: &Path, format: Format, text: &str) -> Result<quorate_hcl::Object, Finding> {
     let values = match format {
         Format::Json => quorate_hcl::parse_json(text),
         Format::Hcl | Format::ByName => quorate_hcl::parse_hcl(text),
     };
-    Ok(layer::of(path, values.map_err(|error| malformed(path, &error))?))
+    values.map_err(|error| malformed(path, &error))
 }

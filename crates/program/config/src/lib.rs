@@ -11,6 +11,7 @@
 //! - [`introduced`]: the part that a client agent gets from the servers;
 //! - [`orchestrator`]: the part that comes from a configuration file of orchestrator;
 //! - [`settings`]: what all of it means, checked, with nothing started yet;
+//! - [`snapshot_agent`]: the configuration of the command of that name;
 //! - [`findings`]: errors and warnings, each a line that names a file with its line and key, or a flag.
 
 mod blocks;
@@ -30,6 +31,7 @@ mod normalize;
 mod orchestrator;
 pub mod settings;
 mod shape;
+pub mod snapshot_agent;
 mod sources;
 pub mod suggestions;
 pub mod template;

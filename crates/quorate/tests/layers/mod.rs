@@ -74,11 +74,13 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("scripts", &["api"]),
+    ("backup", &["api", "archive", "base", "cloud"]),
     (
         "config",
         &[
             "agent",
             "api",
+            "backup",
             "base",
             "cloud",
             "dns",
@@ -97,7 +99,13 @@ const CRATES: &[(&str, &[&str])] = &[
             "topology",
         ],
     ),
-    ("cli", &["acl", "agent", "api", "base", "config", "grid", "hcl", "node", "protocol", "scripts", "state", "tls"]),
+    (
+        "cli",
+        &[
+            "acl", "agent", "api", "backup", "base", "config", "grid", "hcl", "node", "protocol", "scripts", "state",
+            "tls",
+        ],
+    ),
     (
         "quorate",
         &[

@@ -17,16 +17,24 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// A client of the agent that flags and environment name. Flags take precedence. If they name several agents, it is the
 /// first one that answers.
 pub(super) async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
-    let connected = async {
-        let (addresses, settings, tls) = resolve(flags, tenant, input::variable)?;
-        let connect = |address| Client::with_tls(address, settings.clone(), &tls).map_err(|error| error.to_string());
-        first_that_answers(addresses.into_iter().map(connect).collect::<Result<_, _>>()?).await
-    };
+    let connected = async { first_that_answers(clients(flags, tenant, |_| {})?).await };
     connected.await.map_err(Failure::of("Error connecting to Consul agent"))
 }
 
+/// A client for each of those agents, with settings that `adjust` may change.
+pub(super) fn clients(
+    flags: &HttpFlags,
+    tenant: Option<&TenantFlags>,
+    adjust: impl FnOnce(&mut ClientSettings),
+) -> Result<Vec<Client>, String> {
+    let (addresses, mut settings, tls) = resolve(flags, tenant, input::variable)?;
+    adjust(&mut settings);
+    let connect = |address| Client::with_tls(address, settings.clone(), &tls).map_err(|error| error.to_string());
+    addresses.into_iter().map(connect).collect()
+}
+
 /// The first client whose agent answers. If there is only one, its own request will show whether it does.
-async fn first_that_answers(mut clients: Vec<Client>) -> Result<Client, String> {
+pub(super) async fn first_that_answers(mut clients: Vec<Client>) -> Result<Client, String> {
     if clients.len() == 1 {
         return Ok(clients.remove(0));
     }

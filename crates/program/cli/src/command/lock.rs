@@ -21,7 +21,8 @@ use quorate_agent::run::{Guard, Running};
 use quorate_api::SessionCreate;
 use quorate_api::client::Client;
 
-use self::holding::{Holding, HoldingError};
+pub(super) use self::holding::Holding;
+use self::holding::HoldingError;
 use super::connect::client;
 use super::output::{Failure, note, print, text};
 use super::session::{renew, ttl, while_it_lives};

@@ -30,6 +30,7 @@ mod rtt;
 mod services;
 mod session;
 mod snapshot;
+mod snapshot_agent;
 mod snapshot_inspect;
 mod tls;
 mod usage;
@@ -55,6 +56,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Kv(KvCommand::Import(flags)) => kv_transfer::import(flags).await,
         Command::Snapshot(SnapshotCommand::Save(flags)) => snapshot::save(flags).await,
         Command::Snapshot(SnapshotCommand::Restore(flags)) => snapshot::restore(flags).await,
+        Command::Snapshot(SnapshotCommand::Agent(flags)) => Box::pin(snapshot_agent::run(*flags, agent)).await,
         Command::Snapshot(SnapshotCommand::Inspect(flags)) => snapshot_inspect::inspect(&flags),
         Command::Operator(OperatorCommand::Raft(RaftCommand::ListPeers(flags))) => operator::list_peers(&flags).await,
         Command::Operator(OperatorCommand::Autopilot(command)) => autopilot::run(command).await,

@@ -16,6 +16,7 @@ mod go_style;
 mod grid;
 mod login;
 mod operator;
+mod snapshot_agent;
 mod tls;
 mod values;
 
@@ -36,6 +37,7 @@ pub(crate) use self::go_style::{Misuse, names};
 pub(crate) use self::grid::*;
 pub(crate) use self::login::*;
 pub(crate) use self::operator::*;
+pub(crate) use self::snapshot_agent::SnapshotAgentFlags;
 pub(crate) use self::tls::*;
 pub(crate) use self::values::{go_bool, go_count, go_duration, go_int, go_port, go_uint, key_value};
 
@@ -243,6 +245,9 @@ pub(crate) enum SnapshotCommand {
     #[command(after_help = "Example: quorate snapshot inspect -kvdetails backup.snap")]
     #[command(override_usage = "quorate snapshot inspect [OPTIONS] FILE")]
     Inspect(SnapshotInspectFlags),
+    /// Saves snapshots on a schedule, to a directory or to S3-compatible storage, and deletes old ones.
+    #[command(after_help = "Example: quorate snapshot agent -interval=1h -retain=48 -local-path=/var/backups/quorate")]
+    Agent(Box<SnapshotAgentFlags>),
 }
 
 /// How to reach an agent. Every command that talks to one has these flags.

@@ -59,6 +59,13 @@ pub struct LogFileSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SyslogFacility(pub u8);
 
+impl SyslogFacility {
+    pub(crate) fn by_name(name: &str) -> Option<Self> {
+        let number = FACILITIES.iter().position(|known| known.eq_ignore_ascii_case(name))?;
+        u8::try_from(number).ok().map(Self)
+    }
+}
+
 /// Where metrics are sent, and which.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TelemetrySettings {
@@ -141,12 +148,11 @@ impl Resolver<'_> {
 
     fn syslog(&self) -> Option<SyslogFacility> {
         let name = self.text("syslog_facility").filter(|name| !name.is_empty()).unwrap_or("LOCAL0");
-        let known = FACILITIES.iter().position(|known| known.eq_ignore_ascii_case(name));
-        let facility = known.and_then(|number| u8::try_from(number).ok());
+        let facility = SyslogFacility::by_name(name);
         if facility.is_none() {
             self.report("syslog_facility", format_args!("there is no facility {name:?}"));
         }
-        facility.filter(|_| self.flag("enable_syslog").unwrap_or(false)).map(SyslogFacility)
+        facility.filter(|_| self.flag("enable_syslog").unwrap_or(false))
     }
 
     fn telemetry(&self) -> TelemetrySettings {
@@ -180,7 +186,7 @@ impl Resolver<'_> {
 }
 
 /// A level by one of its names.
-fn level_by_name(name: &str) -> Option<tracing::Level> {
+pub(crate) fn level_by_name(name: &str) -> Option<tracing::Level> {
     match name.to_ascii_uppercase().as_str() {
         "TRACE" => Some(tracing::Level::TRACE),
         "DEBUG" => Some(tracing::Level::DEBUG),

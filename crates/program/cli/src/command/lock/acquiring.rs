@@ -19,7 +19,7 @@ const DELAYED_RETRY: Duration = Duration::from_secs(1);
 
 impl Holding<'_> {
     /// Waits until the lock or slot is acquired. Returns the index after which it can be lost.
-    pub(super) async fn acquire(&self) -> Result<u64, HoldingError> {
+    pub(crate) async fn acquire(&self) -> Result<u64, HoldingError> {
         if self.limit > 1 {
             return semaphore::acquire(self).await;
         }
@@ -55,7 +55,7 @@ impl Holding<'_> {
     }
 
     /// Resolves when the lock or slot is lost, or when that can't be ruled out any more.
-    pub(super) async fn lost(&self, mut index: u64, retries: i64) {
+    pub(crate) async fn lost(&self, mut index: u64, retries: i64) {
         let mut failures = 0;
         loop {
             match self.read(index).await {
@@ -99,7 +99,7 @@ impl Holding<'_> {
 
     /// Stops trying to acquire the lock. If it was acquired already, it is released: a session that ends while it holds
     /// a lock blocks everybody else for the lock delay.
-    pub(super) async fn give_up(&self) {
+    pub(crate) async fn give_up(&self) {
         let was_held = self.release().await.is_ok();
         self.withdraw().await;
         if was_held {

@@ -5,7 +5,7 @@ use quorate_api::client::{Client, Consistency, Error, Query, Write};
 use tokio::sync::Mutex;
 
 /// A lock, or a slot of a semaphore.
-pub(super) struct Holding<'a> {
+pub(crate) struct Holding<'a> {
     pub(super) client: &'a Client,
     /// The key of the lock, or the one with the semaphore's state.
     pub(super) key: String,
@@ -19,7 +19,7 @@ pub(super) struct Holding<'a> {
 
 /// Why it can't be acquired or released.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum HoldingError {
+pub(crate) enum HoldingError {
     #[error(transparent)]
     Api(#[from] Error),
     #[error("the key {0:?} exists and is not a lock of this kind")]
@@ -34,6 +34,11 @@ impl<'a> Holding<'a> {
     pub(super) fn new(client: &'a Client, prefix: &str, session: &'a str, limit: i64) -> Self {
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
         Self { client, key: format!("{prefix}.lock"), prefix, session, limit, writing: Mutex::default() }
+    }
+
+    /// The lock with exactly this key.
+    pub(crate) fn of_key(client: &'a Client, key: &str, session: &'a str) -> Self {
+        Self { key: key.to_owned(), ..Self::new(client, "", session, 1) }
     }
 
     /// Writes a key. [`Self::written`] waits until this is done.

@@ -1,0 +1,111 @@
+//! Downloads a snapshot into a scratch file, and verifies it.
+
+use std::fs::{DirBuilder, File, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use futures_util::future::BoxFuture;
+use quorate_api::client::{Client, Query, SnapshotStream};
+use quorate_archive::{ArchiveReader, Next};
+use quorate_base::Host;
+
+use crate::id::Id;
+use crate::{in_time, offload};
+
+/// How long the agent may send nothing in the middle of a snapshot.
+const STALL_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The chunk size for reading a file.
+const CHUNK_BYTES: u64 = 64 * 1024;
+
+/// A verified snapshot. Its scratch file has no name, so not even a crash leaves it behind.
+#[derive(Clone, Debug)]
+pub struct Snapshot {
+    /// Its id.
+    pub id: Id,
+    /// The index at which it was taken.
+    pub index: u64,
+    /// Its size.
+    pub bytes: u64,
+    file: Arc<File>,
+}
+
+impl Snapshot {
+    /// Takes a snapshot of `datacenter`, which is the one that the client asks.
+    pub fn take<'a>(
+        client: &'a Client,
+        query: &'a Query,
+        datacenter: &'a str,
+        scratch: &'a Path,
+    ) -> BoxFuture<'a, Result<Self>> {
+        Box::pin(in_time(async move {
+            let directory = scratch.to_owned();
+            let file = offload(move || Ok(scratch_file(&directory)?)).await.with_context(|| unwritable(scratch))?;
+            let id = Id::new(Host::real().wall.now_ms(), datacenter);
+            let answer = client.snapshot_save(query).await.map_err(plain)?;
+            let mut snapshot = Self { id, index: answer.index, bytes: 0, file: Arc::new(file) };
+            snapshot.download(answer.value, scratch).await?;
+            offload(move || snapshot.verify().map(|()| snapshot)).await
+        }))
+    }
+
+    async fn download(&mut self, mut stream: SnapshotStream, scratch: &Path) -> Result<()> {
+        loop {
+            let chunk = tokio::time::timeout(STALL_TIMEOUT, stream.chunk()).await.ok();
+            let chunk = chunk.with_context(|| format!("the agent sent nothing for {STALL_TIMEOUT:?}"))?;
+            let Some(chunk) = chunk.map_err(plain)? else { return Ok(()) };
+            self.bytes += chunk.len() as u64;
+            let file = self.file.clone();
+            offload(move || Ok((&*file).write_all(&chunk)?)).await.with_context(|| unwritable(scratch))?;
+        }
+    }
+
+    /// Reads every entry, as a restore does.
+    fn verify(&self) -> Result<()> {
+        let (mut archive, mut chunks) = (ArchiveReader::default(), self.chunks());
+        loop {
+            match archive.next(&mut Vec::new())? {
+                Next::End => return Ok(()),
+                Next::Starved => match chunks.next() {
+                    Some(chunk) => archive.feed(&chunk?),
+                    None => archive.end_input(),
+                },
+                Next::Meta(_) | Next::Entry { .. } => {}
+            }
+        }
+    }
+
+    pub(crate) fn chunks(&self) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+        (0..self.bytes.div_ceil(CHUNK_BYTES)).map(|number| self.read(number * CHUNK_BYTES, CHUNK_BYTES))
+    }
+
+    pub(crate) fn read(&self, offset: u64, bytes_max: u64) -> io::Result<Vec<u8>> {
+        let mut chunk = vec![0; bytes_max.min(self.bytes - offset) as usize];
+        self.file.read_exact_at(&mut chunk, offset).map(|()| chunk)
+    }
+}
+
+/// The client's messages contain their causes already.
+fn plain(error: quorate_api::client::Error) -> anyhow::Error {
+    anyhow::Error::msg(error.to_string())
+}
+
+fn unwritable(scratch: &Path) -> String {
+    format!("can't write a scratch file in {}", scratch.display())
+}
+
+fn scratch_file(directory: &Path) -> io::Result<File> {
+    let name = format!(".quorate-{}.tmp", Host::real().random.uuid());
+    let file = create_private(directory, &name)?;
+    std::fs::remove_file(directory.join(name)).map(|()| file)
+}
+
+/// Creates a file, and its directory if needed. Only the owner may read them: a snapshot has the secrets of all tokens.
+pub(crate) fn create_private(directory: &Path, name: &str) -> io::Result<File> {
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(directory.join(name))
+}
