@@ -12,6 +12,7 @@
 mod auto_reload;
 mod banner;
 mod certificates;
+mod cloud_join;
 mod cluster;
 mod cluster_ports;
 mod data_directory;

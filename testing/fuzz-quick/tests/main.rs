@@ -44,6 +44,7 @@ targets! {
     archive in "../../fuzz/targets/archive.rs",
     bodies in "../../fuzz/targets/bodies.rs",
     certificates in "../../fuzz/targets/certificates.rs",
+    cloud in "../../fuzz/targets/cloud.rs",
     commands in "../../fuzz/targets/commands.rs",
     database_answers in "../../fuzz/targets/database_answers.rs",
     definitions in "../../fuzz/targets/definitions.rs",

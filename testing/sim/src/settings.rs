@@ -114,6 +114,7 @@ pub fn others(machine: &Machine, life: &Life, addresses: &[IpAddr], expected: us
         join: Vec::new(),
         retry_join: Joining {
             addresses: addresses.iter().map(IpAddr::to_string).collect(),
+            discovery: Vec::new(),
             interval: Duration::from_secs(1),
             retries_max: 0,
         },

@@ -56,8 +56,14 @@ pub(super) fn add_to(own: Merged, findings: &mut Findings) -> Merged {
     let Some(path) = path(&own).filter(|path| path.exists()) else { return own };
     let entries = file::read_path(&path, Format::Json, findings).into_iter().flat_map(|layer| layer.entries);
     let counts = |key: &str| SHARED.contains(&key) || [TOKEN, ACL, GOSSIP_KEY, MEMBERS].contains(&key);
-    let introduced = entries.filter(|entry| counts(entry.key.path)).collect();
+    let introduced = entries.filter(|entry| counts(entry.key.path) && !may_ask_cloud(entry)).collect();
     merge::merge(vec![introduced, own.into_values().collect()], Vec::new(), Vec::new())
+}
+
+/// Servers only send addresses. With `provider=`, or a template for it, they could choose where this machine's cloud
+/// credentials go.
+fn may_ask_cloud(entry: &Entry) -> bool {
+    entry.key.path == MEMBERS && entry.value.to_string().contains(['=', '{'])
 }
 
 /// Whether an entry comes from the file.

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+use quorate_cloud::join::is_query;
 use serde_json::Value;
 
 use super::findings::{Finding, Findings};
@@ -79,6 +80,8 @@ pub(super) fn expand_templates(merged: &mut Merged, machine: &Machine, findings:
         let mut expand = |entry: &Entry, text: &str| {
             let expanded = match template::expand(text, &machine.interfaces) {
                 Ok(expanded) if expanded.trim().is_empty() => Err(format!("{text} gives no address on this machine")),
+                // The usual message quotes the text, which may contain secrets.
+                Err(_) if is_query(text) => Err("an entry with provider= has an invalid {{ template }}".to_owned()),
                 expanded => expanded,
             };
             let error = |problem| findings.errors.push(Finding::about(entry.origin_of(text), problem));
@@ -94,7 +97,13 @@ pub(super) fn expand_templates(merged: &mut Merged, machine: &Machine, findings:
                     match value.as_str() {
                         Some(text) if template::is_template(text) => {
                             let origin = entry.origin_of(text).clone();
-                            for word in expand(&*entry, text).unwrap_or_default().split_whitespace() {
+                            let expanded = expand(&*entry, text).unwrap_or_default();
+                            let words = if is_query(text) {
+                                vec![expanded.as_str()]
+                            } else {
+                                expanded.split_whitespace().collect()
+                            };
+                            for word in words {
                                 entry.parts.insert(word.to_owned(), origin.clone());
                                 addresses.push(Value::from(word));
                             }

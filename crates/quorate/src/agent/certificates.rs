@@ -9,6 +9,7 @@ use quorate_node::{AgentToken, Credential, Enrolment, Handle, Introducer, Issuin
 use quorate_peer::Tls;
 use tracing::error;
 
+use super::cloud_join::{self, Port};
 use super::introducer::JwtIntroducer;
 use super::tokens::Tokens;
 use quorate_config::{Settings, introduced};
@@ -37,12 +38,16 @@ pub(super) async fn enrol(
     tls: Arc<Tls>,
 ) -> anyhow::Result<Option<Enrolled>> {
     let Some(wanted) = settings.certificates.enrolment.clone() else { return Ok(None) };
+    let port = settings.addresses.nodes.port();
+    // auto_encrypt borrows the entries of retry_join, whose ports are for gossip.
+    let port = if wanted.credential == Credential::AgentToken { Port::Always(port) } else { Port::Default(port) };
     let enrolment = Enrolment {
         host: host.clone(),
         tls,
         datacenter: settings.datacenter.clone(),
         names: wanted.names,
         servers: wanted.servers,
+        discovery: cloud_join::discovery(&wanted.clouds, port, settings.cluster.retry_interval),
         credential: wanted.credential,
         files: introduced::files(directory),
     };

@@ -15,6 +15,7 @@ use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluste
 use quorate_peer::Tls;
 use quorate_protocol::{NodeId, PoolTags};
 
+use super::cloud_join::{self, Port};
 use super::cluster_ports::ClusterPorts;
 use super::data_directory::{gossip_directory, wan_directory};
 use super::identity::{self, Identity};
@@ -44,6 +45,11 @@ pub(super) fn config(
         join: cluster.start_join.clone(),
         retry_join: Joining {
             addresses: cluster.retry_join.clone(),
+            discovery: cloud_join::discovery(
+                &cluster.clouds,
+                Port::Default(settings.addresses.gossip.port()),
+                cluster.retry_interval,
+            ),
             interval: cluster.retry_interval,
             retries_max: cluster.retries_max,
         },
@@ -61,6 +67,7 @@ pub(super) fn for_ports(mut config: ClusterConfig, ports: &ClusterPorts) -> Clus
     }
     if ports.closed.is_some() {
         config.retry_join.addresses.clear();
+        config.retry_join.discovery.clear();
         config.wan = None;
     }
     config
@@ -130,7 +137,8 @@ fn wan(settings: &Settings, directory: &Path) -> Option<WanConfig> {
         ..lan
     };
     let addresses = [&pool.start_join[..], &pool.retry_join].concat();
-    let join = Joining { addresses, interval: pool.retry_interval, retries_max: pool.retries_max };
+    let discovery = cloud_join::discovery(&pool.clouds, Port::Default(pool.bind.port()), pool.retry_interval);
+    let join = Joining { addresses, discovery, interval: pool.retry_interval, retries_max: pool.retries_max };
     Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join })
 }
 

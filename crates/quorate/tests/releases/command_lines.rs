@@ -100,7 +100,10 @@ fn the_address_of_a_server_on_its_own_need_not_be_of_this_machine() {
 fn a_server_on_its_own_runs_although_it_reaches_nobody() {
     let scratch = Scratch::new("nobody");
     let (data, join) = (format!("-data-dir={}", scratch.path("data")), format!("-join=127.0.0.1:{}", free_port()));
-    let retries = ["-retry-join=provider=aws tag_key=consul", "-retry-max=1", "-retry-interval=100ms"];
+    // With a region, a key and an endpoint, it asks neither a metadata service nor AWS.
+    let access = format!("region=none access_key_id=a secret_access_key=b endpoint=http://127.0.0.1:{}", free_port());
+    let cloud = format!("-retry-join=provider=aws tag_key=consul {access}");
+    let retries = [cloud.as_str(), "-retry-max=1", "-retry-interval=100ms"];
     let flags = [&["-server", "-bootstrap-expect=1", "-bind=127.0.0.1", &data, &join], &retries[..]].concat();
     assert_serves(&Agent::start_until(&["this server continues on its own"], &flags));
 }

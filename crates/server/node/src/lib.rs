@@ -71,7 +71,7 @@ pub use self::handle::Handle;
 pub use self::leader::{Controller, Duty, FailoverGateway, Leader};
 pub use self::limits::{LEASE_PREFIX, RequestLimits};
 pub use self::node::Asker;
-pub use self::pool::{CoordinateConfig, EventReceiver, Joining, NotJoined, OwnService};
+pub use self::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};
 pub use self::reads::{Templates, View, WaitPermit};
 pub use self::restore::{Restore, Restored, unusable};
 pub use self::route::{Fault, Peers};

@@ -108,7 +108,7 @@ fn cluster_of_one(host: &Host) -> ClusterConfig {
         limits: Limits::default(),
         is_allowed: Arc::new(|_| true),
         join: Vec::new(),
-        retry_join: Joining { addresses: Vec::new(), interval: TIMEOUT, retries_max: 0 },
+        retry_join: Joining { addresses: Vec::new(), discovery: Vec::new(), interval: TIMEOUT, retries_max: 0 },
         version: "0.1.0".into(),
         consul_version: "1.13.9".into(),
         tags: PoolTags::new(),

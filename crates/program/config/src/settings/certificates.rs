@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use quorate_cloud::join::Query;
 use quorate_node::Credential;
 use quorate_protocol::{CertificateNames, DefaultPolicy};
 use quorate_state::Secret;
@@ -57,6 +58,8 @@ pub struct EnrolmentSettings {
     pub names: CertificateNames,
     /// Where it asks, each `host:port`.
     pub servers: Vec<String>,
+    /// The clouds that know more servers.
+    pub clouds: Vec<Query>,
     /// Whether it uses an agent token that comes from the servers. One in its own configuration takes precedence.
     pub takes_token: bool,
 }
@@ -131,7 +134,9 @@ impl Resolver<'_> {
             self.report(key, format_args!("servers would refuse the certificate: {problem}"));
         }
         let own_token = self.entry(introduced::TOKEN).filter(|entry| !introduced::is_source(self.merged, entry));
-        EnrolmentSettings { credential, names, servers, takes_token: own_token.is_none() }
+        let clouds =
+            if key == ASKS_WITH_TOKEN { cluster.clouds.clone() } else { self.clouds("auto_config.server_addresses") };
+        EnrolmentSettings { credential, names, servers, clouds, takes_token: own_token.is_none() }
     }
 
     fn ips(&self, path: &str) -> Vec<IpAddr> {
@@ -144,7 +149,7 @@ impl Resolver<'_> {
         let members = cluster.start_join.iter().chain(&cluster.retry_join);
         let hosts = members.filter_map(|member| network::host_and_port(member, port));
         let servers: Vec<String> = hosts.map(|(host, _)| address((host, port))).collect();
-        if servers.is_empty() && self.is_clean() {
+        if servers.is_empty() && cluster.clouds.is_empty() && self.is_clean() {
             self.report(ASKS_WITH_TOKEN, "it needs servers to ask: retry_join");
         }
         servers

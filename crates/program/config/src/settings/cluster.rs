@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
+use quorate_cloud::join::{Query, is_query};
 
 use super::resolver::{DAY, seconds};
 use super::{AutopilotSettings, Resolver};
@@ -24,6 +25,8 @@ pub struct ClusterSettings {
     /// Members to join, retried until one of them can be reached. Each is a name or an address, with or without a port,
     /// as in `start_join`.
     pub retry_join: Vec<String>,
+    /// The entries of `retry_join` that ask a cloud.
+    pub clouds: Vec<Query>,
     /// The longest pause between two attempts; 30 s by default. With a longer pause, a node that starts before the
     /// others joins late.
     pub retry_interval: Duration,
@@ -56,11 +59,13 @@ pub enum PortsNeeded {
 impl ClusterSettings {
     /// Whether this is a server configured to be one of several.
     pub(super) fn has_other_servers(&self) -> bool {
-        let joins = !self.start_join.is_empty() || !self.retry_join.is_empty();
+        let joins = !self.start_join.is_empty() || !self.retry_join.is_empty() || !self.clouds.is_empty();
         self.is_server && (self.servers_expected != 1 || joins)
     }
 }
 
+/// The lists whose entries may ask a cloud, as in Consul.
+const WITH_CLOUDS: [&str; 3] = ["retry_join", "retry_join_wan", "auto_config.server_addresses"];
 /// A placeholder port for join addresses without one. Only the agent needs the real one, `ports.serf_lan`.
 const ANY_PORT: u16 = 1;
 /// The minimum pause between join attempts, since each attempt makes DNS lookups.
@@ -71,12 +76,14 @@ impl Resolver<'_> {
         if self.is_dev && self.flag("server") == Some(false) {
             self.warn("server", "it has no effect: with -dev, the agent is a server");
         }
+        let is_alone = self.is_dev || self.ports_needed() == PortsNeeded::Disabled;
         ClusterSettings {
             is_server: self.is_server(),
             servers_expected: self.servers_expected(),
             ports: self.ports_needed(),
             start_join: self.members_to_join("start_join"),
             retry_join: self.members_to_join("retry_join"),
+            clouds: if is_alone { Vec::new() } else { self.clouds("retry_join") },
             retry_interval: self.retry_interval("retry_interval"),
             retries_max: self.retries_max("retry_max"),
             rejoin_after_leave: self.flag("rejoin_after_leave").unwrap_or(false),
@@ -128,23 +135,40 @@ impl Resolver<'_> {
             .collect()
     }
 
-    /// Whether a text names a member. If not, that is an error for an agent that needs others.
-    fn is_member(&self, path: &str, text: &str) -> bool {
-        // The text may contain secrets.
-        let problem = if text.contains("provider=") {
-            "asking a cloud for its machines is not supported; name the servers, or a DNS name that stands for all \
-             of them"
-                .to_owned()
-        } else if network::host_and_port(text, ANY_PORT).is_none() {
-            format!("{text:?} is neither an IP address nor a host name")
-        } else {
-            return true;
+    /// The entries of a list that ask a cloud.
+    pub(super) fn clouds(&self, path: &str) -> Vec<Query> {
+        let parse = |text: &String| {
+            let query = Query::parse(text).map_err(|problem| self.refuse_entry(path, text, &problem)).ok()?;
+            query.warnings().iter().for_each(|warning| self.warn(path, warning));
+            Some(query)
         };
+        self.texts(path).iter().filter(|text| is_query(text)).filter_map(parse).collect()
+    }
+
+    /// Whether a text names a member. One with an equals sign is never quoted, since it may contain secrets.
+    fn is_member(&self, path: &str, text: &str) -> bool {
+        const NO_PROVIDER: &str = "the options for a cloud must be in one entry with provider=";
+        let is_host = network::host_and_port(text, ANY_PORT).is_some();
+        match (text.contains('='), is_host) {
+            (false, true) => return true,
+            (false, false) => {
+                self.refuse_entry(path, text, &format!("{text:?} is neither an IP address nor a host name"))
+            }
+            _ if is_query(text) && WITH_CLOUDS.contains(&path) => {}
+            _ if is_query(text) => self.refuse_entry(path, text, "provider= belongs in retry_join or retry_join_wan"),
+            // Earlier releases took it for a host name, and started.
+            (true, true) => self.warn(path, format_args!("an entry is skipped: {NO_PROVIDER}")),
+            (true, false) => self.refuse_entry(path, text, NO_PROVIDER),
+        }
+        false
+    }
+
+    /// An unusable entry is an error for an agent that needs others.
+    fn refuse_entry(&self, path: &str, text: &str, problem: &str) {
         if self.may_be_alone() || self.tolerates(path) {
             self.warn(path, format_args!("an entry is skipped: {problem}"));
         } else {
             self.report_in(path, text, problem);
         }
-        false
     }
 }

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use quorate_cloud::join::Query;
 use quorate_gossip::swim;
 use quorate_http::Network;
 use quorate_protocol::tags::is_datacenter_name;
@@ -37,6 +38,8 @@ pub struct WanSettings {
     pub start_join: Vec<String>,
     /// Members to join.
     pub retry_join: Vec<String>,
+    /// The entries of `retry_join_wan` that ask a cloud.
+    pub clouds: Vec<Query>,
     /// The longest pause between two attempts.
     pub retry_interval: Duration,
     /// How many retries may fail before the server stops trying; 0 for no limit.
@@ -90,6 +93,7 @@ impl Resolver<'_> {
             reconnect_timeout: self.reconnect_timeout("reconnect_timeout_wan"),
             start_join: self.members("start_join_wan"),
             retry_join: self.members("retry_join_wan"),
+            clouds: self.clouds("retry_join_wan"),
             retry_interval: self.retry_interval("retry_interval_wan"),
             retries_max: self.retries_max("retry_max_wan"),
         })

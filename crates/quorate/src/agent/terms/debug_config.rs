@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
+use quorate_cloud::join::Query;
 use serde_json::{Value, json};
 
 use quorate_config::Settings;
@@ -82,7 +83,7 @@ fn cluster(settings: &Settings) -> Entries {
         ("NodeMeta", json!(settings.node.meta)),
         ("RejoinAfterLeave", json!(cluster.rejoin_after_leave)),
         ("RetryJoinIntervalLAN", duration(cluster.retry_interval)),
-        ("RetryJoinLAN", json!(cluster.retry_join)),
+        ("RetryJoinLAN", to_join(&cluster.retry_join, &cluster.clouds)),
         ("RetryJoinMaxAttemptsLAN", json!(cluster.retries_max)),
         ("StartJoinAddrsLAN", json!(cluster.start_join)),
     ];
@@ -98,6 +99,10 @@ fn cluster(settings: &Settings) -> Entries {
     entries
 }
 
+fn to_join(addresses: &[String], clouds: &[Query]) -> Value {
+    addresses.iter().cloned().chain(clouds.iter().map(Query::to_string)).collect()
+}
+
 fn federation(Settings { federation, addresses, acl, .. }: &Settings) -> Entries {
     let mut entries = vec![
         ("ACLTokenReplication", json!(acl.enforced.as_ref().is_some_and(|acl| acl.replicates_tokens))),
@@ -108,7 +113,7 @@ fn federation(Settings { federation, addresses, acl, .. }: &Settings) -> Entries
         entries.extend([
             ("RetryJoinIntervalWAN", duration(pool.retry_interval)),
             ("RetryJoinMaxAttemptsWAN", json!(pool.retries_max)),
-            ("RetryJoinWAN", json!(pool.retry_join)),
+            ("RetryJoinWAN", to_join(&pool.retry_join, &pool.clouds)),
             (
                 "SerfAdvertiseAddrWAN",
                 json!(format!("tcp://{}", SocketAddr::new(addresses.advertise_wan, pool.bind.port()))),

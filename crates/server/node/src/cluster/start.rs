@@ -167,7 +167,8 @@ async fn start_member(
         }
         host.spawn(announce(own, id, gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
-        host.spawn(found(bootstrap, server.clone(), connections.clone(), gossip.clone(), addresses));
+        let others = Joining { addresses, ..cluster.retry_join.clone() };
+        host.spawn(found(bootstrap, server.clone(), connections.clone(), gossip.clone(), others));
         host.spawn(coordinates::write(Arc::downgrade(&node.0), cluster.coordinates.clone()));
         host.spawn(elections::stay_connected(Arc::downgrade(server), connections.clone()));
         host.spawn(elections::watch_leaders(server.clone(), connections));
@@ -213,8 +214,14 @@ async fn found(
     server: Arc<Server>,
     connections: Arc<Connections>,
     gossip: Gossip,
-    addresses: Vec<String>,
+    others: Joining,
 ) {
+    let mut addresses = others.addresses;
+    // A cloud may take longer than the first look, and must not be the reason for a second cluster.
+    for discovery in others.discovery {
+        let found = discovery.addresses().await.unwrap_or_default();
+        addresses.extend(found.iter().map(SocketAddr::to_string));
+    }
     if !addresses.is_empty() {
         let look = join_once(&connections.host, &gossip, &addresses);
         // Nodes that don't respond in time are treated as absent.
@@ -248,7 +255,7 @@ async fn look_for_others(
         join_once(host, gossip, &must).await.answered().map_err(|problems| NotJoined { waited_ms: 0, problems })?;
     }
     let (failed, not_joined) = mpsc::channel(1);
-    if !may.addresses.is_empty() {
+    if !may.is_empty() {
         let (there, gossip) = (host.clone(), gossip.clone());
         host.spawn(async move {
             loop {

@@ -213,7 +213,7 @@ impl WanMember {
     /// Tries the configured addresses until they lead to a different datacenter, and again whenever none is left.
     async fn join(&self, server: &Server) {
         const LOOK: Duration = Duration::from_millis(50);
-        if self.joining.addresses.is_empty() {
+        if self.joining.is_empty() {
             return;
         }
         // A new server must first learn which federation its cluster belongs to.

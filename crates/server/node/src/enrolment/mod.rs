@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use quorate_base::Host;
 use quorate_peer::{OwnCertificate, Tls};
 use quorate_protocol::{Applicant, Body, CaRequest, Caller, CertificateNames, Grant, Reply, Request, message};
@@ -24,6 +25,7 @@ pub use self::files::IssuedFiles;
 use crate::ca::x509;
 use crate::handle::Handle;
 use crate::members::{Presence, servers};
+use crate::pool::Discovery;
 
 /// The format in which an agent enrols: the first that can express it. It can't know yet what the servers read.
 const FORMAT_OF_CERTIFICATES: Format = 5;
@@ -50,6 +52,8 @@ pub struct Enrolment {
     pub names: CertificateNames,
     /// Where servers may be, each `host:port`. Those that gossip knows are tried first.
     pub servers: Vec<String>,
+    /// Where more servers are looked up, if none of those answers.
+    pub discovery: Vec<Arc<dyn Discovery>>,
     /// What the agent shows when it has no usable certificate.
     pub credential: Credential,
     /// Where the certificate is kept.
@@ -171,16 +175,32 @@ impl Enrolment {
         };
         let request = message::encode_request(&request, FORMAT_OF_CERTIFICATES).map_err(|error| error.to_string())?;
         let mut problems = Vec::new();
-        for address in addresses {
-            match quorate_peer::enrol(&self.host, &self.tls, address, &request).await {
-                Ok(reply) => {
-                    let reply = message::decode_reply(&reply).map_err(|error| error.to_string())?;
-                    return grant(reply.map_err(|refusal| refusal.to_string())?);
+        let mut reply = self.first_reply(&request, addresses, &mut problems).await;
+        for discovery in &self.discovery {
+            if reply.is_some() {
+                break;
+            }
+            match discovery.addresses().await {
+                Ok(found) => {
+                    let addresses = Vec::from_iter(found.iter().map(ToString::to_string));
+                    reply = self.first_reply(&request, &addresses, &mut problems).await;
                 }
+                Err(problem) => problems.push(format!("{}: {problem}", discovery.name())),
+            }
+        }
+        let reply = reply.ok_or_else(|| problems.join("; "))?;
+        let reply = message::decode_reply(&reply).map_err(|error| error.to_string())?;
+        grant(reply.map_err(|refusal| refusal.to_string())?)
+    }
+
+    async fn first_reply(&self, request: &[u8], addresses: &[String], problems: &mut Vec<String>) -> Option<Bytes> {
+        for address in addresses {
+            match quorate_peer::enrol(&self.host, &self.tls, address, request).await {
+                Ok(reply) => return Some(reply),
                 Err(error) => problems.push(error.to_string()),
             }
         }
-        Err(problems.join("; "))
+        None
     }
 
     fn introduction(&self, applicant: Applicant, intro_token: Secret) -> Request {

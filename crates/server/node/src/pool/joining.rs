@@ -5,11 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_base::Host;
 use quorate_gossip::{Gossip, JoinError, JoinProblem};
+use quorate_protocol::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
@@ -23,16 +25,34 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many addresses of a name are tried.
 const ADDRESSES_MAX: usize = 32;
 
+/// Knows where other nodes are, as a cloud does.
+pub trait Discovery: Send + Sync {
+    /// What is asked for, without secrets.
+    fn name(&self) -> String;
+
+    /// Where they are now. This is called for each attempt, so it must limit its own rate and time.
+    fn addresses(&self) -> BoxFuture<'_, Result<Vec<SocketAddr>, String>>;
+}
+
 /// How to find the pool.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct Joining {
     /// Members of the pool, each `host` or `host:port`. A name is resolved for each attempt, and may have many
     /// addresses.
     pub addresses: Vec<String>,
+    /// Where more members are looked up.
+    pub discovery: Vec<Arc<dyn Discovery>>,
     /// The longest pause between two attempts; 30 s in Consul.
     pub interval: Duration,
     /// The node gives up this many intervals after the first attempt; 0 for never.
     pub retries_max: u32,
+}
+
+impl Joining {
+    /// Whether there is nobody to look for.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.addresses.is_empty() && self.discovery.is_empty()
+    }
 }
 
 /// Nobody could be reached.
@@ -77,7 +97,7 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
     let mut pause = PAUSE_MIN.min(joining.interval);
     let mut reported = BTreeMap::new();
     loop {
-        let Attempt { others, problems, .. } = join_once(host, gossip, &joining.addresses).await;
+        let Attempt { others, problems, .. } = attempt(host, gossip, &joining.addresses, &joining.discovery).await;
         if others > 0 {
             info!(joined = others, "joined the pool");
             return Ok(());
@@ -105,6 +125,14 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
 /// The joins run in turn, so a member of a different cluster sees which pool this node has already joined, and refuses
 /// it.
 pub(crate) async fn join_once(host: &Host, gossip: &Gossip, addresses: &[String]) -> Attempt {
+    attempt(host, gossip, addresses, &[]).await
+}
+
+async fn attempt(host: &Host, gossip: &Gossip, addresses: &[String], discovery: &[Arc<dyn Discovery>]) -> Attempt {
+    let mut lookups = Vec::from_iter(discovery.iter().map(|it| (it.name(), it.addresses())));
+    for text in addresses {
+        lookups.push((text.clone(), Box::pin(resolve(host, text, gossip.address().port()))));
+    }
     let turn = Mutex::new(());
     let join = async |address: SocketAddr| {
         if address == gossip.address() {
@@ -113,12 +141,17 @@ pub(crate) async fn join_once(host: &Host, gossip: &Gossip, addresses: &[String]
         let _turn = timeout(TURN_WAIT, turn.lock()).await;
         gossip.join(address).await
     };
-    let joins = addresses.iter().map(async |text| {
-        let found = resolve(host, text, gossip.address().port()).await?;
-        Ok::<_, String>(join_all(found.into_iter().map(&join)).await)
-    });
+    let (join, mut joins) = (&join, Vec::new());
+    for (text, lookup) in lookups {
+        joins.push(async move {
+            match lookup.await {
+                Ok(found) => (text, Ok(join_all(found.into_iter().map(join)).await)),
+                Err(problem) => (text, Err(problem)),
+            }
+        });
+    }
     let mut attempt = Attempt::default();
-    for (text, outcomes) in addresses.iter().zip(join_all(joins).await) {
+    for (text, outcomes) in join_all(joins).await {
         let mut problems = Vec::from_iter(outcomes.as_ref().err().cloned());
         for outcome in outcomes.into_iter().flatten() {
             match outcome {
@@ -128,7 +161,7 @@ pub(crate) async fn join_once(host: &Host, gossip: &Gossip, addresses: &[String]
             }
         }
         if !problems.is_empty() {
-            attempt.problems.insert(text.clone(), problems.join("; "));
+            attempt.problems.insert(text, problems.join("; "));
         }
     }
     attempt

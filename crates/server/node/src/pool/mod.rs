@@ -14,7 +14,7 @@ pub use self::coordinates::CoordinateConfig;
 use self::coordinates::Reports;
 use self::events::Events;
 pub use self::events::{EventReceiver, OwnService};
-pub use self::joining::{Joining, NotJoined};
+pub use self::joining::{Discovery, Joining, NotJoined};
 pub(crate) use self::joining::{join, join_once};
 use crate::Wan;
 use crate::acl::Acl;

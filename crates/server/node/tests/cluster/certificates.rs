@@ -80,6 +80,7 @@ impl Closed {
             datacenter: "dc1".to_owned(),
             names: CertificateNames { node: format!("n{CLIENT}"), ..CertificateNames::default() },
             servers: vec![format!("{}:8300", ip(server))],
+            discovery: Vec::new(),
             credential: Credential::AgentToken,
             files: IssuedFiles(format!("/from-{server}").into()),
         }

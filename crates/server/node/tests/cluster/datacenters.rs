@@ -21,7 +21,7 @@ async fn federation() -> World {
             (others.expected, others.retry_join.addresses) = (1, Vec::new());
         }
         let gossip = quorate_gossip::Settings::new("", (others.bind.ip(), 8302).into());
-        let join = Joining { addresses: [1, FAR].map(|it| ip(it).to_string()).into(), ..others.retry_join };
+        let join = Joining { addresses: [1, FAR].map(|it| ip(it).to_string()).into(), ..others.retry_join.clone() };
         others.wan = Some(WanConfig { gossip, is_allowed: others.is_allowed.clone(), join });
     })
     .await;

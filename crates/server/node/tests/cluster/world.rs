@@ -318,7 +318,12 @@ pub(crate) fn cluster(host: &Host, number: u8) -> ClusterConfig {
         tls: Arc::new(Tls::new(host, TlsSettings::default()).expect("nothing to check")),
         limits: Limits::default(),
         join: Vec::new(),
-        retry_join: Joining { addresses: vec![first], interval: Duration::from_secs(1), retries_max: 0 },
+        retry_join: Joining {
+            addresses: vec![first],
+            discovery: Vec::new(),
+            interval: Duration::from_secs(1),
+            retries_max: 0,
+        },
         coordinates: CoordinateConfig::default(),
         version: "0.0.0".into(),
         consul_version: "0.0.0".into(),
