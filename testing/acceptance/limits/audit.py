@@ -76,7 +76,8 @@ def long_requests_are_audited(stage):
     agent = stage.start(AUDIT)
     for key, status in [("woken", "200"), ("left", "499")]:
         path = f"/v1/kv/{key}"
-        index = agent.ask("GET", f"{path}/").header("X-Consul-Index")
+        same(agent.ask("PUT", f"{path}/a", b"0").status, 200)
+        index = agent.ask("GET", f"{path}/?recurse").header("X-Consul-Index")
         with socket.create_connection(("127.0.0.1", agent.http_port)) as connection:
             connection.sendall(f"GET {path}?recurse&index={index} HTTP/1.1\r\nHost: a\r\n\r\n".encode())
             (start,) = until("it has started", lambda path=path: events(agent, path))

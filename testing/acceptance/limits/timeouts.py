@@ -25,9 +25,10 @@ def a_slow_body_is_refused_and_a_head_may_take_longer(stage):
             answer = slow_body.makefile("rb").read()
             assert answer.startswith(b"HTTP/1.1 408") and b"read_timeout" in answer, answer
         # Longer than both timeouts, and than the default for a head.
+        same(agent.ask("PUT", "/v1/kv/a", b"").status, 200)
         index = agent.ask("GET", "/v1/kv/a").header("X-Consul-Index")
         answer = agent.ask("GET", f"/v1/kv/a?index={index}&wait=10s")
-        assert answer.status == 404 and answer.seconds >= 10, answer
+        assert answer.status == 200 and answer.seconds >= 10, answer
         slow_head.sendall(b"Host: a\r\n\r\n")
         same(slow_head.recv(12), b"HTTP/1.1 200")
     assert "restart: http_config.read_header_timeout" in agent.reload("")
