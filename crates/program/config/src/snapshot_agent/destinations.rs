@@ -21,7 +21,11 @@ pub(super) fn all(given: &Given, findings: &mut Findings) -> Vec<Destination> {
             None => findings.warnings.push(Finding::about(origin, "skipped, because it has no path or bucket")),
         }
     }
-    if all.is_empty() {
+    if all.is_empty() && findings.errors.is_empty() {
+        // Whoever lists destinations does not mean the working directory.
+        let incomplete =
+            given.destinations.iter().map(|(origin, _)| Finding::about(origin, "it has no path or bucket"));
+        findings.errors.extend(incomplete);
         all.push(Destination::Directory(".".into()));
     }
     all
