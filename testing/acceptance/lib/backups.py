@@ -8,10 +8,9 @@ import subprocess
 import tempfile
 import time
 
-from server import ACCEPTANCE, DIE_WITH_PARENT, QUORATE_BIN, ClosedServer, exit_on_sigterm
-
 from lib import network
 from lib.checks import SECONDS_MAX, call, run_all, same
+from server import ACCEPTANCE, DIE_WITH_PARENT, QUORATE_BIN, ClosedServer, exit_on_sigterm
 
 # The permissions that docs/operating/backups.md lists.
 RULES = """
@@ -98,7 +97,7 @@ class Site:
             process.wait()
 
     def checks(self) -> list[tuple[str, str]]:
-        return sorted((check["Name"], check["Status"]) for check in self.call("health/checks/consul-snapshot"))
+        return sorted((check["Name"], check["Status"]) for check in self.call("agent/checks").values())
 
 
 def main(tests, *fixtures) -> int:

@@ -155,6 +155,7 @@ fn log(reader: &mut Reader<'_>) -> LogSettings {
         level: level.unwrap_or(tracing::Level::INFO),
         is_json: reader.switch("log.json"),
         file: None,
+        audit: Vec::new(),
         syslog: facility.or(SyslogFacility::by_name("LOCAL0")).filter(|_| reader.switch("log.enable_syslog")),
     }
 }

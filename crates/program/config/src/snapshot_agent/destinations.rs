@@ -22,10 +22,13 @@ pub(super) fn all(given: &Given, findings: &mut Findings) -> Vec<Destination> {
         }
     }
     if all.is_empty() && findings.errors.is_empty() {
-        // Whoever lists destinations does not mean the working directory.
+        // Whoever describes a destination does not mean the working directory.
         let incomplete =
             given.destinations.iter().map(|(origin, _)| Finding::about(origin, "it has no path or bucket"));
         findings.errors.extend(incomplete);
+        for path in ["aws_storage.s3_region", "aws_storage.s3_endpoint", "aws_storage.access_key_id"] {
+            Reader { values: &given.values, findings }.refuse(path, "it needs a bucket");
+        }
         all.push(Destination::Directory(".".into()));
     }
     all

@@ -57,7 +57,10 @@ impl<'a> Registration<'a> {
     }
 
     async fn register(&self, client: &Client, saving: Option<&Health>) -> Result<(), Error> {
-        let check = |id: &str, name: &str, status: &str| json!({ "CheckID": self.check_id(id), "Name": name, "TTL": CHECK_TTL, "Status": status });
+        let check = |id: &str, name: &str, status: &str| {
+            let id = self.check_id(id);
+            json!({ "CheckID": id, "Name": name, "TTL": CHECK_TTL, "Status": status })
+        };
         let mut checks = vec![check("alive", "Consul Snapshot Agent Alive", "passing")];
         if self.settings.deregister_after.0 > 0 {
             checks[0]["DeregisterCriticalServiceAfter"] = self.settings.deregister_after.to_string().into();
