@@ -153,3 +153,20 @@ groups:
         annotations:
           summary: "A database recovery or takeover failed on {{ $labels.instance }}"
           description: "That server's log has the step that failed."
+
+      - alert: QuorateAuditEventsLost
+        expr: |
+          increase(quorate_audit_events_lost{job=~"quorate.*"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has lost audit events"
+          description: "Its log names the file that is too slow or can't be written."
+
+      - alert: QuorateRequestsLimited
+        expr: |
+          rate(consul_rpc_rate_limit_exceeded{job=~"quorate.*", mode="enforcing"}[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests over its {{ $labels.limit_type }} limit"
+          description: "Find the busy client, or raise limits.request_limits."

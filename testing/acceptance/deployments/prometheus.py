@@ -32,9 +32,12 @@ CASES = {
     "ReplicationLagging": ("quorate_federation_replication_lag_seconds", "5+0", "0+60"),
     "DatabaseNotWritable": ("quorate_failover_clusters_without_writes", "0+0", "1+0"),
     "DatabaseRecoveryFailed": ("quorate_failover_recoveries_failed", "3+0", "0+1"),
+    "AuditEventsLost": ("quorate_audit_events_lost", "3+0", "0+1"),
+    "RequestsLimited": ("consul_rpc_rate_limit_exceeded", "3+0", "0+1"),
 }
 HEALTHY = {metric: fine for metric, fine, _ in CASES.values()}
 HEALTHY |= {"consul_consul_members_servers": "3+0", "quorate_log_sync_count": "0+10", "process_max_fds": "1000+0"}
+LABELS = {"consul_rpc_rate_limit_exceeded": ', mode="enforcing"'}
 # Job, instance and values of agents that must neither raise an alert nor hide one.
 BYSTANDERS = [
     ("quorate-west", "leader", HEALTHY),
@@ -70,7 +73,7 @@ def expect_alerts(*names: str) -> None:
 def rule_test(values: dict[str, str], expression: str) -> dict:
     """A test for promtool: after half an hour of these values, the expression is 1."""
     series = [
-        {"series": f'{metric}{{job="{job}", instance="{instance}"}}', "values": f"{steps}x30"}
+        {"series": f'{metric}{{job="{job}", instance="{instance}"{LABELS.get(metric, "")}}}', "values": f"{steps}x30"}
         for job, instance, metrics in [("quorate", "leader", values), *BYSTANDERS]
         for metric, steps in metrics.items()
     ]
