@@ -20,8 +20,10 @@ pub(super) async fn credentials(environment: &Environment) -> Result<Option<Cred
         let Some(path) = path else { continue };
         let text = read(&path).await?;
         let names = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
-        if let Some(credentials) = Credentials::of(names.map(|name| value(&text, profile, name))) {
-            return Ok(Some(credentials));
+        let parts = names.map(|name| value(&text, profile, name));
+        if parts.iter().any(Option::is_some) {
+            let incomplete = Error::new(format!("profile {profile:?} needs both {} and {}", names[0], names[1]));
+            return Credentials::of(parts).map(Some).ok_or(incomplete.about(path.display()));
         }
     }
     if profile == DEFAULT {
