@@ -13,6 +13,7 @@ use crate::catalog::{self, Family, Instance, Place};
 use crate::finder::{End, Finder};
 use crate::follow::FOLLOWED_MAX;
 use crate::name::{Lookup, Target};
+use crate::ports;
 use crate::record::{Answer, Data, Owner, Record};
 use crate::remote::ALL;
 use crate::wire_name::WireName;
@@ -31,7 +32,7 @@ impl<'s> Finder<'s, '_> {
             Lookup::Remote { datacenter, rest } => return self.in_remote(datacenter, rest, kind),
             Lookup::Parent => true,
             Lookup::Node(name) => self.node(name, kind, &mut answer),
-            Lookup::Service { name, tag } => self.service(name, tag, kind, &mut answer),
+            Lookup::Service { name, tag, port } => self.service(name, tag, port, kind, &mut answer),
             Lookup::Query(name) => self.query(name, kind, &mut answer),
             Lookup::Address(address) => {
                 if Family::of(kind).has(address) && matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY) {
@@ -198,10 +199,17 @@ impl<'s> Finder<'s, '_> {
         WireName::of(target, self.zone, self.domain).is_some()
     }
 
-    fn service(&mut self, name: &str, tag: Option<&str>, kind: Rtype, answer: &mut Answer<'s>) -> bool {
+    fn service(
+        &mut self,
+        name: &str,
+        tag: Option<&str>,
+        port: Option<&str>,
+        kind: Rtype,
+        answer: &mut Answer<'s>,
+    ) -> bool {
         let mut instances: Vec<Instance<'s>> = match self.known {
             Some(known) => self.shown(known.iter().map(Instance::from).collect()),
-            None => self.in_service(name, tag, self.zone.settings.only_passing),
+            None => self.at_port(name, tag, port),
         };
         if instances.is_empty() {
             // All services exist below a protocol in the form of RFC 2782, so the protocol exists as well (RFC 8020).
@@ -209,7 +217,7 @@ impl<'s> Finder<'s, '_> {
         }
         let ttl = self.zone.service_ttl(name);
         self.random.shuffle(&mut instances);
-        self.in_order(&instances, kind, ttl, answer);
+        self.in_order(&instances, port, kind, ttl, answer);
         true
     }
 
@@ -218,14 +226,21 @@ impl<'s> Finder<'s, '_> {
             // A protocol exists, as it does for services.
             return name.starts_with('_') && !name.contains('.');
         };
-        self.in_order(&instances, kind, ttl, answer);
+        self.in_order(&instances, None, kind, ttl, answer);
         true
     }
 
     /// Answers with instances, in the order given.
-    fn in_order(&mut self, instances: &[Instance<'s>], kind: Rtype, ttl: u32, answer: &mut Answer<'s>) {
+    fn in_order(
+        &mut self,
+        instances: &[Instance<'s>],
+        port: Option<&str>,
+        kind: Rtype,
+        ttl: u32,
+        answer: &mut Answer<'s>,
+    ) {
         match kind {
-            Rtype::SRV => self.instances(instances, ttl, answer),
+            Rtype::SRV => self.instances(instances, port, ttl, answer),
             _ => self.addresses(instances, kind, ttl, answer),
         }
     }
@@ -271,13 +286,13 @@ impl<'s> Finder<'s, '_> {
     }
 
     /// The SRV records of instances, with the addresses of their targets.
-    fn instances(&mut self, instances: &[Instance<'s>], ttl: u32, answer: &mut Answer<'s>) {
+    fn instances(&mut self, instances: &[Instance<'s>], port: Option<&str>, ttl: u32, answer: &mut Answer<'s>) {
         // Instances on the same node and port are one target. Those on different ports share the records of the target.
         let (mut known, mut targets) = (HashSet::new(), HashSet::new());
         for instance in instances {
             let Some(place) = self.place_of(instance, Family::Any) else { continue };
             let Some(target) = self.target(instance, place) else { continue };
-            let (weight, port) = (instance.weight(), instance.port());
+            let (weight, port) = (instance.weight(), ports::number(instance.service, port));
             if !known.insert((port, target)) {
                 continue;
             }

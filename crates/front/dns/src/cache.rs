@@ -11,6 +11,7 @@ use std::collections::HashMap;
 use quorate_state::{Index, State, Topic};
 
 use crate::catalog::{self, Found};
+use crate::ports;
 
 /// The most questions that one thread remembers.
 const ENTRIES_MAX: usize = 256;
@@ -66,7 +67,7 @@ impl Cache {
         true
     }
 
-    /// The healthy instances with this name and tag, which is what `asked` means. `None` if there are too many to
+    /// The healthy instances with this name, tag and port, which is what `asked` means. `None` if there are too many to
     /// remember. An empty result is remembered only if the service exists, so that invented names push nothing out.
     pub(crate) fn in_service(
         &mut self,
@@ -74,12 +75,14 @@ impl Cache {
         asked: &[u8],
         name: &str,
         tag: Option<&str>,
+        port: Option<&str>,
         only_passing: bool,
     ) -> Option<&[Found]> {
         if !self.has_current((state, edition), asked, name) {
             self.forget(asked);
-            let instances = catalog::found_in_service(state, name, tag, only_passing);
-            let is_made_up = instances.is_empty() && (tag.is_some() || state.instances(name).next().is_none());
+            let mut instances = catalog::found_in_service(state, name, tag, only_passing);
+            instances.retain(|found| ports::has(&found.service, port));
+            let is_made_up = instances.is_empty() && (tag.or(port).is_some() || state.instances(name).next().is_none());
             if is_made_up {
                 return Some(&[]);
             }

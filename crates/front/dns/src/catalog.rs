@@ -161,11 +161,6 @@ impl<'s> Instance<'s> {
         };
         weight.clamp(0, u16::MAX.into()) as u16
     }
-
-    /// Its port; 0 if it has none or an invalid one.
-    pub(crate) fn port(&self) -> u16 {
-        u16::try_from(self.service.port).unwrap_or(0)
-    }
 }
 
 /// Where a node is.

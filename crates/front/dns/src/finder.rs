@@ -13,6 +13,7 @@ use quorate_state::{Node, Service, State, fold};
 use crate::catalog::{self, Found, Instance};
 use crate::foreign::Foreign;
 use crate::name::{Lookup, in_datacenter};
+use crate::ports;
 use crate::random::Shuffle;
 use crate::record::{Data, Owner, Record};
 use crate::remote::{Fetched, RemoteName, RemoteSubject};
@@ -114,7 +115,7 @@ impl<'s, 'r> Finder<'s, 'r> {
         let lookup = in_datacenter(rest);
         let subject = match lookup {
             Lookup::Node(name) => RemoteSubject::Node(name.into()),
-            Lookup::Service { name, tag } => RemoteSubject::Service(name.into(), tag.map(Box::from)),
+            Lookup::Service { name, tag, .. } => RemoteSubject::Service(name.into(), tag.map(Box::from)),
             Lookup::Query(name) => RemoteSubject::Query(name.into()),
             _ => RemoteSubject::Datacenter,
         };
@@ -139,6 +140,13 @@ impl<'s, 'r> Finder<'s, 'r> {
         }
         let state = self.known_or(self.source.service(name), || Subject::service(name));
         self.shown(state.map_or_else(Vec::new, |state| catalog::in_service(state, name, tag, only_passing)))
+    }
+
+    /// The instances that a service's name leads to: healthy, and with its tag and its port.
+    pub(crate) fn at_port(&mut self, name: &str, tag: Option<&str>, port: Option<&str>) -> Vec<Instance<'s>> {
+        let mut instances = self.in_service(name, tag, self.zone.settings.only_passing);
+        instances.retain(|instance| ports::has(instance.service, port));
+        instances
     }
 
     /// Those instances that the agent's token may read.

@@ -92,7 +92,7 @@ impl<'s> Finder<'s, '_> {
     /// node is.
     pub(crate) fn place_of(&self, instance: &Instance<'s>, family: Family) -> Option<Place<'s>> {
         let service = &instance.service.name;
-        let is_itself = |lookup: Lookup<'_>| matches!(lookup, Lookup::Service { name, tag: None } if name.eq_ignore_ascii_case(service));
+        let is_itself = |lookup: Lookup<'_>| matches!(lookup, Lookup::Service { name, tag: None, .. } if name.eq_ignore_ascii_case(service));
         let place = instance.place(family)?;
         if !self.leads_to(place, is_itself) {
             return Some(place);
@@ -122,8 +122,8 @@ impl<'s> Finder<'s, '_> {
                 let place = self.node_place(node, family);
                 Some((place.into_iter().collect(), self.node_ttl()))
             }
-            Lookup::Service { name, tag } => {
-                let instances = self.in_service(name, tag, self.zone.settings.only_passing);
+            Lookup::Service { name, tag, port } => {
+                let instances = self.at_port(name, tag, port);
                 let places: Vec<_> = instances.iter().filter_map(|instance| self.place_of(instance, family)).collect();
                 (!instances.is_empty()).then(|| (places, self.zone.service_ttl(name)))
             }

@@ -29,6 +29,7 @@ mod foreign;
 mod health;
 mod measure;
 mod name;
+mod ports;
 mod query;
 mod random;
 mod record;

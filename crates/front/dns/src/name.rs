@@ -14,8 +14,8 @@ use crate::zone::{Domain, Zone};
 pub(crate) enum Lookup<'a> {
     /// `NAME.node[.DC]`
     Node(&'a str),
-    /// `[TAG.]NAME.service[.DC]` or `_NAME._TAG[.service][.DC]`
-    Service { name: &'a str, tag: Option<&'a str> },
+    /// `[TAG.]NAME.service[.PORT.port][.DC]` or `_NAME._TAG[.service][.PORT.port][.DC]`
+    Service { name: &'a str, tag: Option<&'a str>, port: Option<&'a str> },
     /// `NAME.query[.DC]` or `_NAME._PROTOCOL.query[.DC]`: a prepared query, by name or id.
     Query(&'a str),
     /// `HEXIP.addr[.DC]`: an address written as a name.
@@ -152,11 +152,29 @@ fn of_kind<'a>(kind: &str, name: &'a str) -> Option<Lookup<'a>> {
         "service" => service(name),
         "query" => Lookup::Query(query(name)),
         "addr" => address(name).map_or(Lookup::Nothing, Lookup::Address),
+        "port" => at_port(name)?,
         // There is nothing below these yet.
         "connect" | "virtual" | "ingress" => Lookup::Nothing,
         _ => return None,
     };
     Some(lookup)
+}
+
+/// What `name` refers to below the label `port`; `None` if that label can only be the name of a datacenter.
+fn at_port(name: &str) -> Option<Lookup<'_>> {
+    let (before, port) = split_last(name);
+    let lookup = match split_last(before) {
+        _ if port.starts_with('_') => return None,
+        ("", "" | "service") => Lookup::Parent,
+        (name, "service") => service(name),
+        _ if matches!(port, "node" | "service" | "query") => return None,
+        _ => without_kind(before),
+    };
+    match lookup {
+        Lookup::Service { name, tag, .. } => Some(Lookup::Service { name, tag, port: Some(port) }),
+        Lookup::Parent => Some(Lookup::Parent),
+        _ => None,
+    }
 }
 
 /// Splits `a.b.c` into `a.b` and `c`.
@@ -167,7 +185,11 @@ fn split_last(name: &str) -> (&str, &str) {
 /// A service, optionally with a tag.
 fn service(name: &str) -> Lookup<'_> {
     let (before, last) = split_last(name);
-    by_protocol(before, last).unwrap_or(Lookup::Service { name: last, tag: (!before.is_empty()).then_some(before) })
+    by_protocol(before, last).unwrap_or(Lookup::Service {
+        name: last,
+        tag: (!before.is_empty()).then_some(before),
+        port: None,
+    })
 }
 
 /// The name of a prepared query, which may contain dots. In the form of RFC 2782, the protocol means nothing.
@@ -179,7 +201,7 @@ fn query(name: &str) -> &str {
 /// A service in the form of RFC 2782. The protocol stands for the tag; `_tcp` stands for no tag.
 fn by_protocol<'a>(service: &'a str, protocol: &'a str) -> Option<Lookup<'a>> {
     let (name, tag) = (service.strip_prefix('_')?, protocol.strip_prefix('_')?);
-    (!name.contains('.')).then_some(Lookup::Service { name, tag: (tag != "tcp").then_some(tag) })
+    (!name.contains('.')).then_some(Lookup::Service { name, tag: (tag != "tcp").then_some(tag), port: None })
 }
 
 /// The address in the hexadecimal digits of a label.

@@ -119,8 +119,10 @@ impl Responder {
             return outside(&frame, out);
         }
         let known = match lookup {
-            Lookup::Service { name, tag } => match source.edition_of_service(name) {
-                Some(state) => self.cache.in_service(state, text.as_bytes(), name, tag, zone.settings.only_passing),
+            Lookup::Service { name, tag, port } => match source.edition_of_service(name) {
+                Some(state) => {
+                    self.cache.in_service(state, text.as_bytes(), name, tag, port, zone.settings.only_passing)
+                }
                 None => return Outcome::Learn(vec![Subject::service(name)]),
             },
             _ => None,

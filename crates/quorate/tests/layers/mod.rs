@@ -52,7 +52,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("protocol", &["acl", "archive", "base", "consensus", "filter", "gossip", "state"]),
     ("node", &["acl", "archive", "auth", "base", "consensus", "filter", "gossip", "peer", "protocol", "state", "tls"]),
     ("agent", &["api", "base", "node", "protocol", "state", "tls"]),
-    ("dns", &["base", "node", "protocol", "state"]),
+    ("dns", &["api", "base", "node", "protocol", "state"]),
     ("failover", &["base", "node", "protocol", "state", "topology"]),
     ("failover-http", &["api", "base", "failover", "node", "protocol", "tls", "topology"]),
     (
