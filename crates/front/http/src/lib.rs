@@ -20,6 +20,7 @@ mod body;
 mod call;
 mod catalog_log;
 mod connection;
+mod content_hash;
 mod date;
 mod dispatch;
 mod encode;

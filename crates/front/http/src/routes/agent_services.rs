@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::filtering::{Filtering, is_long, own_answer, produce};
 use super::{Action, HandlerFuture};
 use crate::call::{Call, DECODE_FAILED};
+use crate::content_hash;
 use crate::encode;
 use crate::go;
 use crate::options::Options;
@@ -122,15 +123,6 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
     .await
 }
 
-/// A hash (FNV-1a) of a service as it is shown, for the header.
-fn content_hash(service: &api::AgentService<'_>) -> String {
-    const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
-    const PRIME: u64 = 0x0100_0000_01b3;
-    let text = serde_json::to_vec(service).unwrap_or_default();
-    let hash = text.iter().fold(OFFSET, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(PRIME));
-    format!("{hash:x}")
-}
-
 fn service_of<'a>(services: &'a Services, id: &str) -> Option<&'a Service> {
     services.get(id).map(|entry| &entry.service)
 }
@@ -143,7 +135,7 @@ async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Re
     let is_long = is_long([bytes_of(&service)]);
     let encode = move |server: &Shared, pretty| {
         let mut service = view(&service, server.node.datacenter());
-        let hash = content_hash(&service);
+        let hash = content_hash::of_service(&service);
         service.content_hash = (&*hash).into();
         let body = server.large.count(encode::json(&service, pretty).into())?;
         Ok((hash, body))
