@@ -215,9 +215,8 @@ fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, Inval
 
 fn check_operation(wanted: api::TxnCheck) -> Result<Result<TxnOperation, InvalidOperation>, Refused> {
     let verb = catalog_verb("Check", &wanted.verb, wanted.check.modify_index);
-    let mut check = wanted.check.into_check().map_err(|error| Refused::internal(error.to_string()))?;
-    // Unlike a registration, a transaction does not derive the type of a check.
-    check.kind = "".into();
+    // Unlike a registration, a transaction does not derive the type of a check from its definition.
+    let check = wanted.check.into_check().map_err(|error| Refused::internal(error.to_string()))?;
     Ok(verb.map(|verb| TxnOperation::Check(verb, Box::new(registration::check(check)))))
 }
 
