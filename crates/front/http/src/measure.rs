@@ -113,13 +113,37 @@ pub(crate) struct Gauges {
     system_bytes: Gauge,
 }
 
+/// The names in which Consul 1.13 repeats the prefix. Newer releases have it once.
+const ORIGINAL_NAMES: [&str; 6] = [
+    "consul.consul.state.kv_entries",
+    "consul.consul.state.nodes",
+    "consul.consul.state.services",
+    "consul.consul.state.service_instances",
+    "consul.consul.members.servers",
+    "consul.consul.members.clients",
+];
+
+/// The name of a metric in Consul 1.13.
+pub(crate) fn original_name(name: &'static str) -> &'static str {
+    ORIGINAL_NAMES.into_iter().find(|original| original.strip_prefix("consul.") == Some(name)).unwrap_or(name)
+}
+
+/// A gauge under its current and its original name.
+struct RenamedGauge([Gauge; 2]);
+
+impl RenamedGauge {
+    fn set(&self, value: f64) {
+        self.0.iter().for_each(|gauge| gauge.set(value));
+    }
+}
+
 struct ServerGauges {
-    kv_entries: Gauge,
-    nodes: Gauge,
-    services: Gauge,
-    service_instances: Gauge,
-    servers: Gauge,
-    clients: Gauge,
+    kv_entries: RenamedGauge,
+    nodes: RenamedGauge,
+    services: RenamedGauge,
+    service_instances: RenamedGauge,
+    servers: RenamedGauge,
+    clients: RenamedGauge,
     is_leader: Gauge,
     applied_index: Gauge,
     last_index: Gauge,
@@ -148,15 +172,15 @@ impl Gauges {
 
 impl ServerGauges {
     fn new(registry: &Registry, datacenter: &str) -> Self {
-        // Consul's names repeat the prefix here.
-        let of_datacenter = |name| registry.gauge(MetricName::with_labels(name, &[("datacenter", datacenter)]));
+        let gauge = |name| registry.gauge(MetricName::with_labels(name, &[("datacenter", datacenter)]));
+        let of_datacenter = |name| RenamedGauge([name, original_name(name)].map(gauge));
         Self {
-            kv_entries: of_datacenter("consul.consul.state.kv_entries"),
-            nodes: of_datacenter("consul.consul.state.nodes"),
-            services: of_datacenter("consul.consul.state.services"),
-            service_instances: of_datacenter("consul.consul.state.service_instances"),
-            servers: of_datacenter("consul.consul.members.servers"),
-            clients: of_datacenter("consul.consul.members.clients"),
+            kv_entries: of_datacenter("consul.state.kv_entries"),
+            nodes: of_datacenter("consul.state.nodes"),
+            services: of_datacenter("consul.state.services"),
+            service_instances: of_datacenter("consul.state.service_instances"),
+            servers: of_datacenter("consul.members.servers"),
+            clients: of_datacenter("consul.members.clients"),
             is_leader: registry.gauge("consul.server.isLeader"),
             applied_index: registry.gauge("consul.raft.applied_index"),
             last_index: registry.gauge("consul.raft.last_index"),

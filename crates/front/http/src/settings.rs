@@ -50,6 +50,8 @@ pub struct Terms {
     pub drain_timeout: Duration,
     /// The agent's DNS zone, whose answers the API explains.
     pub dns: quorate_dns::Settings,
+    /// Whether the JSON of the metrics repeats the runtime's gauges with the machine's name.
+    pub gauges_have_hostname: bool,
     /// The web UI's links to dashboards, by the kind of page.
     pub dashboard_url_templates: BTreeMap<String, String>,
     /// The agent's other settings, as `DebugConfig` of `agent/self` shows them.
@@ -76,6 +78,7 @@ impl Default for Terms {
             allowed_origins: Vec::new(),
             drain_timeout: Duration::from_secs(5),
             dns: quorate_dns::Settings::default(),
+            gauges_have_hostname: true,
             dashboard_url_templates: BTreeMap::new(),
             debug_config: BTreeMap::new(),
         }

@@ -176,6 +176,7 @@ pub(super) fn terms(settings: &Settings) -> quorate_http::Terms {
         allowed_origins: settings.http.allowed_origins.clone(),
         drain_timeout: settings.drain,
         dns: listening::zone_settings(settings, &settings.dns),
+        gauges_have_hostname: settings.process.telemetry.has_hostname,
         dashboard_url_templates: settings.ui.dashboard_url_templates.clone(),
         debug_config: debug_config::of_agent(settings),
     }

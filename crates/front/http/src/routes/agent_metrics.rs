@@ -3,6 +3,7 @@
 //! The JSON covers the last complete interval of ten seconds, and only what happened in it. Prometheus gets totals
 //! since the start, and the quantiles of that interval; a metric that was there once never disappears.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -17,8 +18,9 @@ use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::date;
 use crate::encode;
+use crate::measure::original_name;
 use crate::reply::{self, Body, Outcome, Refused, Reply};
-use crate::shared::stopping;
+use crate::shared::{Shared, stopping};
 
 pub(super) const GET: Action = Action::Do(|call| Box::pin(metrics(call)) as HandlerFuture);
 pub(super) const STREAM: Action = Action::Do(|call| Box::pin(stream(call)) as HandlerFuture);
@@ -32,7 +34,7 @@ async fn stream(call: Call) -> Result<Outcome, Refused> {
         let mut draining = server.draining.subscribe();
         loop {
             // In Consul's format, which puts each on a line of its own.
-            let text = encode::json(&summary(&server.metrics.read()), true);
+            let text = encode::json(&summary_of_agent(&server, &server.metrics.read()), true);
             // A client that does not read gets the next one late, and misses those in between.
             if sender.send(text.into()).await.is_err() {
                 return;
@@ -53,7 +55,7 @@ async fn metrics(call: Call) -> Result<Outcome, Refused> {
     call.server.refresh_gauges().await;
     let readings = call.server.metrics.read();
     if !wants_prometheus(&call) {
-        return Ok(Outcome::Ready(call.json(&summary(&readings))));
+        return Ok(Outcome::Ready(call.json(&summary_of_agent(&call.server, &readings))));
     }
     let mut reply = reply::text(StatusCode::OK, prometheus(&readings));
     reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8"));
@@ -86,7 +88,7 @@ struct Summary<'a> {
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct GaugeValue<'a> {
-    name: &'a str,
+    name: Cow<'a, str>,
     value: f64,
     labels: BTreeMap<&'a str, &'a str>,
 }
@@ -109,6 +111,22 @@ fn labels(name: &MetricName) -> BTreeMap<&str, &str> {
     name.labels.iter().map(|(label, value)| (*label, &**value)).collect()
 }
 
+/// Consul's clients look for the runtime's gauges under the machine's name, so those are listed both ways.
+fn summary_of_agent<'a>(server: &Shared, readings: &'a Readings) -> Summary<'a> {
+    let mut summary = summary(readings);
+    if server.in_force().terms.gauges_have_hostname {
+        let kernel = rustix::system::uname();
+        let hostname = kernel.nodename().to_string_lossy();
+        let renamed = |gauge: &GaugeValue<'a>| {
+            let name = format!("consul.{hostname}.runtime.{}", gauge.name.strip_prefix("consul.runtime.")?);
+            Some(GaugeValue { name: name.into(), value: gauge.value, labels: gauge.labels.clone() })
+        };
+        let repeated: Vec<_> = summary.gauges.iter().filter_map(renamed).collect();
+        summary.gauges.extend(repeated);
+    }
+    summary
+}
+
 fn summary(readings: &Readings) -> Summary<'_> {
     let mut summary = Summary {
         timestamp: date::go_text(readings.interval_since_ms),
@@ -120,7 +138,7 @@ fn summary(readings: &Readings) -> Summary<'_> {
     for Reading { name, value } in &readings.readings {
         match value {
             Value::Gauge(value) => {
-                summary.gauges.push(GaugeValue { name: name.name, value: *value, labels: labels(name) })
+                summary.gauges.push(GaugeValue { name: name.name.into(), value: *value, labels: labels(name) })
             }
             Value::Counter { recent, .. } if recent.count > 0 => summary.counters.push(sampled(name, recent)),
             Value::Sample { recent, .. } if recent.count > 0 => summary.samples.push(sampled(name, recent)),
@@ -156,7 +174,7 @@ fn prometheus(readings: &Readings) -> String {
         let metric = name.name.replace(['.', '-', ' '], "_");
         if name.name != last_name {
             last_name = name.name;
-            page.help(&metric, help(name.name));
+            page.help(&metric, help(original_name(name.name)));
             page.begin(&metric, kind);
         }
         let labels = || name.labels.iter().map(|(label, value)| (*label, &**value));
