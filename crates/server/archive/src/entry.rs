@@ -463,7 +463,7 @@ fn read_service(entry: &Value<'_>) -> Service {
             b"SocketPath" => service.socket_path = value.text(),
             b"Weights" if *value != Value::Nil => service.weights = read_weights(value),
             b"EnableTagOverride" => service.enable_tag_override = value.is_true(),
-            b"Proxy" => service.proxy = part_text::<ConnectProxy>(value),
+            b"Proxy" => service.proxy = proxy_text(value),
             b"Connect" => service.connect = part_text::<ServiceConnect>(value),
             b"Ports" => service.ports = part_text::<Vec<ServicePort>>(value),
             b"Locality" => service.locality = part_text::<Option<Locality>>(value),
@@ -524,10 +524,28 @@ fn read_check(entry: &Value<'_>) -> Check {
 
 /// A part as the state keeps it, which is the same text as after a registration; empty for the default.
 fn part_text<T: DeserializeOwned + Serialize + Default>(value: &Value<'_>) -> String {
-    if *value == Value::Nil {
+    json_text::<T>(to_json(value))
+}
+
+/// The same for a proxy. Since 1.15, Consul writes all settings for access logs with every service, set or not.
+fn proxy_text(value: &Value<'_>) -> String {
+    const ACCESS_LOGS: &str = "AccessLogs";
+    let mut json = to_json(value);
+    if let Some(proxy) = json.as_object_mut()
+        && let Some(Json::Object(logs)) = proxy.get_mut(ACCESS_LOGS)
+    {
+        logs.retain(|_, setting| setting.as_bool() != Some(false) && setting.as_str() != Some(""));
+        if logs.is_empty() {
+            proxy.remove(ACCESS_LOGS);
+        }
+    }
+    json_text::<ConnectProxy>(json)
+}
+
+fn json_text<T: DeserializeOwned + Serialize + Default>(json: Json) -> String {
+    if json.is_null() {
         return String::new();
     }
-    let json = to_json(value);
     let part = serde_json::from_value(json.clone()).and_then(|part: T| Kept::new(&part));
     // A part that isn't understood is kept as it is.
     part.map_or_else(|_| json.to_string(), Kept::into_text)
