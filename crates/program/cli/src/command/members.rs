@@ -31,6 +31,7 @@ pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
     if flags.wan.unwrap_or(false) {
         parameters.push(("wan", "1"));
     }
+    parameters.extend(flags.filter.as_deref().map(|filter| ("filter", filter)));
     let path = "/v1/agent/members";
     // The answer is `null` if there is no such pool.
     let members: Option<Vec<Member>> =

@@ -37,6 +37,7 @@ const QUERY_FAILED: &str = "Error querying Consul agent";
 fn subject(flags: &WatchFlags) -> Subject {
     Subject {
         kind: flags.kind.clone(),
+        filter: flags.filter.clone(),
         key: flags.key.clone(),
         name: flags.name.clone(),
         passingonly: flags.passingonly,

@@ -98,6 +98,9 @@ pub(crate) struct MembersFlags {
     /// Print all tags of each member.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) detailed: Option<bool>,
+    /// Only members that match this filter expression.
+    #[arg(long, value_name = "EXPRESSION")]
+    pub(crate) filter: Option<String>,
     /// Only members of this network segment; _all for all.
     #[arg(long, default_value = "_all")]
     pub(crate) segment: String,
@@ -285,6 +288,9 @@ pub(crate) struct LockFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct WatchFlags {
+    /// With -type=services, nodes, service or checks: only entries that match this filter expression.
+    #[arg(long, default_value = "", hide_default_value = true, value_name = "EXPRESSION")]
+    pub(crate) filter: String,
     /// With -type=key: the key.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) key: String,
