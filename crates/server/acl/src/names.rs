@@ -1,8 +1,8 @@
 //! Which names are valid. Names of identities end up inside rules, so they must never contain a quote.
 
-/// Whether this can name a policy.
+/// Whether this can name a policy. It may have one slash, as since Consul 1.16, which reserves `builtin/`.
 pub fn is_policy(name: &str) -> bool {
-    is_word(name, 128)
+    is_word(&name.replacen('/', "-", 1), 128) && !name.starts_with('/') && !name.starts_with("builtin/")
 }
 
 /// Whether this can name a role.
