@@ -342,9 +342,15 @@ pub(crate) fn stored_role(sent: api::Role) -> Result<AclEntry, String> {
     Ok(AclEntry::Role(Role { id, name, description, grants: stored_grants(sent)?, ..Role::default() }.into()))
 }
 
+/// The settings of an auth method. Newer Go clients always send two that are not served, as `null` unless they are set.
+fn stored_config(mut config: serde_json::Map<String, serde_json::Value>) -> String {
+    config.retain(|name, value| !(value.is_null() && matches!(&**name, "OIDCClientAssertion" | "OIDCClientUsePKCE")));
+    serde_json::Value::Object(config).to_string()
+}
+
 /// The auth method that a client sent.
 pub(crate) fn stored_auth_method(sent: api::AuthMethod) -> Result<AclEntry, String> {
-    let config = sent.config.map(|config| serde_json::Value::Object(config).to_string()).unwrap_or_default();
+    let config = sent.config.map(stored_config).unwrap_or_default();
     let method = AuthMethod {
         name: sent.name,
         kind: sent.kind,
