@@ -54,10 +54,17 @@ impl Requests {
         if response.status().is_success() {
             return Ok(response);
         }
+        let response = response.map(|body| self.without_token(body));
         match response.headers().get("x-amz-bucket-region").filter(|region| **region != self.region) {
             Some(region) => bail!("{}; the bucket is in the region {region:?}", refusal(&response)),
             None => Err(refusal(&response).into()),
         }
+    }
+
+    /// Some servers quote the request's headers when they refuse it.
+    fn without_token(&self, body: Bytes) -> Bytes {
+        let Some(token) = &self.credentials.session_token else { return body };
+        String::from_utf8_lossy(&body).replace(token.expose(), "hidden").into()
     }
 
     async fn with_retries(&self, request: Request<Bytes>) -> Result<Response<Bytes>> {

@@ -11,8 +11,10 @@ mod schedule;
 
 use std::time::Duration;
 
+use quorate_base::host::{RealSpawn, Spawn as _};
 use quorate_config::snapshot_agent::{self, Settings};
 use quorate_scripts::child::Shutdown;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 use self::connection::{Connection, Connector};
@@ -33,10 +35,17 @@ pub(super) async fn run(flags: SnapshotAgentFlags, agent: &dyn Agent) -> Result<
         snapshot_agent::read(flags.sources.0).map_err(|errors| Failure::new(errors.to_string()).multiline())?;
     let connector = Connector::new(flags.http, &settings).map_err(Failure::of("Error connecting to Consul agent"))?;
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error starting"))?;
+    let mut hangups = signal(SignalKind::hangup()).map_err(Failure::of("Error starting"))?;
     let flush_log = agent.start_log(&settings.log).map_err(Failure::of("Error starting"))?;
     for warning in &settings.warnings {
         tracing::warn!("{warning}");
     }
+    // After a death by SIGHUP, systemd's Restart=on-failure would not start it again.
+    RealSpawn.spawn(Box::pin(async move {
+        while hangups.recv().await.is_some() {
+            tracing::warn!("Ignoring SIGHUP: a change of configuration needs a restart");
+        }
+    }));
     let outcome = if settings.interval.is_zero() {
         once(&connector, &settings, &mut shutdown).await
     } else {
