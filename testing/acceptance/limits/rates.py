@@ -11,9 +11,9 @@ def limits(mode, rates):
 @staged
 def a_server_limits_its_own_clients_and_those_of_agents(stage):
     server, client = stage.start(limits("enforcing", "write_rate = 0")), stage.start("", "client")
-    # The leader's own writes are not limited.
-    server.wait_for("/v1/health/node/client", bool)
     for agent in [server, client]:
+        # The leader's own writes are not limited.
+        server.wait_for(f"/v1/health/node/{agent.node}", bool)
         answer = agent.ask("PUT", "/v1/kv/a", b"1")
         assert answer.status == 503 and b"can only be performed by the leader" in answer.body, answer
         same(agent.ask("PUT", "/v1/txn", b'[{"KV": {"Verb": "set", "Key": "a"}}]').status, 503)

@@ -128,8 +128,9 @@ impl Node {
         if self.local.is_remote(&request.datacenter) {
             return Served::Now(Err(Refusal::NoPath));
         }
+        let is_leader = || self.status().role == quorate_consensus::Role::Leader;
         if self.limiter.is_on()
-            && let Some(refusal) = self.limiter.refusal(request, || self.role.leads())
+            && let Some(refusal) = self.limiter.refusal(request, is_leader)
         {
             return Served::Now(Err(refusal));
         }
