@@ -58,6 +58,7 @@ def events_name_the_token_but_no_secret(stage):
             ("/v1/agent/self?token=s3cret-recovery", "/v1/agent/self", f"agent-recovery:{agent.node}", "200"),
             (f"/v1/acl/token/{secret}", "/v1/acl/token/<hidden>", anonymous, "403"),
             ("/v1//kv/unclean?raw?token=s3cret", "/v1//kv/unclean", anonymous, "307"),
+            ("/v1/kv/slip&token=s3cret", "/v1/kv/slip&token=<hidden>", anonymous, "403"),
             ("/v1/kv/malformed?token=s3cret;", "/v1/kv/malformed", anonymous, "500"),
             ("/" + "x" * 9000, "/" + "x" * 2047, anonymous, "404"),
         ]:
@@ -125,4 +126,26 @@ def sinks_rotate_fail_and_stall_independently(stage):
     until("the loss is logged", lambda: agent.get("/") and "audit events were lost" in agent.log_path.read_text())
 
 
-TESTS = [events_name_the_token_but_no_secret, long_requests_are_audited, sinks_rotate_fail_and_stall_independently]
+@staged
+def removed_files_come_back_and_other_files_stay(stage):
+    dated = stage.directory / "b-20240101.json"
+    dated.touch()
+    (stage.directory / "b-20240102.json").touch()
+    rotated = f'audit {{ sink "b" {{ path = "{stage.directory}/b.json" rotate_duration = "1h" rotate_max_files = 1 }} }}'
+    agent = stage.start(AUDIT + rotated)
+    for endpoint in ["/first", "/second"]:
+        agent.ask("GET", endpoint)
+        (current,) = until("there is a file", lambda: list(stage.directory.glob(f"b-{'?' * 19}.json")))
+        completed(agent, endpoint)
+        completed(agent, endpoint, current)
+        current.unlink()
+        (agent.directory / "audit/a.json").rename(agent.directory / "moved")
+    assert dated.exists()
+
+
+TESTS = [
+    events_name_the_token_but_no_secret,
+    long_requests_are_audited,
+    sinks_rotate_fail_and_stall_independently,
+    removed_files_come_back_and_other_files_stay,
+]

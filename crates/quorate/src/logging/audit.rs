@@ -1,11 +1,12 @@
 //! The files of the audit log. Delivery is best-effort: each file has a [queue](super::queue), and no request waits.
 //!
-//! A file is opened for its first event. If that fails, it is tried again for later ones.
+//! A file is opened for its first event. If that fails, it is tried again for later ones. So is one that
+//! somebody has moved or removed, as logrotate does.
 
 use std::fs::{DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::time::Duration;
 
@@ -49,6 +50,7 @@ impl Writer {
 impl Place for Writer {
     fn write(&mut self, lines: &[u8]) -> u64 {
         let now = Duration::from_millis(RealWallClock.now_ms());
+        self.output.take_if(|output| output.is_gone(&self.settings.path));
         let mut failed = 0;
         for line in lines.split_inclusive(|byte| *byte == b'\n') {
             let error = self.write_line(line, now).err();
@@ -63,6 +65,7 @@ impl Place for Writer {
 }
 
 enum Output {
+    Standard(File),
     Plain(File),
     Rotated(LogFile),
 }
@@ -72,8 +75,8 @@ impl Output {
         let AuditFile { path, mode, bytes_max, age_max, files_max } = settings.clone();
         // Under systemd these two are sockets, which can't be opened by name.
         match path.to_str() {
-            Some("/dev/stdout") => return Ok(Self::Plain(io::stdout().as_fd().try_clone_to_owned()?.into())),
-            Some("/dev/stderr") => return Ok(Self::Plain(io::stderr().as_fd().try_clone_to_owned()?.into())),
+            Some("/dev/stdout") => return Ok(Self::Standard(io::stdout().as_fd().try_clone_to_owned()?.into())),
+            Some("/dev/stderr") => return Ok(Self::Standard(io::stderr().as_fd().try_clone_to_owned()?.into())),
             _ => {}
         }
         if let Some(directory) = path.parent() {
@@ -89,9 +92,19 @@ impl Output {
         LogFile::with_mode(rotation, mode, now).map(Self::Rotated)
     }
 
+    /// Whether events would no longer end up where they are expected.
+    fn is_gone(&self, path: &Path) -> bool {
+        let inode = |found: io::Result<std::fs::Metadata>| found.ok().map(|found| (found.dev(), found.ino()));
+        match self {
+            Self::Standard(_) => false,
+            Self::Plain(file) => inode(file.metadata()) != inode(path.metadata()),
+            Self::Rotated(files) => files.current().metadata().is_ok_and(|found| found.nlink() == 0),
+        }
+    }
+
     fn write(&mut self, line: &[u8], now: Duration) -> io::Result<()> {
         match self {
-            Self::Plain(file) => file.write_all(line),
+            Self::Standard(file) | Self::Plain(file) => file.write_all(line),
             Self::Rotated(file) => file.write_line(line, now),
         }
     }

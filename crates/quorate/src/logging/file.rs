@@ -19,6 +19,9 @@ use quorate_config::settings::LogFileSettings;
 /// The default mode: log lines can reveal client activity.
 const PRIVATE: u32 = 0o600;
 
+/// The length of the time in a name. Files with other numbers, such as dates, are not ours to remove.
+const TIME_DIGITS: usize = 19;
+
 /// A log file.
 pub(super) struct LogFile {
     settings: LogFileSettings,
@@ -41,6 +44,11 @@ impl LogFile {
         let begun_ns = nanoseconds(now);
         let file = create(&settings.path, mode, begun_ns)?;
         Ok(Self { settings, mode, file, begun_ns, bytes: 0 })
+    }
+
+    /// The file that is being written.
+    pub(super) fn current(&self) -> &File {
+        &self.file
     }
 
     /// Writes a line, rotating the file first if that is due.
@@ -86,7 +94,7 @@ fn directory(path: &Path) -> &Path {
 
 fn create(path: &Path, mode: u32, begun_ns: u64) -> io::Result<File> {
     let (before, after) = name_parts(path);
-    let name = format!("{before}{begun_ns}{after}");
+    let name = format!("{before}{begun_ns:0TIME_DIGITS$}{after}");
     let file =
         OpenOptions::new().create(true).write(true).truncate(true).mode(mode).open(directory(path).join(name))?;
     if mode != PRIVATE {
@@ -107,7 +115,7 @@ fn prune(settings: &LogFileSettings) -> io::Result<()> {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let time = name.strip_prefix(&before).and_then(|rest| rest.strip_suffix(&after));
-        if let Some(time) = time.and_then(|time| time.parse().ok()) {
+        if let Some(time) = time.filter(|time| time.len() == TIME_DIGITS).and_then(|time| time.parse().ok()) {
             old.push((time, entry.path()));
         }
     }
@@ -142,18 +150,21 @@ mod tests {
             names
         };
         log.write_line(b"0123456789\n", second).unwrap();
-        assert_eq!(names(), ["agent-1000000000.txt"]);
-        let mode = std::fs::metadata(directory.join("agent-1000000000.txt")).unwrap().permissions().mode();
+        assert_eq!(names(), ["agent-0000000001000000000.txt"]);
+        let mode = std::fs::metadata(directory.join("agent-0000000001000000000.txt")).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
         // The size is reached: the next line starts a new file, even within the same nanosecond.
         log.write_line(b"b\n", second).unwrap();
         log.write_line(b"c\n", 30 * second).unwrap();
-        assert_eq!(names(), ["agent-1000000000.txt", "agent-1000000001.txt"]);
+        assert_eq!(names(), ["agent-0000000001000000000.txt", "agent-0000000001000000001.txt"]);
         // A minute is over.
         log.write_line(b"d\n", 62 * second).unwrap();
         log.write_line(b"e\n", 200 * second).unwrap();
-        assert_eq!(names(), ["agent-1000000001.txt", "agent-200000000000.txt", "agent-62000000000.txt"]);
-        assert_eq!(std::fs::read_to_string(directory.join("agent-1000000001.txt")).unwrap(), "b\nc\n");
+        assert_eq!(
+            names(),
+            ["agent-0000000001000000001.txt", "agent-0000000062000000000.txt", "agent-0000000200000000000.txt"]
+        );
+        assert_eq!(std::fs::read_to_string(directory.join("agent-0000000001000000001.txt")).unwrap(), "b\nc\n");
         std::fs::remove_dir_all(&directory).unwrap();
     }
 }

@@ -83,6 +83,12 @@ fn header<B>(request: &Request<B>, name: &str) -> String {
 
 /// The path. A token's id is shown only if it is known to be an accessor, and so no secret.
 fn endpoint(path: &str, node: &Handle) -> String {
+    // The first is a slip for `?token=`, and the second takes a token's id.
+    for mark in ["&token=", "/v1/acl/rules/translate/"] {
+        if let Some((before, _)) = path.split_once(mark) {
+            return format!("{}{mark}{HIDDEN}", path_without_tokens(before));
+        }
+    }
     let id = path.strip_prefix("/v1/acl/token/").map(|rest| rest.strip_suffix("/clone").unwrap_or(rest));
     let is_accessor = id.and_then(|id| node.stored_token(id.parse().ok()?)).is_some();
     let has_no_id = matches!(path, "/v1/acl/token/self" | "/v1/acl/oidc/auth-url" | "/v1/acl/oidc/callback");

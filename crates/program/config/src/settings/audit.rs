@@ -78,13 +78,17 @@ impl Resolver<'_> {
                 super::resolver::DAY
             })
         });
-        Some(AuditFile {
+        let file = AuditFile {
             path: if path.ends_with('/') { format!("{path}audit.json").into() } else { path.into() },
             mode,
             bytes_max: sink["rotate_bytes"].as_u64().unwrap_or(0),
             age_max: age_max.filter(|age| age.0 > 0).map(GoDuration::to_std),
             files_max: sink["rotate_max_files"].as_i64().unwrap_or(0).max(0),
-        })
+        };
+        if file.files_max > 0 && file.bytes_max == 0 && file.age_max.is_none() {
+            self.warn_of_sink(name, "rotate_max_files has no effect without rotate_bytes or rotate_duration");
+        }
+        Some(file)
     }
 
     fn warn_of_sink(&self, name: &str, problem: impl Display) {

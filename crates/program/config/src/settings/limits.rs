@@ -73,8 +73,17 @@ impl Resolver<'_> {
 
     fn request_limits(&self) -> RequestLimits {
         const MODE: &str = "limits.request_limits.mode";
+        const READ_RATE: &str = "limits.request_limits.read_rate";
+        const WRITE_RATE: &str = "limits.request_limits.write_rate";
+        let given = |path: &str| self.entry(path)?.value.as_f64().filter(|rate| *rate >= 0.0);
         let is_enforced = match self.text(MODE).unwrap_or_default() {
-            "" | "disabled" => return RequestLimits::default(),
+            "disabled" => return RequestLimits::default(),
+            "" => {
+                for path in [READ_RATE, WRITE_RATE].into_iter().filter(|path| given(path).is_some()) {
+                    self.warn(path, format_args!("it has no effect without {MODE}"));
+                }
+                return RequestLimits::default();
+            }
             _ if !self.is_server() => {
                 self.warn(MODE, "it has no effect on a client agent; see limits.rpc_rate");
                 return RequestLimits::default();
@@ -88,16 +97,12 @@ impl Resolver<'_> {
             }
         };
         let rate = |path: &str| {
-            let rate = self.entry(path)?.value.as_f64().filter(|rate| *rate >= 0.0)?;
+            let rate = given(path)?;
             if rate == 0.0 && is_enforced {
                 self.warn(path, "0 refuses all such requests; -1 means no limit");
             }
             Some(rate)
         };
-        RequestLimits {
-            is_enforced,
-            read_rate: rate("limits.request_limits.read_rate"),
-            write_rate: rate("limits.request_limits.write_rate"),
-        }
+        RequestLimits { is_enforced, read_rate: rate(READ_RATE), write_rate: rate(WRITE_RATE) }
     }
 }
