@@ -55,7 +55,7 @@ impl AuditedRequest {
             let is_secret = SECRET_PARAMETERS.iter().any(|secret| name.eq_ignore_ascii_case(secret));
             // `?raw?token=...` is a common slip.
             let is_secret = is_secret || name.to_ascii_lowercase().ends_with("token") || value.contains("token=");
-            let value = cut(if is_secret { HIDDEN } else { &*value }, TEXT_BYTES_MAX);
+            let value = cut(if is_secret { HIDDEN } else { &value }, TEXT_BYTES_MAX);
             query_params.entry(cut(&name, TEXT_BYTES_MAX)).or_insert(value);
         }
         let present = PROXY_HEADERS.into_iter().filter(|name| request.headers().contains_key(*name));
