@@ -156,7 +156,7 @@ const NODE_PARTS: &[&[&str]] = &[
     &["wan"],
     &["client", "server"],
     &["role"],
-    &["acl"],
+    &["acl", "limits"],
     &["ca", "reads", "writes"],
     &["leader", "pool"],
     &["datacenters"],
