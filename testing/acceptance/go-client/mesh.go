@@ -78,5 +78,8 @@ func usage(t *tester) {
 	after, _, err := t.client.Operator().Usage(&api.QueryOptions{Global: true, WaitIndex: meta.LastIndex})
 	t.must(err)
 	t.equal(after.Usage["dc1"].BillableServiceInstances, before.Usage["dc1"].BillableServiceInstances+1)
-	t.equal(len(after.Usage["dc1"].ConnectServiceInstances), 5)
+	kinds := after.Usage["dc1"].ConnectServiceInstances
+	_, hasAPIGateways := kinds["api-gateway"]
+	t.equal(len(kinds), 6)
+	t.equal(hasAPIGateways, true)
 }
