@@ -28,6 +28,8 @@ pub enum MembershipChange {
     Add(NodeId, Member),
     /// Lets a member vote. Refused until it has caught up.
     Promote(NodeId),
+    /// Takes a member's vote away. It still receives entries.
+    Demote(NodeId),
     /// Changes a member's name or address.
     Update(NodeId, Member),
     /// Removes a voter or a learner from the cluster.
@@ -66,6 +68,10 @@ fn next(
                 follower.check_ready(election_ms_min).map_err(|why| format!("{id} can't vote yet: {why}"))?;
             }
         }
+        MembershipChange::Demote(id) => {
+            now.members.get(id).ok_or_else(|| unknown(id))?;
+            voters.remove(id);
+        }
         MembershipChange::Remove(id) => {
             next.members.remove(id);
             voters.remove(id);
@@ -79,11 +85,13 @@ fn next(
 
 impl<A: Application> Consensus<A> {
     /// Changes the membership, and returns the entry that did. If another change is in progress, waits for it. A change
-    /// that was made already succeeds again. A leader that is to be removed hands leadership over first and then fails
-    /// with [`ChangeError::NotLeader`], so that the caller asks the next one.
+    /// that was made already succeeds again. A leader that is to be removed or demoted hands leadership over first and
+    /// then fails with [`ChangeError::NotLeader`], so that the caller asks the next one.
     pub async fn change_membership(&self, change: MembershipChange) -> Result<LogId, ChangeError> {
         let server = &self.0;
-        if change == MembershipChange::Remove(server.config.id) && server.known_leader().is_some() {
+        let loses_vote =
+            matches!(change, MembershipChange::Remove(id) | MembershipChange::Demote(id) if id == server.config.id);
+        if loses_vote && server.known_leader().is_some() {
             self.transfer_leader(None).await?;
             return Err(ChangeError::NotLeader { leader: server.known_leader() });
         }
@@ -211,6 +219,8 @@ mod tests {
         let steps = [
             (MembershipChange::Add(node(4), member(4)), membership(3, 4)),
             (MembershipChange::Promote(node(4)), membership(4, 4)),
+            (MembershipChange::Demote(node(4)), membership(3, 4)),
+            (MembershipChange::Promote(node(4)), membership(4, 4)),
             (MembershipChange::Remove(node(4)), membership(3, 3)),
         ];
         let mut now = membership(3, 3);
@@ -229,6 +239,7 @@ mod tests {
         let refusals = [
             (MembershipChange::Promote(node(4)), vec![2, 3], "has not been reached yet"),
             (MembershipChange::Promote(node(5)), vec![2, 3], "is not a member"),
+            (MembershipChange::Demote(node(5)), vec![2, 3], "is not a member"),
             (MembershipChange::Update(node(5), member(5)), vec![2, 3], "is not a member"),
             (MembershipChange::Add(node(2), member(5)), vec![2, 3], "is a member already, as n2"),
         ];

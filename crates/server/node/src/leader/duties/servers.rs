@@ -284,6 +284,7 @@ async fn make(leader: &Leader, change: Change) {
         Change::Add(..) => "added a server to the cluster; it votes once it has proved stable",
         Change::Update(..) => "recorded the new name or address of a server",
         Change::Promote(_) => "a server votes from now on",
+        Change::Demote(_) => "a server no longer votes: it is a read replica or a standby, or has failed",
         Change::Remove(_) => "removed a server from the cluster, because it has left, or is dead and not needed",
     };
     match leader.server.consensus.change_membership(change.clone()).await {
