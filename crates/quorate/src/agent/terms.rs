@@ -87,6 +87,8 @@ pub(super) fn node_config(
         request_timeout: settings.peers.request_timeout,
         request_rate: settings.peers.request_rate,
         acl: settings.acl.enforced.clone().map(|acl| AclConfig { bootstrap_reset_file, ..acl }),
+        connect: false,
+        default_intention_policy: None,
         web: Arc::new(SystemWeb),
         tokens,
         metrics,

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use quorate_base::msgpack::{Value, put_map, put_text};
+use quorate_base::msgpack::Value;
 use quorate_state::{
     ANONYMOUS_SECRET, AclEntry, AuthMethod, BindingRule, Grants, Index, Link, MANAGEMENT_POLICY, NodeIdentity, Policy,
     Record, Role, Secret, ServiceIdentity, Stamp, TemplatedPolicy, Token, parse_id,
@@ -18,7 +18,7 @@ use ring::digest::{SHA256, digest};
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
-use crate::json::{field, given, put, to_json};
+use crate::json::{field, given, put, put_struct, to_json};
 use crate::kind::Kind;
 use crate::time;
 
@@ -62,17 +62,8 @@ pub(crate) fn write(out: &mut Vec<u8>, entry: &AclEntry) {
     };
     fields["CreateIndex"] = entry.stamp().created.into();
     fields["ModifyIndex"] = entry.stamp().modified.into();
-    let fields: Vec<_> = fields.as_object().into_iter().flatten().collect();
     out.push(kind.number());
-    put_map(out, fields.len() + binary.len());
-    for (name, value) in fields {
-        put_text(out, name.as_bytes());
-        put(out, value);
-    }
-    for (name, bytes) in binary {
-        put_text(out, name.as_bytes());
-        put_text(out, &bytes);
-    }
+    put_struct(out, &fields, &binary);
 }
 
 /// Appends the index at which ACLs were last bootstrapped.

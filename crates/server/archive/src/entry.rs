@@ -22,6 +22,7 @@ use uuid::Uuid;
 use crate::acl::Unfit;
 use crate::json::{put, text_map, to_json};
 use crate::kind::Kind;
+use crate::service_ca::{self, CaReader};
 use crate::{acl, documents, prepared};
 
 /// The fields of [`CheckDefinition`] that are nanoseconds in an archive, and text in JSON.
@@ -76,7 +77,9 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         Record::Acl(entry) => acl::write(out, entry),
         Record::AclBootstrap(index) => acl::write_bootstrap(out, *index),
         Record::Document(key, content) => documents::write(out, key, content, state.documents_changed()),
+        Record::ServiceCa(ca) => service_ca::write(out, ca, state.index()),
         Record::Header(_)
+        | Record::Config(_)
         | Record::DocumentsChanged(_)
         | Record::LockDelay(..)
         | Record::Mark(..)
@@ -252,11 +255,18 @@ pub(crate) struct EntryReader {
     pub(crate) last_index: Index,
     /// The node of the last registration. Consul repeats a node with each of its services and checks.
     last_node: String,
+    ca: CaReader,
 }
 
 impl EntryReader {
-    /// Appends the records for an entry, unless Quorate has no place for it.
-    pub(crate) fn read(&mut self, kind: Kind, entry: &Value<'_>, records: &mut Vec<Record>) -> Result<(), Unfit> {
+    /// Appends the records for an entry of this many bytes, unless Quorate has no place for it.
+    pub(crate) fn read(
+        &mut self,
+        kind: Kind,
+        entry: &Value<'_>,
+        bytes: usize,
+        records: &mut Vec<Record>,
+    ) -> Result<(), Unfit> {
         // A query belongs to this cluster even if it looks in a peered one.
         if let Some(foreign) = foreign(entry).filter(|what| kind != Kind::QUERY || *what != OF_PEERS) {
             return Err(Unfit::LeftOut(foreign));
@@ -280,6 +290,11 @@ impl EntryReader {
             }
             Kind::AUTOPILOT => records.push(Record::Autopilot(Arc::new(read_autopilot(entry)))),
             Kind::QUERY => records.extend(prepared::read(entry).map(|query| Record::Query(Arc::new(query)))),
+            Kind::CA_ROOT => self.ca.add_root(entry, bytes)?,
+            Kind::CA_KEY => self.ca.add_key(entry),
+            Kind::CA_CONFIG => {
+                records.extend(std::mem::take(&mut self.ca).finish(entry).map(|ca| Record::ServiceCa(Arc::new(ca))))
+            }
             other => records.extend(acl::read(other, entry)?),
         }
         Ok(())

@@ -67,6 +67,20 @@ pub(crate) fn put(out: &mut Vec<u8>, value: &Json) {
     }
 }
 
+/// Writes a struct of which some fields are bytes, which JSON can't hold.
+pub(crate) fn put_struct(out: &mut Vec<u8>, fields: &Json, binary: &[(&str, Vec<u8>)]) {
+    let fields: Vec<_> = fields.as_object().into_iter().flatten().collect();
+    put_map(out, fields.len() + binary.len());
+    for (name, value) in fields {
+        put_text(out, name.as_bytes());
+        put(out, value);
+    }
+    for (name, bytes) in binary {
+        put_text(out, name.as_bytes());
+        put_text(out, bytes);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use quorate_base::msgpack::Scan;

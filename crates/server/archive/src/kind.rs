@@ -32,9 +32,9 @@ const KINDS: &[(u8, &str, &str, Use)] = &[
     (9, "Autopilot", "autopilot configurations", Restored),
     (11, "ACLBootstrap", "marks that ACLs were bootstrapped", Restored),
     (12, "Intention", "intentions", LeftOut),
-    (13, "ConnectCA", "root certificates of the mesh", LeftOut),
-    (14, "ConnectCAProviderState", "states of the mesh's certificate authority", LeftOut),
-    (15, "ConnectCAConfig", "configurations of the mesh's certificate authority", LeftOut),
+    (13, "ConnectCA", "root certificates of the mesh", Restored),
+    (14, "ConnectCAProviderState", "states of the mesh's certificate authority", Restored),
+    (15, "ConnectCAConfig", "configurations of the mesh's certificate authority", Restored),
     (16, "Index", "last changes of tables", Bookkeeping),
     (17, "ACLToken", "ACL tokens", Restored),
     (19, "ACLPolicy", "ACL policies", Restored),
@@ -70,18 +70,30 @@ impl Kind {
     pub const AUTOPILOT: Self = Self(9);
     /// That ACLs were bootstrapped, as Consul said it before 1.4.
     pub const OLD_BOOTSTRAP: Self = Self(11);
+    /// An intention, as Consul stored it before 1.9.
+    pub const OLD_INTENTION: Self = Self(12);
+    /// A root of the services' CA.
+    pub const CA_ROOT: Self = Self(13);
+    /// A key of that CA, with its certificates.
+    pub const CA_KEY: Self = Self(14);
+    /// Its configuration.
+    pub const CA_CONFIG: Self = Self(15);
     /// When a table last changed, or when ACLs were bootstrapped.
     pub const INDEX: Self = Self(16);
     /// An ACL token.
     pub const TOKEN: Self = Self(17);
     /// An ACL policy.
     pub const POLICY: Self = Self(19);
+    /// A config entry.
+    pub const CONFIG_ENTRY: Self = Self(22);
     /// An ACL role.
     pub const ROLE: Self = Self(23);
     /// A binding rule.
     pub const BINDING_RULE: Self = Self(25);
     /// An auth method.
     pub const AUTH_METHOD: Self = Self(27);
+    /// A mark that Consul has finished a migration.
+    pub const SYSTEM_METADATA: Self = Self(31);
 
     /// The kind with this number.
     pub(crate) fn from_number(number: u8) -> Self {

@@ -27,6 +27,7 @@ mod json;
 mod kind;
 mod prepared;
 mod reader;
+mod service_ca;
 mod time;
 mod writer;
 

@@ -141,7 +141,7 @@ impl ArchiveReader {
         let Some(length) = self.scan.end(rest)? else { return Ok(None) };
         let left_out = match kind.left_out() {
             Some(what) => Some(what),
-            None => match self.entries.read(kind, &Value::read(&rest[..length])?, records) {
+            None => match self.entries.read(kind, &Value::read(&rest[..length])?, length, records) {
                 Ok(()) => None,
                 Err(Unfit::LeftOut(what)) => Some(what),
                 Err(Unfit::LegacyAnonymous) => return Err(ArchiveError::LegacyAnonymous),

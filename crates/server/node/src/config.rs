@@ -77,6 +77,10 @@ pub struct Config {
     pub request_rate: Option<RequestRate>,
     /// How ACLs are enforced; `None` if everybody may do everything.
     pub acl: Option<AclConfig>,
+    /// Whether service identities are on: the CA of services, config entries and intentions.
+    pub connect: bool,
+    /// Whether a connection without an intention is allowed. `None` follows the default policy of the ACLs.
+    pub default_intention_policy: Option<bool>,
     /// How auth methods reach their providers.
     pub web: Arc<dyn Web>,
     /// The agent's own tokens. They are sent to servers even if this agent enforces nothing itself.
@@ -120,6 +124,8 @@ impl Config {
             request_timeout: Duration::from_secs(60),
             request_rate: None,
             acl: None,
+            connect: false,
+            default_intention_policy: None,
             web: Arc::new(NoWeb),
             tokens: Arc::default(),
             metrics,

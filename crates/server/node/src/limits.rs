@@ -76,6 +76,7 @@ impl Kind {
             | Body::ReportCoordinate(_)
             | Body::Pool(_)
             | Body::Ca(_)
+            | Body::ServiceCa(_)
             | Body::Resolve
             | Body::Control(_)
             | Body::Federation(_)

@@ -15,6 +15,8 @@ pub(crate) struct Local {
     pub(crate) configured_primary: Option<String>,
     /// The newest format that this node claims to read.
     pub(crate) format_newest: Format,
+    /// Whether service identities are on.
+    pub(crate) connect: bool,
 }
 
 impl Local {

@@ -77,6 +77,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         datacenter,
         configured_primary: config.primary_datacenter,
         format_newest,
+        connect: config.connect,
     });
     let store = Arc::new(Store::new(config.watches_max, &metrics));
     let workers = Arc::new(Workers::new(host, config.account.clone()));

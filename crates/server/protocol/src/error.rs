@@ -112,6 +112,11 @@ impl Refusal {
         matches!(self, Self::Other(reason) if reason.starts_with(UNKNOWN))
     }
 
+    /// The error of a server without service identities. Clients look for these words, which are Consul's.
+    pub fn connect_disabled() -> Self {
+        Self::Other("Connect must be enabled in order to use this endpoint".to_owned())
+    }
+
     /// The error of a node that runs without gossip.
     pub fn no_pool() -> Self {
         Self::Other("this agent has no gossip pool".to_owned())

@@ -5,7 +5,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use quorate_state::{CheckStatus, PreparedQuery, Selector, State, fold};
+use quorate_state::{CheckStatus, PreparedQuery, Reach, Selector, State, fold};
 
 use crate::error::Refusal;
 use crate::query::{Execution, Instance, Tags, TooCostly, instances_where};
@@ -33,6 +33,11 @@ impl Execute {
         Self { near: "_ip".into(), address: None, ..self.clone() }
     }
 
+    /// How the service of a query is to be reached.
+    pub fn reach(&self, query: &PreparedQuery) -> Reach {
+        if self.only_mesh || query.selector.only_mesh { Reach::Mesh } else { Reach::Direct }
+    }
+
     /// Runs the query that the name was resolved to. `seed` orders the instances that are equally near, and `shows`
     /// leaves out those that the caller may not see.
     pub fn run(
@@ -43,10 +48,12 @@ impl Execute {
         shows: impl Fn(&Instance) -> bool,
     ) -> Result<Execution, Refusal> {
         let selector = &query.selector;
-        // There is no mesh, and there are no peered clusters.
-        let mut instances = match self.only_mesh || selector.only_mesh || !selector.peer.is_empty() {
-            true => Vec::new(),
-            false => select(selector, state).map_err(|error| Refusal::TooCostly(error.to_string()))?,
+        // There are no peered clusters.
+        let mut instances = match selector.peer.is_empty() {
+            false => Vec::new(),
+            true => {
+                select(selector, self.reach(query), state).map_err(|error| Refusal::TooCostly(error.to_string()))?
+            }
         };
         instances.retain(shows);
         let origin = self.origin(selector, state).map(fold);
@@ -73,13 +80,13 @@ impl Execute {
     }
 }
 
-fn select(selector: &Selector, state: &State) -> Result<Vec<Instance>, TooCostly> {
+fn select(selector: &Selector, reach: Reach, state: &State) -> Result<Vec<Instance>, TooCostly> {
     let tags = || selector.tags.iter().flatten().map(String::as_str);
     let required = Tags::new(tags().filter(|tag| !tag.starts_with('!')));
     let excluded: BTreeSet<_> = tags().filter_map(|tag| tag.strip_prefix('!')).map(fold).collect();
     let ignored: BTreeSet<_> = selector.ignored_checks.iter().flatten().collect();
     let worst = if selector.only_passing { CheckStatus::Passing } else { CheckStatus::Warning };
-    instances_where(state, &selector.service, |Instance { node, service, checks }| {
+    instances_where(state, reach, &selector.service, |Instance { node, service, checks }| {
         checks.iter().all(|check| check.status <= worst || ignored.contains(&check.id))
             && required.matches(&service.tags)
             && !service.tags.iter().any(|tag| excluded.contains(&*fold(tag)))

@@ -106,13 +106,16 @@ pub struct Heartbeat {
     pub configured_primary: Option<String>,
     /// Its federation.
     pub federation: Option<Arc<Federation>>,
+    /// Whether it has config entries. Secondaries don't ask for them before that.
+    pub has_config: bool,
 }
 
 impl Heartbeat {
     /// Differs between different heartbeats. Releases may compute it differently, which only costs bytes.
     pub fn fingerprint(&self) -> u64 {
         let version = self.federation.as_ref().map(|it| (it.id, it.epoch, &it.primary, it.revision));
-        BuildHasherDefault::<DefaultHasher>::new().hash_one((self.has_leader, &self.configured_primary, version))
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        hasher.hash_one((self.has_leader, &self.configured_primary, version)) ^ u64::from(self.has_config)
     }
 }
 

@@ -29,6 +29,7 @@ mod request;
 mod retry;
 mod selection;
 mod served;
+mod service_ca;
 mod status;
 pub mod tags;
 pub mod translate;
@@ -62,6 +63,7 @@ pub use request::{
 };
 pub use retry::{Effect, Retry, is_write};
 pub use served::{Served, Waiting, unexpected, unexpected_reply};
+pub use service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
 pub use tags::{Member as PoolMember, Presence, Tags as PoolTags};
 pub use txn::{Txn, TxnAnswer};

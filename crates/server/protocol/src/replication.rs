@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_state::{
-    ANONYMOUS_TOKEN, AclEntry, AclId, Change, CopyEnd, Cursor, Feed, Grants, Index, Key, KeyEntry, MANAGEMENT_POLICY,
-    Revocation, State, Topic,
+    ANONYMOUS_TOKEN, AclEntry, AclId, Change, ConfigEdit, CopyEnd, Cursor, Feed, Grants, Index, Key, KeyEntry,
+    MANAGEMENT_POLICY, Revocation, State, Topic,
 };
 use uuid::Uuid;
 
@@ -64,6 +64,7 @@ impl Pull {
             feed if since.is_some_and(|since| feed.topics().iter().all(|topic| state.last_change(topic) <= since)) => {}
             Feed::Acls => delta.add_acls(state, since.filter(|since| *since >= member.revocations_floor)),
             Feed::Keys(prefix) => delta.add_keys(state, prefix, since),
+            Feed::Config => delta.add_config(state, since),
         }
         Some(delta)
     }
@@ -83,6 +84,15 @@ impl Delta {
         self.changes.extend(deleted.map(|key| Change::Key(key.clone(), None)));
         let written = state.keys_under(prefix.as_bytes()).filter(|(_, entry)| Some(entry.stamp.modified) > since);
         self.changes.extend(written.map(|(key, entry)| Change::Key(key.clone(), Some(entry.clone()))));
+    }
+
+    fn add_config(&mut self, state: &State, since: Option<Index>) {
+        let deleted = since.and_then(|since| state.config_deleted_after(since));
+        self.is_full = deleted.is_none();
+        let since = since.filter(|_| !self.is_full);
+        let written = state.config_entries().filter(|entry| Some(entry.stamp.modified) > since);
+        let edits = deleted.into_iter().flatten().chain(written.cloned().map(ConfigEdit::Put));
+        self.changes.extend(edits.map(Change::Config));
     }
 
     fn add_acls(&mut self, state: &State, since: Option<Index>) {
@@ -105,8 +115,10 @@ impl Delta {
     /// What the replica has, and the source no longer does.
     fn surplus(&self, feed: &Feed, state: &State) -> Vec<Change> {
         let (mut keys, mut ids) = (BTreeSet::new(), BTreeSet::from_iter(self.rules.iter().flatten().cloned()));
+        let mut entries = BTreeSet::new();
         for change in &self.changes {
             match change {
+                Change::Config(edit) => drop(entries.insert(edit.target())),
                 Change::Key(key, _) => drop(keys.insert(key)),
                 Change::Acl(entry) => drop(ids.insert(entry.id())),
                 Change::AclGone(_) | Change::Revoked(_) | Change::TokenChanged(_) => {}
@@ -122,7 +134,12 @@ impl Delta {
                 let own = rules(state).map(|entry| entry.id()).chain(tokens.map(|token| AclId::Token(token.accessor)));
                 own.filter(|id| !ids.contains(id)).map(Change::AclGone).collect()
             }
-            Feed::Keys(_) | Feed::Acls => Vec::new(),
+            Feed::Config if self.is_full => {
+                let gone = state.config_entries().filter(|it| !entries.contains(&(&*it.kind, &*it.name)));
+                gone.map(|it| Change::Config(ConfigEdit::Delete { kind: it.kind.clone(), name: it.name.clone() }))
+                    .collect()
+            }
+            Feed::Keys(_) | Feed::Acls | Feed::Config => Vec::new(),
         }
     }
 
@@ -169,7 +186,8 @@ impl Update {
             (Feed::Keys(prefix), Change::Key(key, new)) => {
                 key.as_bytes().starts_with(prefix.as_bytes()) && !is_same(state.key(key.as_bytes()), new.as_ref())
             }
-            (Feed::Keys(_), _) | (Feed::Acls, Change::Key(..)) => false,
+            (Feed::Config, Change::Config(edit)) => state.is_changed_by(edit),
+            (Feed::Keys(_) | Feed::Config, _) | (Feed::Acls, Change::Key(..) | Change::Config(_)) => false,
             (Feed::Acls, Change::Acl(new)) => !state.acl_entry(&new.id()).is_some_and(|old| old.is_same_as(new)),
             (Feed::Acls, Change::Revoked(revocation)) => are_void || !state.is_revoked(revocation),
             (Feed::Acls, Change::AclGone(_) | Change::TokenChanged(_)) => true,
@@ -197,6 +215,10 @@ fn lost_by(change: &Change, state: &State) -> Option<String> {
         }
         Change::Acl(AclEntry::Token(token)) if state.is_revoked(&Revocation::of(token)) => {
             return Some(format!("the deletion of token {} {:?}", token.accessor, token.description));
+        }
+        Change::Config(edit) => {
+            let (kind, name) = edit.target();
+            return state.config_entry(kind, name).map(|old| format!("{kind} {:?}", old.name));
         }
         Change::Acl(entry) => entry.id(),
         Change::AclGone(id) => id.clone(),

@@ -27,6 +27,7 @@ use crate::inspect::{Inspect, Inspected};
 use crate::permissions::{Access, Holder};
 use crate::pool::{PoolReply, PoolRequest};
 use crate::query::{Indexed, Query};
+use crate::service_ca::{ServiceCaReply, ServiceCaRequest};
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
 
@@ -118,6 +119,8 @@ pub enum Body {
     /// An operator's request about databases, which may do no more than this access to `operator` allows. Any server
     /// answers it with [`Reply::Control`], which is empty if that server runs no failover.
     Failover(Access, Bytes),
+    /// A request to the CA of services.
+    ServiceCa(Box<ServiceCaRequest>),
 }
 
 /// A step of logging in.
@@ -276,6 +279,8 @@ pub enum Reply {
     Federation(Box<FederationReply>),
     /// What was found, or the explanation.
     Inspected(Box<Inspected>, Freshness),
+    /// What the CA of services answered.
+    ServiceCa(Box<ServiceCaReply>),
 }
 
 impl From<FederationRequest> for Body {

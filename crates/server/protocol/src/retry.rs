@@ -10,6 +10,7 @@ use crate::certificates::CaRequest;
 use crate::error::{Outcome, ProposeError, ReadError, Refusal};
 use crate::permissions::Access;
 use crate::request::Body;
+use crate::service_ca::ServiceCaRequest;
 
 /// What happens if a request is carried out twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +31,11 @@ impl Effect {
             Body::Failover(Access::Read, _) => Self::Query,
             Body::Txn(txn) if !txn.writes => Self::Idempotent,
             Body::Federation(request) if request.repeats_safely() => Self::Idempotent,
+            Body::ServiceCa(request) => match **request {
+                ServiceCaRequest::Configuration(_) => Self::Query,
+                ServiceCaRequest::SignLeaf { .. } | ServiceCaRequest::SignIntermediate { .. } => Self::Idempotent,
+                ServiceCaRequest::Configure(_) => Self::Write,
+            },
             Body::RenewSession(_)
             | Body::Events(_)
             | Body::Save(_)

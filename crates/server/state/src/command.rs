@@ -6,8 +6,8 @@ use uuid::Uuid;
 
 use crate::record::Record;
 use crate::{
-    AclOperation, Autopilot, BuiltInCa, Check, FederationOperation, Format, Index, Key, Node, NodeCoordinate,
-    PreparedQuery, Service, Session, SessionId, parse_id,
+    AclOperation, Autopilot, BuiltInCa, Check, ConfigChange, FederationOperation, Format, Index, Key, Node,
+    NodeCoordinate, PreparedQuery, Service, ServiceCa, Session, SessionId, parse_id,
 };
 
 /// One entry of the log.
@@ -66,6 +66,11 @@ pub enum Operation {
     Documents(Box<DocumentChange>),
     /// Change this datacenter's part in a federation. Exists since format 7.
     Federation(Box<FederationOperation>),
+    /// Change config entries. Exists since format 9, like the next. Both are answered with [`crate::Response::Flag`]:
+    /// whether what they replace was still as the proposer knew it.
+    Config(Box<ConfigChange>),
+    /// Replace the certificate authority of services.
+    SetServiceCa(Box<ServiceCa>),
 }
 
 /// A change of the documents, in which the failover controller keeps its data. The state doesn't look into them.

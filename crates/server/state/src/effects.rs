@@ -99,7 +99,9 @@ impl State {
         touched.sort_unstable();
         touched.dedup();
         for topic in &touched {
-            self.mark(topic, index);
+            if self.can_mark(topic) {
+                self.mark(topic, index);
+            }
         }
         // If everything has to be looked at again, nobody needs a list.
         let is_listed = !changes.everything;
@@ -126,6 +128,12 @@ impl State {
                 changes.topics.insert(Topic::service(&service.name));
             }
             changes.topics.insert(Topic::health(&service.name));
+            if let Some(name) = self.catalog.mesh_name(service) {
+                if change == NodeChange::Itself {
+                    changes.topics.insert(Topic::MeshService(name.clone()));
+                }
+                changes.topics.insert(Topic::MeshHealth(name.clone()));
+            }
         }
         changes.reported.insert((change, node));
     }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    AclEntry, Autopilot, BuiltInCa, Change, Check, FederationMember, Feed, Index, Key, KeyEntry, Node, NodeCoordinate,
-    PreparedQuery, Replica, Revocation, Service, Session, Topic,
+    AclEntry, Autopilot, BuiltInCa, Change, Check, ConfigEntry, FederationMember, Feed, Index, Key, KeyEntry, Node,
+    NodeCoordinate, PreparedQuery, Replica, Revocation, Service, ServiceCa, Session, Topic,
 };
 
 /// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
@@ -53,6 +53,10 @@ pub enum Record {
     DocumentsChanged(Index),
     /// Something about other datacenters. Exists since format 7.
     Federation(Box<FederationRecord>),
+    /// A config entry. Exists since format 9, like the next.
+    Config(Arc<ConfigEntry>),
+    /// The certificate authority of services.
+    ServiceCa(Arc<ServiceCa>),
 }
 
 /// Something about other datacenters. It belongs to the cluster, so archives don't have it.
@@ -75,7 +79,10 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 8;
+pub const FORMAT_NEWEST: Format = 9;
+
+/// The first format that can express config entries, the CA of services, and queries about the mesh.
+pub const FORMAT_OF_MESH: Format = 9;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -30,6 +30,8 @@ impl State {
             ca,
             documents,
             federated,
+            config,
+            service_ca,
             marks: _,
             staging: _,
         } = self;
@@ -47,6 +49,8 @@ impl State {
             .chain(documents.contents.iter().map(|(key, content)| Record::Document(key.clone(), content.clone())))
             .chain(documents.changed.map(Record::DocumentsChanged))
             .chain(federated.records().map(|record| Record::Federation(Box::new(record))))
+            .chain(config.iter().cloned().map(Record::Config))
+            .chain(service_ca.iter().cloned().map(Record::ServiceCa))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
@@ -70,10 +74,12 @@ impl State {
         let mut newer = BTreeMap::new();
         for (node, index) in self.marks.nodes() {
             for service in self.catalog.services_on(node) {
-                let topic = Topic::health(&service.name);
-                if self.marks.get(&topic).unwrap_or(0) < index {
-                    let known = newer.entry(topic).or_insert(index);
-                    *known = index.max(*known);
+                let in_mesh = self.catalog.mesh_name(service).cloned().map(Topic::MeshHealth);
+                for topic in in_mesh.into_iter().chain([Topic::health(&service.name)]) {
+                    if self.can_mark(&topic) && self.marks.get(&topic).unwrap_or(0) < index {
+                        let known = newer.entry(topic).or_insert(index);
+                        *known = index.max(*known);
+                    }
                 }
             }
         }
@@ -160,6 +166,8 @@ impl StateBuilder {
             Record::Acl(entry) if acl.is_taken(&entry) => {}
             Record::Acl(entry) => Arc::make_mut(acl).put(entry),
             Record::AclBootstrap(index) => Arc::make_mut(acl).bootstrapped = Some(index),
+            Record::Config(entry) => self.state.config.put(entry),
+            Record::ServiceCa(saved) => self.state.service_ca = Some(saved),
             Record::Ca(saved) => self.state.ca = Some(saved),
             Record::Document(key, content) => drop(self.state.documents.contents.insert(key, content)),
             Record::DocumentsChanged(index) => self.state.documents.changed = Some(index),
@@ -253,6 +261,8 @@ fn carried_index(record: &Record) -> Index {
         | Record::Federation(_) => {
             return 0;
         }
+        Record::ServiceCa(ca) => return ca.modify_index.max(ca.roots_index),
+        Record::Config(entry) => entry.stamp,
         Record::Key(_, entry) => entry.stamp,
         Record::Node(node) => node.stamp,
         Record::Service(service) => service.stamp,

@@ -1,6 +1,6 @@
 //! The state: its tables and its header.
 //!
-//! There are eight families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
+//! There are nine families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
 //! when each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
 //! new clone after each batch.
 
@@ -11,8 +11,8 @@ use uuid::Uuid;
 
 use crate::apply::Staging;
 use crate::marks::Marks;
-use crate::tables::{Acl, Catalog, Coordinates, Documents, Federated, Keys, Queries, Sessions};
-use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Topic};
+use crate::tables::{Acl, Catalog, Config, Coordinates, Documents, Federated, Keys, Queries, Sessions};
+use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, ServiceCa, Topic};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +31,8 @@ pub struct State {
     pub(crate) ca: Option<Arc<BuiltInCa>>,
     pub(crate) documents: Documents,
     pub(crate) federated: Arc<Federated>,
+    pub(crate) config: Config,
+    pub(crate) service_ca: Option<Arc<ServiceCa>>,
     pub(crate) marks: Marks,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
@@ -52,6 +54,8 @@ impl PartialEq for State {
             && self.ca == other.ca
             && self.documents == other.documents
             && self.federated == other.federated
+            && self.config == other.config
+            && self.service_ca == other.service_ca
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
             && own(self) == own(other)
@@ -87,6 +91,11 @@ impl State {
     /// The built-in certificate authority, if there is one yet.
     pub fn ca(&self) -> Option<&Arc<BuiltInCa>> {
         self.ca.as_ref()
+    }
+
+    /// The certificate authority of services, if there is one yet.
+    pub fn service_ca(&self) -> Option<&Arc<ServiceCa>> {
+        self.service_ca.as_ref()
     }
 
     /// The documents of the failover controller, in the order of their keys. No query of a client reads them.

@@ -64,6 +64,22 @@ pub enum Topic {
     Federation,
     /// How far the copies from other datacenters are.
     Replicas,
+    /// Like [`Topic::Service`], for the instances through which the mesh reaches a service.
+    MeshService(Arc<str>),
+    /// Like [`Topic::Health`], for the same instances.
+    MeshHealth(Arc<str>),
+    /// The catalog before format 9, which had no marks for those two. Any of its changes may have been one of theirs.
+    BeforeMesh,
+    /// All config entries.
+    Config,
+    /// The config entries of one kind.
+    ConfigKind(Arc<str>),
+    /// One config entry, by kind and name. Behind one pointer, so that all topics stay small.
+    ConfigEntry(Arc<(String, String)>),
+    /// Anything about the CA of services.
+    ServiceCa,
+    /// Its roots and its trust domain.
+    ServiceRoots,
 }
 
 impl Topic {
@@ -85,6 +101,26 @@ impl Topic {
     /// The health of one service.
     pub fn health(name: &str) -> Self {
         Self::Health(fold(name).into())
+    }
+
+    /// The instances through which the mesh reaches one service.
+    pub fn mesh_service(name: &str) -> Self {
+        Self::MeshService(fold(name).into())
+    }
+
+    /// Their health.
+    pub fn mesh_health(name: &str) -> Self {
+        Self::MeshHealth(fold(name).into())
+    }
+
+    /// The config entries of one kind.
+    pub fn config_kind(kind: &str) -> Self {
+        Self::ConfigKind(kind.into())
+    }
+
+    /// One config entry.
+    pub fn config_entry(kind: &str, name: &str) -> Self {
+        Self::ConfigEntry(Arc::new((kind.to_owned(), fold(name).into_owned())))
     }
 
     /// The sessions of one node.

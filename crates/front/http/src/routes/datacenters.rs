@@ -77,6 +77,7 @@ async fn datacenter(
 
 fn copy(status: ReplicationStatus) -> api::Replication {
     let (kind, prefix) = match &status.feed {
+        Feed::Config => ("config-entries", String::new()),
         Feed::Acls => ("acls", String::new()),
         Feed::Keys(prefix) => ("keys", text(prefix)),
     };
@@ -101,10 +102,11 @@ async fn promote(call: Call) -> Result<Outcome, Refused> {
 }
 
 async fn accept(call: Call) -> Result<Outcome, Refused> {
-    let feed = match (switch(&call, "acls")?, call.parameters.first_bytes("prefix")) {
-        (true, []) => Feed::Acls,
-        (false, prefix @ [_, ..]) => Feed::Keys(prefix.into()),
-        _ => return Err(Refused::bad_request("Must specify either ?acls or ?prefix")),
+    let feed = match (switch(&call, "acls")?, switch(&call, "config-entries")?, call.parameters.first_bytes("prefix")) {
+        (true, false, []) => Feed::Acls,
+        (false, true, []) => Feed::Config,
+        (false, false, prefix @ [_, ..]) => Feed::Keys(prefix.into()),
+        _ => return Err(Refused::bad_request("Must specify either ?acls or ?prefix, or else ?config-entries")),
     };
     change(&call, &call.parameters.first("dc"), FederationRequest::Accept(feed)).await
 }

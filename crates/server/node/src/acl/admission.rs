@@ -9,7 +9,7 @@ use std::sync::Arc;
 use quorate_protocol::inspect::Inspect;
 use quorate_protocol::{
     Access, AclRequest, Body, CaRequest, Caller, Consistency, FederationRequest, Permissions, PoolRequest,
-    ProposeError, ReadError, Refusal,
+    ProposeError, ReadError, Refusal, ServiceCaRequest,
 };
 use quorate_state::{Changes, Command, Operation, Response, State};
 
@@ -47,6 +47,8 @@ fn checked_by(body: &Body) -> CheckedBy {
             | Operation::ActivateFormat(_)
             | Operation::Documents(_)
             | Operation::Federation(_)
+            | Operation::Config(_)
+            | Operation::SetServiceCa(_)
             | Operation::SetCa(_) => CheckedBy::OnlyServers,
             Operation::Key(_)
             | Operation::SessionCreate(_)
@@ -67,6 +69,12 @@ fn checked_by(body: &Body) -> CheckedBy {
         // Roots are public, and an intro token is checked while it is answered.
         Body::Ca(CaRequest::Roots | CaRequest::Introduce(..)) => CheckedBy::Nobody,
         Body::Ca(CaRequest::Rotate | CaRequest::Sign(_)) => CheckedBy::Leader,
+        Body::ServiceCa(request) => match **request {
+            ServiceCaRequest::Configuration(consistency) => CheckedBy::Server(consistency),
+            ServiceCaRequest::Configure(_)
+            | ServiceCaRequest::SignLeaf { .. }
+            | ServiceCaRequest::SignIntermediate { .. } => CheckedBy::Leader,
+        },
         Body::Pool(PoolRequest::Keys { .. }) | Body::Fire(_) => CheckedBy::RemoteServer,
         Body::Pool(PoolRequest::ForceLeave { .. }) => CheckedBy::AgentOrServer,
         Body::Pool(PoolRequest::Members | PoolRequest::Member(_) | PoolRequest::Statistics | PoolRequest::Join(_))

@@ -12,7 +12,7 @@ use quorate_protocol::Access::{List, Read, Write};
 use quorate_protocol::inspect::Inspect;
 use quorate_protocol::{
     AclQuery, Amendment, Body, CaRequest, DefaultPolicy, FederationRequest, KeyRequest, Permissions, PoolRequest, Pull,
-    Query, Refusal, Resource, SummaryQuery,
+    Query, Refusal, Resource, ServiceCaRequest, SummaryQuery,
 };
 use quorate_state::{
     ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, Node, Operation,
@@ -41,6 +41,13 @@ impl Acl {
             Body::Failover(..) => permissions.require(Resource::Operator, Write, ""),
             Body::ReportCoordinate(report) => check.node(&report.node),
             Body::Federation(request) => check_federation(permissions, request),
+            Body::ServiceCa(request) => match &**request {
+                ServiceCaRequest::SignLeaf { service, .. } => permissions.require(Resource::Service, Write, service),
+                // Even for reading, because the configuration may hold a key.
+                ServiceCaRequest::Configuration(_)
+                | ServiceCaRequest::Configure(_)
+                | ServiceCaRequest::SignIntermediate { .. } => permissions.require(Resource::Operator, Write, ""),
+            },
             Body::Pool(request) => check_pool(permissions, request, self.local.name()),
             Body::Inspect(inspect, _) => match &**inspect {
                 Inspect::Access(query) if query.subject.is_some() => permissions.require(Resource::Acl, Read, ""),
@@ -90,6 +97,8 @@ impl Acl {
                 }
                 Some(_) | None => Ok(()),
             },
+            Query::ServiceRoots if !self.local.connect => Err(Refusal::connect_disabled()),
+            Query::ServiceRoots => Ok(()),
             Query::Acl(_) if self.config().is_none() => Err(Refusal::AclsDisabled),
             Query::Acl(AclQuery::OwnToken) => Ok(()),
             Query::Acl(_) => permissions.require(Resource::Acl, Read, ""),
@@ -103,6 +112,8 @@ impl Acl {
             | Query::ServiceChecks { .. }
             | Query::ChecksIn { .. }
             | Query::Health(_)
+            | Query::MeshInstances { .. }
+            | Query::MeshHealth(_)
             | Query::Summary(SummaryQuery::Nodes(_) | SummaryQuery::Node(_) | SummaryQuery::Services(_))
             | Query::NodeEntries(_)
             | Query::Session(_)
@@ -158,6 +169,8 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::ActivateFormat(_)
         | Operation::SetAutopilot(..)
         | Operation::SetCa(_)
+        | Operation::SetServiceCa(_)
+        | Operation::Config(_)
         | Operation::Acl(_)
         | Operation::Federation(_)
         | Operation::Documents(_) => false,
@@ -213,6 +226,9 @@ fn check_federation(permissions: &Permissions, request: &FederationRequest) -> D
         // A copy is never filtered: what is left out would be deleted. With `acl:write`, one could take a snapshot
         // anyway.
         FederationRequest::Pull(Pull { feed: Feed::Keys(prefix), .. }) => acl(Write).or_else(|_| under(Read, prefix)),
+        FederationRequest::Pull(Pull { feed: Feed::Config, .. }) => {
+            acl(Write).or_else(|_| reads_all_config(permissions))
+        }
         FederationRequest::Pull(pull) => acl(if pull.wants_tokens { Write } else { Read }),
         FederationRequest::Revoke(_) => acl(Write),
         FederationRequest::Amend(Amendment::Remove(_) | Amendment::Readmit(_)) => operator(),
@@ -223,15 +239,19 @@ fn check_federation(permissions: &Permissions, request: &FederationRequest) -> D
         FederationRequest::Amend(Amendment::HandOver(_) | Amendment::Merge(_))
         | FederationRequest::Promote
         | FederationRequest::ForcePromote
-        | FederationRequest::Accept(Feed::Acls) => operator().and_then(|()| acl(Write)),
+        | FederationRequest::Accept(Feed::Acls | Feed::Config) => operator().and_then(|()| acl(Write)),
     }
+}
+
+fn reads_all_config(permissions: &Permissions) -> Decision {
+    let mut resources = [Resource::Service, Resource::Intention, Resource::Mesh].into_iter();
+    let lacking = resources.find(|resource| !permissions.allows_all_under(*resource, Read, ""));
+    lacking.map_or(Ok(()), |resource| Err(permissions.lacks(resource, Read, b"")))
 }
 
 /// The service that a sidecar proxy stands for. Registering the proxy needs permission for that one, too.
 pub fn proxy_destination(service: &Service) -> Option<String> {
-    let proxy = Some(&service.proxy).filter(|_| service.kind == "connect-proxy")?;
-    let proxy: serde_json::Value = serde_json::from_str(proxy).ok()?;
-    Some(proxy.get("DestinationServiceName")?.as_str()?.to_owned())
+    service.proxy_destination()
 }
 
 /// Decides about writes, whose needs may depend on what they replace.
@@ -264,6 +284,8 @@ impl Needs<'_> {
             | Operation::ActivateFormat(_)
             | Operation::Federation(_)
             | Operation::Documents(_)
+            | Operation::Config(_)
+            | Operation::SetServiceCa(_)
             | Operation::SetCa(_) => Err(Refusal::denied_without_reason()),
         }
     }

@@ -27,6 +27,8 @@ const ENTRIES_MAX: usize = 200_000;
 pub enum Subject {
     /// The instances of a service, with their nodes and checks.
     Service(Arc<str>),
+    /// The same for its proxies and native instances.
+    Mesh(Arc<str>),
     /// A node, without its services and checks.
     Node(Arc<str>),
     /// The nodes and the instances at an address. These are not followed: any node could get that address.
@@ -39,6 +41,11 @@ impl Subject {
         Self::Service(fold(name).into())
     }
 
+    /// The proxies and the native instances of the service with this name, regardless of case.
+    pub fn mesh(name: &str) -> Self {
+        Self::Mesh(fold(name).into())
+    }
+
     /// The node with this name, regardless of case.
     pub fn node(name: &str) -> Self {
         Self::Node(fold(name).into())
@@ -46,17 +53,20 @@ impl Subject {
 
     /// The queries whose answers fully describe the subject.
     pub(crate) fn queries(&self) -> Vec<Query> {
-        let filter = FilterText::default();
-        match self {
-            Self::Service(service) => vec![Query::Health(Box::new(HealthQuery {
-                service: (**service).into(),
+        let health = |service: &str| {
+            Box::new(HealthQuery {
+                service: service.into(),
                 tags: Tags::default(),
                 only_passing: false,
                 is_imported: false,
                 meta: NodeMeta::default(),
-                filter,
-            }))],
-            Self::Node(node) => vec![Query::NodeServices { node: (**node).into(), filter }],
+                filter: FilterText::default(),
+            })
+        };
+        match self {
+            Self::Service(service) => vec![Query::Health(health(service))],
+            Self::Mesh(service) => vec![Query::MeshHealth(health(service))],
+            Self::Node(node) => vec![Query::NodeServices { node: (**node).into(), filter: FilterText::default() }],
             Self::Address(address) => vec![Query::NodesAt(*address), Query::InstancesAt(*address)],
         }
     }
@@ -70,6 +80,7 @@ impl Subject {
         match self {
             // The second topic records when the catalog last changed.
             Self::Service(name) => vec![Topic::health(name), Topic::Checks],
+            Self::Mesh(name) => vec![Topic::mesh_health(name), Topic::Checks],
             Self::Node(name) => vec![Topic::node(name), Topic::Nodes],
             Self::Address(_) => vec![Topic::Nodes],
         }
@@ -87,12 +98,12 @@ pub(crate) struct ViewKey {
 impl ViewKey {
     /// The view needed to answer a query, if a view can answer it.
     pub(crate) fn of(permissions: &Permissions, query: &Query) -> Option<Self> {
-        match query {
-            Query::Health(it) => {
-                Some(Self { permissions: permissions.clone(), subject: Subject::service(&it.service) })
-            }
-            _ => None,
-        }
+        let subject = match query {
+            Query::Health(it) => Subject::service(&it.service),
+            Query::MeshHealth(it) => Subject::mesh(&it.service),
+            _ => return None,
+        };
+        Some(Self { permissions: permissions.clone(), subject })
     }
 }
 

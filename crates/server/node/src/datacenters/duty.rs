@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use quorate_consensus::BoxFuture;
 use quorate_protocol::LinkState;
 use quorate_protocol::tags::FEDERATION;
-use quorate_state::{Federation, FederationOperation, Feed, Operation, Response, Topic};
+use quorate_state::{Federation, FederationOperation, Feed, Operation, Response, State, Topic};
 use tokio::time::sleep;
 
 use super::Datacenters;
@@ -129,7 +129,7 @@ impl Datacenters {
         let primary = self.local.remote_primary(&state).map(str::to_owned);
         let federation = state.federation().filter(|it| !it.has_removed(own)).cloned();
         drop(state);
-        while primary.is_none() && self.store.published().cursor(&Feed::Acls).is_some() {
+        while primary.is_none() && Feed::OF_PRIMARY.iter().any(|feed| self.store.published().cursor(feed).is_some()) {
             if leader
                 .propose(&Operation::Federation(FederationOperation::OwnAcls(self.local.host.random.uuid()).into()))
                 .await
@@ -138,12 +138,10 @@ impl Datacenters {
                 sleep(RETRY).await;
             }
         }
-        let acls = async {
+        let of_primary = async {
             let handover = federation.as_ref().filter(|it| it.successor.as_deref() == Some(own));
-            if let Some(primary) = primary.filter(|_| self.acl.config().is_some()) {
-                let mut copy = self.replicator(leader, Feed::Acls, &primary);
-                // The primary had stopped writing before this heard of the handover, so one round gets everything.
-                if handover.is_some() { copy.catch_up().await } else { copy.run().await }
+            if let Some(primary) = primary {
+                self.copy_primary(leader, &primary, handover).await;
             }
             // The new federation ends this.
             if let Some(old) = handover {
@@ -155,6 +153,40 @@ impl Datacenters {
         let prefixes = federation.iter().flat_map(|it| &it.prefixes).filter(|it| it.owner != own);
         let keys: Vec<_> =
             prefixes.map(|it| self.replicator(leader, Feed::Keys(it.prefix.clone()), &it.owner).run()).collect();
-        futures_util::future::join(acls, join_all(keys)).await;
+        futures_util::future::join(of_primary, join_all(keys)).await;
+    }
+
+    /// Copies the primary's ACLs and config entries. It had stopped writing before this heard of a handover, so then one
+    /// round gets everything.
+    async fn copy_primary(&self, leader: &Leader, primary: &str, handover: Option<&Arc<Federation>>) {
+        let copy = |feed: Feed| async move {
+            let is_needed = match feed {
+                Feed::Config => self.until_config_exists(primary, handover).await,
+                Feed::Acls | Feed::Keys(_) => self.acl.config().is_some(),
+            };
+            if is_needed {
+                let mut copy = self.replicator(leader, feed, primary);
+                if handover.is_some() { copy.catch_up().await } else { copy.run().await }
+            }
+        };
+        futures_util::future::join(copy(Feed::Acls), copy(Feed::Config)).await;
+    }
+
+    /// Waits until either side has config entries. A federation without any needs no permission for them, and its
+    /// primary may be of an older release. Returns false if the primary hands over without having any.
+    async fn until_config_exists(&self, primary: &str, handover: Option<&Arc<Federation>>) -> bool {
+        let Ok(wan) = self.wan() else { return false };
+        let mut news = wan.news();
+        let has_own = |state: &State| state.config_bytes() > 0 || state.cursor(&Feed::Config).is_some();
+        loop {
+            news.mark_unchanged();
+            let heard = wan.link(primary).ok().and_then(|link| link.heartbeat()).unwrap_or_default();
+            if heard.has_config || has_own(&self.store.published()) {
+                return true;
+            }
+            if handover.is_some() && heard.federation.as_ref() == handover || news.changed().await.is_err() {
+                return false;
+            }
+        }
     }
 }

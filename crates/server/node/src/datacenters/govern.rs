@@ -152,10 +152,12 @@ impl Datacenters {
         }
         if old.successor.as_deref() != Some(own) {
             self.check_can_be_primary(&old)?;
-            if let Some(error) = self.copies.lasting_error(&Feed::Acls, SPREADING).await {
-                return Err(Refusal::Other(format!(
-                    "{own:?} can't take over without -force while its replication fails: {error}"
-                )));
+            for feed in Feed::OF_PRIMARY {
+                if let Some(error) = self.copies.lasting_error(&feed, SPREADING).await {
+                    return Err(Refusal::Other(format!(
+                        "{own:?} can't take over without -force while its replication fails: {error}"
+                    )));
+                }
             }
             self.amend(caller, &Amendment::HandOver(own.to_owned()), wait).await?;
         }

@@ -50,6 +50,7 @@ impl Copies {
     pub(super) fn list(&self, status: ReplicationStatus) -> Listed<'_> {
         let feed = status.feed.clone();
         let (kind, prefix) = match &feed {
+            Feed::Config => ("config-entries", "".into()),
             Feed::Acls => ("acls", "".into()),
             Feed::Keys(prefix) => ("keys", String::from_utf8_lossy(prefix.as_bytes())),
         };

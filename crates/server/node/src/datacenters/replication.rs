@@ -279,6 +279,7 @@ impl Replicator<'_> {
             match self.leader.propose(&Operation::Federation(copy.into())).await? {
                 Response::Flag(true) if rest.is_empty() => break,
                 Response::Flag(true) => {}
+                Response::Refused(refusal) => return Err(Refusal::Other(refusal.to_string())),
                 _ => return Err(Refusal::Other("the data here changed while it was being copied".to_owned())),
             }
         }
@@ -325,6 +326,7 @@ fn size(change: &Change) -> usize {
     FIXED
         + match change {
             Change::Key(key, entry) => key.as_bytes().len() + entry.as_ref().map_or(0, |entry| entry.value.len()),
+            Change::Config(edit) => bytes_of(edit),
             Change::Acl(entry) => bytes_of(entry),
             Change::AclGone(_) | Change::Revoked(_) | Change::TokenChanged(_) => 0,
         }

@@ -107,6 +107,7 @@ impl Datacenters {
                 && server.consensus.status().borrow().fatal.is_none(),
             configured_primary: self.local.configured_primary.clone(),
             federation: self.store.published().federation().cloned(),
+            has_config: self.store.published().config_bytes() > 0,
         };
         if heartbeat.fingerprint() == known { Reply::Done } else { FederationReply::Heartbeat(heartbeat).into() }
     }
@@ -132,7 +133,7 @@ impl Datacenters {
         copies.retain(|copy| copy.feed == Feed::Acls || allows(Resource::Operator));
         for ReplicationStatus { feed, conflicts, .. } in &mut copies {
             conflicts.retain(|_| match feed {
-                Feed::Acls => allows(Resource::Acl),
+                Feed::Acls | Feed::Config => allows(Resource::Acl),
                 Feed::Keys(prefix) => permissions
                     .as_ref()
                     .is_ok_and(|it| it.allows_all_under(Resource::Key, Access::Read, prefix.as_bytes())),
@@ -170,6 +171,7 @@ impl Datacenters {
             let state = self.store.snapshot();
             self.check_is_source(&pull.feed, &state)?;
             let is_long = match &pull.feed {
+                Feed::Config => state.config_entries().nth(SHORT_FEED_MAX).is_some(),
                 Feed::Acls => state.tokens().nth(SHORT_FEED_MAX).is_some(),
                 Feed::Keys(prefix) => state.keys_under(prefix.as_bytes()).nth(SHORT_FEED_MAX).is_some(),
             };
@@ -192,6 +194,7 @@ impl Datacenters {
         let is_source = match feed {
             Feed::Acls if self.acl.config().is_none() => return Err(Refusal::AclsDisabled),
             Feed::Acls => self.local.remote_primary(state).is_none() && state.token(ANONYMOUS_TOKEN).is_some(),
+            Feed::Config => self.local.remote_primary(state).is_none(),
             Feed::Keys(prefix) => state.federation().and_then(|it| it.owner_of(prefix)) == Some(&self.local.datacenter),
         };
         if is_source { Ok(()) } else { Err(Refusal::NotPrimary) }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_protocol::{Body, Caller, FederationReply, FederationRequest, Refusal, Reply, Request, message};
+use quorate_state::{FORMAT_OF_MESH, Feed};
 
 use super::Node;
 
@@ -28,11 +29,18 @@ pub(crate) async fn serve_bytes(node: &Arc<Node>, request: &[u8], from: Asker) -
         Err(refusal) => return message::encode_reply(&Err(refusal), quorate_state::FORMAT_FIRST),
     };
     let wait = node.leader_wait().for_others();
-    let reply = match from {
+    let mut reply = match from {
         Asker::Server => node.serve_here(&request, wait).await.reply().await,
         Asker::Client(_) => node.serve(request, wait).await.reply().await,
         Asker::Remote(_) | Asker::Removed => node.serve_for_remote(request, wait).await.reply().await,
     };
+    // An older client agent still learns about the other copies.
+    if format < FORMAT_OF_MESH
+        && let Ok(Reply::Federation(reply)) = &mut reply
+        && let FederationReply::Replication(copies) = &mut **reply
+    {
+        copies.retain(|copy| copy.feed != Feed::Config);
+    }
     let is_long = match &reply {
         Ok(Reply::Answered(answered)) => answered.answer.answer.is_long(),
         Ok(Reply::Txn(answer)) => answer.is_long(),

@@ -198,6 +198,7 @@ impl Node {
             }
             Body::Pool(request) => Reply::Pool(self.pool.ask(&permissions, request).await?),
             Body::Ca(request) => Box::pin(self.ca.ask(request, wait)).await?,
+            Body::ServiceCa(_) => return Err(Refusal::connect_disabled()),
             Body::Acl(request) => Reply::Acl(self.acl_writer.change(&permissions, request.clone(), wait).await?),
             Body::Login(login) => Box::pin(self.acl_writer.log_in(login, wait)).await?,
             Body::Logout => self.acl_writer.log_out(caller, wait).await?,

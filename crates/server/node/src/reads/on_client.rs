@@ -52,7 +52,7 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
 /// Makes sure that this agent can answer a query itself, and returns how fresh the answer will be. `None` if it
 /// can't.
 async fn view_of(node: &Reads, client: &Arc<Client>, caller: &Caller, ask: &Ask) -> Option<(Asked, Freshness)> {
-    if ask.near.is_some() || !matches!(ask.query, Query::Health(_)) {
+    if ask.near.is_some() || !matches!(ask.query, Query::Health(_) | Query::MeshHealth(_)) {
         return None;
     }
     let freshness = client.contact().freshness_within(ask.consistency)?;

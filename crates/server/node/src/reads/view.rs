@@ -73,6 +73,16 @@ impl View {
         self.about(|| Subject::service(name))
     }
 
+    /// Like [`about_service`](Self::about_service), for its proxies and native instances.
+    pub fn about_mesh(&self, name: &str) -> Option<&State> {
+        self.edition_of_mesh(name).map(|(state, _)| state)
+    }
+
+    /// Like [`edition_of_service`](Self::edition_of_service), for the same instances.
+    pub fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
+        self.about(|| Subject::mesh(name))
+    }
+
     /// A state that has a node, if it exists. `None` if the subject must be added first.
     pub fn about_node(&self, name: &str) -> Option<&State> {
         self.about(|| Subject::node(name)).map(|(state, _)| state)

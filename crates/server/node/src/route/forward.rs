@@ -12,8 +12,8 @@ use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
-    Archive, Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, Wait, Waiting,
-    is_write, message, unexpected_reply,
+    Archive, Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, ServiceCaRequest,
+    Wait, Waiting, is_write, message, unexpected_reply,
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -28,6 +28,10 @@ pub(crate) fn demand_newest(body: &mut Body) {
     let consistency = match body {
         Body::Ask(ask) => &mut ask.consistency,
         Body::Txn(txn) => &mut txn.consistency,
+        Body::ServiceCa(request) => match &mut **request {
+            ServiceCaRequest::Configuration(consistency) => consistency,
+            _ => return,
+        },
         Body::Save(consistency)
         | Body::Explain(_, consistency)
         | Body::Execute(_, consistency)

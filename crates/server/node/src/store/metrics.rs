@@ -131,6 +131,8 @@ impl Metrics {
             Operation::Restore(_)
             | Operation::ActivateFormat(_)
             | Operation::SetCa(_)
+            | Operation::SetServiceCa(_)
+            | Operation::Config(_)
             | Operation::Federation(_)
             | Operation::Documents(_) => {
                 return None;

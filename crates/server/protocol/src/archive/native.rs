@@ -133,6 +133,8 @@ fn kind_of(record: &Record) -> Kind {
         Record::Coordinate(_) => Kind::COORDINATES,
         Record::Autopilot(_) => Kind::AUTOPILOT,
         Record::Query(_) => Kind::QUERY,
+        Record::Config(_) => Kind::CONFIG_ENTRY,
+        Record::ServiceCa(_) => Kind::CA_CONFIG,
         Record::Acl(AclEntry::Token(_)) => Kind::TOKEN,
         Record::Acl(AclEntry::Policy(_)) => Kind::POLICY,
         Record::Acl(AclEntry::Role(_)) => Kind::ROLE,

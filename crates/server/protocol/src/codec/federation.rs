@@ -34,9 +34,16 @@ wire_struct!(Federation {
 });
 wire_struct!(OwnedPrefix { prefix, owner });
 wire_struct!(FederationMember { datacenter, incarnation, federation, restores, revocations_floor });
-wire_enum!(Feed { 1 = Acls, 2 = Keys(prefix) });
+wire_enum!(Feed { 1 = Acls, 2 = Keys(prefix), 3 = Config since 9 });
 wire_struct!(Cursor { source, incarnation, index, has_tokens });
 wire_struct!(Replica { lineage, cursor, copied_ms });
 wire_struct!(Revocation { accessor, created_ns });
-wire_enum!(Change { 1 = Key(key, entry), 2 = Acl(entry), 3 = AclGone(id), 4 = Revoked(token), 5 = TokenChanged(id) });
+wire_enum!(Change {
+    1 = Key(key, entry),
+    2 = Acl(entry),
+    3 = AclGone(id),
+    4 = Revoked(token),
+    5 = TokenChanged(id),
+    6 = Config(edit) since 9,
+});
 wire_struct!(CopyEnd { planned_at, lineage, cursor, restores });

@@ -27,6 +27,8 @@ wire_enum!(Operation {
     15 = Acl(operation) since 5,
     16 = Documents(change) since 6,
     17 = Federation(operation) since 7,
+    18 = Config(change) since 9,
+    19 = SetServiceCa(ca) since 9,
     40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
@@ -191,6 +193,14 @@ wire_enum!(Topic {
     22 = Logins since 5,
     23 = Federation since 7,
     24 = Replicas since 7,
+    25 = MeshService(name) since 9,
+    26 = MeshHealth(name) since 9,
+    27 = BeforeMesh since 9,
+    28 = Config since 9,
+    29 = ConfigKind(kind) since 9,
+    30 = ConfigEntry(id) since 9,
+    31 = ServiceCa since 9,
+    32 = ServiceRoots since 9,
 });
 wire_struct!(Header { index, offset, floor, restored, clock_ms, format since 2 else FORMAT_FIRST });
 
@@ -274,6 +284,14 @@ impl Wire for Record {
                 out.need(6);
                 tagged(18, index, out);
             }
+            Self::Config(entry) => {
+                out.need(9);
+                tagged(20, entry, out);
+            }
+            Self::ServiceCa(ca) => {
+                out.need(9);
+                tagged(21, ca, out);
+            }
         }
     }
 
@@ -300,6 +318,8 @@ impl Wire for Record {
             17 if from.knows(6) => Self::Document(Wire::take(from)?, Wire::take(from)?),
             18 if from.knows(6) => Self::DocumentsChanged(Wire::take(from)?),
             19 if from.knows(7) => Self::Federation(Wire::take(from)?),
+            20 if from.knows(9) => Self::Config(Wire::take(from)?),
+            21 if from.knows(9) => Self::ServiceCa(Wire::take(from)?),
             40 if from.knows(5) => Self::Ca(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })

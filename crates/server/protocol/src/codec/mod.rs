@@ -14,6 +14,7 @@
 
 mod federation;
 mod layout;
+mod mesh;
 pub(crate) mod wire;
 
 use bytes::Bytes;

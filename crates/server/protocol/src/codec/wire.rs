@@ -195,6 +195,16 @@ impl Wire for u8 {
     }
 }
 
+impl Wire for u32 {
+    fn put(&self, out: &mut Writer<'_>) {
+        u64::from(*self).put(out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Self::try_from(u64::take(from)?).map_err(|_| Malformed::Number)
+    }
+}
+
 impl Wire for usize {
     fn put(&self, out: &mut Writer<'_>) {
         (*self as u64).put(out);

@@ -49,7 +49,6 @@ wire_enum!(FederationReply {
     9 = LastDeletion(index),
     15 = IsRevoked(is_revoked),
 });
-wire_struct!(Heartbeat { has_leader, configured_primary, federation });
 wire_struct!(LinkStatus { datacenter, state, servers, round_trip });
 wire_enum!(LinkState { 1 = Local, 2 = Up, 3 = Connecting, 4 = NoLeader, 5 = Down(reason) });
 wire_struct!(ReplicationStatus {
@@ -75,6 +74,28 @@ impl Wire for BTreeMap<Arc<str>, String> {
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         Vec::take(from).map(Self::from_iter)
+    }
+}
+
+impl Wire for Heartbeat {
+    fn put(&self, out: &mut Writer<'_>) {
+        let Self { has_leader, configured_primary, federation, has_config } = self;
+        has_leader.put(out);
+        configured_primary.put(out);
+        federation.put(out);
+        // An older server couldn't copy them anyway, and its link must stay up.
+        if out.knows(9) {
+            has_config.put(out);
+        }
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self {
+            has_leader: Wire::take(from)?,
+            configured_primary: Wire::take(from)?,
+            federation: Wire::take(from)?,
+            has_config: from.knows(9) && bool::take(from)?,
+        })
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod federation;
 mod inspect;
+mod mesh;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -152,6 +153,7 @@ wire_enum!(Body {
     21 = Federation(request) since 7,
     22 = Inspect(inspect, consistency) since 8,
     23 = Failover(access, message) since 8,
+    24 = ServiceCa(request) since 9,
     30 = Login(login) since 5,
     31 = Logout since 5,
     40 = Ca(request) since 5,
@@ -213,6 +215,9 @@ wire_enum!(Query {
     22 = AllPrepared since 4,
     23 = Prepared(id) since 4,
     24 = Acl(query) since 5,
+    25 = MeshInstances { service, tags, meta, filter } since 9,
+    26 = MeshHealth(query) since 9,
+    27 = ServiceRoots since 9,
     50 = Summary(query) since 5,
 });
 wire_enum!(AclQuery {
@@ -248,6 +253,7 @@ wire_enum!(Answer {
     15 = Queries(queries) since 4,
     16 = Execution(execution) since 4,
     17 = Acl(entries) since 5,
+    18 = ServiceRoots(roots) since 9,
     50 = Summary(summary) since 5,
 });
 wire_struct!(NodeServices { node, has_services, services });
@@ -491,6 +497,7 @@ impl Wire for Reply {
                 tagged_since(8, 17, found, out);
                 freshness.put(out);
             }
+            Self::ServiceCa(reply) => tagged_since(9, 18, reply, out),
             Self::AuthUrl(url) => tagged_since(5, 30, url, out),
             Self::Roots(roots) => tagged_since(5, 40, roots, out),
             Self::Grant(grant) => tagged_since(5, 41, grant, out),
@@ -523,6 +530,7 @@ impl Wire for Reply {
             15 if from.knows(6) => Self::Control(Wire::take(from)?),
             16 if from.knows(7) => Self::Federation(Wire::take(from)?),
             17 if from.knows(8) => Self::Inspected(Wire::take(from)?, Wire::take(from)?),
+            18 if from.knows(9) => Self::ServiceCa(Wire::take(from)?),
             30 if from.knows(5) => Self::AuthUrl(Wire::take(from)?),
             40 if from.knows(5) => Self::Roots(Wire::take(from)?),
             41 if from.knows(5) => Self::Grant(Wire::take(from)?),

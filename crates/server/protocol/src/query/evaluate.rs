@@ -5,13 +5,14 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use quorate_filter::{self as schema, Filter, FilterError, OverBudget, Schema};
-use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Service, Session, State};
+use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Reach, Service, Session, State};
 
 use super::select::{Compiled, NodeMeta, Run, Tags};
 use super::summarize::Summarizer;
 use super::{Answer, HealthQuery, Indexed, Instance, NodeEntries, NodeServices, Query, Wanted, bytes_of, node_named};
 use crate::permissions::{Access, AclFilter, Permissions, Resource};
 use crate::selection;
+use crate::service_ca::ServiceRoots;
 
 /// An answer that looks at more entries than this is computed on another thread, because it takes about a millisecond,
 /// and everything else runs on this thread.
@@ -51,12 +52,14 @@ impl Query {
     fn filter(&self) -> Option<(&super::FilterText, &'static Schema)> {
         match self {
             Self::Nodes { filter, .. } => Some((filter, &schema::CATALOG_NODES)),
-            Self::Services { filter, .. } | Self::Instances { filter, .. } => Some((filter, &schema::CATALOG_SERVICE)),
+            Self::Services { filter, .. } | Self::Instances { filter, .. } | Self::MeshInstances { filter, .. } => {
+                Some((filter, &schema::CATALOG_SERVICE))
+            }
             Self::NodeServices { filter, .. } => Some((filter, &schema::CATALOG_NODE)),
             Self::NodeChecks { filter, .. } | Self::ServiceChecks { filter, .. } | Self::ChecksIn { filter, .. } => {
                 Some((filter, &schema::HEALTH_CHECKS))
             }
-            Self::Health(query) => Some((&query.filter, &schema::HEALTH_SERVICE)),
+            Self::Health(query) | Self::MeshHealth(query) => Some((&query.filter, &schema::HEALTH_SERVICE)),
             Self::Summary(query) => query.filter(),
             Self::Key(_)
             | Self::Keys(_)
@@ -73,6 +76,7 @@ impl Query {
             | Self::NodeChange(_)
             | Self::AllPrepared
             | Self::Prepared(_)
+            | Self::ServiceRoots
             | Self::Acl(_) => None,
         }
     }
@@ -85,7 +89,12 @@ impl Query {
     /// Whether the answer has to look at more than `limit` entries of the state. Stops counting there.
     pub(crate) fn has_more_than(&self, limit: usize, state: &State) -> bool {
         match self {
-            Self::Key(_) | Self::Session(_) | Self::Autopilot | Self::NodeChange(_) | Self::Prepared(_) => false,
+            Self::Key(_)
+            | Self::Session(_)
+            | Self::Autopilot
+            | Self::NodeChange(_)
+            | Self::Prepared(_)
+            | Self::ServiceRoots => false,
             Self::Acl(query) => query.has_more_than(limit, state),
             Self::AllPrepared => state.queries().nth(limit).is_some(),
             Self::Keys(prefix) | Self::KeyNames { prefix, .. } => {
@@ -96,10 +105,10 @@ impl Query {
                 state.service_tags().nth(limit).is_some()
             }
             Self::Services { .. } => state.services().nth(limit).is_some(),
-            Self::Instances { service, .. } => {
-                exceeds(limit, state.instances(service).map(|(_, service)| 1 + service.tags.len() / TAGS_PER_ENTRY))
-            }
-            Self::Health(query) => health_exceeds(limit, state, &query.service),
+            Self::Instances { service, .. } => instances_exceed(limit, state, Reach::Direct, service),
+            Self::MeshInstances { service, .. } => instances_exceed(limit, state, Reach::Mesh, service),
+            Self::Health(query) => health_exceeds(limit, state, Reach::Direct, &query.service),
+            Self::MeshHealth(query) => health_exceeds(limit, state, Reach::Mesh, &query.service),
             Self::Summary(query) => query.has_more_than(limit, state),
             Self::NodeServices { node, .. } => state
                 .node_by_name_or_id_prefix(node)
@@ -122,27 +131,33 @@ impl Query {
     }
 }
 
+/// Whether the instances of a service are more than `limit` entries.
+fn instances_exceed(limit: usize, state: &State, reach: Reach, service: &str) -> bool {
+    exceeds(limit, state.instances_of(reach, service).map(|(_, service)| 1 + service.tags.len() / TAGS_PER_ENTRY))
+}
+
 /// Whether the instances of a service and their checks are more than `limit` entries.
-fn health_exceeds(limit: usize, state: &State, service: &str) -> bool {
+fn health_exceeds(limit: usize, state: &State, reach: Reach, service: &str) -> bool {
     let entries = |(node, service): (&Arc<Node>, &Arc<Service>)| {
         2 + service.tags.len() / TAGS_PER_ENTRY + checks_of(state, node, service).take(limit).count()
     };
-    exceeds(limit, state.instances(service).map(entries))
+    exceeds(limit, state.instances_of(reach, service).map(entries))
 }
 
 /// Whether it takes a long time to go through the instances of a service and their checks.
-pub fn is_health_long(state: &State, service: &str) -> bool {
-    health_exceeds(LONG_ENTRIES, state, service)
+pub fn is_health_long(state: &State, reach: Reach, service: &str) -> bool {
+    health_exceeds(LONG_ENTRIES, state, reach, service)
 }
 
 /// The wanted instances of a service, with the checks that affect them.
 pub(crate) fn instances_where(
     state: &State,
+    reach: Reach,
     service: &str,
     is_wanted: impl Fn(&Instance) -> bool,
 ) -> Result<Vec<Instance>, TooCostly> {
     let mut room = Room(INSTANCES_BYTES_MAX);
-    let all = state.instances(service).map(|(node, service)| Instance {
+    let all = state.instances_of(reach, service).map(|(node, service)| Instance {
         node: node.clone(),
         service: service.clone(),
         checks: checks_of(state, node, service).cloned().collect(),
@@ -210,7 +225,19 @@ impl Evaluator {
                 Answer::Services(services)
             }
             Query::Services { meta, .. } => evaluation.services(meta)?,
-            Query::Instances { service, tags, meta, .. } => evaluation.instances(service, tags, meta)?,
+            Query::Instances { service, tags, meta, .. } => evaluation.instances(Reach::Direct, service, tags, meta)?,
+            // Proxies have names of their own, but say where their destination runs.
+            Query::MeshInstances { service, .. } if !acl_filter.permissions().sees_service(service) => {
+                Answer::Instances(Vec::new())
+            }
+            Query::MeshHealth(query) if !acl_filter.permissions().sees_service(&query.service) => {
+                Answer::Health(Vec::new())
+            }
+            Query::MeshInstances { service, tags, meta, .. } => {
+                evaluation.instances(Reach::Mesh, service, tags, meta)?
+            }
+            Query::MeshHealth(query) => evaluation.health(Reach::Mesh, query)?,
+            Query::ServiceRoots => Answer::ServiceRoots(ServiceRoots::of(state)),
             Query::NodeServices { node, .. } => evaluation.node_services(node)?,
             Query::NodeChecks { node, .. } => evaluation.checks(state.checks_on(node_named(state, node)))?,
             Query::ServiceChecks { service, meta, .. } => evaluation
@@ -218,7 +245,7 @@ impl Evaluator {
             Query::ChecksIn { status, meta, .. } => {
                 evaluation.checks(checks_in(state, *status).filter(|check| is_on_matching_node(state, check, meta)))?
             }
-            Query::Health(query) => evaluation.health(query)?,
+            Query::Health(query) => evaluation.health(Reach::Direct, query)?,
             Query::Summary(query) => {
                 Answer::Summary(Summarizer { state, datacenter, acl_filter, filter: self.filter.run() }.answer(query)?)
             }
@@ -338,9 +365,9 @@ impl<'a> Evaluation<'a> {
         Ok(Answer::Services(services))
     }
 
-    fn instances(&mut self, service: &str, tags: &Tags, meta: &NodeMeta) -> Result<Answer, TooCostly> {
+    fn instances(&mut self, reach: Reach, service: &str, tags: &Tags, meta: &NodeMeta) -> Result<Answer, TooCostly> {
         let mut instances = Vec::new();
-        for (node, service) in self.state.instances(service) {
+        for (node, service) in self.state.instances_of(reach, service) {
             if tags.matches(&service.tags)
                 && meta.matches(&node.meta)
                 && self.acl_filter.instance(node, service)
@@ -370,9 +397,9 @@ impl<'a> Evaluation<'a> {
         Ok(Answer::Checks(passing(checks, |check| self.filter.passes(&selection::check(check)))?))
     }
 
-    fn health(&mut self, query: &HealthQuery) -> Result<Answer, TooCostly> {
+    fn health(&mut self, reach: Reach, query: &HealthQuery) -> Result<Answer, TooCostly> {
         let mut instances = Vec::new();
-        for (node, service) in self.state.instances(&query.service).filter(|_| !query.is_imported) {
+        for (node, service) in self.state.instances_of(reach, &query.service).filter(|_| !query.is_imported) {
             let Some(checks) = wanted_checks(query, self.state, node, service) else { continue };
             if self.acl_filter.instance(node, service)
                 && self.filter.passes(&selection::health(node, service, &checks, self.datacenter))?

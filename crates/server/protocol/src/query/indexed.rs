@@ -125,6 +125,7 @@ impl Answer {
             Self::Autopilot(autopilot) => autopilot.hash(hasher),
             Self::Change(index) => index.hash(hasher),
             Self::Queries(queries) => queries.hash(hasher),
+            Self::ServiceRoots(roots) => roots.hash(hasher),
             Self::Acl(entries) => entries.hash(hasher),
             Self::Execution(execution) => execution.hash(hasher),
         }

@@ -26,6 +26,8 @@ use quorate_state::{
 };
 use uuid::Uuid;
 
+use crate::service_ca::ServiceRoots;
+
 pub use acl::{AclQuery, TokenFilter};
 pub(crate) use evaluate::instances_where;
 pub use evaluate::{Evaluator, TooCostly, is_health_long};
@@ -142,6 +144,21 @@ pub enum Query {
     Prepared(Uuid),
     /// Tokens, policies, roles, auth methods or binding rules. Answered by [`Answer::Acl`].
     Acl(AclQuery),
+    /// Like [`Query::Instances`], for the proxies and the native instances of a service.
+    MeshInstances {
+        /// The service.
+        service: Box<str>,
+        /// The tags that the instances must have.
+        tags: Tags,
+        /// Metadata that their nodes must have.
+        meta: NodeMeta,
+        /// The filter that the instances must pass.
+        filter: FilterText,
+    },
+    /// Like [`Query::Health`], for the same instances.
+    MeshHealth(Box<HealthQuery>),
+    /// The roots of the services' CA. Answered by [`Answer::ServiceRoots`].
+    ServiceRoots,
 }
 
 /// Asks for the instances of a service with their checks.
@@ -211,6 +228,8 @@ pub enum Answer {
     Execution(Option<Arc<Execution>>),
     /// ACL entries, with the names in their links.
     Acl(Vec<AclEntry>),
+    /// The roots of the services' CA.
+    ServiceRoots(ServiceRoots),
 }
 
 /// What a prepared query found.
@@ -289,6 +308,9 @@ impl Query {
             // A check keeps its service's name when the instance is renamed, so it may be on any node.
             Self::ServiceChecks { service, .. } => vec![Topic::health(service), Topic::Nodes],
             Self::Health(query) => vec![Topic::health(&query.service)],
+            Self::MeshInstances { service, .. } => vec![Topic::mesh_service(service)],
+            Self::MeshHealth(query) => vec![Topic::mesh_health(&query.service)],
+            Self::ServiceRoots => vec![Topic::ServiceRoots],
             Self::Summary(query) => query.topics(),
             Self::ChecksIn { status, meta, .. } => {
                 let checks = match status {
@@ -329,6 +351,9 @@ impl Query {
             | Self::ServiceChecks { .. }
             | Self::ChecksIn { .. }
             | Self::Health(_)
+            | Self::MeshInstances { .. }
+            | Self::MeshHealth(_)
+            | Self::ServiceRoots
             | Self::AllPrepared => true,
             Self::Key(_)
             | Self::NodeServices { .. }
@@ -385,6 +410,7 @@ impl Answer {
             Self::Autopilot(autopilot) => usize::from(autopilot.is_some()),
             Self::Change(_) => 0,
             Self::Queries(queries) => queries.len(),
+            Self::ServiceRoots(found) => found.roots.len(),
             Self::Acl(entries) => entries.len(),
             Self::Execution(found) => found.as_ref().map_or(0, |found| in_instances(&found.instances)),
         }

@@ -140,7 +140,7 @@ impl<'a> Sum<'a> {
     fn add_instance(&mut self, service: &'a Service, node: &str) {
         self.summary.nodes.push(node.to_owned());
         self.summary.kind.clone_from(&service.kind);
-        self.summary.is_native = is_native(service);
+        self.summary.is_native = service.is_native();
         self.tags.extend(service.tags.iter().map(String::as_str));
         if let Some(source) = service.meta.get(EXTERNAL_SOURCE)
             && !source.is_empty()
@@ -186,7 +186,7 @@ fn usage(state: &State) -> Usage {
         ..Usage::default()
     };
     for service in state.services() {
-        usage.native_instances += usize::from(is_native(service));
+        usage.native_instances += usize::from(service.is_native());
         match &*service.kind {
             "" => usage.typical_instances += usize::from(service.name != SERVER_SERVICE),
             kind => *usage.kinds.entry(kind.to_owned()).or_default() += 1,
@@ -203,10 +203,6 @@ fn tally(checks: &[Arc<Check>]) -> Tally {
 
 fn worst<'a>(checks: impl Iterator<Item = &'a Arc<Check>>) -> CheckStatus {
     checks.map(|check| check.status).max().unwrap_or(CheckStatus::Passing)
-}
-
-fn is_native(service: &Service) -> bool {
-    !service.connect.is_empty() && parsed(&service.connect)["Native"] == true
 }
 
 /// A part of a registration that the state keeps as JSON; `null` if there is none.

@@ -61,6 +61,9 @@ impl State {
         } else if let Some(service) = self.catalog.service(&check.node, &check.service_id) {
             // The service may have been renamed since the check was registered.
             effects.touch(Topic::health(&service.name));
+            if let Some(name) = self.catalog.mesh_name(service) {
+                effects.touch(Topic::MeshHealth(name.clone()));
+            }
         }
     }
 }

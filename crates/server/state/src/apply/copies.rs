@@ -59,6 +59,7 @@ impl State {
                 Some(_) => return true,
                 None => self.last_change(&Topic::Rules),
             },
+            Feed::Config => self.last_change(&Topic::Config),
             Feed::Keys(_) | Feed::Acls => 0,
         };
         self.last_change(&Topic::Federation).max(written) > planned_at
@@ -66,7 +67,7 @@ impl State {
 
     fn remove_for_copy(&mut self, change: &Change, effects: &mut Effects) {
         let id = match change {
-            Change::Key(_, Some(_)) => return,
+            Change::Key(_, Some(_)) | Change::Config(_) => return,
             Change::Key(key, None) => return self.delete(key, effects),
             Change::Revoked(revocation) => return self.revoke(*revocation, effects),
             Change::TokenChanged(accessor) => return effects.touch(Topic::Token(*accessor)),
@@ -95,6 +96,7 @@ impl State {
                 let created = before.get(&entry.id()).map_or(effects.index, |old| old.stamp().created);
                 self.copy_acl(entry.clone(), created, effects);
             }
+            Change::Config(edit) => self.edit_config(edit, effects),
             _ => {}
         }
     }

@@ -24,7 +24,7 @@ impl State {
                 revocations.into_iter().for_each(|revocation| self.revoke(revocation, effects));
                 true
             }
-            FederationOperation::OwnAcls(lineage) => self.own_acls(Some(lineage), effects),
+            FederationOperation::OwnAcls(lineage) => self.own_copies(Some(lineage), effects),
         }
     }
 
@@ -39,11 +39,11 @@ impl State {
             return false;
         }
         if federation.primary == datacenter && self.federation().is_some_and(|old| old.primary != datacenter) {
-            self.own_acls(None, effects);
+            self.own_copies(None, effects);
         }
         let is_removed = federation.has_removed(&datacenter);
         let has_ended = |feed: &&Feed| match feed {
-            Feed::Acls => is_removed,
+            Feed::Acls | Feed::Config => is_removed,
             Feed::Keys(prefix) => {
                 is_removed || federation.owner_of(prefix) != self.cursor(feed).map(|cursor| &*cursor.source)
             }
@@ -64,13 +64,18 @@ impl State {
         true
     }
 
-    fn own_acls(&mut self, new_lineage: Option<Uuid>, effects: &mut Effects) -> bool {
-        let Some(replica) = self.replica(&Feed::Acls).filter(|replica| replica.cursor.is_some()).cloned() else {
+    /// Returns whether there was any copy from the primary.
+    fn own_copies(&mut self, new_lineage: Option<Uuid>, effects: &mut Effects) -> bool {
+        Feed::OF_PRIMARY.map(|feed| self.own_copy(feed, new_lineage, effects)).contains(&true)
+    }
+
+    fn own_copy(&mut self, feed: Feed, new_lineage: Option<Uuid>, effects: &mut Effects) -> bool {
+        let Some(replica) = self.replica(&feed).filter(|replica| replica.cursor.is_some()).cloned() else {
             return false;
         };
         Arc::make_mut(&mut self.federated)
             .replicas
-            .insert(Feed::Acls, Replica { cursor: None, lineage: new_lineage.unwrap_or(replica.lineage), ..replica });
+            .insert(feed, Replica { cursor: None, lineage: new_lineage.unwrap_or(replica.lineage), ..replica });
         effects.touch(Topic::Replicas);
         true
     }

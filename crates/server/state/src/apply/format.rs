@@ -2,7 +2,7 @@
 //! back.
 
 use crate::apply::Outcome;
-use crate::{FORMAT_NEWEST, Format, State};
+use crate::{FORMAT_NEWEST, FORMAT_OF_MESH, Format, State, Topic};
 
 impl State {
     /// Raises the active format; an older one changes nothing. A server that doesn't know the format never gets here,
@@ -12,6 +12,10 @@ impl State {
             return Err(format!(
                 "format {format} can't be activated: this Quorate knows formats up to {FORMAT_NEWEST}"
             ));
+        }
+        let catalog_changed = self.last_change_of_catalog();
+        if self.header.format < FORMAT_OF_MESH && format >= FORMAT_OF_MESH && catalog_changed > 1 {
+            self.mark(&Topic::BeforeMesh, catalog_changed);
         }
         self.header.format = self.header.format.max(format);
         Ok(())

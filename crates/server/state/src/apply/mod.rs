@@ -4,6 +4,7 @@ mod acl;
 mod autopilot;
 mod ca;
 mod checks;
+mod config;
 mod coordinates;
 mod copies;
 mod documents;
@@ -15,6 +16,7 @@ mod prepared;
 mod reap;
 mod registration;
 mod restore;
+mod service_ca;
 mod services;
 mod sessions;
 mod txn;
@@ -22,7 +24,7 @@ mod txn_catalog;
 
 use crate::effects::Effects;
 use crate::marks::Existence;
-use crate::{Changes, Command, Format, Index, Operation, Refusal, Response, State, Topic};
+use crate::{Changes, Command, FORMAT_OF_MESH, Format, Index, Operation, Reach, Refusal, Response, State, Topic};
 
 pub use prepared::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, validate_query};
 pub(crate) use restore::Staging;
@@ -74,6 +76,8 @@ impl State {
             Operation::QueryCreate(query) => done(self.create_query(*query, effects)),
             Operation::QueryUpdate(query) => done(self.update_query(*query, effects)),
             Operation::QueryDelete(id) => done(self.delete_query(id, effects)),
+            Operation::Config(change) => self.change_config(&change, effects),
+            Operation::SetServiceCa(ca) => Response::Flag(self.set_service_ca(*ca, effects)),
             Operation::SetCa(ca) => self.set_ca(*ca),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
             Operation::Documents(change) => self.change_documents(*change, effects),
@@ -81,13 +85,25 @@ impl State {
         }
     }
 
+    /// Whether the active format has a place for the mark of a topic. Proxies are older than their topics.
+    pub(crate) fn can_mark(&self, topic: &Topic) -> bool {
+        self.header.format >= FORMAT_OF_MESH || !matches!(topic, Topic::MeshService(_) | Topic::MeshHealth(_))
+    }
+
     /// Records that a topic was touched at an index.
     pub(crate) fn mark(&mut self, topic: &Topic, index: Index) {
         match (topic, self.exists(topic)) {
             // The entry's own stamp has the index.
-            (Topic::Session(_) | Topic::NodeCoordinate(_) | Topic::Autopilot | Topic::Token(_), true) => {
-                self.marks.remove(topic)
-            }
+            (
+                Topic::Session(_)
+                | Topic::NodeCoordinate(_)
+                | Topic::Autopilot
+                | Topic::Token(_)
+                | Topic::ConfigEntry(_)
+                | Topic::ServiceCa
+                | Topic::ServiceRoots,
+                true,
+            ) => self.marks.remove(topic),
             (_, true) => self.marks.set(topic, index, Existence::Present),
             (_, false) => self.marks.set(topic, index, Existence::Gone),
         }
@@ -100,7 +116,14 @@ impl State {
             Topic::Node(name) | Topic::NodeChecks(name) | Topic::NodeSessions(name) => {
                 self.catalog.node(name).is_some()
             }
-            Topic::Service(name) | Topic::Health(name) => self.catalog.nodes_of_service(name).next().is_some(),
+            Topic::Service(name) | Topic::Health(name) => {
+                self.catalog.nodes_of_service(Reach::Direct, name).next().is_some()
+            }
+            Topic::MeshService(name) | Topic::MeshHealth(name) => {
+                self.catalog.nodes_of_service(Reach::Mesh, name).next().is_some()
+            }
+            Topic::ConfigEntry(id) => self.config.get(&id.0, &id.1).is_some(),
+            Topic::ServiceCa | Topic::ServiceRoots => self.service_ca.is_some(),
             Topic::Session(id) => self.sessions.get(*id).is_some(),
             Topic::NodeCoordinate(name) => self.coordinates.of(name).next().is_some(),
             Topic::Autopilot => self.autopilot.is_some(),
@@ -118,6 +141,9 @@ impl State {
             | Topic::Rules
             | Topic::Logins
             | Topic::Federation
+            | Topic::BeforeMesh
+            | Topic::Config
+            | Topic::ConfigKind(_)
             | Topic::Replicas => true,
         }
     }

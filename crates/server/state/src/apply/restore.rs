@@ -107,6 +107,11 @@ impl State {
         }
         // The CA belongs to the cluster too: the certificates of running agents must stay valid.
         restored.ca = self.ca.take();
+        // That of services is the archive's, if it has one. The new index voids what was proposed for the old one.
+        restored.service_ca = restored.service_ca.or_else(|| self.service_ca.take());
+        if let Some(ca) = restored.service_ca.as_mut().map(Arc::make_mut) {
+            (ca.modify_index, ca.roots_index) = (index, index);
+        }
         restored.federate_restored();
         *self = restored;
         effects.everything();

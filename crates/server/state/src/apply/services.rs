@@ -48,12 +48,13 @@ impl State {
                 return Ok(());
             }
             service.stamp.created = old.stamp.created;
-            touch(old, effects);
+            self.touch_service(old, effects);
         }
-        touch(&service, effects);
-        if self.catalog.put_service(Arc::new(service)) {
+        let service = Arc::new(service);
+        if self.catalog.put_service(service.clone()) {
             effects.touch(Topic::Services);
         }
+        self.touch_service(&service, effects);
         Ok(())
     }
 
@@ -64,18 +65,23 @@ impl State {
         for check in checks {
             self.remove_check(node, &check.id, effects);
         }
-        touch(&service, effects);
+        self.touch_service(&service, effects);
         if self.catalog.remove_service(node, id) {
             effects.touch(Topic::Services);
         }
     }
-}
 
-fn touch(service: &Service, effects: &mut Effects) {
-    effects.touch(Topic::Instances);
-    effects.touch(Topic::node(&service.node));
-    effects.touch(Topic::service(&service.name));
-    effects.touch(Topic::health(&service.name));
+    /// Records that a service appears, changes or goes. It must be in the catalog.
+    fn touch_service(&self, service: &Service, effects: &mut Effects) {
+        effects.touch(Topic::Instances);
+        effects.touch(Topic::node(&service.node));
+        effects.touch(Topic::service(&service.name));
+        effects.touch(Topic::health(&service.name));
+        if let Some(name) = self.catalog.mesh_name(service) {
+            effects.touch(Topic::MeshService(name.clone()));
+            effects.touch(Topic::MeshHealth(name.clone()));
+        }
+    }
 }
 
 /// Whether a registration would change nothing.

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::{Check, CheckStatus, Node, Service, State};
+use crate::{Check, CheckStatus, Node, Reach, Service, State};
 
 /// How long a text must be to be tried as a prefix of a node's id.
 const NODE_ID_PREFIX_BYTES_MIN: usize = 2;
@@ -85,7 +85,21 @@ impl State {
 
     /// The instances of a service, by node and id.
     pub fn instances(&self, service_name: &str) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
-        self.catalog.instances(service_name)
+        self.catalog.instances(Reach::Direct, service_name)
+    }
+
+    /// The proxies and the native instances of a service, by node and id.
+    pub fn mesh_instances(&self, service_name: &str) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
+        self.catalog.instances(Reach::Mesh, service_name)
+    }
+
+    /// One of those two lists.
+    pub fn instances_of(
+        &self,
+        reach: Reach,
+        name: &str,
+    ) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
+        self.catalog.instances(reach, name)
     }
 
     /// The services whose own address is this one, however they spell it; by node and id.

@@ -41,6 +41,7 @@ impl State {
                 FederationOperation::Revoke(tokens) => takes(CATALOG_ENTRIES * tokens.len(), left),
                 FederationOperation::Adopt { .. } | FederationOperation::OwnAcls(_) => takes(1, left),
             },
+            Operation::Config(change) => takes(CATALOG_ENTRIES * change.edits.len(), left),
             Operation::SessionCreate(session) => takes(SESSION_ENTRIES + session.all_checks().count(), left),
             Operation::SessionDestroy(id) => self.session_exceeds(*id, left),
             Operation::Register(registration) => {
@@ -88,6 +89,7 @@ impl State {
             Operation::Restore(_)
             | Operation::ActivateFormat(_)
             | Operation::SetAutopilot(..)
+            | Operation::SetServiceCa(_)
             | Operation::SetCa(_) => takes(1, left),
         }
     }

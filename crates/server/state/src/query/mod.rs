@@ -3,6 +3,7 @@
 mod acl;
 mod catalog;
 mod cluster;
+mod config;
 mod cost;
 mod federation;
 mod keys;

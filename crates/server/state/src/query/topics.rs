@@ -1,6 +1,6 @@
 //! When the answer to a query last changed.
 
-use crate::{Index, State, Topic};
+use crate::{Index, Reach, State, Topic};
 
 impl State {
     /// The index of the last change to a topic, as far as it is remembered. It is never less than 1, and never less
@@ -28,10 +28,17 @@ impl State {
                 }
             }
             Topic::Autopilot => self.autopilot.as_ref().map_or(0, |autopilot| autopilot.stamp.modified),
-            Topic::Service(name) => self.marked(topic).max(self.last_change_of_nodes(name)),
-            Topic::Health(name) => {
-                self.marked(topic).max(self.last_change_of_nodes(name)).max(self.last_change_of_own_checks(name))
+            Topic::Service(name) => self.marked(topic).max(self.last_change_of_nodes(Reach::Direct, name)),
+            Topic::Health(name) => self.marked(topic).max(self.last_change_of_node_health(Reach::Direct, name)),
+            Topic::MeshService(name) => self.marked_in_mesh(topic).max(self.last_change_of_nodes(Reach::Mesh, name)),
+            Topic::MeshHealth(name) => {
+                self.marked_in_mesh(topic).max(self.last_change_of_node_health(Reach::Mesh, name))
             }
+            Topic::ConfigEntry(id) => {
+                self.config.get(&id.0, &id.1).map_or_else(|| self.marked(topic), |entry| entry.stamp.modified)
+            }
+            Topic::ServiceCa => self.service_ca.as_ref().map_or(0, |ca| ca.modify_index),
+            Topic::ServiceRoots => self.service_ca.as_ref().map_or(0, |ca| ca.roots_index),
             other => self.marked(other),
         };
         changed.max(header.restored).max(1)
@@ -48,14 +55,23 @@ impl State {
         self.marks.get(topic).unwrap_or_else(unmarked)
     }
 
+    /// The same for a topic of the mesh. While those can't be marked, any change of the catalog counts.
+    fn marked_in_mesh(&self, topic: &Topic) -> Index {
+        match self.can_mark(topic) {
+            true => self.marked(topic).max(self.marked(&Topic::BeforeMesh)),
+            false => self.last_change_of_catalog(),
+        }
+    }
+
     /// The last change to the nodes that run a service's instances.
-    fn last_change_of_nodes(&self, service: &str) -> Index {
-        let nodes = self.catalog.nodes_of_service(service).filter_map(|node| self.catalog.node(node));
+    fn last_change_of_nodes(&self, reach: Reach, service: &str) -> Index {
+        let nodes = self.catalog.nodes_of_service(reach, service).filter_map(|node| self.catalog.node(node));
         nodes.map(|node| node.stamp.modified).max().unwrap_or(0)
     }
 
-    /// The last change to the own checks of the nodes that run a service's instances.
-    fn last_change_of_own_checks(&self, service: &str) -> Index {
-        self.catalog.nodes_of_service(service).map(|node| self.marks.own_checks(node)).max().unwrap_or(0)
+    /// The last change to those nodes or to their own checks.
+    fn last_change_of_node_health(&self, reach: Reach, service: &str) -> Index {
+        let checks = self.catalog.nodes_of_service(reach, service).map(|node| self.marks.own_checks(node));
+        checks.fold(self.last_change_of_nodes(reach, service), Index::max)
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::tables::{Addresses, Lookup, Name, Names, Set, Table, fold};
-use crate::{Check, CheckStatus, Node, Service};
+use crate::{Check, CheckStatus, Node, Reach, Service};
 
 /// The catalog family. Names in keys are folded, except in `names`.
 ///
@@ -23,6 +23,10 @@ pub(crate) struct Catalog {
     services: Table<Names<2>, Arc<Service>>,
     /// By name, node and id.
     instances: Set<Names<3>>,
+    /// Proxies and native instances, by the service that they accept connections for, node and id.
+    mesh_instances: Set<Names<3>>,
+    /// That service, by node and id. This saves reading JSON whenever a check changes.
+    mesh_names: Table<Names<2>, Name>,
     /// By the service's own address, node and id.
     services_by_address: Addresses<Names<2>>,
     /// How many instances have each name (under `None`) and how many of those have each tag. Names and tags are spelt
@@ -104,22 +108,38 @@ impl Catalog {
     }
 
     /// The instances of a service, by node and id.
-    pub(crate) fn instances(&self, name: &str) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
-        self.instance_keys(name).filter_map(|key| {
+    pub(crate) fn instances(
+        &self,
+        reach: Reach,
+        name: &str,
+    ) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
+        self.instance_keys(reach, name).filter_map(|key| {
             let (node, id) = (key.name(1), key.name(2));
             Some((self.nodes.get(node)?, self.services.get(&Lookup([node, id]))?))
         })
     }
 
     /// The folded names of the nodes that run instances of a service, each once.
-    pub(crate) fn nodes_of_service(&self, name: &str) -> impl Iterator<Item = &str> + use<'_> {
+    pub(crate) fn nodes_of_service(&self, reach: Reach, name: &str) -> impl Iterator<Item = &str> + use<'_> {
         let mut last = None;
-        self.instance_keys(name).map(|key| key.name(1)).filter(move |node| last.replace(*node) != Some(*node))
+        self.instance_keys(reach, name).map(|key| key.name(1)).filter(move |node| last.replace(*node) != Some(*node))
     }
 
-    fn instance_keys(&self, name: &str) -> impl Iterator<Item = &Names<3>> + use<'_> {
+    /// The folded name of the service that a stored instance accepts connections of the mesh for.
+    pub(crate) fn mesh_name(&self, service: &Service) -> Option<&Name> {
+        if service.proxy.is_empty() && service.connect.is_empty() {
+            return None;
+        }
+        self.mesh_names.get(&Lookup([&fold(&service.node), &fold(&service.id)]))
+    }
+
+    fn instance_keys(&self, reach: Reach, name: &str) -> impl Iterator<Item = &Names<3>> + use<'_> {
         let name = fold(name).into_owned();
-        self.instances
+        let instances = match reach {
+            Reach::Direct => &self.instances,
+            Reach::Mesh => &self.mesh_instances,
+        };
+        instances
             .starting_at(&Lookup([&name, "", ""]))
             .take_while(move |(key, ())| key.name(0) == name)
             .map(|(key, ())| key)
@@ -211,6 +231,11 @@ impl Catalog {
             None => false,
         };
         self.instances.insert(instance_key(&service), ());
+        if let Some(name) = service.mesh_name() {
+            let name: Name = fold(&name).into();
+            self.mesh_instances.insert(Names::new([&name, key.name(0), key.name(1)]), ());
+            self.mesh_names.insert(key.clone(), name);
+        }
         self.services_by_address.insert(&service.address, key);
         appeared || went
     }
@@ -225,6 +250,10 @@ impl Catalog {
     /// Removes a service from all tables except `services`. Returns whether a name or a tag disappeared.
     fn remove_service_indices(&mut self, key: &Names<2>, old: &Service) -> bool {
         self.instances.remove(&instance_key(old));
+        if let Some(name) = self.mesh_name(old).cloned() {
+            self.mesh_instances.remove(&Lookup([&name, key.name(0), key.name(1)]));
+            self.mesh_names.remove(key);
+        }
         self.services_by_address.remove(&old.address, key.clone());
         self.remove_names(old)
     }

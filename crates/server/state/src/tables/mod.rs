@@ -7,6 +7,7 @@
 mod acl;
 mod addresses;
 mod catalog;
+mod config;
 mod coordinates;
 mod documents;
 mod federation;
@@ -20,6 +21,7 @@ mod table;
 pub(crate) use acl::Acl;
 pub(crate) use addresses::Addresses;
 pub(crate) use catalog::Catalog;
+pub(crate) use config::Config;
 pub(crate) use coordinates::Coordinates;
 pub(crate) use documents::Documents;
 pub(crate) use federation::Federated;

@@ -71,6 +71,37 @@ pub struct Service {
     pub stamp: Stamp,
 }
 
+impl Service {
+    /// The service that it stands for, if it is a sidecar proxy.
+    pub fn proxy_destination(&self) -> Option<String> {
+        let proxy = Some(&self.proxy).filter(|_| self.kind == "connect-proxy")?;
+        Some(json_field(proxy, "DestinationServiceName")?.as_str()?.to_owned())
+    }
+
+    /// Whether it speaks the mesh's mutual TLS itself.
+    pub fn is_native(&self) -> bool {
+        !self.connect.is_empty() && json_field(&self.connect, "Native") == Some(true.into())
+    }
+
+    /// The service that it accepts connections of the mesh for.
+    pub(crate) fn mesh_name(&self) -> Option<String> {
+        self.proxy_destination().or_else(|| self.is_native().then(|| self.name.clone()))
+    }
+}
+
+fn json_field(object: &str, name: &str) -> Option<serde_json::Value> {
+    Some(serde_json::from_str::<serde_json::Value>(object).ok()?.get_mut(name)?.take())
+}
+
+/// How a client wants to reach a service, which decides what counts as its instances.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Reach {
+    /// Directly: the instances with its name.
+    Direct,
+    /// Through the mesh: its sidecar proxies, and those of its instances that are native.
+    Mesh,
+}
+
 /// An address with its port.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ServiceAddress {

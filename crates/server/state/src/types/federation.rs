@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::{AclEntry, AclId, Format, Index, Key, KeyEntry, Token, Topic};
+use crate::{AclEntry, AclId, ConfigEdit, Format, Index, Key, KeyEntry, Token, Topic};
 
 /// The first format that can express a federation.
 pub const FORMAT_OF_FEDERATION: Format = 7;
@@ -139,12 +139,18 @@ pub enum Feed {
     Acls,
     /// The keys with this prefix.
     Keys(Key),
+    /// All config entries. Exists since format 9.
+    Config,
 }
 
 impl Feed {
+    /// The feeds that come from the primary datacenter, and move with it.
+    pub const OF_PRIMARY: [Self; 2] = [Self::Acls, Self::Config];
+
     /// What a change to it touches.
     pub fn topics(&self) -> Vec<Topic> {
         match self {
+            Self::Config => vec![Topic::Config],
             Self::Acls => vec![Topic::Tokens, Topic::Rules],
             Self::Keys(prefix) => vec![Topic::KeysUnder(prefix.clone())],
         }
@@ -154,6 +160,7 @@ impl Feed {
 impl fmt::Display for Feed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Config => f.write_str("config entries"),
             Self::Acls => f.write_str("ACLs"),
             Self::Keys(prefix) => write!(f, "keys under {}", prefix.as_bytes().escape_ascii()),
         }
@@ -213,6 +220,8 @@ pub enum Change {
     Revoked(Revocation),
     /// A token was written, for a copy without tokens. What is cached about it is out of date.
     TokenChanged(Uuid),
+    /// A config entry was written or deleted. Exists since format 9.
+    Config(ConfigEdit),
 }
 
 /// A change to this datacenter's part in a federation. Answered with [`Response::Flag`](crate::Response::Flag):
@@ -242,7 +251,8 @@ pub enum FederationOperation {
     },
     /// Delete tokens that a secondary knows to be revoked.
     Revoke(Vec<Revocation>),
-    /// Make the copy of the ACLs this datacenter's own, because its configuration says so. It gets this lineage.
+    /// Make the copies of the primary's ACLs and config entries this datacenter's own, because its configuration says
+    /// so. They get this lineage.
     OwnAcls(Uuid),
 }
 

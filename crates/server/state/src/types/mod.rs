@@ -4,20 +4,24 @@ mod acl;
 mod ca;
 mod catalog;
 mod cluster;
+mod config;
 mod federation;
 mod key;
 mod prepared;
 mod secret;
+mod service_ca;
 mod session;
 
 pub use acl::*;
 pub use ca::*;
 pub use catalog::*;
 pub use cluster::*;
+pub use config::*;
 pub use federation::*;
 pub use key::*;
 pub use prepared::*;
 pub use secret::*;
+pub use service_ca::*;
 pub use session::*;
 
 /// A position in the history of the state. 0 is before everything; answers have at least 1.

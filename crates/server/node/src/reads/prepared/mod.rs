@@ -47,7 +47,7 @@ impl Reads {
         execute: &Execute,
         permissions: Permissions,
     ) -> Result<(Arc<Execution>, bool), Refusal> {
-        let is_long = is_health_long(&self.store.published(), &query.selector.service);
+        let is_long = is_health_long(&self.store.published(), execute.reach(&query), &query.selector.service);
         let (there, execute, seed) = (self.clone(), execute.clone(), self.local.host.random.number());
         let run = move || run(&execute, &query, &there.store.snapshot(), seed, &permissions);
         self.workers.run_if_long(is_long, run).await?
@@ -65,7 +65,7 @@ impl Reads {
             return None;
         }
         match self.templates.resolve(view, &execute.name).ok()? {
-            Some(query) if is_health_long(view, &query.selector.service) => None,
+            Some(query) if is_health_long(view, execute.reach(&query), &query.selector.service) => None,
             Some(query) => {
                 let permissions = self.acl.permissions_now(&runner(&query, view.caller()))?.ok()?;
                 let (found, _) = run(execute, &query, view, self.local.host.random.number(), &permissions).ok()?;

@@ -1,0 +1,52 @@
+//! Config entries. The state stores their text, and neither reads nor checks it: a newer release may validate
+//! differently, but must still apply a log as its peers did.
+
+use std::sync::Arc;
+
+use super::{Index, Stamp};
+
+/// A config entry.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct ConfigEntry {
+    /// Its kind, such as `service-defaults`.
+    pub kind: String,
+    /// Unique within the kind, regardless of case.
+    pub name: String,
+    /// The whole entry as JSON, without its indices.
+    pub body: String,
+    /// When it was created and last changed.
+    pub stamp: Stamp,
+}
+
+/// A change to one config entry.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum ConfigEdit {
+    /// Write it; its stamp is ignored.
+    Put(Arc<ConfigEntry>),
+    /// Delete it, if it exists.
+    Delete {
+        /// Its kind.
+        kind: String,
+        /// Its name.
+        name: String,
+    },
+}
+
+impl ConfigEdit {
+    /// The kind and the name of the entry.
+    pub fn target(&self) -> (&str, &str) {
+        match self {
+            Self::Put(entry) => (&entry.kind, &entry.name),
+            Self::Delete { kind, name } => (kind, name),
+        }
+    }
+}
+
+/// Edits that the leader has checked against all other entries.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConfigChange {
+    /// The last change to any config entry, as the leader knew it. If that is out of date, nothing changes.
+    pub since: Index,
+    /// The edits.
+    pub edits: Vec<ConfigEdit>,
+}
