@@ -75,7 +75,22 @@ const HAS_SUITES: &str = "TLS 1.3 and its suites are always enabled";
 impl Setup {
     /// A client, which presents a certificate to servers that ask if it has one.
     pub fn client(&self, trust: Trust, own: Option<Arc<dyn ResolvesClientCert>>) -> ClientConfig {
-        let provider = self.provider();
+        self.client_with(self.provider(), trust, own)
+    }
+
+    /// A client for heavy traffic. Like Go, it prefers AES-128, which takes a quarter less time than AES-256.
+    pub fn bulk_client(&self, trust: Trust, own: Option<Arc<dyn ResolvesClientCert>>) -> ClientConfig {
+        let mut provider = Arc::unwrap_or_clone(self.provider());
+        provider.cipher_suites.sort_by_key(|known| known.suite() != rustls::CipherSuite::TLS13_AES_128_GCM_SHA256);
+        self.client_with(Arc::new(provider), trust, own)
+    }
+
+    fn client_with(
+        &self,
+        provider: Arc<CryptoProvider>,
+        trust: Trust,
+        own: Option<Arc<dyn ResolvesClientCert>>,
+    ) -> ClientConfig {
         let verifier: Arc<dyn ServerCertVerifier> = match trust {
             Trust::Verified(roots) => Arc::new(ServerVerifier { roots, checks_name: true }),
             Trust::AnyName(roots) => Arc::new(ServerVerifier { roots, checks_name: false }),
