@@ -210,7 +210,9 @@ impl Current {
         // Without a name to verify, none is sent. An address in its place isn't sent either.
         let unnamed = || ServerName::IpAddress(std::net::Ipv4Addr::UNSPECIFIED.into());
         let name = self.server_name(remote).map_err(io::Error::other)?.unwrap_or_else(unnamed);
-        Ok(Box::new(TlsConnector::from(config).connect(name, stream).await?))
+        let stream = TlsConnector::from(config).connect(name, stream).await?;
+        refuse_service(stream.get_ref().1.peer_certificates().unwrap_or_default())?;
+        Ok(Box::new(stream))
     }
 
     /// Does the TLS handshake on a stream that was accepted here. Also returns the other side's certificates.
@@ -227,6 +229,7 @@ impl Current {
         };
         let stream = TlsAcceptor::from(config).accept(stream).await?;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        refuse_service(&chain)?;
         Ok((Box::new(stream), chain))
     }
 
@@ -254,6 +257,14 @@ impl Current {
             }
             Err(_) => Err("its certificate was issued to a client agent".to_owned()),
         }
+    }
+}
+
+/// A service is never a node, even where an operator has given both CAs the same root.
+fn refuse_service(chain: &[CertificateDer<'_>]) -> io::Result<()> {
+    match chain.first().is_some_and(|certificate| quorate_tls::is_service_identity(certificate)) {
+        true => Err(io::Error::other("its certificate was issued to a service, not to a node")),
+        false => Ok(()),
     }
 }
 

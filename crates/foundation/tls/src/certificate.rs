@@ -27,6 +27,12 @@ pub fn is_self_issued(certificate: &[u8]) -> bool {
     Certificate::parse(certificate).is_ok_and(|certificate| certificate.subject() == certificate.issuer())
 }
 
+/// Whether a certificate has nothing but the SPIFFE id of a service, as the services' CA issues them.
+pub fn is_service_identity(certificate: &[u8]) -> bool {
+    let is_service = |uri: &str| uri.starts_with("spiffe://") && uri.contains(".consul/ns/") && uri.contains("/svc/");
+    Certificate::parse(certificate).is_ok_and(|it| matches!(it.names(), [GeneralName::URI(uri)] if is_service(uri)))
+}
+
 /// A parsed certificate.
 pub(crate) struct Certificate<'a> {
     x509: X509Certificate<'a>,

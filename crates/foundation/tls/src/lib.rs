@@ -30,9 +30,10 @@ mod tests;
 mod verifiers;
 mod words;
 
-pub use self::certificate::{expires_at, is_self_issued};
+pub use self::certificate::{expires_at, is_self_issued, is_service_identity};
 pub use self::chain::Roots;
 pub use self::own::{OwnCertificate, keys_match};
+pub use self::private_key::load as signing_key;
 pub use self::refusal::{Purpose, Refusal, Unusable};
 pub use self::setup::{CipherSuite, Setup, TlsVersion, Trust};
 pub use self::verifiers::AnyCertificate;

@@ -21,7 +21,7 @@ use crate::public_key::{Algorithm, Curve, EC, ED25519, Hash, RSA, SCHEMES, check
 use crate::refusal::{SUPPORTED_KEYS, Unusable};
 
 /// Makes a key ready for signing.
-pub(crate) fn load(key: &PrivateKeyDer<'_>) -> Result<Arc<dyn SigningKey>, Unusable> {
+pub fn load(key: &PrivateKeyDer<'_>) -> Result<Arc<dyn SigningKey>, Unusable> {
     if let Ok(key) = any_supported_type(key) {
         return Ok(key);
     }
