@@ -69,6 +69,48 @@ pub static SERVICE_ACCOUNT_IDENTITY: Schema = Schema {
     )],
 };
 
+/// `connect/intentions`: one intention.
+pub static INTENTIONS: Schema = Schema {
+    fields: &[
+        field("ID", String),
+        field("Description", String),
+        field("SourceNS", String),
+        field("SourceName", String),
+        field("DestinationNS", String),
+        field("DestinationName", String),
+        field("SourcePartition", String),
+        field("DestinationPartition", String),
+        field("SourcePeer", String),
+        field("SourceSamenessGroup", String),
+        field("SourceType", String),
+        field("Action", String),
+        field("Meta", Map(&String)),
+        field("Precedence", Int),
+    ],
+};
+
+/// `config/service-defaults`: one entry. 1.13.9 ignores filters here; newer versions apply them.
+pub static SERVICE_DEFAULTS: Schema = Schema {
+    fields: &[
+        field("Kind", String),
+        field("Name", String),
+        field("Protocol", String),
+        field("Mode", String),
+        field("MutualTLSMode", String),
+        field("ExternalSNI", String),
+        field("BalanceInboundConnections", String),
+        field("MaxInboundConnections", Int),
+        field("LocalConnectTimeoutMs", Int),
+        field("LocalRequestTimeoutMs", Int),
+        field("MeshGateway", Record(MESH_GATEWAY)),
+        field("Destination", Record(&[field("Addresses", Strings), field("Port", Int)])),
+        field("Meta", Map(&String)),
+    ],
+};
+
+/// For checking only the syntax of a filter.
+pub static NO_FIELDS: Schema = Schema { fields: &[] };
+
 const fn field(name: &'static str, kind: Kind) -> Field {
     Field { name, kind }
 }

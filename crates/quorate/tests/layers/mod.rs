@@ -46,6 +46,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("gossip", &["base"]),
     ("peer", &["base", "tls"]),
     ("state", &["base"]),
+    ("mesh", &["acl", "api", "base", "filter", "hcl", "state", "tls"]),
     ("mysql", &["base", "tls", "topology"]),
     ("archive", &["api", "base", "state"]),
     ("auth", &["acl", "api", "base", "filter", "state"]),

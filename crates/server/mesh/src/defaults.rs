@@ -1,0 +1,149 @@
+//! Merges `proxy-defaults` and `service-defaults` into the registration of a proxy. The more specific setting wins.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_acl::{Access, Resource};
+use quorate_state::State;
+use serde_json::{Value, json};
+
+use crate::context::Context;
+use crate::kinds::{GLOBAL, Kind};
+use crate::lookup::read;
+use crate::tree::{self, DEFAULT, Tree, WILDCARD, is_zero};
+
+/// The fields of `service-defaults` that become a proxy's settings.
+const SERVICE_SETTINGS: [(&str, &str); 6] = [
+    ("Protocol", "protocol"),
+    ("BalanceInboundConnections", "balance_inbound_connections"),
+    ("MaxInboundConnections", "max_inbound_connections"),
+    ("LocalConnectTimeoutMs", "local_connect_timeout_ms"),
+    ("LocalRequestTimeoutMs", "local_request_timeout_ms"),
+    ("MaxRequestHeadersKB", "max_request_headers_kb"),
+];
+/// The same for an upstream.
+const UPSTREAM_SETTINGS: [(&str, &str); 7] = [
+    ("EnvoyListenerJSON", "envoy_listener_json"),
+    ("EnvoyClusterJSON", "envoy_cluster_json"),
+    ("Protocol", "protocol"),
+    ("ConnectTimeoutMs", "connect_timeout_ms"),
+    ("Limits", "limits"),
+    ("PassiveHealthCheck", "passive_health_check"),
+    ("BalanceOutboundConnections", "balance_outbound_connections"),
+];
+/// How much the upstreams of one proxy may inherit together. Beyond that, they inherit only their timeout.
+const INHERITED_BYTES_MAX: usize = 4 << 20;
+
+/// The entries that apply to the proxies of a service, and the protocols of their possible upstreams.
+pub(crate) fn collect(state: &State, context: &Context<'_>, service: &str) -> Value {
+    let mut protocols = Value::Null;
+    for entry in state.config_entries_of(Kind::ServiceDefaults.word()) {
+        if (context.allows)(Resource::Service, Access::Read, &entry.name) {
+            protocols.fill(&entry.name.to_lowercase(), protocol_in(&entry.body));
+        }
+    }
+    let mut defaults = json!({});
+    defaults.fill("Global", read(state, Kind::ProxyDefaults, GLOBAL));
+    defaults.fill("Service", read(state, Kind::ServiceDefaults, service));
+    defaults.fill("Protocols", protocols);
+    defaults
+}
+
+/// Only the kind and the name come before the protocol, so the rest needn't be parsed.
+fn protocol_in(body: &str) -> Value {
+    let rest = body.split_once(r#","Protocol":"#).unwrap_or_default().1;
+    serde_json::Deserializer::from_slice(rest.as_bytes()).into_iter().next().and_then(Result::ok).unwrap_or_default()
+}
+
+/// A service's `Proxy` in the API's JSON, merged with the answer to
+/// [`ConfigQuery::ServiceDefaults`](crate::ConfigQuery::ServiceDefaults).
+pub fn merge_defaults(defaults: &str, proxy: &str) -> String {
+    let (defaults, own) = (tree::stored(defaults), tree::stored(proxy));
+    let (service, global) = (&defaults["Service"], &defaults["Global"]);
+    let mut merged = own.clone();
+    inherit_settings(&mut merged, service, &SERVICE_SETTINGS);
+    for entry in [service, global] {
+        for name in ["Config", "Mode", "MutualTLSMode", "TransparentProxy", "MeshGateway", "Expose", "AccessLogs"] {
+            inherit(&mut merged, name, &entry[name]);
+        }
+    }
+    merged.fill("EnvoyExtensions", [global.items("EnvoyExtensions"), service.items("EnvoyExtensions")].concat().into());
+    if merged.text("Mode") == "transparent" {
+        add_central_upstreams(&mut merged, &service["UpstreamConfig"]);
+    }
+    merge_upstreams(merged.items_mut("Upstreams"), &own, &defaults);
+    if merged == own || !own.is_object() { proxy.to_owned() } else { merged.to_string() }
+}
+
+fn merge_upstreams(upstreams: &mut [Value], proxy: &Value, defaults: &Value) {
+    let (service, global) = (&defaults["Service"], &defaults["Global"]);
+    let general = &service["UpstreamConfig"]["Defaults"];
+    let overrides = service["UpstreamConfig"].items("Overrides").iter();
+    let overrides: BTreeMap<_, _> = overrides.map(|it| ((it.text("Name"), it.text("Peer")), it)).collect();
+    let mut bytes = 0;
+    for upstream in upstreams.iter_mut().filter(|it| it.text_or("DestinationType", "service") == "service") {
+        let (name, peer) = (upstream.text("DestinationName").to_owned(), upstream.text("DestinationPeer").to_owned());
+        let specific = overrides.get(&(&*name, &*peer)).copied().unwrap_or(&Value::Null);
+        if bytes > INHERITED_BYTES_MAX {
+            for from in [specific, general] {
+                inherit_settings(upstream, from, &[("ConnectTimeoutMs", "connect_timeout_ms")]);
+            }
+            continue;
+        }
+        inherit_settings(upstream, specific, &UPSTREAM_SETTINGS);
+        inherit_settings(upstream, general, &UPSTREAM_SETTINGS);
+        if peer.is_empty() {
+            inherit_settings(upstream, &defaults["Protocols"], &[(&name.to_lowercase(), "protocol")]);
+            inherit_settings(upstream, &global["Config"], &[("protocol", "protocol")]);
+        }
+        for from in [specific, proxy, general, service, global] {
+            inherit(upstream, "MeshGateway", &from["MeshGateway"]);
+        }
+        bytes += upstream.to_string().len();
+    }
+}
+
+/// A transparent proxy reaches services that it doesn't list, so it gets an upstream for each central setting.
+fn add_central_upstreams(proxy: &mut Value, central: &Value) {
+    let own = proxy.items("Upstreams");
+    let mut known: BTreeSet<_> =
+        own.iter().map(|it| (it.text("DestinationName"), it.text("DestinationPeer"))).collect();
+    let mut upstreams = own.to_vec();
+    for settings in central.items("Overrides").iter().chain(central.get("Defaults")) {
+        let name = settings.text_or("Name", WILDCARD);
+        if known.insert((name, settings.text("Peer"))) {
+            let mut upstream = json!({
+                "DestinationNamespace": DEFAULT, "DestinationPartition": DEFAULT, "DestinationName": name,
+                "CentrallyConfigured": true,
+            });
+            upstream.fill("DestinationPeer", settings["Peer"].clone());
+            upstreams.push(upstream);
+        }
+    }
+    if !upstreams.is_empty() {
+        proxy.set("Upstreams", Value::Array(upstreams));
+    }
+}
+
+fn inherit_settings(to: &mut Value, from: &Value, names: &[(&str, &str)]) {
+    let mut settings = Value::Null;
+    for (field, setting) in names {
+        settings.fill(setting, from[*field].clone());
+    }
+    inherit(to, "Config", &settings);
+}
+
+/// Fills what is not set, at any depth.
+fn inherit(to: &mut Value, name: &str, default: &Value) {
+    match to.get_mut(name) {
+        Some(Value::Object(own)) => {
+            for (key, value) in default.pairs() {
+                own.entry(key.as_str()).or_insert_with(|| value.clone());
+            }
+            for (key, value) in default.pairs().filter(|(_, value)| value.is_object()) {
+                inherit(&mut to[name], key, value);
+            }
+        }
+        Some(own) if !is_zero(own) => {}
+        _ => to.fill(name, default.clone()),
+    }
+}

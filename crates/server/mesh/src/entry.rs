@@ -1,0 +1,167 @@
+//! One config entry, decoded and with its defaults filled in.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use crate::context::ensure;
+use crate::decode::decode;
+use crate::encode::encode;
+use crate::kinds::{GLOBAL, Kind};
+use crate::shape::{KIND, Shape};
+use crate::tree::{self, Tree, WILDCARD};
+
+/// The largest entry, as JSON. That is room for more than 10,000 intentions with one destination.
+pub const ENTRY_BYTES_MAX: usize = 1 << 20;
+
+/// An entry whose fields have the right names and types. It may still be invalid.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Entry {
+    pub(crate) kind: Kind,
+    pub(crate) tree: Value,
+}
+
+impl Entry {
+    /// Decodes a request's body.
+    pub fn from_json(json: &[u8]) -> Result<Self, String> {
+        ensure!(json.len() <= ENTRY_BYTES_MAX, "a config entry may have at most {ENTRY_BYTES_MAX} bytes");
+        Self::from_value(&tree::parse(json)?)
+    }
+
+    /// Decodes a file in HCL or JSON.
+    pub fn from_file(text: &str) -> Result<Self, String> {
+        let object = quorate_hcl::parse_hcl(text).map_err(|error| error.to_string())?;
+        if let Some(again) = object.members.iter().find(|it| KIND.is_called(&it.key) && it.earlier_line.is_some()) {
+            return Err(format!("line {}: a second entry starts here; put each in a file of its own", again.line));
+        }
+        Self::from_value(&tree::from_hcl(&quorate_hcl::Kind::Object(object)))
+    }
+
+    /// Decodes a tree of values.
+    pub fn from_value(value: &Value) -> Result<Self, String> {
+        let word = value.pairs().find(|(key, _)| KIND.is_called(key));
+        let (_, word) = word.ok_or("Payload does not contain a kind/Kind key at the top level")?;
+        let kind = Kind::parse(word.as_str().ok_or("Kind value in payload is not a string")?)?;
+        let mut entry = Self { kind, tree: decode(value, kind.fields())? };
+        entry.forget_ids();
+        entry.normalize();
+        Ok(entry)
+    }
+
+    /// An entry that has only its name.
+    pub(crate) fn named(kind: Kind, name: &str) -> Self {
+        let mut entry = Self { kind, tree: json!({"Kind": kind.word(), "Name": name}) };
+        entry.normalize();
+        entry
+    }
+
+    /// Its kind.
+    pub fn kind(&self) -> Kind {
+        self.kind
+    }
+
+    /// Its name.
+    pub fn name(&self) -> &str {
+        if self.kind == Kind::Mesh { self.kind.word() } else { self.tree.text("Name") }
+    }
+
+    /// As the API shows it, without indexes.
+    pub fn to_json(&self) -> String {
+        encode(&self.tree, Shape::Record(self.kind.fields()))
+    }
+
+    /// Intentions keep their ids only as long as all writes to their destination go by id.
+    pub(crate) fn forget_ids(&mut self) {
+        for source in self.tree.items_mut("Sources") {
+            for name in ["LegacyID", "LegacyCreateTime", "LegacyUpdateTime"] {
+                source.unset(name);
+            }
+        }
+    }
+
+    pub(crate) fn normalize(&mut self) {
+        let tree = &mut self.tree;
+        match self.kind {
+            Kind::ProxyDefaults => tree.fill("Name", GLOBAL.into()),
+            Kind::ServiceDefaults => tree.get_mut("UpstreamConfig").into_iter().for_each(normalize_upstreams),
+            Kind::Intentions => normalize_sources(tree),
+            Kind::JwtProvider => tree.fill("ClockSkewSeconds", 30.into()),
+            Kind::IngressGateway => fill_each(tree, "Listeners", "Protocol", "tcp"),
+            Kind::ApiGateway => {
+                for tls in tree.items_mut("Listeners").iter_mut().filter_map(|it| it.get_mut("TLS")) {
+                    fill_each(tls, "Certificates", "Kind", Kind::InlineCertificate.word());
+                }
+            }
+            Kind::HttpRoute | Kind::TcpRoute => {
+                fill_each(tree, "Parents", "Kind", Kind::ApiGateway.word());
+                tree.items_mut("Rules").iter_mut().for_each(normalize_rule);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The content stays out of logs, since it may have a private key.
+impl std::fmt::Debug for Entry {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "{}/{}", self.kind.word(), self.name())
+    }
+}
+
+/// The services that a router, splitter or resolver sends traffic to.
+pub(crate) fn related_services(tree: &Value) -> BTreeSet<&str> {
+    let mut places = vec![&tree["Redirect"]];
+    places.extend(tree.items("Routes").iter().map(|route| &route["Destination"]));
+    places.extend(tree.items("Splits"));
+    for (_, failover) in tree["Failover"].pairs() {
+        places.push(failover);
+        places.extend(failover.items("Targets").iter().filter(|target| !target.has("Peer")));
+    }
+    places.into_iter().map(|place| place.text("Service")).filter(|name| !name.is_empty()).collect()
+}
+
+/// The references to JWT providers in a `service-intentions` entry.
+pub(crate) fn jwt_providers(tree: &Value) -> Vec<&str> {
+    let permissions = tree.items("Sources").iter().flat_map(|source| source.items("Permissions"));
+    permissions.chain([tree]).flat_map(|it| it["JWT"].items("Providers")).map(|it| it.text("Name")).collect()
+}
+
+/// Whether a protocol has requests that can be routed.
+pub(crate) fn is_http(protocol: &str) -> bool {
+    matches!(protocol, "http" | "http2" | "grpc")
+}
+
+fn fill_each(tree: &mut Value, list: &str, name: &str, default: &str) {
+    tree.items_mut(list).iter_mut().for_each(|item| item.fill(name, default.into()));
+}
+
+fn normalize_upstreams(upstreams: &mut Value) {
+    let drop_negative = |upstream: &mut Value| {
+        if upstream.int("ConnectTimeoutMs") < 0 {
+            upstream.unset("ConnectTimeoutMs");
+        }
+    };
+    upstreams.items_mut("Overrides").iter_mut().for_each(drop_negative);
+    upstreams.get_mut("Defaults").into_iter().for_each(drop_negative);
+}
+
+fn normalize_sources(tree: &mut Value) {
+    // The gaps are for wildcards in namespaces, which Consul Enterprise has.
+    let highest = if tree.text("Name") == WILDCARD { 6 } else { 9 };
+    fill_each(tree, "Sources", "Type", "consul");
+    let sources = tree.items_mut("Sources");
+    for source in sources.iter_mut() {
+        let precedence = highest - i64::from(source.text("Name") == WILDCARD);
+        source.set("Precedence", precedence.into());
+    }
+    sources.sort_by_key(|source| -source.int("Precedence"));
+}
+
+fn normalize_rule(rule: &mut Value) {
+    for condition in rule.items_mut("Matches").iter_mut().filter(|it| !it["Path"].has("Match")) {
+        condition.set("Path", json!({"Match": "prefix", "Value": "/"}));
+    }
+    for service in rule.items_mut("Services").iter_mut().filter(|it| it.int("Weight") < 1) {
+        service.set("Weight", 1.into());
+    }
+}

@@ -1,0 +1,180 @@
+//! The fields of gateways, their routes and their certificates. No gateway runs, so none has a status.
+
+use super::access::JWT;
+use super::defaults::{LIMITS, PASSIVE_CHECK};
+use super::routing::HEADER_EDITS;
+use crate::shape::Shape::{Count, Flag, Int, List, Lower, Nanoseconds, Record, Text, Upper};
+use crate::shape::{Field, KIND, META, NAME, TEXTS, always, block, flag, if_given, if_set, read_only, text};
+
+pub(crate) const INGRESS_GATEWAY: &[Field] = &[
+    KIND,
+    NAME,
+    always("TLS", Record(GATEWAY_TLS)),
+    always("Listeners", List(&Record(INGRESS_LISTENER))),
+    block("Defaults", INGRESS_DEFAULTS),
+    META,
+];
+
+const INGRESS_DEFAULTS: &[Field] = &[
+    always("MaxConnections", Count),
+    always("MaxPendingRequests", Count),
+    always("MaxConcurrentRequests", Count),
+    block("PassiveHealthCheck", PASSIVE_CHECK),
+];
+
+const INGRESS_LISTENER: &[Field] = &[
+    always("Port", Int),
+    always("Protocol", Lower),
+    block("TLS", GATEWAY_TLS),
+    always("Services", List(&Record(INGRESS_SERVICE))),
+];
+
+const INGRESS_SERVICE: &[Field] = &[
+    NAME,
+    always("Hosts", TEXTS),
+    block("TLS", SERVICE_TLS),
+    block("RequestHeaders", HEADER_EDITS),
+    block("ResponseHeaders", HEADER_EDITS),
+    if_set("MaxConnections", Count),
+    if_set("MaxPendingRequests", Count),
+    if_set("MaxConcurrentRequests", Count),
+    block("PassiveHealthCheck", PASSIVE_CHECK),
+    META,
+];
+
+const GATEWAY_TLS: &[Field] = &[
+    always("Enabled", Flag),
+    block("SDS", SDS),
+    text("TLSMinVersion"),
+    text("TLSMaxVersion"),
+    if_set("CipherSuites", TEXTS),
+];
+
+const SERVICE_TLS: &[Field] = &[block("SDS", SDS)];
+
+const SDS: &[Field] = &[text("ClusterName"), text("CertResource")];
+
+pub(crate) const TERMINATING_GATEWAY: &[Field] = &[KIND, NAME, always("Services", List(&Record(LINKED_SERVICE))), META];
+
+const LINKED_SERVICE: &[Field] =
+    &[text("Name"), text("CAFile"), text("CertFile"), text("KeyFile"), text("SNI"), flag("DisableAutoHostRewrite")];
+
+pub(crate) const API_GATEWAY: &[Field] = &[
+    KIND,
+    NAME,
+    always("TLS", Record(GATEWAY_TLS)),
+    always("Listeners", List(&Record(API_LISTENER))),
+    block("Defaults", LIMITS),
+    block("ExtAuthz", SWITCH),
+    read_only("Status"),
+    META,
+];
+
+const SWITCH: &[Field] = &[always("Enabled", Flag)];
+
+const API_LISTENER: &[Field] = &[
+    NAME,
+    always("Hostname", Text),
+    always("Port", Int),
+    always("Protocol", Lower),
+    always("TLS", Record(LISTENER_TLS)),
+    block("Override", POLICY),
+    block("Default", POLICY),
+    if_given("MaxRequestHeadersKB", Count),
+];
+
+const LISTENER_TLS: &[Field] = &[
+    always("Certificates", List(&Record(REFERENCE))),
+    block("SDS", SDS),
+    text("MaxVersion").or("TLSMaxVersion"),
+    text("MinVersion").or("TLSMinVersion"),
+    if_set("CipherSuites", TEXTS),
+];
+
+const POLICY: &[Field] = &[block("JWT", JWT)];
+
+const REFERENCE: &[Field] = &[KIND, NAME, always("SectionName", Text)];
+
+pub(crate) const CERTIFICATE: &[Field] = &[KIND, NAME, always("Certificate", Text), always("PrivateKey", Text), META];
+
+pub(crate) const TCP_ROUTE: &[Field] = &[
+    KIND,
+    NAME,
+    always("Parents", List(&Record(REFERENCE))),
+    always("Services", List(&Record(TCP_SERVICE))),
+    read_only("Status"),
+    META,
+];
+
+const TCP_SERVICE: &[Field] = &[NAME, block("TLS", SERVICE_TLS), block("Limits", LIMITS)];
+
+pub(crate) const HTTP_ROUTE: &[Field] = &[
+    KIND,
+    NAME,
+    always("Parents", List(&Record(REFERENCE))),
+    always("Rules", List(&Record(RULE))),
+    always("Hostnames", TEXTS),
+    read_only("Status"),
+    META,
+];
+
+const RULE: &[Field] = &[
+    always("Filters", Record(FILTERS)),
+    always("ResponseFilters", Record(RESPONSE_FILTERS)),
+    always("Matches", List(&Record(MATCH))),
+    always("Services", List(&Record(HTTP_SERVICE))),
+];
+
+const HTTP_SERVICE: &[Field] = &[
+    NAME,
+    always("Weight", Int),
+    always("Filters", Record(FILTERS)),
+    always("ResponseFilters", Record(RESPONSE_FILTERS)),
+    block("TLS", SERVICE_TLS),
+    block("Limits", LIMITS),
+];
+
+const MATCH: &[Field] = &[
+    always("Headers", List(&Record(HEADER_MATCH))),
+    always("Method", Upper),
+    always("Path", Record(PATH_MATCH)),
+    always("Query", List(&Record(QUERY_MATCH))),
+];
+
+const HEADER_MATCH: &[Field] = &[always("Match", Text), NAME, always("Value", Text), flag("Invert")];
+
+const PATH_MATCH: &[Field] = &[always("Match", Text), always("Value", Text)];
+
+const QUERY_MATCH: &[Field] = &[always("Match", Text), NAME, always("Value", Text)];
+
+const FILTERS: &[Field] = &[
+    always("Headers", List(&Record(HEADER_EDITS))),
+    block("URLRewrite", REWRITE),
+    block("RetryFilter", RETRIES),
+    block("TimeoutFilter", TIMEOUTS),
+    block("JWT", JWT),
+    if_set("ExtProc", List(&Record(PROCESSOR))),
+    block("ExtAuthz", SWITCH),
+];
+
+const RESPONSE_FILTERS: &[Field] = &[always("Headers", List(&Record(HEADER_EDITS)))];
+
+const REWRITE: &[Field] = &[always("Path", Text)];
+
+const RETRIES: &[Field] = &[
+    always("NumRetries", Count),
+    always("RetryOn", TEXTS),
+    always("RetryOnStatusCodes", List(&Count)),
+    always("RetryOnConnectFailure", Flag),
+];
+
+const TIMEOUTS: &[Field] = &[always("RequestTimeout", Nanoseconds), always("IdleTimeout", Nanoseconds)];
+
+const PROCESSOR: &[Field] = &[text("StatPrefix"), text("Mode"), block("Overrides", PROCESSOR_OVERRIDES)];
+
+const PROCESSOR_OVERRIDES: &[Field] = &[block("Processing", PROCESSING)];
+
+const PROCESSING: &[Field] = &[block("Request", PROCESSED_PARTS), block("Response", PROCESSED_PARTS)];
+
+const PROCESSED_PARTS: &[Field] =
+    &[text("HeadersMode"), text("BodyMode"), text("TrailersMode"), if_set("MaxBodyBytes", Int)];

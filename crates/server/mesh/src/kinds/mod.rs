@@ -1,0 +1,102 @@
+//! The kinds of entries. Their tables have the fields of version 1.34 of the official client.
+
+pub(crate) mod access;
+mod cluster;
+pub(crate) mod defaults;
+mod gateways;
+pub(crate) mod routing;
+
+use crate::shape::Field;
+
+/// The name of an entry that applies to everything.
+pub(crate) const GLOBAL: &str = "global";
+
+/// A kind of config entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// The protocol of a service, and defaults for its proxies.
+    ServiceDefaults,
+    /// Defaults for all proxies.
+    ProxyDefaults,
+    /// Routes HTTP requests.
+    Router,
+    /// Splits traffic by weight.
+    Splitter,
+    /// Subsets, redirects and failover.
+    Resolver,
+    /// Who may connect to a service.
+    Intentions,
+    /// An issuer of tokens that intentions can require.
+    JwtProvider,
+    /// A gateway into the mesh.
+    IngressGateway,
+    /// A gateway out of the mesh.
+    TerminatingGateway,
+    /// A gateway whose routes are entries of their own.
+    ApiGateway,
+    /// An API gateway's route for HTTP.
+    HttpRoute,
+    /// An API gateway's route for TCP.
+    TcpRoute,
+    /// An API gateway's certificate and key.
+    InlineCertificate,
+    /// The paths of an API gateway's certificate and key.
+    FileCertificate,
+    /// Settings that services can't override.
+    Mesh,
+    /// The services that peers can use.
+    ExportedServices,
+    /// Peers and partitions that run the same services.
+    SamenessGroup,
+    /// Limits on the requests from one address.
+    RequestLimit,
+    /// Limits on all requests.
+    RateLimit,
+}
+
+/// In the order of the variants.
+static KINDS: [(Kind, &str, &[Field]); 19] = [
+    (Kind::ServiceDefaults, "service-defaults", defaults::SERVICE_DEFAULTS),
+    (Kind::ProxyDefaults, "proxy-defaults", defaults::PROXY_DEFAULTS),
+    (Kind::Router, "service-router", routing::ROUTER),
+    (Kind::Splitter, "service-splitter", routing::SPLITTER),
+    (Kind::Resolver, "service-resolver", routing::RESOLVER),
+    (Kind::Intentions, "service-intentions", access::INTENTIONS),
+    (Kind::JwtProvider, "jwt-provider", access::JWT_PROVIDER),
+    (Kind::IngressGateway, "ingress-gateway", gateways::INGRESS_GATEWAY),
+    (Kind::TerminatingGateway, "terminating-gateway", gateways::TERMINATING_GATEWAY),
+    (Kind::ApiGateway, "api-gateway", gateways::API_GATEWAY),
+    (Kind::HttpRoute, "http-route", gateways::HTTP_ROUTE),
+    (Kind::TcpRoute, "tcp-route", gateways::TCP_ROUTE),
+    (Kind::InlineCertificate, "inline-certificate", gateways::CERTIFICATE),
+    (Kind::FileCertificate, "file-system-certificate", gateways::CERTIFICATE),
+    (Kind::Mesh, "mesh", cluster::MESH),
+    (Kind::ExportedServices, "exported-services", cluster::EXPORTED_SERVICES),
+    (Kind::SamenessGroup, "sameness-group", cluster::SAMENESS_GROUP),
+    (Kind::RequestLimit, "control-plane-request-limit", cluster::REQUEST_LIMIT),
+    (Kind::RateLimit, "rate-limit", cluster::RATE_LIMIT),
+];
+
+impl Kind {
+    /// The kinds that make up a discovery chain.
+    pub(crate) const ROUTING: [Self; 3] = [Self::Router, Self::Splitter, Self::Resolver];
+
+    /// The kind with this name in the API.
+    pub fn parse(word: &str) -> Result<Self, String> {
+        KINDS.iter().find(|it| it.1 == word).map(|it| it.0).ok_or_else(|| format!("invalid config entry kind: {word}"))
+    }
+
+    /// Its name in the API.
+    pub fn word(self) -> &'static str {
+        KINDS[self as usize].1
+    }
+
+    pub(crate) fn fields(self) -> &'static [Field] {
+        KINDS[self as usize].2
+    }
+}
+
+/// Whether secondary datacenters get copies of this kind.
+pub fn is_replicated(kind: &str) -> bool {
+    kind != Kind::ExportedServices.word()
+}

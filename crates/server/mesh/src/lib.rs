@@ -1,0 +1,45 @@
+//! Config entries, and what follows from them: intentions, the discovery chain and the defaults of proxies.
+//!
+//! An entry is a tree of JSON values. The tables in `kinds` say which fields each kind has. `decode` reads the many
+//! spellings that Consul accepts, and `encode` writes the one that the API shows. The state stores that text without
+//! reading it. So the leader checks each write in [`plan`], and a release with other rules can't make servers diverge.
+//! Reads are a [`ConfigQuery`].
+//!
+//! Error texts are Consul's, because programs and people search for them.
+//!
+//! **Invariant:** there is no task, socket, file, clock or randomness here. Times and ids are arguments.
+//!
+//! **Invariant:** an intention that only Envoy could enforce never allows a connection.
+
+pub mod archived;
+mod chain;
+mod context;
+mod decode;
+mod defaults;
+mod encode;
+mod entry;
+pub mod go_hash;
+mod graph;
+mod intentions;
+mod kinds;
+mod lookup;
+mod permissions;
+mod plan;
+mod query;
+mod shape;
+mod tree;
+mod validate;
+mod warnings;
+
+pub use chain::chain_options;
+pub use context::{Context, Error, Need};
+pub use defaults::merge_defaults;
+pub use entry::{ENTRY_BYTES_MAX, Entry};
+pub use intentions::{Decision, Identity, Intention, IntentionId, Rules};
+pub use kinds::{Kind, is_replicated};
+pub use permissions::read_need;
+pub use plan::{ConfigRequest, Plan, plan};
+pub use query::{ConfigQuery, Evaluated, Outcome};
+pub use tree::from_hcl;
+pub use validate::validate;
+pub use warnings::warnings;

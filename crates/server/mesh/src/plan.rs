@@ -1,0 +1,146 @@
+//! Turns a write into the one edit that the leader commits.
+
+use std::sync::Arc;
+
+use quorate_acl::{Access, Resource};
+use quorate_api::acl::Time;
+use quorate_state::{ConfigEdit, ConfigEntry, Index, Stamp, State};
+use serde_json::Value;
+
+use crate::context::{Context, Error, Need, ensure};
+use crate::entry::{ENTRY_BYTES_MAX, Entry, related_services};
+use crate::graph;
+use crate::intentions::{Editor, Intention, IntentionId};
+use crate::kinds::Kind;
+use crate::permissions::write_need;
+use crate::tree::Tree;
+use crate::validate::validate;
+use crate::warnings::warnings;
+
+/// A write. Entries and intentions are in the API's JSON.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub enum ConfigRequest {
+    /// Creates or replaces an entry.
+    Put {
+        /// The entry.
+        entry: String,
+        /// Only if the entry was last changed at this index, or with 0, if there is none.
+        cas: Option<Index>,
+    },
+    /// Deletes an entry.
+    Delete {
+        /// Its kind.
+        kind: String,
+        /// Its name.
+        name: String,
+        /// Only if it was last changed at this index.
+        cas: Option<Index>,
+    },
+    /// Creates an intention with an id.
+    CreateIntention(String),
+    /// Replaces an intention that has an id.
+    UpdateIntention {
+        /// The id.
+        id: String,
+        /// The new content.
+        intention: String,
+    },
+    /// Creates or replaces the intention between two services.
+    UpsertIntention(String),
+    /// Deletes an intention.
+    DeleteIntention(IntentionId),
+}
+
+/// The content stays out of logs, since it may have a private key.
+impl std::fmt::Debug for ConfigRequest {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(match self {
+            Self::Put { .. } => "Put",
+            Self::Delete { .. } => "Delete",
+            Self::CreateIntention(_) => "CreateIntention",
+            Self::UpdateIntention { .. } => "UpdateIntention",
+            Self::UpsertIntention(_) => "UpsertIntention",
+            Self::DeleteIntention(_) => "DeleteIntention",
+        })
+    }
+}
+
+/// What to commit, and what to answer then.
+#[derive(Clone, Debug, Default)]
+pub struct Plan {
+    /// `None` if nothing changes. It is valid only as long as no other entry changes.
+    pub edit: Option<ConfigEdit>,
+    /// False if a check-and-set failed.
+    pub is_done: bool,
+    /// The id of an intention that is written by id.
+    pub id: String,
+    /// What will have no effect.
+    pub warnings: Vec<String>,
+}
+
+/// Checks a write, including the caller's permissions. `new_id` is a random UUID.
+pub fn plan(
+    state: &State,
+    request: &ConfigRequest,
+    context: &Context<'_>,
+    now_ms: u64,
+    new_id: &str,
+) -> Result<Plan, Error> {
+    let editor = Editor { state, context, now: Time::from_ms(now_ms) };
+    let parse = |json: &str| Intention::from_json(json.as_bytes());
+    let (edited, id) = match request {
+        ConfigRequest::Put { entry, cas } => return put(state, context, &Entry::from_json(entry.as_bytes())?, *cas),
+        ConfigRequest::Delete { kind, name, cas } => {
+            return delete(state, context, &Entry::named(Kind::parse(kind)?, name), *cas);
+        }
+        ConfigRequest::CreateIntention(intention) => (editor.create(new_id, &parse(intention)?)?, new_id),
+        ConfigRequest::UpdateIntention { id, intention } => (editor.update(id, &parse(intention)?)?, id.as_str()),
+        ConfigRequest::UpsertIntention(intention) => (editor.upsert(&parse(intention)?)?, ""),
+        ConfigRequest::DeleteIntention(id) => (editor.delete(id)?, ""),
+    };
+    let apply = if edited.tree.has("Sources") { put } else { delete };
+    Ok(Plan { id: id.to_owned(), ..apply(state, context, &edited, None)? })
+}
+
+/// The entry that a write replaces. Case matters in ACL rules but not in names, so both spellings need the permission.
+fn replaced<'a>(state: &'a State, context: &Context<'_>, entry: &Entry) -> Result<Option<&'a Arc<ConfigEntry>>, Error> {
+    context.require(write_need(entry.kind, entry.name()))?;
+    let old = state.config_entry(entry.kind.word(), entry.name());
+    if let Some(old) = old {
+        context.require(write_need(entry.kind, &old.name))?;
+    }
+    Ok(old)
+}
+
+fn put(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) -> Result<Plan, Error> {
+    let old = replaced(state, context, entry)?;
+    validate(entry)?;
+    for service in related_services(&entry.tree) {
+        context.require(Need::new(Resource::Service, Access::Read, service))?;
+    }
+    let done = Plan { is_done: true, warnings: warnings(entry), ..Plan::default() };
+    let body = entry.to_json();
+    // As in Consul, this comes before the index is compared. So a check-and-set can be repeated.
+    if old.is_some_and(|old| old.body == body) {
+        return Ok(done);
+    }
+    if cas.is_some_and(|cas| cas != old.map_or(0, |old| old.stamp.modified)) {
+        return Ok(Plan::default());
+    }
+    // A larger one can come from a snapshot, and it must be possible to take intentions out of it.
+    let bytes_max = old.map_or(0, |old| old.body.len()).max(ENTRY_BYTES_MAX);
+    ensure!(body.len() <= bytes_max, "a config entry may have at most {ENTRY_BYTES_MAX} bytes, not {}", body.len());
+    graph::check(state, entry.kind, entry.name(), &entry.tree)?;
+    let new = ConfigEntry { kind: entry.kind.word().into(), name: entry.name().into(), body, stamp: Stamp::default() };
+    Ok(Plan { edit: Some(ConfigEdit::Put(Arc::new(new))), ..done })
+}
+
+fn delete(state: &State, context: &Context<'_>, entry: &Entry, cas: Option<Index>) -> Result<Plan, Error> {
+    let done = Plan { is_done: true, ..Plan::default() };
+    let Some(old) = replaced(state, context, entry)? else { return Ok(done) };
+    if cas.is_some_and(|cas| cas != old.stamp.modified) {
+        return Ok(Plan::default());
+    }
+    graph::check(state, entry.kind, &old.name, &Value::Null)?;
+    Ok(Plan { edit: Some(ConfigEdit::Delete { kind: old.kind.clone(), name: old.name.clone() }), ..done })
+}

@@ -1,0 +1,272 @@
+//! Reads. Every answer is the API's JSON, so agents pass on fields that they don't know themselves.
+
+use quorate_acl::{Access, Resource};
+use quorate_filter::{Budget, Filter, INTENTIONS, SERVICE_DEFAULTS};
+use quorate_state::{ConfigEntry, State, Topic};
+use serde_json::{Value, json};
+
+use crate::context::{Context, Need, ensure};
+use crate::encode::encode;
+use crate::intentions::{self, IntentionId, Rules};
+use crate::kinds::access::INTENTION;
+use crate::kinds::{GLOBAL, Kind};
+use crate::permissions::read_need;
+use crate::shape::Shape;
+use crate::tree::{self, Tree, WILDCARD};
+use crate::{chain, defaults};
+
+/// A query about config entries, or about what follows from them.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum ConfigQuery {
+    /// One entry.
+    Entry {
+        /// Its kind.
+        kind: String,
+        /// Its name.
+        name: String,
+    },
+    /// The entries of a kind.
+    Entries {
+        /// Empty for all kinds.
+        kind: String,
+        /// The filter that they must pass.
+        filter: String,
+    },
+    /// All intentions, by precedence.
+    Intentions {
+        /// The filter that they must pass.
+        filter: String,
+    },
+    /// One intention.
+    Intention(IntentionId),
+    /// The intentions that apply to each of some services.
+    Match {
+        /// Whether the services are sources, rather than destinations.
+        by_source: bool,
+        /// The services, which may follow a namespace and a slash.
+        names: Vec<String>,
+    },
+    /// Whether one service may connect to another.
+    Check {
+        /// The service that connects.
+        source: String,
+        /// The service that it connects to.
+        destination: String,
+    },
+    /// The [`Rules`] of a destination.
+    Rules(String),
+    /// A service's discovery chain.
+    Chain {
+        /// The service.
+        service: String,
+        /// From [`chain_options`](crate::chain_options).
+        options: String,
+    },
+    /// What [`merge_defaults`](crate::merge_defaults) needs for the proxies of a service.
+    ServiceDefaults(String),
+}
+
+/// The answer to a query.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Evaluated {
+    /// See [`Outcome`].
+    pub json: String,
+    /// Whether something was left out because the caller may not read it.
+    pub is_filtered: bool,
+}
+
+/// What an answer means. A failure is an answer too, so that a blocking query can wait for it to end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome<'a> {
+    /// An object or a list.
+    Found(&'a str),
+    /// `null`: there is no such entry or intention.
+    Missing,
+    /// `false`: the caller may not read what was found.
+    Denied,
+    /// A string: an error for the client.
+    Failed(String),
+}
+
+const MISSING: &str = "null";
+const DENIED: &str = "false";
+const INTENTION_LIST: Shape = Shape::List(&Shape::Record(INTENTION));
+/// Limits on one match. Each name may bring all the intentions with a wildcard again.
+const MATCH_NAMES_MAX: usize = 256;
+const MATCHES_MAX: usize = 50_000;
+
+impl<'a> Outcome<'a> {
+    /// Interprets an answer.
+    pub fn of(json: &'a str) -> Self {
+        match json {
+            MISSING => Self::Missing,
+            DENIED => Self::Denied,
+            _ if json.starts_with('"') => Self::Failed(tree::stored(json).as_str().unwrap_or_default().to_owned()),
+            _ => Self::Found(json),
+        }
+    }
+}
+
+impl ConfigQuery {
+    /// The permissions that must be checked before it is evaluated.
+    pub fn needs(&self) -> Vec<Need> {
+        let intentions = |name: &str| Need::new(Resource::Intention, Access::Read, name);
+        match self {
+            Self::Entry { kind, name } => read_need(kind, name).into_iter().collect(),
+            Self::Entries { .. } | Self::Intentions { .. } | Self::Intention(_) => Vec::new(),
+            Self::Match { names, .. } => names.iter().map(|name| intentions(unqualified(name))).collect(),
+            Self::Rules(service) => vec![Need::new(Resource::Service, Access::Write, service), intentions(service)],
+            Self::Check { destination: service, .. } | Self::Chain { service, .. } | Self::ServiceDefaults(service) => {
+                vec![Need::new(Resource::Service, Access::Read, service)]
+            }
+        }
+    }
+
+    /// The entries that the answer depends on.
+    pub fn topics(&self) -> Vec<Topic> {
+        let all = |kind: Kind| Topic::config_kind(kind.word());
+        let to = |name: &str| Topic::config_entry(Kind::Intentions.word(), name);
+        let defaults = || vec![all(Kind::ServiceDefaults), Topic::config_entry(Kind::ProxyDefaults.word(), GLOBAL)];
+        match self {
+            Self::Entry { kind, name } => vec![Topic::config_entry(kind, name)],
+            Self::Entries { kind, .. } if kind.is_empty() => vec![Topic::Config],
+            Self::Entries { kind, .. } => vec![Topic::config_kind(kind)],
+            Self::Match { by_source: false, names } if names.len() == 1 => {
+                vec![to(unqualified(&names[0])), to(WILDCARD)]
+            }
+            Self::Intentions { .. } | Self::Intention(_) | Self::Match { .. } => vec![all(Kind::Intentions)],
+            Self::Check { destination, .. } | Self::Rules(destination) => vec![to(destination), to(WILDCARD)],
+            Self::Chain { .. } => [defaults(), Kind::ROUTING.map(all).into()].concat(),
+            Self::ServiceDefaults(_) => defaults(),
+        }
+    }
+
+    /// Whether the answer also depends on the CA.
+    pub fn uses_trust_domain(&self) -> bool {
+        matches!(self, Self::Chain { .. } | Self::Rules(_))
+    }
+
+    /// Whether it has to parse entries, which takes milliseconds for large ones.
+    pub fn is_long(&self) -> bool {
+        !matches!(self, Self::Entry { .. })
+    }
+
+    /// Whether a server without `connect` refuses it.
+    pub fn needs_connect(&self) -> bool {
+        !matches!(self, Self::Entry { .. } | Self::Entries { .. } | Self::ServiceDefaults(_))
+    }
+
+    /// The answer for a caller who has what it [`needs`](Self::needs).
+    pub fn evaluate(&self, state: &State, context: &Context<'_>) -> Evaluated {
+        let mut reader = Reader { state, context, is_filtered: false };
+        let json = reader.answer(self).unwrap_or_else(|error| Value::from(error).to_string());
+        Evaluated { json, is_filtered: reader.is_filtered }
+    }
+}
+
+fn unqualified(name: &str) -> &str {
+    name.rsplit('/').next().unwrap_or(name)
+}
+
+struct Reader<'a> {
+    state: &'a State,
+    context: &'a Context<'a>,
+    is_filtered: bool,
+}
+
+impl Reader<'_> {
+    fn answer(&mut self, query: &ConfigQuery) -> Result<String, String> {
+        let (state, context) = (self.state, self.context);
+        Ok(match query {
+            ConfigQuery::Entry { kind, name } => match state.config_entry(kind, name) {
+                Some(entry) if self.shows_entry(entry) => with_indexes(entry),
+                Some(_) => DENIED.into(),
+                None => MISSING.into(),
+            },
+            ConfigQuery::Entries { kind, filter } => self.entries(kind, filter)?,
+            ConfigQuery::Intentions { filter } => self.intentions(filter)?,
+            ConfigQuery::Intention(id) => match intentions::find(state, id) {
+                Some(found) if self.shows_intention(&found) => encode(&found, Shape::Record(INTENTION)),
+                Some(_) => DENIED.into(),
+                None => MISSING.into(),
+            },
+            ConfigQuery::Match { by_source: true, names } => matches(state, names, intentions::from_source)?,
+            ConfigQuery::Match { by_source: false, names } => matches(state, names, intentions::to_destination)?,
+            ConfigQuery::Check { source, destination } => {
+                let rules = Rules::from_value(&intentions::rules(state, context, destination));
+                json!({"Allowed": rules.for_service(source).is_allowed}).to_string()
+            }
+            ConfigQuery::Rules(destination) => intentions::rules(state, context, destination).to_string(),
+            ConfigQuery::Chain { service, options } => chain::compile(state, context, service, options)?,
+            ConfigQuery::ServiceDefaults(service) => defaults::collect(state, context, service).to_string(),
+        })
+    }
+
+    fn shows_entry(&mut self, entry: &ConfigEntry) -> bool {
+        let is_shown = read_need(&entry.kind, &entry.name).is_none_or(|need| self.context.require(need).is_ok());
+        self.is_filtered |= !is_shown;
+        is_shown
+    }
+
+    /// The owners of both ends may see an intention.
+    fn shows_intention(&mut self, intention: &Value) -> bool {
+        let may_read = |end| (self.context.allows)(Resource::Intention, Access::Read, intention.text(end));
+        let is_shown = may_read("DestinationName") || (!intention.has("SourcePeer") && may_read("SourceName"));
+        self.is_filtered |= !is_shown;
+        is_shown
+    }
+
+    fn entries(&mut self, kind: &str, text: &str) -> Result<String, String> {
+        let state = self.state;
+        let all: Vec<_> =
+            if kind.is_empty() { state.config_entries().collect() } else { state.config_entries_of(kind).collect() };
+        if all.is_empty() {
+            return Ok("[]".into());
+        }
+        ensure!(
+            text.is_empty() || kind == Kind::ServiceDefaults.word(),
+            "filtering not supported for config entry kind={kind}"
+        );
+        let filter = Filter::parse(text, &SERVICE_DEFAULTS).map_err(|error| error.to_string())?;
+        let (mut budget, mut shown) = (Budget::default(), Vec::new());
+        for entry in all {
+            if self.shows_entry(entry) && (text.is_empty() || passes(&filter, &tree::stored(&entry.body), &mut budget)?)
+            {
+                shown.push(with_indexes(entry));
+            }
+        }
+        Ok(format!("[{}]", shown.join(",")))
+    }
+
+    fn intentions(&mut self, filter: &str) -> Result<String, String> {
+        let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
+        let (mut budget, mut shown) = (Budget::default(), Vec::new());
+        for intention in intentions::all(self.state) {
+            if self.shows_intention(&intention) && passes(&filter, &intention, &mut budget)? {
+                shown.push(intention);
+            }
+        }
+        Ok(encode(&Value::Array(shown), INTENTION_LIST))
+    }
+}
+
+fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Result<bool, String> {
+    filter.matches(value, budget).map_err(|error| error.to_string())
+}
+
+fn matches(state: &State, names: &[String], find: fn(&State, &str) -> Vec<Value>) -> Result<String, String> {
+    ensure!(names.len() <= MATCH_NAMES_MAX, "at most {MATCH_NAMES_MAX} names can be matched at once");
+    let (mut answer, mut count) = (json!({}), 0);
+    for name in names {
+        ensure!(count <= MATCHES_MAX, "more than {MATCHES_MAX} intentions match; ask for fewer names at once");
+        let found = find(state, unqualified(name));
+        count += found.len();
+        answer.set(name, if found.is_empty() { Value::Null } else { Value::Array(found) });
+    }
+    Ok(encode(&answer, Shape::Map(&INTENTION_LIST)))
+}
+
+fn with_indexes(entry: &ConfigEntry) -> String {
+    let fields = entry.body.strip_suffix('}').unwrap_or(&entry.body);
+    format!(r#"{fields},"CreateIndex":{},"ModifyIndex":{}}}"#, entry.stamp.created, entry.stamp.modified)
+}

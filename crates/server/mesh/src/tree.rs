@@ -1,0 +1,144 @@
+//! Reads and builds trees of values. As in Go, a missing field reads as zero or empty.
+
+use std::iter::Flatten;
+
+use quorate_base::duration::GoDuration;
+use quorate_hcl::Kind;
+use serde_json::{Map, Value};
+
+/// The name that stands for all services.
+pub(crate) const WILDCARD: &str = "*";
+/// The only namespace, and the only partition.
+pub(crate) const DEFAULT: &str = "default";
+
+pub(crate) trait Tree {
+    fn text(&self, name: &str) -> &str;
+    fn text_or<'a>(&'a self, name: &str, default: &'a str) -> &'a str;
+    fn texts(&self, name: &str) -> Vec<&str>;
+    fn int(&self, name: &str) -> i64;
+    fn duration(&self, name: &str) -> GoDuration;
+    fn items(&self, name: &str) -> &[Value];
+    fn items_mut(&mut self, name: &str) -> &mut [Value];
+    fn pairs(&self) -> Flatten<std::option::IntoIter<&Map<String, Value>>>;
+    /// Whether a field is set. A record counts even if it is empty.
+    fn has(&self, name: &str) -> bool;
+    /// How many of these fields are set.
+    fn count(&self, names: &[&str]) -> usize;
+    /// Sets a field. Anything but a record becomes one first.
+    fn set(&mut self, name: &str, value: Value);
+    /// Sets a field unless it is set.
+    fn fill(&mut self, name: &str, value: Value);
+    fn unset(&mut self, name: &str) -> Value;
+}
+
+impl Tree for Value {
+    fn text(&self, name: &str) -> &str {
+        self[name].as_str().unwrap_or_default()
+    }
+
+    fn text_or<'a>(&'a self, name: &str, default: &'a str) -> &'a str {
+        if self.text(name).is_empty() { default } else { self.text(name) }
+    }
+
+    fn texts(&self, name: &str) -> Vec<&str> {
+        self.items(name).iter().map(|item| item.as_str().unwrap_or_default()).collect()
+    }
+
+    fn int(&self, name: &str) -> i64 {
+        self[name].as_i64().unwrap_or_default()
+    }
+
+    fn duration(&self, name: &str) -> GoDuration {
+        GoDuration::parse(self.text(name)).unwrap_or_default()
+    }
+
+    fn items(&self, name: &str) -> &[Value] {
+        self[name].as_array().map(Vec::as_slice).unwrap_or_default()
+    }
+
+    fn items_mut(&mut self, name: &str) -> &mut [Value] {
+        self.get_mut(name).and_then(Value::as_array_mut).map(Vec::as_mut_slice).unwrap_or_default()
+    }
+
+    fn pairs(&self) -> Flatten<std::option::IntoIter<&Map<String, Value>>> {
+        self.as_object().into_iter().flatten()
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self[name].is_object() || !is_zero(&self[name])
+    }
+
+    fn count(&self, names: &[&str]) -> usize {
+        names.iter().filter(|name| self.has(name)).count()
+    }
+
+    fn set(&mut self, name: &str, value: Value) {
+        if !self.is_object() {
+            *self = Value::Null;
+        }
+        self[name] = value;
+    }
+
+    fn fill(&mut self, name: &str, value: Value) {
+        if is_zero(&self[name]) && !is_zero(&value) {
+            self.set(name, value);
+        }
+    }
+
+    fn unset(&mut self, name: &str) -> Value {
+        self.as_object_mut().and_then(|fields| fields.remove(name)).unwrap_or_default()
+    }
+}
+
+pub(crate) fn is_zero(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Bool(flag) => !flag,
+        Value::Number(number) => number.as_f64() == Some(0.0),
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.is_empty(),
+    }
+}
+
+/// A number, without a fraction if it is whole.
+pub(crate) fn number(value: f64) -> Value {
+    if (value as i64) as f64 == value { (value as i64).into() } else { value.into() }
+}
+
+/// A percentage in hundredths. Consul rounds with 32 bits, which decides whether weights add up.
+pub(crate) fn hundredths(percent: f32) -> i32 {
+    (percent * 100.0).round() as i32
+}
+
+pub(crate) fn percent(value: f32) -> Value {
+    number(f64::from(hundredths(value)) / 100.0)
+}
+
+/// Parses JSON that this crate has written.
+pub(crate) fn stored(text: &str) -> Value {
+    serde_json::from_slice(text.as_bytes()).unwrap_or_default()
+}
+
+/// Parses a request's body.
+pub(crate) fn parse(json: &[u8]) -> Result<Value, String> {
+    match json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json).trim_ascii_end() {
+        [] => Err("EOF".into()),
+        json => serde_json::from_slice(json).map_err(|error| error.to_string()),
+    }
+}
+
+/// A value from an HCL or JSON file.
+pub fn from_hcl(value: &Kind) -> Value {
+    match value {
+        Kind::Null => Value::Null,
+        Kind::Bool(flag) => (*flag).into(),
+        Kind::Integer(integer) => (*integer).into(),
+        Kind::Float(float) => number(*float),
+        Kind::Text(text) => text.as_str().into(),
+        Kind::List(items) => items.iter().map(|item| from_hcl(&item.kind)).collect(),
+        Kind::Object(object) => {
+            Value::Object(object.members.iter().map(|it| (it.key.clone(), from_hcl(&it.value.kind))).collect())
+        }
+    }
+}
