@@ -89,6 +89,11 @@ impl Client {
         self.raw_write(Method::DELETE, Target::new("").path(path), Vec::new()).await
     }
 
+    /// The same with parameters.
+    pub async fn raw_delete_with(&self, path: &str, parameters: &[(&str, &str)]) -> Result<RawAnswer, Error> {
+        self.raw_write(Method::DELETE, target(path, parameters, &Query::default()), Vec::new()).await
+    }
+
     async fn raw_write(&self, method: Method, target: Target, body: Vec<u8>) -> Result<RawAnswer, Error> {
         let body = (!body.is_empty()).then(|| ("application/json", Content::Whole(body.into())));
         let (url, response) = self.send(method, target, body, Duration::ZERO).await?;
