@@ -18,7 +18,7 @@ fn apply(state: &mut State, operation: FederationOperation) {
 fuzz_target!(|bytes: &[u8]| {
     let Ok(Ok(reply)) = decode_reply(bytes) else { return };
     let Some(FederationReply::Pull(delta)) = reply.into_federation() else { return };
-    for feed in [Feed::Acls, Feed::Keys("config/".into())] {
+    for feed in [Feed::Acls, Feed::Config, Feed::Keys("config/".into())] {
         let mut state = State::new();
         let (datacenter, incarnation) = Default::default();
         apply(&mut state, FederationOperation::Adopt { datacenter, incarnation, federation: Arc::default() });
@@ -29,8 +29,9 @@ fuzz_target!(|bytes: &[u8]| {
             apply(&mut state, FederationOperation::Copy { feed, step: 0, changes, end: Some(end) });
         }
         assert_eq!(state.cursor(&feed), Some(&delta.cursor));
-        assert_eq!(state.key_count(), if feed == Feed::Acls { 0 } else { state.keys_under(b"config/").count() });
+        assert_eq!(state.key_count(), if Feed::OF_PRIMARY.contains(&feed) { 0 } else { state.keys_under(b"config/").count() });
         assert!(state.tokens().all(|token| feed == Feed::Acls && !token.is_local));
+        assert!(feed == Feed::Config || state.config_entries().next().is_none());
         let mut again = State::from_records();
         state.records().for_each(|record| again.push(record));
         assert_eq!(again.finish(), state);

@@ -106,7 +106,7 @@ async fn accept(call: Call) -> Result<Outcome, Refused> {
         (true, false, []) => Feed::Acls,
         (false, true, []) => Feed::Config,
         (false, false, prefix @ [_, ..]) => Feed::Keys(prefix.into()),
-        _ => return Err(Refused::bad_request("Must specify either ?acls or ?prefix, or else ?config-entries")),
+        _ => return Err(Refused::bad_request("Must specify one of ?acls, ?config-entries and ?prefix")),
     };
     change(&call, &call.parameters.first("dc"), FederationRequest::Accept(feed)).await
 }

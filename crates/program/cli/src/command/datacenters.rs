@@ -46,12 +46,13 @@ async fn put(flags: &FederationFlags, path: &str, parameters: &[(&str, &str)]) -
     answer.and_then(|answer| answer.success()).map(drop).map_err(Failure::of(FAILED))
 }
 
-async fn accept(AcceptFlags { acls, prefix, rest }: AcceptFlags) -> Result<(), Failure> {
+async fn accept(AcceptFlags { acls, config_entries, prefix, rest }: AcceptFlags) -> Result<(), Failure> {
     no_arguments(&rest.arguments)?;
-    let what = match (acls.unwrap_or(false), &prefix) {
-        (true, None) => ("acls", "true"),
-        (false, Some(prefix)) => ("prefix", prefix.trim_start_matches('/')),
-        _ => return Err(Failure::new("Must specify either -acls or -prefix")),
+    let what = match (acls.unwrap_or(false), config_entries.unwrap_or(false), &prefix) {
+        (true, false, None) => ("acls", "true"),
+        (false, true, None) => ("config-entries", "true"),
+        (false, false, Some(prefix)) => ("prefix", prefix.trim_start_matches('/')),
+        _ => return Err(Failure::new("Must specify one of -acls, -config-entries and -prefix")),
     };
     put(&rest, "accept", &[what]).await?;
     print("Replication has caught up")

@@ -45,6 +45,9 @@ pub(crate) struct AcceptFlags {
     /// Replace its policies, roles and global tokens with the primary's.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) acls: Option<bool>,
+    /// Replace its config entries and intentions with the primary's.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) config_entries: Option<bool>,
     /// Replace its keys under this replicated prefix with the owner's.
     #[arg(long)]
     pub(crate) prefix: Option<String>,

@@ -4,9 +4,10 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use quorate_base::Coordinate;
 use quorate_state::{
-    Autopilot, CatalogVerb, Check, CheckStatus, Command, Deregistration, Header, Key, KeyEntry, KeyOperation, KeyValue,
-    KeyVerb, Node, NodeCoordinate, Operation, PreparedQuery, Record, Registration, RestoreStep, Service,
-    ServiceCheckReference, Session, SessionBehavior, SessionId, SessionReference, Stamp, Topic, TxnOperation,
+    Autopilot, CatalogVerb, Check, CheckStatus, Command, ConfigChange, ConfigEdit, ConfigEntry, Deregistration,
+    FORMAT_OF_MESH, Header, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Node, NodeCoordinate, Operation,
+    PreparedQuery, Record, Registration, RestoreStep, Service, ServiceCa, ServiceCheckReference, ServiceRoot, Session,
+    SessionBehavior, SessionId, SessionReference, Stamp, Topic, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -15,6 +16,7 @@ pub(crate) const KEYS: [&str; 7] =
     ["a", "a/b", "a/bc", "b", "c/d", "a/key/that/is/longer/than/what/a/table/keeps/in/place", ""];
 pub(crate) const NODES: [&str; 5] = ["n1", "N1", "n2", "n3", ""];
 pub(crate) const SERVICES: [&str; 4] = ["web", "Web", "db", "api"];
+pub(crate) const CONFIG_KINDS: [&str; 2] = ["kind", "kind-2"];
 pub(crate) const SESSIONS: u128 = 5;
 /// Two of these occur in two spellings each. One is a name, and one is nothing at all.
 pub(crate) const ADDRESSES: [&str; 7] =
@@ -105,6 +107,35 @@ pub(crate) fn on_acls() -> impl Strategy<Value = Vec<Command>> {
         at_times(crate::properties::acl::operation().prop_map(Operation::Acl)),
         1..2 * crate::properties::COMMANDS_MAX,
     )
+}
+
+/// Commands on the catalog, config entries and the CA of services.
+pub(crate) fn on_mesh() -> impl Strategy<Value = Vec<Command>> {
+    let offset = || select(&[0, 0, 0, 1_u64][..]);
+    let edit = (name(&CONFIG_KINDS), name(&SERVICES), name(&["", "1", "22"])).prop_map(|(kind, name, body)| match body
+        .is_empty()
+    {
+        true => ConfigEdit::Delete { kind, name },
+        false => ConfigEdit::Put(ConfigEntry { kind, name, body, stamp: Stamp::default() }.into()),
+    });
+    let ca = (offset(), name(&["a", "b"]), name(&["a", "b"])).prop_map(|(modify_index, id, provider)| {
+        let mut ca = ServiceCa {
+            modify_index,
+            roots: vec![ServiceRoot { id, ..ServiceRoot::default() }],
+            ..ServiceCa::default()
+        };
+        ca.config.provider = provider;
+        ca
+    });
+    let operation = prop_oneof![
+        12 => registration().prop_map(|registration| Operation::Register(Box::new(registration))),
+        2 => deregistration().prop_map(Operation::Deregister),
+        1 => index().prop_map(Operation::Reap),
+        2 => Just(Operation::ActivateFormat(FORMAT_OF_MESH)),
+        4 => (offset(), edit).prop_map(|(since, edit)| Operation::Config(ConfigChange { since, edits: vec![edit] }.into())),
+        2 => ca.prop_map(|ca| Operation::SetServiceCa(ca.into())),
+    ];
+    prop::collection::vec(at_times(operation), 1..crate::properties::COMMANDS_MAX)
 }
 
 /// The clock advances, stands still or, with a new leader, goes back.
@@ -264,8 +295,12 @@ fn node() -> impl Strategy<Value = Node> {
 fn service() -> impl Strategy<Value = Service> {
     let tags = prop::collection::vec(select(&["v1", "v2"][..]).prop_map(str::to_owned), 0..3);
     let place = (prop_oneof![1 => Just(String::new()), 1 => name(&ADDRESSES)], 0..2i64);
-    (name(&NODES), name(&SERVICE_IDS), name(&SERVICES), tags, place).prop_map(
-        |(node, id, name, tags, (address, port))| Service {
+    let mesh = (name(&["", "connect-proxy"]), name(&SERVICES), name(&["", r#"{"Native":true}"#]));
+    (name(&NODES), name(&SERVICE_IDS), name(&SERVICES), tags, place, mesh).prop_map(
+        |(node, id, name, tags, (address, port), (kind, destination, connect))| Service {
+            kind,
+            proxy: format!(r#"{{"DestinationServiceName":"{destination}"}}"#),
+            connect,
             node,
             id,
             name,

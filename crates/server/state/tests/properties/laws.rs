@@ -6,11 +6,11 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use quorate_state::{
-    Changes, CheckStatus, Command, KeyEntry, KeyVerb, Operation, Record, Response, RestoreStep, State, Topic,
-    TxnOperation,
+    Changes, CheckStatus, Command, FORMAT_OF_MESH, KeyEntry, KeyVerb, Operation, Record, Response, RestoreStep, State,
+    Topic, TxnOperation,
 };
 
-use crate::properties::commands::ADDRESSES;
+use crate::properties::commands::{ADDRESSES, SERVICES};
 use crate::properties::queries;
 
 type Law = Result<(), TestCaseError>;
@@ -21,6 +21,7 @@ struct Answers {
     keys: Vec<(Vec<u8>, Arc<KeyEntry>)>,
     each: Vec<(String, u64)>,
     catalog: u64,
+    marks_mesh: bool,
 }
 
 pub(crate) fn check(commands: Vec<Command>) -> Law {
@@ -28,7 +29,13 @@ pub(crate) fn check(commands: Vec<Command>) -> Law {
     let mut state = State::new();
     let mut before = answers(&state, &topics);
     let mut restored = false;
-    for (position, command) in commands.into_iter().enumerate() {
+    for (position, mut command) in commands.into_iter().enumerate() {
+        // These indices are generated relative to the current ones, or their conditions would hardly ever hold.
+        match &mut command.operation {
+            Operation::Config(change) => change.since += state.last_change(&Topic::Config),
+            Operation::SetServiceCa(ca) => ca.modify_index += state.service_ca().map_or(0, |old| old.modify_index),
+            _ => {}
+        }
         // Positions in the log have gaps, because leaders change. The first two belong to the cluster itself.
         let log_index = position as u64 * 2 + 2;
         reading_transactions_need_no_log(&state, &command.operation)?;
@@ -43,6 +50,7 @@ pub(crate) fn check(commands: Vec<Command>) -> Law {
         parents_exist(&state, &what)?;
         crate::properties::acl::no_orphans(&state, &what)?;
         addresses_lead_to_their_entries(&state, &what)?;
+        the_mesh_finds_proxies_and_native_instances(&state, &what)?;
         if !restored {
             sessions_end_with_their_checks(&state, &what)?;
         }
@@ -58,6 +66,7 @@ fn answers(state: &State, topics: &[Topic]) -> Answers {
         keys: state.keys_under(b"").map(|(key, entry)| (key.as_bytes().to_vec(), entry.clone())).collect(),
         each: topics.iter().map(|topic| (queries::answer(state, topic), state.last_change(topic))).collect(),
         catalog: state.last_change_of_catalog(),
+        marks_mesh: state.format() >= FORMAT_OF_MESH,
     }
 }
 
@@ -77,11 +86,15 @@ fn an_index_rises_with_its_answer(
         if old.0 != new.0 {
             prop_assert!(new.1 > old.1, "{topic:?} has a different answer at the same index after {what}");
             prop_assert!(touched, "{topic:?} has a different answer but was not touched by {what}");
-            let is_health = matches!(topic, Topic::Health(_));
+            let is_health = matches!(topic, Topic::Health(_) | Topic::MeshHealth(_));
             prop_assert!(
                 !is_health || after.catalog > before.catalog,
                 "{topic:?} changed but the catalog did not, after {what}"
             );
+        }
+        // Until they have marks, these have the index of the whole catalog.
+        if !before.marks_mesh && matches!(topic, Topic::MeshService(_) | Topic::MeshHealth(_)) {
+            continue;
         }
         let forgets = matches!(operation, Operation::Reap(_));
         prop_assert!(new.1 == old.1 || touched || forgets, "the index of {topic:?} rose without a reason after {what}");
@@ -176,6 +189,17 @@ fn addresses_lead_to_their_entries(state: &State, what: &str) -> Law {
         prop_assert!(state.nodes_at(address).eq(nodes), "the wrong nodes are at {address} after {what}");
         let services = state.services().filter(|service| is_at(&service.address));
         prop_assert!(state.services_at(address).eq(services), "the wrong services are at {address} after {what}");
+    }
+    Ok(())
+}
+
+fn the_mesh_finds_proxies_and_native_instances(state: &State, what: &str) -> Law {
+    for name in SERVICES {
+        let expected = state.services().filter(|service| match service.proxy_destination() {
+            Some(destination) => destination.eq_ignore_ascii_case(name),
+            None => service.is_native() && service.name.eq_ignore_ascii_case(name),
+        });
+        prop_assert!(state.mesh_instances(name).map(|(_, service)| service).eq(expected), "{name} after {what}");
     }
     Ok(())
 }

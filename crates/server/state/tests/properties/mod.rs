@@ -45,6 +45,12 @@ proptest! {
         laws::check(commands)?;
     }
 
+    /// The laws hold for the mesh, also while its format is activated.
+    #[test]
+    fn mesh_commands_keep_the_laws(commands in commands::on_mesh()) {
+        laws::check(commands)?;
+    }
+
     /// Keys, locks and delays behave like a model that is too simple to be wrong.
     #[test]
     fn keys_match_the_model(commands in prop::collection::vec(commands::on_keys(), 1..COMMANDS_MAX)) {

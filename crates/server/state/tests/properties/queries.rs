@@ -2,9 +2,9 @@
 
 use std::fmt::Debug;
 
-use quorate_state::{CheckStatus, Key, State, Topic};
+use quorate_state::{CheckStatus, Key, Reach, State, Topic};
 
-use crate::properties::commands::{KEYS, NODES, SERVICES, SESSIONS, session};
+use crate::properties::commands::{CONFIG_KINDS, KEYS, NODES, SERVICES, SESSIONS, session};
 
 /// Everything that can be waited for.
 pub(crate) fn all() -> Vec<Topic> {
@@ -20,8 +20,12 @@ pub(crate) fn all() -> Vec<Topic> {
     }
     for service in SERVICES {
         topics.extend([Topic::service(service), Topic::health(service)]);
+        topics.extend([Topic::mesh_service(service), Topic::mesh_health(service)]);
+        topics.extend(CONFIG_KINDS.map(|kind| Topic::config_entry(kind, service)));
     }
     topics.extend((1..=SESSIONS).map(|number| Topic::Session(session(number))));
+    topics.extend([Topic::Config, Topic::ServiceCa, Topic::ServiceRoots]);
+    topics.extend(CONFIG_KINDS.map(Topic::config_kind));
     topics.sort();
     topics.dedup();
     topics
@@ -40,13 +44,15 @@ pub(crate) fn answer(state: &State, topic: &Topic) -> String {
         Topic::Services => text(state.service_tags()),
         Topic::Instances => text(state.services()),
         Topic::Service(name) => text(state.instances(name)),
-        Topic::Health(name) => {
-            let instances = state.instances(name).map(|(node, service)| {
-                let checks = state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id));
-                (node, service, checks.collect::<Vec<_>>())
-            });
-            text(instances) + &text(state.checks_of_service(name))
-        }
+        Topic::Health(name) => health(state, Reach::Direct, name) + &text(state.checks_of_service(name)),
+        Topic::MeshService(name) => text(state.mesh_instances(name)),
+        Topic::MeshHealth(name) => health(state, Reach::Mesh, name),
+        Topic::BeforeMesh => unreachable!("nothing waits for it"),
+        Topic::Config => text(state.config_entries()),
+        Topic::ConfigKind(kind) => text(state.config_entries_of(kind)),
+        Topic::ConfigEntry(id) => text(state.config_entry(&id.0, &id.1)),
+        Topic::ServiceCa => text(state.service_ca().map(|ca| (&ca.config, &ca.roots))),
+        Topic::ServiceRoots => text(state.service_ca().map(|ca| &ca.roots)),
         Topic::Checks => text(state.checks()),
         Topic::ChecksIn(status) => text(state.checks_in(*status)),
         Topic::Sessions => text(state.sessions()),
@@ -62,6 +68,13 @@ pub(crate) fn answer(state: &State, topic: &Topic) -> String {
         Topic::Rules => text(state.policies()) + &text(state.roles()),
         Topic::Logins => text(state.auth_methods()) + &text(state.binding_rules()),
     }
+}
+
+fn health(state: &State, reach: Reach, name: &str) -> String {
+    text(state.instances_of(reach, name).map(|(node, service)| {
+        let checks = state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id));
+        (node, service, checks.collect::<Vec<_>>())
+    }))
 }
 
 fn text<T: Debug>(items: impl IntoIterator<Item = T>) -> String {

@@ -139,6 +139,8 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Query(entry) => query(entry),
         Record::Acl(entry) => format!("{entry:?}\n"),
         Record::AclBootstrap(index) => format!("bootstrapped @{index}\n"),
+        Record::Config(entry) => format!("{entry:?}\n"),
+        Record::ServiceCa(ca) => format!("{ca:?}\n"),
         Record::Ca(ca) => format!("authority revision {}\n", ca.revision),
         Record::Document(name, content) => format!("document {} = {}\n", show(name.as_bytes()), show(content)),
         Record::DocumentsChanged(index) => format!("documents changed @{index}\n"),
@@ -172,6 +174,14 @@ pub(crate) fn topic(topic: &Topic) -> String {
         Topic::Token(accessor) => format!("token:{}", accessor.as_u128()),
         Topic::Rules => "rules".to_owned(),
         Topic::Logins => "logins".to_owned(),
+        Topic::MeshService(_)
+        | Topic::MeshHealth(_)
+        | Topic::BeforeMesh
+        | Topic::Config
+        | Topic::ConfigKind(_)
+        | Topic::ConfigEntry(_)
+        | Topic::ServiceCa
+        | Topic::ServiceRoots => format!("{topic:?}"),
     }
 }
 

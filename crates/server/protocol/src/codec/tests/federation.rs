@@ -130,8 +130,12 @@ pub(crate) fn requests() -> Vec<(String, Body)> {
 }
 
 pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
-    let heartbeat =
-        Heartbeat { has_leader: true, configured_primary: Some("north".into()), federation: Some(federation()) };
+    let heartbeat = Heartbeat {
+        has_leader: true,
+        configured_primary: Some("north".into()),
+        federation: Some(federation()),
+        has_config: false,
+    };
     let states =
         [LinkState::Local, LinkState::Up, LinkState::Connecting, LinkState::NoLeader, LinkState::Down("cut".into())];
     let links = states.map(|state| LinkStatus {
