@@ -3,6 +3,8 @@
 package gosdk
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -76,6 +78,20 @@ func TestDefault(t *testing.T) {
 		get(t, server, "/v1/agent/self", &self)
 		expect(t, self.Config.NodeName, server.Config.NodeName)
 		expect(t, self.Config.NodeID, server.Config.NodeID)
+	})
+	t.Run("the CA has the trust domain from the file", func(t *testing.T) {
+		server.WaitForActiveCARoot(t)
+		var leaf struct{ CertPEM, PrivateKeyPEM string }
+		var known struct{ Roots []struct{ RootCert string } }
+		get(t, server, "/v1/agent/connect/ca/leaf/web", &leaf)
+		get(t, server, "/v1/agent/connect/ca/roots", &known)
+		pair, err := tls.X509KeyPair([]byte(leaf.CertPEM), []byte(leaf.PrivateKeyPEM))
+		expect(t, err, nil)
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM([]byte(known.Roots[0].RootCert))
+		_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots})
+		expect(t, err, nil)
+		expect(t, pair.Leaf.URIs[0].String(), "spiffe://11111111-2222-3333-4444-555555555555.consul/ns/default/dc/dc1/svc/web")
 	})
 	t.Run("keys", func(t *testing.T) {
 		server.SetKV(t, "bytes", []byte{0, 255, 10})

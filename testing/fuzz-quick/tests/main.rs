@@ -68,6 +68,7 @@ targets! {
     query_template in "../../fuzz/targets/query_template.rs",
     raft_messages in "../../fuzz/targets/raft_messages.rs",
     replication in "../../fuzz/targets/replication.rs",
+    service_ca in "../../fuzz/targets/service_ca.rs",
     snapshot in "../../fuzz/targets/snapshot.rs",
     target in "../../fuzz/targets/target.rs",
 }

@@ -263,7 +263,9 @@ impl Current {
 /// A service is never a node, even where an operator has given both CAs the same root.
 fn refuse_service(chain: &[CertificateDer<'_>]) -> io::Result<()> {
     match chain.first().is_some_and(|certificate| quorate_tls::is_service_identity(certificate)) {
-        true => Err(io::Error::other("its certificate was issued to a service, not to a node")),
+        true => Err(io::Error::other(rustls::Error::General(
+            "its certificate was issued to a service, not to a node".into(),
+        ))),
         false => Ok(()),
     }
 }

@@ -36,6 +36,7 @@ mod pool;
 mod query;
 mod raft;
 mod registration;
+mod service_ca;
 mod session;
 mod snapshot;
 mod status;

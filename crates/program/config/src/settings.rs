@@ -18,6 +18,7 @@ mod audit;
 mod autopilot;
 mod certificates;
 mod cluster;
+mod connect;
 mod coordinates;
 mod dns;
 mod failover;
@@ -42,6 +43,7 @@ pub use self::audit::AuditFile;
 pub use self::autopilot::AutopilotSettings;
 pub use self::certificates::{CertificateSettings, IntroductionSettings};
 pub use self::cluster::{ClusterSettings, PortsNeeded};
+pub use self::connect::ConnectSettings;
 pub use self::coordinates::CoordinateSettings;
 pub use self::dns::DnsSettings;
 pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
@@ -71,6 +73,8 @@ pub struct Settings {
     pub peers: PeerSettings,
     /// Its part in issuing certificates to client agents.
     pub certificates: CertificateSettings,
+    /// Service identities.
+    pub connect: ConnectSettings,
     /// How often nodes report their network coordinates, and how servers store them.
     pub coordinates: CoordinateSettings,
     /// The datacenter; lower-case letters, digits, `-` and `_`.
@@ -224,6 +228,7 @@ pub(super) fn resolve(
     let process = resolver.process();
     let gossip = resolver.gossip();
     let federation = resolver.federation(&addresses);
+    let connect = resolver.connect();
     let coordinates = resolver.coordinates();
     let (failover, lease) = resolver.failover(http.tls.as_ref());
     let is_clean = resolver.is_clean();
@@ -240,6 +245,7 @@ pub(super) fn resolve(
         gossip,
         peers,
         certificates,
+        connect,
         coordinates,
         datacenter,
         federation,

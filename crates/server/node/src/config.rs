@@ -8,7 +8,7 @@ use quorate_base::Account;
 use quorate_base::metrics::Registry;
 use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
-use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration};
+use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration, ServiceCaConfig};
 
 use crate::Wan;
 use crate::acl::{AclConfig, AgentTokens};
@@ -18,6 +18,9 @@ use crate::route::{LeaderWait, Links, Peers, Timeouts};
 
 /// The usual [`Config::read_wait`]: just enough to replace a leader that has fallen silent.
 pub const READ_WAIT: Duration = Duration::from_millis(950);
+
+/// The usual [`Config::rotation_spread`], as in Consul.
+pub const ROTATION_SPREAD: Duration = Duration::from_secs(30);
 
 /// The settings of a node.
 #[derive(Clone)]
@@ -79,6 +82,10 @@ pub struct Config {
     pub acl: Option<AclConfig>,
     /// Whether service identities are on: the CA of services, config entries and intentions.
     pub connect: bool,
+    /// The configuration with which the leader creates the services' CA.
+    pub service_ca: ServiceCaConfig,
+    /// Over how long this agent spreads the renewals of leaves after a rotation, to spare the leader.
+    pub rotation_spread: Duration,
     /// Whether a connection without an intention is allowed. `None` follows the default policy of the ACLs.
     pub default_intention_policy: Option<bool>,
     /// How auth methods reach their providers.
@@ -125,6 +132,8 @@ impl Config {
             request_rate: None,
             acl: None,
             connect: false,
+            service_ca: quorate_ca::initial_config(None, serde_json::Map::new()),
+            rotation_spread: ROTATION_SPREAD,
             default_intention_policy: None,
             web: Arc::new(NoWeb),
             tokens: Arc::default(),

@@ -20,6 +20,7 @@ use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response, Tok
 use crate::Gathered;
 use crate::acl::{AclConfig, AgentToken, AgentTokens};
 use crate::client::Subject;
+use crate::identities::Identities;
 use crate::leader::{Controller, FailoverGateway, within_answer_time};
 use crate::limits::RequestLimits;
 use crate::node::{Asker, Node, serve_bytes};
@@ -30,7 +31,7 @@ use crate::server::LeadershipWatch;
 /// A running node: a server, or a client agent, which forwards requests to servers. Clones are cheap and share the
 /// node.
 #[derive(Clone)]
-pub struct Handle(pub(crate) Arc<Node>);
+pub struct Handle(pub(crate) Arc<Node>, pub(crate) Arc<Identities>);
 
 /// Requests.
 impl Handle {
@@ -110,6 +111,11 @@ impl Handle {
         self.0.parked.take_place(client)
     }
 
+    /// The roots and certificates for the services on this host.
+    pub fn identities(&self) -> &Identities {
+        &self.1
+    }
+
     /// Limits the rates of requests from now on.
     pub fn set_request_limits(&self, limits: RequestLimits) {
         self.0.limiter.set(limits);
@@ -119,6 +125,7 @@ impl Handle {
     pub fn end_waits(&self) {
         self.0.parked.nudge_all();
         self.0.pool.end_waits();
+        self.1.end_waits();
         self.0.datacenters.queries.end_waits();
         if let Some(client) = self.0.role.client() {
             client.queries.end_waits();
@@ -264,6 +271,7 @@ impl Handle {
         store.metrics.session_deadlines.set(store.sessions.count() as f64);
         self.account().refresh_metrics();
         self.0.datacenters.replication();
+        self.0.service_ca.refresh_metrics();
     }
 }
 

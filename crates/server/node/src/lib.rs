@@ -13,8 +13,8 @@
 //! | `route`, `wan` | where a request goes; the links to other datacenters |
 //! | `server`, `client`, `role` | the two kinds of node |
 //! | `acl`, `limits` | who may do what, and how often |
-//! | `reads`, `writes`, `ca`, `leader`, `pool`, `datacenters` | the parts that answer requests |
-//! | `node`, `handle` | which part answers which request; the front |
+//! | `reads`, `writes`, `ca`, `leader`, `pool`, `datacenters`, `service_ca` | the parts that answer requests |
+//! | `node`, `identities`, `handle` | which part answers which request; the certificates of local services; the front |
 //! | `cluster`, `enrolment`, `restore` | connections and bootstrap; a client agent's certificate; snapshot restores |
 //!
 //! **Invariants**
@@ -33,6 +33,7 @@ mod datacenters;
 mod enrolment;
 mod generations;
 mod handle;
+mod identities;
 mod leader;
 mod limits;
 mod local;
@@ -46,6 +47,7 @@ mod route;
 #[cfg(feature = "sabotage")]
 mod sabotage;
 mod server;
+mod service_ca;
 mod start;
 mod store;
 #[cfg(test)]
@@ -63,11 +65,12 @@ pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_temp
 pub use self::ca::{Introducer, Issuing, Newcomer};
 pub use self::client::{RequestRate, Subject};
 pub use self::cluster::{Cluster, ClusterConfig, ClusterError, KeepCluster, WanConfig, start as start_cluster};
-pub use self::config::{Config, READ_WAIT};
+pub use self::config::{Config, READ_WAIT, ROTATION_SPREAD};
 pub use self::datacenters::Gathered;
 pub use self::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
 pub use self::generations::Generations;
 pub use self::handle::Handle;
+pub use self::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::leader::{Controller, Duty, FailoverGateway, Leader};
 pub use self::limits::{LEASE_PREFIX, RequestLimits};
 pub use self::node::Asker;

@@ -15,6 +15,7 @@ use crate::client::Client;
 use crate::config::Config;
 use crate::datacenters::Datacenters;
 use crate::handle::Handle;
+use crate::identities::Identities;
 use crate::leader::{Duty, LeaderState, run_duties};
 use crate::limits::Limiter;
 use crate::local::Local;
@@ -23,6 +24,7 @@ use crate::pool::Pool;
 use crate::reads::{AnswerCache, Parked, Reads, end_waits_when_lost};
 use crate::role::Role;
 use crate::server::Server;
+use crate::service_ca::ServiceIssuer;
 use crate::store::Store;
 use crate::workers::Workers;
 use crate::writes::Writes;
@@ -36,9 +38,10 @@ impl Handle {
         host: Host,
         transport: Arc<dyn Transport>,
     ) -> Result<Self, StartError> {
-        let node = boxed_assemble(config, host, transport).await?;
+        let rotation_spread = config.rotation_spread;
+        let node = Arc::new(boxed_assemble(config, host, transport).await?);
         spawn_tasks(&node, duties);
-        Ok(Self(Arc::new(node)))
+        Ok(Self(node.clone(), Arc::new(Identities::new(node, rotation_spread))))
     }
 
     /// Starts a server that is a cluster of its own and talks to no other node. For tests, and for programs that want a
@@ -115,14 +118,25 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         LeaderState::new(local.clone(), store.clone(), role.clone(), config.registration, autopilot, tombstone_ttl);
     let pool = Arc::new(Pool::new(base.clone(), acl.clone(), parked.clone(), gossip, config.wan));
     let limiter = Limiter::new(metrics.clone());
-    let datacenters =
-        Datacenters::new(base, role.clone(), acl.clone(), reads.clone(), parked.clone(), pool.clone(), metrics);
+    let datacenters = Datacenters::new(
+        base.clone(),
+        role.clone(),
+        acl.clone(),
+        reads.clone(),
+        parked.clone(),
+        pool.clone(),
+        metrics.clone(),
+    );
+    let datacenters = Arc::new(datacenters);
+    let service_ca =
+        ServiceIssuer::new(base, role.clone(), acl.clone(), datacenters.clone(), metrics, config.service_ca);
     Ok(Node {
         acl_writer: AclWriter::new(acl.clone(), config.web),
         reads,
         leader: Arc::new(leader),
         pool,
-        datacenters: Arc::new(datacenters),
+        datacenters,
+        service_ca: Arc::new(service_ca),
         restore_step_bytes: config.restore_step_bytes,
         local,
         store,
@@ -142,6 +156,9 @@ fn spawn_tasks(node: &Node, mut duties: Vec<Arc<dyn Duty>>) {
     let Some(server) = node.role.server() else { return };
     let (host, acl, gossip) = (&node.local.host, node.acl.clone(), node.pool.gossip.clone());
     duties.push(node.datacenters.clone());
+    if node.local.connect {
+        duties.push(node.service_ca.clone());
+    }
     host.spawn(run_duties(node.leader.clone(), server.clone(), acl, gossip, node.parked.clone(), duties));
     host.spawn(end_waits_when_lost(Arc::downgrade(server), node.parked.clone()));
     host.spawn(Server::catch_up(Arc::downgrade(server)));

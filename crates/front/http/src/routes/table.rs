@@ -13,8 +13,8 @@ use super::{
     datacenters, explain_dns, grid, inspect,
 };
 use super::{
-    autopilot, ca, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status,
-    summary, txn,
+    autopilot, ca, catalog, coordinate, event, health, keyring, kv, pool, query, raft, service_ca, session, snapshot,
+    status, summary, txn,
 };
 
 pub(super) type Entry = (&'static str, &'static [Verb]);
@@ -235,14 +235,17 @@ const INTENTION: &[Verb] = &[get(Nothing, NO_MESH), put(Nothing, NO_MESH), delet
 
 const MESH: &[Entry] = &[
     ("/v1/agent/connect/authorize", &[post(Nothing, NO_MESH)]),
-    ("/v1/agent/connect/ca/leaf/", &[get(Nothing, NO_MESH)]),
-    ("/v1/agent/connect/ca/roots", &[get(Nothing, NO_MESH)]),
+    ("/v1/agent/connect/ca/leaf/", &[get(To(Service, Write), service_ca::LEAF)]),
+    ("/v1/agent/connect/ca/roots", &[get(Nothing, service_ca::AGENT_ROOTS)]),
     ("/v1/catalog/connect/", &[get(Nothing, catalog::CONNECT)]),
     ("/v1/catalog/gateway-services/", &[get(Nothing, mesh::GATEWAY_SERVICES)]),
     ("/v1/config", &[put(Nothing, NO_MESH)]),
     ("/v1/config/", &[get(Nothing, mesh::CONFIG), delete(Nothing, NO_MESH)]),
-    ("/v1/connect/ca/configuration", &[get(Nothing, NO_MESH), put(Nothing, NO_MESH)]),
-    ("/v1/connect/ca/roots", &[get(Nothing, NO_MESH)]),
+    (
+        "/v1/connect/ca/configuration",
+        &[get(To(Operator, Write), service_ca::CONFIGURATION), put(To(Operator, Write), service_ca::CONFIGURE)],
+    ),
+    ("/v1/connect/ca/roots", &[get(Nothing, service_ca::ROOTS)]),
     ("/v1/connect/intentions", &[get(Nothing, NO_MESH), post(Nothing, NO_MESH)]),
     ("/v1/connect/intentions/", INTENTION),
     ("/v1/connect/intentions/check", &[get(Nothing, NO_MESH)]),

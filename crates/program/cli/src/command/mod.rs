@@ -6,6 +6,7 @@ mod autopilot;
 mod catalog;
 mod completion;
 mod connect;
+mod connect_ca;
 mod datacenters;
 mod debug;
 mod demo;
@@ -42,8 +43,8 @@ pub(crate) use self::demo::end_with_demo;
 pub(crate) use self::output::{Failure, print_block};
 use crate::agent::Agent;
 use crate::flags::{
-    CatalogCommand, Command, KvCommand, OperatorCommand, RaftCommand, ServicesCommand, SnapshotCommand, TlsCaCommand,
-    TlsCertCommand, TlsCommand, UsageCommand,
+    CatalogCommand, Command, ConnectCommand, KvCommand, OperatorCommand, RaftCommand, ServicesCommand, SnapshotCommand,
+    TlsCaCommand, TlsCertCommand, TlsCommand, UsageCommand,
 };
 
 /// Runs a command other than `agent`.
@@ -72,6 +73,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Catalog(CatalogCommand::Nodes(flags)) => catalog::nodes(flags).await,
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
         Command::Completion(flags) => completion::completion(&flags),
+        Command::Connect(ConnectCommand::Ca(command)) => connect_ca::run(command).await,
         Command::Debug(flags) => debug::debug(flags).await,
         Command::Demo(flags) => demo::demo(flags).await,
         Command::Event(flags) => event::event(flags).await,

@@ -39,7 +39,7 @@ impl Misuse {
 const UNKNOWN_COMMAND: u8 = 127;
 
 /// Commands of Consul that are not available yet.
-const MISSING_COMMANDS: &[&str] = &["config", "connect", "intention", "peering"];
+const MISSING_COMMANDS: &[&str] = &["config", "intention", "peering"];
 
 /// Rewrites a command line for clap. `arguments` do not include the program's name; the result does.
 pub(super) fn rewrite(

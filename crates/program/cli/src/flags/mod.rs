@@ -7,6 +7,8 @@
 mod acl;
 mod agent;
 mod commands;
+mod connect;
+mod connect_ca;
 mod datacenters;
 mod debug;
 mod demo;
@@ -28,6 +30,8 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 pub(crate) use self::acl::*;
 use self::agent::StartFlags;
 pub(crate) use self::commands::*;
+pub(crate) use self::connect::*;
+pub(crate) use self::connect_ca::*;
 pub(crate) use self::datacenters::*;
 pub(crate) use self::debug::DebugFlags;
 pub(crate) use self::demo::DemoFlags;
@@ -74,6 +78,9 @@ pub(crate) enum Command {
     #[command(after_help = "Example: source <(quorate completion bash)")]
     #[command(override_usage = "quorate completion bash|zsh|fish")]
     Completion(CompletionFlags),
+    /// Works with service identities.
+    #[command(subcommand, after_help = "Example: quorate connect ca get-config")]
+    Connect(ConnectCommand),
     /// Records the agent's metrics, log, host, configuration and members in an archive.
     #[command(after_help = debug::DEBUG_HELP)]
     Debug(DebugFlags),

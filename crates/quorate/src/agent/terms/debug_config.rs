@@ -125,10 +125,11 @@ fn federation(Settings { federation, addresses, acl, .. }: &Settings) -> Entries
     entries
 }
 
-fn process(Settings { checks, process, log, limits, .. }: &Settings) -> Entries {
+fn process(Settings { checks, connect, process, log, limits, .. }: &Settings) -> Entries {
     vec![
         ("CheckOutputMaxSize", json!(checks.output_bytes_max)),
         ("CheckUpdateInterval", duration(checks.update_interval)),
+        ("ConnectEnabled", json!(connect.is_enabled)),
         ("EnableLocalScriptChecks", json!(checks.enable_local_scripts || checks.enable_scripts)),
         ("EnableRemoteScriptChecks", json!(checks.enable_scripts)),
         ("HTTPMaxConnsPerClient", json!(limits.connections_per_client_max)),
@@ -141,7 +142,6 @@ fn process(Settings { checks, process, log, limits, .. }: &Settings) -> Entries 
 /// What Quorate doesn't have, as a Consul reports it that has it switched off.
 fn unserved() -> Entries {
     vec![
-        ("ConnectEnabled", json!(false)),
         ("GRPCAddrs", json!([])),
         ("GRPCPort", json!(NO_PORT)),
         ("PeeringEnabled", json!(false)),

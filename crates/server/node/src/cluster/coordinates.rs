@@ -4,11 +4,11 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use quorate_gossip::Gossip;
-use quorate_protocol::{Body, Request};
+use quorate_protocol::{Body, Caller, Proposal, Request};
 use quorate_state::{Format, NodeCoordinate};
 use tokio::time::sleep;
 
-use crate::handle::Handle;
+use crate::acl::AgentToken;
 use crate::node::Node;
 use crate::pool::CoordinateConfig;
 
@@ -22,11 +22,11 @@ pub(crate) async fn report(there: Weak<Node>, config: CoordinateConfig) {
         let extra_ms = node.local.host.random.below(interval.as_millis().max(1) as u64);
         drop(node);
         sleep(interval + Duration::from_millis(extra_ms)).await;
-        let Some(node) = there.upgrade().map(Handle) else { return };
-        let coordinate = node.0.pool.gossip.as_ref().map(Gossip::coordinate).unwrap_or_default();
-        let report = NodeCoordinate { node: node.name().to_owned(), coordinate, ..NodeCoordinate::default() };
-        let reported = node.serve(Request::by(node.agent_caller(), Body::ReportCoordinate(report))).await.reply().await;
-        if let Err(error) = reported {
+        let Some(node) = there.upgrade() else { return };
+        let coordinate = node.pool.gossip.as_ref().map(Gossip::coordinate).unwrap_or_default();
+        let report = NodeCoordinate { node: node.local.name().to_owned(), coordinate, ..NodeCoordinate::default() };
+        let request = Request::by(node.acl.tokens.for_use(AgentToken::Agent), Body::ReportCoordinate(report));
+        if let Err(error) = node.serve(request, node.leader_wait()).await.reply().await {
             tracing::debug!(%error, "this node's network coordinate could not be reported");
         }
     }
@@ -36,13 +36,14 @@ pub(crate) async fn report(there: Weak<Node>, config: CoordinateConfig) {
 pub(crate) async fn write(node: Weak<Node>, config: CoordinateConfig) {
     loop {
         sleep(config.write_interval).await;
-        let Some(node) = node.upgrade().map(Handle) else { return };
-        let state = node.0.store.snapshot();
+        let Some(node) = node.upgrade() else { return };
+        let state = node.store.snapshot();
         if state.format() < FORMAT_OF_COORDINATES {
             continue;
         }
-        for operation in node.0.pool.reports.take(&state, &config) {
-            if let Err(error) = node.propose(operation).await {
+        for operation in node.pool.reports.take(&state, &config) {
+            let request = Request::by(Caller::itself(), Body::Propose(Proposal { operation, term: None }));
+            if let Err(error) = node.serve(request, node.leader_wait()).await.reply().await {
                 tracing::debug!(%error, "network coordinates could not be written; the nodes will send new ones");
                 break;
             }

@@ -23,6 +23,7 @@ use crate::pool::Pool;
 use crate::reads::{Parked, Reads};
 use crate::role::Role;
 use crate::route::{LeaderWait, next_try};
+use crate::service_ca::ServiceIssuer;
 use crate::store::Store;
 use crate::workers::Workers;
 use crate::writes::Writes;
@@ -43,6 +44,7 @@ pub(crate) struct Node {
     pub(crate) leader: Arc<LeaderState>,
     pub(crate) pool: Arc<Pool>,
     pub(crate) datacenters: Arc<Datacenters>,
+    pub(crate) service_ca: Arc<ServiceIssuer>,
     /// See [`Config::restore_step_bytes`](crate::Config::restore_step_bytes).
     pub(crate) restore_step_bytes: usize,
 }
@@ -198,7 +200,7 @@ impl Node {
             }
             Body::Pool(request) => Reply::Pool(self.pool.ask(&permissions, request).await?),
             Body::Ca(request) => Box::pin(self.ca.ask(request, wait)).await?,
-            Body::ServiceCa(_) => return Err(Refusal::connect_disabled()),
+            Body::ServiceCa(request) => Box::pin(self.service_ca.ask(request, wait)).await?,
             Body::Acl(request) => Reply::Acl(self.acl_writer.change(&permissions, request.clone(), wait).await?),
             Body::Login(login) => Box::pin(self.acl_writer.log_in(login, wait)).await?,
             Body::Logout => self.acl_writer.log_out(caller, wait).await?,

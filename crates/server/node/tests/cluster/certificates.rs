@@ -30,15 +30,15 @@ impl WallClock for Wall {
 }
 
 /// Three servers that verify their callers, and the machine of a client agent.
-struct Closed {
-    servers: Vec<(Handle, Cluster)>,
+pub(super) struct Closed {
+    pub(super) servers: Vec<(Handle, Cluster)>,
     host: Host,
     /// The client agent's.
     tls: Arc<Tls>,
 }
 
 impl Closed {
-    async fn start(change: impl Fn(&mut Config)) -> Self {
+    pub(super) async fn start(change: impl Fn(&mut Config)) -> Self {
         let (network, wall) = (MemoryNetwork::new(1), Arc::new(Wall(Instant::now())));
         let host = |number: u8| {
             let network = network.switch_on(ip(number), Arc::new(AtomicBool::new(true)));

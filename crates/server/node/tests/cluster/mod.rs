@@ -5,6 +5,7 @@ mod certificates;
 mod controller;
 mod datacenters;
 mod forming;
+mod identities;
 mod members;
 mod prepared;
 mod reads;

@@ -1,0 +1,184 @@
+//! The CA for services: `/v1/connect/ca/` asks the servers, and `/v1/agent/connect/ca/` answers from the agent's cache.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::BoxFuture;
+use hyper::StatusCode;
+use hyper::header::{AGE, CONTENT_TYPE, HeaderValue};
+use quorate_node::{IdentityRequest, Leaf};
+use quorate_protocol::{
+    Answer, Ask, Body, Query, Refusal, Reply as NodeReply, Request, ServiceCaReply, ServiceCaRequest, ServiceRoots,
+    Wait,
+};
+use quorate_state::{Secret, ServiceCaConfig, ServiceRoot};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::Action;
+use crate::call::{Call, DECODE_FAILED};
+use crate::reply::{self, Outcome, Refused, Reply};
+use crate::stream::ClientAddress;
+use crate::{date, go};
+
+pub(super) const ROOTS: Action = Action::Do(|call| Box::pin(read(call, |call, wait| Box::pin(roots(call, wait)))));
+pub(super) const AGENT_ROOTS: Action =
+    Action::Do(|call| Box::pin(read(call, |call, wait| Box::pin(agent_roots(call, wait)))));
+pub(super) const LEAF: Action = Action::Do(|call| Box::pin(read(call, |call, wait| Box::pin(leaf(call, wait)))));
+pub(super) const CONFIGURATION: Action = Action::Do(|call| Box::pin(configuration(call)));
+pub(super) const CONFIGURE: Action = Action::Do(|call| Box::pin(configure(call)));
+
+type Reader = fn(Call, Option<Wait>) -> BoxFuture<'static, Result<Reply, Refused>>;
+
+/// Answers a read, or parks it.
+async fn read(call: Call, reader: Reader) -> Result<Outcome, Refused> {
+    let options = call.options()?;
+    if options.index == 0 || call.server.is_draining() {
+        return reader(call, None).await.map(Outcome::Ready);
+    }
+    let wait = Wait { seen: options.index, at_most: call.server.longest_wait(options.wait) };
+    let reply = reader(call, Some(wait));
+    Ok(Outcome::Parked(Box::pin(async move { reply.await.unwrap_or_else(Refused::into_reply) })))
+}
+
+async fn roots(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
+    let is_pem = match &*call.parameters.first("pem") {
+        "" => false,
+        text => go::parse_bool(text)
+            .ok_or_else(|| Refused::bad_request("The 'pem' query parameter must be a boolean value"))?,
+    };
+    let ask = Ask { query: Query::ServiceRoots, consistency: call.options()?.consistency, wait, near: None };
+    // Roots are public, so not even an unknown token is refused.
+    let request = Request { client: call.peer, ..Request::local(Body::Ask(ask)) }.to(&call.parameters.first("dc"));
+    let answered = match call.server.node.serve(request).await.reply().await {
+        Ok(NodeReply::Answered(answered)) => answered,
+        Ok(_) => return Err(Refusal::wrong_reply().into()),
+        Err(refusal) => return Ok(Refused::from(refusal).into_query_reply(true)),
+    };
+    let Answer::ServiceRoots(roots) = &answered.answer.answer else { return Err(Refusal::wrong_reply().into()) };
+    if roots.roots.is_empty() {
+        return Ok(Refused::internal(quorate_ca::Error::Uninitialized.to_string()).into_query_reply(true));
+    }
+    let mut reply = if is_pem { bundle(&roots.roots) } else { call.json(&roots_view(roots)) };
+    reply::show_freshness(&mut reply, answered.answer.index, answered.freshness);
+    Ok(reply)
+}
+
+async fn agent_roots(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
+    let (known, is_hit) = call.server.node.identities().roots(identity_request(&call, wait)).await?;
+    let mut reply = call.json(&roots_view(&known.roots));
+    reply::show_freshness(&mut reply, known.index, known.freshness);
+    reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static(if is_hit { "HIT" } else { "MISS" }));
+    if is_hit {
+        reply.headers_mut().insert(AGE, known.age().as_secs().into());
+    }
+    Ok(reply)
+}
+
+async fn leaf(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
+    call.refuse_namespace()?;
+    let (service, request) = (call.rest_text().into_owned(), identity_request(&call, wait));
+    let leaf = call.server.node.identities().leaf(call.caller(), service.clone(), request).await?;
+    let mut reply = call.json(&leaf_view(&service, &leaf));
+    reply.headers_mut().insert(reply::INDEX, leaf.index.into());
+    // Each request checks whether the leaf is due, which Consul reports as a miss.
+    reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static("MISS"));
+    Ok(reply)
+}
+
+fn identity_request(call: &Call, wait: Option<Wait>) -> IdentityRequest {
+    IdentityRequest { datacenter: call.remote_datacenter().unwrap_or_default(), client: call.peer, wait }
+}
+
+async fn configuration(call: Call) -> Result<Outcome, Refused> {
+    let request = Body::ServiceCa(Box::new(ServiceCaRequest::Configuration(call.options()?.consistency)));
+    let NodeReply::ServiceCa(reply) = call.serve_now(request).await? else { return Err(Refusal::wrong_reply().into()) };
+    let ServiceCaReply::Configuration(config) = *reply else { return Err(Refusal::wrong_reply().into()) };
+    Ok(Outcome::Ready(call.json(&json!({
+        "Provider": config.provider,
+        "Config": serde_json::from_str::<Value>(&config.settings.exposed).unwrap_or_default(),
+        "State": null,
+        "ForceWithoutCrossSigning": config.force_without_cross_signing,
+        "CreateIndex": config.create_index,
+        "ModifyIndex": config.modify_index,
+    }))))
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename = "struct { *structs.Alias }", rename_all = "PascalCase", default)]
+struct Configuration {
+    provider: String,
+    config: Option<BTreeMap<String, Value>>,
+    state: BTreeMap<String, String>,
+    #[serde(alias = "force_without_cross_signing")]
+    force_without_cross_signing: bool,
+    create_index: u64,
+    modify_index: u64,
+}
+
+async fn configure(mut call: Call) -> Result<Outcome, Refused> {
+    let Configuration { provider, config, state, force_without_cross_signing, create_index, modify_index } =
+        call.take_decoded(DECODE_FAILED).await?;
+    if !state.is_empty() {
+        let text = "Provider State is read-only. It must be omitted or identical to the current value";
+        return Err(Refused::bad_request(text));
+    }
+    let settings = config.map_or(Value::Null, |given| quorate_ca::normalized(given.into_iter().collect()).into());
+    let settings = Secret { exposed: settings.to_string() };
+    let config = ServiceCaConfig { provider, settings, force_without_cross_signing, create_index, modify_index };
+    call.serve_now(Body::ServiceCa(Box::new(ServiceCaRequest::Configure(config)))).await?;
+    tracing::info!(client = %ClientAddress(call.peer), "the services' CA was configured over HTTP");
+    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+}
+
+fn bundle(roots: &[ServiceRoot]) -> Reply {
+    let all = roots.iter().flat_map(|root| std::iter::once(&root.certificate).chain(&root.intermediates));
+    let mut reply = reply::whole(StatusCode::OK, all.map(|pem| with_newline(pem)).collect::<String>().into());
+    reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/pem-certificate-chain"));
+    reply
+}
+
+/// Clients concatenate certificates, and one from a restored snapshot may lack its last newline.
+fn with_newline(pem: &str) -> String {
+    format!("{}\n", pem.trim_end())
+}
+
+fn roots_view(roots: &ServiceRoots) -> Value {
+    json!({
+        "ActiveRootID": quorate_ca::active_root(&roots.roots).map_or("", |root| &root.id),
+        "TrustDomain": quorate_ca::trust_domain(&roots.cluster_id),
+        "Roots": roots.roots.iter().map(root_view).collect::<Value>(),
+    })
+}
+
+fn root_view(root: &ServiceRoot) -> Value {
+    json!({
+        "ID": root.id,
+        "Name": root.name,
+        "SerialNumber": root.serial_number,
+        "SigningKeyID": root.signing_key_id,
+        "ExternalTrustDomain": root.external_trust_domain,
+        "NotBefore": date::json_text(root.not_before_ms),
+        "NotAfter": date::json_text(root.not_after_ms),
+        "RootCert": with_newline(&root.certificate),
+        "IntermediateCerts": Some(&root.intermediates).filter(|list| !list.is_empty()),
+        "Active": root.is_active,
+        "PrivateKeyType": root.key_type,
+        "PrivateKeyBits": root.key_bits,
+        "CreateIndex": root.create_index,
+        "ModifyIndex": root.modify_index,
+    })
+}
+
+fn leaf_view(service: &str, leaf: &Leaf) -> Value {
+    json!({
+        "SerialNumber": leaf.certificate.serial_number(),
+        "CertPEM": leaf.chain,
+        "PrivateKeyPEM": leaf.key.exposed,
+        "Service": service,
+        "ServiceURI": leaf.certificate.uri,
+        "ValidAfter": date::json_text(leaf.certificate.valid_ms.start),
+        "ValidBefore": date::json_text(leaf.certificate.valid_ms.end),
+        "CreateIndex": leaf.index,
+        "ModifyIndex": leaf.index,
+    })
+}

@@ -1,0 +1,32 @@
+//! The CA for services: its settings, keys and certificates, and how its roots change.
+//!
+//! The stored [`ServiceCa`](quorate_state::ServiceCa) and the time go in, and a certificate or the next record comes
+//! out. There is no task, socket, file or clock. Keys, serial numbers and signatures take their randomness from the
+//! system, as the handshakes of TLS do.
+//!
+//! - [`Signer`] issues certificates.
+//! - [`primary`] creates, rotates and renews roots; [`secondary`] copies them, and renews an intermediate.
+//!
+//! **Invariant:** a key is stored only after a trial certificate that it signed was verified against the root.
+
+mod certificate;
+mod error;
+mod key;
+pub mod primary;
+mod roots;
+pub mod secondary;
+mod settings;
+mod signer;
+mod spiffe;
+mod template;
+#[cfg(test)]
+mod tests;
+mod text;
+
+pub use self::certificate::Certificate;
+pub use self::error::Error;
+pub use self::key::{Key, KeyKind};
+pub use self::roots::{active_root, is_signer_of, signing_certificate};
+pub use self::settings::{Settings, initial_config, normalized, unknown_settings};
+pub use self::signer::Signer;
+pub use self::spiffe::{check_service_name, trust_domain};

@@ -1,0 +1,59 @@
+//! Gets one new leaf: makes a key, and has the leader sign its public half.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_ca::{Certificate, Key, KeyKind};
+use quorate_protocol::{Body, Caller, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest};
+use quorate_state::Index;
+use tokio::time::{sleep, timeout};
+
+use super::roots::Roots;
+use super::slot::Leaf;
+use crate::node::Node;
+use crate::service_ca::refused;
+
+/// The longest pause before each new try while the leader is at its limit.
+const PAUSES_MS: [u64; 4] = [250, 1_000, 2_000, 4_000];
+/// How long a leaf is held back until this agent has the root that it leads to.
+const ROOTS_WAIT: Duration = Duration::from_secs(2);
+
+/// Who wants a certificate, for what, and from where.
+#[derive(Clone)]
+pub(super) struct Applicant {
+    pub(super) datacenter: Box<str>,
+    pub(super) caller: Caller,
+    pub(super) service: String,
+}
+
+pub(super) async fn new_leaf(node: &Arc<Node>, roots: &Arc<Roots>, applicant: &Applicant) -> Result<Leaf, Refusal> {
+    let key = Key::generate(KeyKind::P256).map_err(refused)?;
+    let (chain, roots_index) = sign(node, applicant, &key).await?;
+    let mut roots = roots.follow(&applicant.datacenter).await?;
+    _ = timeout(ROOTS_WAIT, roots.wait_for(|roots| roots.index >= roots_index)).await;
+    let (certificate, now_ms) = (Certificate::read(&chain).map_err(refused)?, node.local.host.wall.now_ms());
+    if certificate.valid_ms.end <= now_ms {
+        return Err(Refusal::Other("the new certificate has expired already; check this host's clock".to_owned()));
+    }
+    Ok(Leaf { chain, key: key.pem, certificate, index: now_ms })
+}
+
+async fn sign(node: &Arc<Node>, applicant: &Applicant, key: &Key) -> Result<(String, Index), Refusal> {
+    let sign = ServiceCaRequest::SignLeaf { service: applicant.service.clone(), public_key: key.public.clone() };
+    let request = Request::by(applicant.caller.clone(), Body::ServiceCa(Box::new(sign))).to(&applicant.datacenter);
+    let mut pauses_ms = PAUSES_MS.into_iter();
+    loop {
+        let reply = node.serve(request.clone(), node.leader_wait()).await.reply().await?;
+        let Reply::ServiceCa(reply) = reply else { return Err(Refusal::wrong_reply()) };
+        match (*reply, pauses_ms.next()) {
+            (ServiceCaReply::Signed { chain, roots_index }, _) => return Ok((chain, roots_index)),
+            (ServiceCaReply::RateLimited, Some(ms)) => {
+                sleep(Duration::from_millis(ms - node.local.host.random.below(ms / 2))).await;
+            }
+            (ServiceCaReply::RateLimited, None) => {
+                return Err(Refusal::LinkBusy("Rate limit reached, try again later".to_owned()));
+            }
+            (ServiceCaReply::Configuration(_), _) => return Err(Refusal::wrong_reply()),
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! One caller's certificate for one service, and when to replace it. Times are the wall clock's, in milliseconds.
+
+use std::sync::Arc;
+
+use quorate_ca::{Certificate, active_root, is_signer_of};
+use quorate_protocol::Refusal;
+use quorate_state::{Index, Secret};
+
+use super::roots::KnownRoots;
+
+/// The pauses after failed renewals grow from the first to the second, plus up to as much again at random.
+const RETRY_MS_MIN: u64 = 500;
+const RETRY_MS_MAX: u64 = 15_000;
+
+/// A service's certificate with its key.
+#[derive(Debug)]
+pub struct Leaf {
+    /// The certificate and its intermediates, in PEM.
+    pub chain: String,
+    /// The private key, in PEM.
+    pub key: Secret,
+    /// What the certificate says.
+    pub certificate: Certificate,
+    /// When it arrived, in milliseconds since the Unix epoch. So it grows even across restarts, without the log.
+    pub index: Index,
+}
+
+/// See the module's description.
+#[derive(Default)]
+pub(super) struct Slot {
+    leaf: Option<Arc<Leaf>>,
+    /// When the next attempt is due.
+    pub(super) due_ms: u64,
+    /// Whether a request to sign is under way.
+    pub(super) is_signing: bool,
+    /// Why the last attempt failed, if it did.
+    pub(super) failure: Option<Refusal>,
+    retry_ms: u64,
+    /// Whether the CA has changed its signer since the last attempt.
+    pub(super) is_superseded: bool,
+    /// The roots that the leaf needs no more comparing with. So each change causes one renewal at most.
+    compared: Option<Arc<KnownRoots>>,
+}
+
+impl Slot {
+    /// The leaf, unless it has expired.
+    pub(super) fn valid(&self, now_ms: u64) -> Option<Arc<Leaf>> {
+        self.leaf.clone().filter(|leaf| now_ms < leaf.certificate.valid_ms.end)
+    }
+
+    /// Brings the renewal forward to `due_ms()` if these roots have a different signer.
+    pub(super) fn compare(&mut self, known: &Arc<KnownRoots>, due_ms: impl FnOnce() -> u64) {
+        if self.is_signing || self.compared.replace(known.clone()).is_some_and(|old| Arc::ptr_eq(&old, known)) {
+            return;
+        }
+        if let (Some(leaf), Some(root)) = (&self.leaf, active_root(&known.roots.roots))
+            && !is_signer_of(root, &leaf.certificate)
+        {
+            (self.is_superseded, self.due_ms) = (true, self.due_ms.min(due_ms()));
+        }
+    }
+
+    /// Records the outcome of an attempt. `random` is any number.
+    pub(super) fn finish(&mut self, outcome: Result<Leaf, Refusal>, now_ms: u64, random: u64) {
+        (self.is_signing, self.is_superseded) = (false, false);
+        match outcome {
+            Ok(leaf) => {
+                // After 60 to 90 % of its time, as in Consul.
+                let left_ms = leaf.certificate.valid_ms.end.saturating_sub(now_ms);
+                self.due_ms = now_ms + RETRY_MS_MIN.max(left_ms / 10 * 6 + random % (left_ms / 10 * 3 + 1));
+                let index = leaf.index.max(self.leaf.as_ref().map_or(0, |old| old.index + 1));
+                (self.leaf, self.failure, self.retry_ms) = (Some(Arc::new(Leaf { index, ..leaf })), None, 0);
+            }
+            Err(refusal) => {
+                if matches!(refusal, Refusal::Denied(_)) && !refusal.is_unconfirmed_token() {
+                    self.leaf = None;
+                }
+                self.retry_ms = (2 * self.retry_ms).clamp(RETRY_MS_MIN, RETRY_MS_MAX);
+                (self.due_ms, self.failure) = (now_ms + self.retry_ms + random % self.retry_ms, Some(refusal));
+            }
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The leader's duty: creates the services' CA and keeps it current. In a secondary datacenter it follows the roots of
+//! the primary, and has its intermediate signed there.
+
+use std::time::Duration;
+
+use quorate_ca::{Error, Key, Settings, primary, secondary, signing_certificate};
+use quorate_consensus::BoxFuture;
+use quorate_protocol::{
+    Answer, Ask, Body, Consistency, Query, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest, ServiceRoots,
+    Wait,
+};
+use quorate_state::{FORMAT_OF_MESH, ServiceCa, Topic};
+use tokio::time::{Instant, sleep};
+use tracing::warn;
+
+use super::{CREATION_WAIT, ServiceIssuer, refused};
+use crate::acl::AgentToken;
+use crate::leader::{Duty, Leader};
+
+/// The pauses after failures grow from the first to the second.
+const RETRY_MIN: Duration = Duration::from_millis(50);
+const RETRY_MAX: Duration = Duration::from_secs(5);
+/// The longest pause between two rounds, and the shortest between two warnings.
+const INTERVAL_MAX: Duration = Duration::from_mins(5);
+/// The rounds in the life of a certificate, at least. A root is renewed in its last tenth.
+const ROUNDS_PER_LIFETIME: u64 = 50;
+
+impl Duty for ServiceIssuer {
+    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let began = Instant::now();
+            while self.store.published().format() < FORMAT_OF_MESH {
+                sleep((began.elapsed() / 8).clamp(Duration::from_millis(1), RETRY_MAX)).await;
+            }
+            // A new server needs a moment to find the primary.
+            let (mut retry, mut quiet_until) = (RETRY_MIN, Instant::now() + CREATION_WAIT);
+            loop {
+                let Err(error) = self.round(leader.term()).await else {
+                    retry = RETRY_MIN;
+                    continue;
+                };
+                if Instant::now() >= quiet_until {
+                    warn!(%error, "the services' CA can't be created or renewed; retrying");
+                    quiet_until = Instant::now() + INTERVAL_MAX;
+                }
+                sleep(retry).await;
+                retry = RETRY_MAX.min(retry * 2);
+            }
+        })
+    }
+}
+
+impl ServiceIssuer {
+    /// Does what is due, and waits until there may be more.
+    async fn round(&self, term: u64) -> Result<(), Refusal> {
+        let mut watch = self.store.watch(&[Topic::ServiceCa, Topic::Federation])?;
+        let Some(primary) = self.remote_primary() else {
+            self.maintain_roots(term).await?;
+            _ = tokio::time::timeout(self.interval(), watch.changed()).await;
+            return Ok(());
+        };
+        let ask_roots = |wait| {
+            let ask = Ask { query: Query::ServiceRoots, consistency: Consistency::Default, wait, near: None };
+            self.ask_in(&primary, Request::local(Body::Ask(ask)))
+        };
+        let Reply::Answered(answered) = ask_roots(None).await? else { return Err(Refusal::wrong_reply()) };
+        let Answer::ServiceRoots(theirs) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
+        self.follow(&primary, theirs, term).await?;
+        let wait = Wait { seen: answered.answer.index, at_most: self.interval() };
+        tokio::select! {
+            _ = watch.changed() => Ok(()),
+            changed = ask_roots(Some(wait)) => changed.map(drop),
+        }
+    }
+
+    fn interval(&self) -> Duration {
+        let ca = self.current();
+        let leaf_ms = Settings::of(&ca.config).map_or(u64::MAX, |settings| settings.leaf_ttl_ms);
+        let own_ms = signing_certificate(&ca).map_or(u64::MAX, |certificate| certificate.lifetime_ms());
+        Duration::from_millis(leaf_ms.min(own_ms) / ROUNDS_PER_LIFETIME).clamp(RETRY_MIN, INTERVAL_MAX)
+    }
+
+    async fn maintain_roots(&self, term: u64) -> Result<(), Refusal> {
+        let _changing = self.changing.lock().await;
+        let (old, host) = (self.current(), &self.local.host);
+        let (ca, fresh_id, now_ms) = (old.clone(), host.random.uuid(), host.wall.now_ms());
+        let new = self.workers.run(move || primary::maintain(&ca, fresh_id, now_ms)).await?.map_err(refused)?;
+        if primary::expires_soon(&new, now_ms) {
+            warn!("the RootCert of the services' CA is near its expiry; replace it with quorate connect ca set-config");
+        }
+        self.replace(&old, new, Some(term), self.role.router().timeouts().leader_wait).await
+    }
+
+    async fn follow(&self, primary: &str, theirs: &ServiceRoots, term: u64) -> Result<(), Refusal> {
+        if theirs.roots.is_empty() {
+            return Err(Refusal::Other(format!("{primary}: {}", Error::Uninitialized)));
+        }
+        let _changing = self.changing.lock().await;
+        let (old, now_ms) = (self.current(), self.local.host.wall.now_ms());
+        let settings = Settings::of(&old.config).map_err(refused)?;
+        let (mut new, mut renewal) = (ServiceCa::clone(&old), Ok(()));
+        if secondary::needs_intermediate(&old, &settings, &theirs.roots, now_ms) {
+            renewal = self.renewed(new.clone(), &settings, primary, theirs.clone()).await.map(|ca| new = ca);
+        }
+        // Even if the renewal failed, services here must learn a new root before its cross-signature expires.
+        if !new.roots.is_empty() {
+            secondary::copy_roots(&mut new, &settings, &theirs.roots, now_ms);
+        }
+        self.replace(&old, new, Some(term), self.role.router().timeouts().leader_wait).await.and(renewal)
+    }
+
+    /// The CA with a new key, and the primary's certificate for it.
+    async fn renewed(
+        &self,
+        old: ServiceCa,
+        &Settings { key_kind, .. }: &Settings,
+        primary: &str,
+        theirs: ServiceRoots,
+    ) -> Result<ServiceCa, Refusal> {
+        let key = self.workers.run(move || Key::generate(key_kind)).await?.map_err(refused)?;
+        let (datacenter, public_key) = (self.local.datacenter.clone(), key.public.clone());
+        let sign = Body::ServiceCa(Box::new(ServiceCaRequest::SignIntermediate { datacenter, public_key }));
+        let reply = match self.ask_in(primary, Request::by(self.acl.tokens.get(AgentToken::Replication), sign)).await {
+            Ok(Reply::ServiceCa(reply)) => *reply,
+            Ok(_) => return Err(Refusal::wrong_reply()),
+            Err(Refusal::Denied(reason)) => return Err(Refusal::Denied(format!("acl.tokens.replication: {reason}"))),
+            Err(refusal) => return Err(refusal),
+        };
+        let ServiceCaReply::Signed { chain, .. } = reply else { return Err(Refusal::wrong_reply()) };
+        let now_ms = self.local.host.wall.now_ms();
+        let install = move || secondary::install(&old, (&theirs.cluster_id, &theirs.roots), (chain, key), now_ms);
+        self.workers.run(install).await?.map_err(refused)
+    }
+
+    fn ask_in(&self, datacenter: &str, request: Request) -> BoxFuture<'_, Result<Reply, Refusal>> {
+        let request = request.to(datacenter);
+        Box::pin(async move { self.datacenters.forward(request).await.reply().await })
+    }
+}
