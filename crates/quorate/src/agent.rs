@@ -51,6 +51,7 @@ pub(crate) use self::recovery::Recovery;
 pub(crate) use self::signals::hold as hold_signals;
 use self::signals::{Signals, Stop};
 use self::start::Running;
+pub(crate) use self::telemetry::send as send_metrics;
 use crate::logging::Log;
 use quorate_config::Configuration;
 

@@ -315,7 +315,7 @@ const MODULES: &[(&str, &str)] = &[
     ("quorate", "agent"),
     ("quorate_agent", "agent"),
     ("quorate_base", "agent"),
-    // No other command logs.
+    // No other command of that crate logs.
     ("quorate_cli", "snapshot"),
     ("quorate_consensus", "agent.server.raft"),
     ("quorate_gossip", "agent.serf.lan"),
@@ -323,6 +323,7 @@ const MODULES: &[(&str, &str)] = &[
     ("quorate_http", "agent.http"),
     ("quorate_node", "agent.server"),
     ("quorate_peer", "agent.peer"),
+    ("quorate_proxy", "proxy"),
 ];
 
 /// The module of a line. Programs wait for lines such as `agent: Synced node info`, so ours use Consul's module names.

@@ -10,9 +10,12 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use quorate_agent::run::{GUARD_COMMAND, guard_scripts};
+use quorate_base::host::{RealSpawn, Spawn as _};
+use quorate_base::metrics::Registry;
 use quorate_config::network::Machine;
-use quorate_config::settings::LogSettings;
+use quorate_config::settings::{LogSettings, TelemetrySettings};
 use quorate_config::{ConfigError, Purpose, Settings, Sources};
+use tokio::sync::watch;
 
 fn main() -> ExitCode {
     allocator::keep_small();
@@ -49,6 +52,11 @@ impl quorate_cli::Agent for Agent {
     fn start_log(&self, settings: &LogSettings) -> Result<Box<dyn FnOnce()>, String> {
         let log = logging::start(settings)?;
         Ok(Box::new(move || log.flush()))
+    }
+
+    fn send_metrics(&self, settings: watch::Receiver<TelemetrySettings>, metrics: Registry) {
+        let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        RealSpawn.spawn(Box::pin(agent::send_metrics(settings, hostname, metrics)));
     }
 
     fn plan_recovery(&self, data_directory: &Path) -> anyhow::Result<Box<dyn quorate_cli::Recovery>> {

@@ -65,6 +65,7 @@ targets! {
     messages in "../../fuzz/targets/messages.rs",
     peer_frames in "../../fuzz/targets/peer_frames.rs",
     protoactor in "../../fuzz/targets/protoactor.rs",
+    proxy in "../../fuzz/targets/proxy.rs",
     query_template in "../../fuzz/targets/query_template.rs",
     raft_messages in "../../fuzz/targets/raft_messages.rs",
     replication in "../../fuzz/targets/replication.rs",

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
-use quorate_config::settings::LogSettings;
+use quorate_base::metrics::Registry;
+use quorate_config::settings::{LogSettings, TelemetrySettings};
 use quorate_config::{ConfigError, Settings, Sources};
+use tokio::sync::watch;
 
 /// The commands that run an agent or work on its files.
 pub trait Agent {
@@ -15,6 +17,9 @@ pub trait Agent {
 
     /// Starts to log as an agent does. The returned function waits until all lines are written.
     fn start_log(&self, settings: &LogSettings) -> Result<Box<dyn FnOnce()>, String>;
+
+    /// Starts a task that sends metrics as an agent does. The sender of the settings must live as long as the runtime runs.
+    fn send_metrics(&self, settings: watch::Receiver<TelemetrySettings>, metrics: Registry);
 
     /// Finds out how the server with this data directory can continue alone. Changes nothing.
     fn plan_recovery(&self, data_directory: &Path) -> anyhow::Result<Box<dyn Recovery>>;

@@ -53,7 +53,7 @@ pub use self::http::{HttpSettings, HttpTimeouts, SocketAccess};
 pub use self::limits::Limits;
 pub use self::node_tls::NodeTls;
 pub use self::peers::PeerSettings;
-pub(crate) use self::process::level_by_name;
+pub use self::process::level_by_name;
 pub use self::process::{LogFileSettings, LogSettings, ProcessSettings, SyslogFacility, TelemetrySettings};
 use self::resolver::Resolver;
 pub use self::ui::UiSettings;

@@ -18,7 +18,7 @@ use quorate_config::settings::TelemetrySettings;
 const PACKET_BYTES_MAX: usize = 1_432;
 
 /// Sends metrics for as long as it is polled, by the current settings. `hostname` is the machine's.
-pub(super) async fn send(mut settings: watch::Receiver<TelemetrySettings>, hostname: String, registry: Registry) {
+pub(crate) async fn send(mut settings: watch::Receiver<TelemetrySettings>, hostname: String, registry: Registry) {
     let mut sender = Sender { settings: TelemetrySettings::default(), hostname, sent: BTreeMap::new() };
     loop {
         if !settings.borrow().has_target() {

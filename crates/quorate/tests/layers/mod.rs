@@ -80,6 +80,7 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("scripts", &["api"]),
+    ("proxy", &["api", "base", "tls"]),
     ("backup", &["api", "archive", "base", "cloud"]),
     (
         "config",
@@ -109,8 +110,8 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "acl", "agent", "api", "backup", "base", "config", "grid", "hcl", "node", "protocol", "scripts", "state",
-            "tls",
+            "acl", "agent", "api", "backup", "base", "config", "grid", "hcl", "node", "protocol", "proxy", "scripts",
+            "state", "tls",
         ],
     ),
     (

@@ -27,6 +27,7 @@ mod members;
 mod operator;
 mod output;
 mod progress;
+mod proxy;
 mod rtt;
 mod services;
 mod session;
@@ -74,6 +75,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
         Command::Completion(flags) => completion::completion(&flags),
         Command::Connect(ConnectCommand::Ca(command)) => connect_ca::run(command).await,
+        Command::Connect(ConnectCommand::Proxy(flags)) => Box::pin(proxy::run(*flags, agent)).await,
         Command::Debug(flags) => debug::debug(flags).await,
         Command::Demo(flags) => demo::demo(flags).await,
         Command::Event(flags) => event::event(flags).await,

@@ -41,6 +41,9 @@ const UNKNOWN_COMMAND: u8 = 127;
 /// Commands of Consul that are not available yet.
 const MISSING_COMMANDS: &[&str] = &["config", "intention", "peering"];
 
+/// Commands of Consul that work only with Envoy.
+const ENVOY_COMMANDS: &[&str] = &["connect envoy", "connect expose", "connect redirect-traffic", "troubleshoot"];
+
 /// Rewrites a command line for clap. `arguments` do not include the program's name; the result does.
 pub(super) fn rewrite(
     root: &clap::Command,
@@ -144,6 +147,12 @@ impl<'a> Rewriter<'a> {
         }
         let Some(command) = self.command.find_subcommand(word.as_ref()) else {
             let line = [&self.words[..], &[word.to_string()]].concat().join(" ");
+            if ENVOY_COMMANDS.contains(&line.as_str()) {
+                return Err(Misuse::RuleError(format!(
+                    "\"quorate {line}\" is not supported: there is no xDS for Envoy, no gateway and no transparent \
+                     proxy. For a TCP sidecar, use \"quorate connect proxy\"."
+                )));
+            }
             return Err(match MISSING_COMMANDS.contains(&line.as_str()) {
                 true => Misuse::RuleError(format!("\"quorate {line}\" is not available yet")),
                 false => self.unknown_command(&word),

@@ -18,6 +18,7 @@ mod go_style;
 mod grid;
 mod login;
 mod operator;
+mod proxy;
 mod snapshot_agent;
 mod tls;
 mod values;
@@ -41,6 +42,7 @@ pub(crate) use self::go_style::{Misuse, names};
 pub(crate) use self::grid::*;
 pub(crate) use self::login::*;
 pub(crate) use self::operator::*;
+pub(crate) use self::proxy::ProxyFlags;
 pub(crate) use self::snapshot_agent::SnapshotAgentFlags;
 pub(crate) use self::tls::*;
 pub(crate) use self::values::{go_bool, go_count, go_duration, go_int, go_port, go_uint, key_value};
@@ -79,7 +81,7 @@ pub(crate) enum Command {
     #[command(override_usage = "quorate completion bash|zsh|fish")]
     Completion(CompletionFlags),
     /// Works with service identities.
-    #[command(subcommand, after_help = "Example: quorate connect ca get-config")]
+    #[command(subcommand, after_help = "Example: quorate connect proxy -sidecar-for=web")]
     Connect(ConnectCommand),
     /// Records the agent's metrics, log, host, configuration and members in an archive.
     #[command(after_help = debug::DEBUG_HELP)]

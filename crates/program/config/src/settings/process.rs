@@ -186,7 +186,7 @@ impl Resolver<'_> {
 }
 
 /// A level by one of its names.
-pub(crate) fn level_by_name(name: &str) -> Option<tracing::Level> {
+pub fn level_by_name(name: &str) -> Option<tracing::Level> {
     match name.to_ascii_uppercase().as_str() {
         "TRACE" => Some(tracing::Level::TRACE),
         "DEBUG" => Some(tracing::Level::DEBUG),

@@ -1,0 +1,84 @@
+//! Reads and watches the agent's routes.
+
+use std::time::Duration;
+
+use quorate_api::client::{Client, Query, RawAnswer};
+use serde_json::Value;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::error::{Error, within};
+
+/// How long an answer may take. An agent holds a request for 7 s while there is no leader.
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a blocking query waits, and so how late a silently broken connection is noticed.
+const WAIT: Duration = Duration::from_secs(60);
+/// The least time between two queries of a watch. After errors it doubles up to the maximum.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+
+/// A string; empty if it is missing.
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// A list; empty if it is missing.
+pub(crate) fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The body of a successful answer.
+pub(crate) fn json(answer: RawAnswer) -> Result<Value, Error> {
+    serde_json::from_slice(&answer.success()?).map_err(|error| Error::Other(format!("the answer is not JSON: {error}")))
+}
+
+/// The ID of the one proxy that is registered for a service instance.
+pub async fn sidecar_of(client: &Client, service_id: &str) -> Result<String, Error> {
+    let services =
+        within(ANSWER_TIMEOUT, client.raw_get("/v1/agent/services", &[], &Query::default())).await.and_then(json);
+    let services =
+        services.map_err(|error| error.about(format!("Failed looking up sidecar proxy info for {service_id}")))?;
+    let is_sidecar = |service: &&Value| {
+        service["Kind"] == "connect-proxy"
+            && text(&service["Proxy"]["DestinationServiceID"]).eq_ignore_ascii_case(service_id)
+    };
+    let sidecars = services.as_object().into_iter().flat_map(|services| services.values()).filter(is_sidecar);
+    match sidecars.map(|service| text(&service["ID"])).collect::<Vec<_>>().as_slice() {
+        [id] => Ok((*id).to_owned()),
+        [] => Err(Error::Other(format!("No sidecar proxy registered for {service_id}"))),
+        ids => Err(Error::Other(format!(
+            "More than one sidecar proxy registered for {service_id}. Choose one with -proxy-id: {}",
+            ids.join(", ")
+        ))),
+    }
+}
+
+/// Calls `changed` with a route's answer, and again with each different one. Errors are logged, and it never ends.
+pub(crate) async fn follow(client: &Client, path: &str, changed: &(dyn Fn(&Value) -> Result<(), Error> + Sync)) {
+    let fresh = Query { wait: Some(WAIT), ..Query::default() };
+    let (mut query, mut last, mut pause) = (fresh.clone(), None, PAUSE_MIN);
+    loop {
+        let asked_at = Instant::now();
+        let answer = within(WAIT + ANSWER_TIMEOUT, client.raw_get(path, &[], &query)).await.and_then(|answer| {
+            // An index goes back when Consul restores a snapshot.
+            query.index = if answer.index < query.index { 0 } else { answer.index };
+            query.hash.clone_from(&answer.hash);
+            json(answer)
+        });
+        match answer {
+            Ok(value) => {
+                if last.as_ref() != Some(&value)
+                    && let Err(error) = changed(&value)
+                {
+                    tracing::error!(path, %error, "Ignoring an unusable answer from the agent");
+                }
+                (last, pause) = (Some(value), PAUSE_MIN);
+                sleep_until(asked_at + PAUSE_MIN).await;
+            }
+            Err(error) => {
+                (query, pause) = (fresh.clone(), PAUSE_MAX.min(pause * 2));
+                tracing::warn!(path, %error, retry_in = ?pause, "Request to the agent failed");
+                sleep(pause).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! `quorate connect proxy`: mutual TLS between any two TCP services. It is a client of an agent's HTTP API.
+//!
+//! `serve` keeps the `listeners` in line with the `config` and the `identity`. Each connection is a task:
+//! `inbound` or `upstream` sets it up, and `relay` moves its bytes. All of that runs on the caller's thread.
+//!
+//! **Invariant:** no byte of an application reaches a peer, and no peer reaches an application, before the peer's chain
+//! and SPIFFE ID are verified. An inbound connection also needs the agent's permission, which is never cached.
+
+mod agent;
+mod config;
+mod error;
+mod identity;
+mod inbound;
+mod instances;
+mod listeners;
+mod meter;
+mod registration;
+mod relay;
+mod serve;
+mod socket;
+mod spiffe;
+mod upstream;
+
+pub use self::agent::sidecar_of;
+pub use self::config::{Config, Destination, Endpoint, Inbound, Upstream};
+pub use self::error::Error;
+pub use self::registration::Registration;
+pub use self::serve::{Proxy, Source};
+pub use self::spiffe::ServiceId;
