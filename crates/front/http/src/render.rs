@@ -265,6 +265,7 @@ impl Form {
                 | Answer::Execution(None)
                 | Answer::Autopilot(_)
                 | Answer::Change(_)
+                | Answer::Json(_)
                 | Answer::ServiceRoots(_)
                 | Answer::Acl(_)
                 | Answer::Summary(_),

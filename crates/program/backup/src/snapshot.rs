@@ -74,7 +74,7 @@ impl Snapshot {
                     Some(chunk) => archive.feed(&chunk?),
                     None => archive.end_input(),
                 },
-                Next::Meta(_) | Next::Entry { .. } => {}
+                Next::Meta(_) | Next::Entry { .. } | Next::Assembled(_) => {}
             }
         }
     }

@@ -20,6 +20,7 @@ use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
 use crate::acl::Unfit;
+use crate::config::{self, OldIntentions};
 use crate::json::{put, text_map, to_json};
 use crate::kind::Kind;
 use crate::service_ca::{self, CaReader};
@@ -78,8 +79,9 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         Record::AclBootstrap(index) => acl::write_bootstrap(out, *index),
         Record::Document(key, content) => documents::write(out, key, content, state.documents_changed()),
         Record::ServiceCa(ca) => service_ca::write(out, ca, state.index()),
+        Record::Config(entry) => config::write(out, entry),
+        Record::Header(_) if state.config_bytes() > 0 => config::write_intention_format(out),
         Record::Header(_)
-        | Record::Config(_)
         | Record::DocumentsChanged(_)
         | Record::LockDelay(..)
         | Record::Mark(..)
@@ -256,6 +258,7 @@ pub(crate) struct EntryReader {
     /// The node of the last registration. Consul repeats a node with each of its services and checks.
     last_node: String,
     ca: CaReader,
+    pub(crate) old_intentions: OldIntentions,
 }
 
 impl EntryReader {
@@ -290,6 +293,8 @@ impl EntryReader {
             }
             Kind::AUTOPILOT => records.push(Record::Autopilot(Arc::new(read_autopilot(entry)))),
             Kind::QUERY => records.extend(prepared::read(entry).map(|query| Record::Query(Arc::new(query)))),
+            Kind::CONFIG_ENTRY => records.push(config::read(entry.bytes())?),
+            Kind::OLD_INTENTION => self.old_intentions.add(entry)?,
             Kind::CA_ROOT => self.ca.add_root(entry, bytes)?,
             Kind::CA_KEY => self.ca.add_key(entry),
             Kind::CA_CONFIG => {

@@ -18,6 +18,7 @@
 //! checksums are compared last.
 
 mod acl;
+mod config;
 mod container;
 mod documents;
 mod entry;

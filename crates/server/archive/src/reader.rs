@@ -6,6 +6,7 @@ use quorate_base::msgpack::{Malformed, Scan, Value};
 use quorate_state::{Header, Record};
 
 use crate::acl::Unfit;
+use crate::config;
 use crate::container::{Broken, Meta, Part, Unpacker};
 use crate::entry::EntryReader;
 use crate::extras;
@@ -63,6 +64,8 @@ pub enum Next {
         /// A description of it, if Quorate has no place for it yet.
         left_out: Option<&'static str>,
     },
+    /// A record of about this many bytes was put together from earlier entries, and appended.
+    Assembled(usize),
     /// More bytes must be fed first.
     Starved,
     /// The archive is complete and its checksums match.
@@ -79,6 +82,8 @@ pub struct ArchiveReader {
     /// Looks for the end of the value at `read`.
     scan: Scan,
     has_header: bool,
+    /// Whether all bytes were read, and their checksums match.
+    is_verified: bool,
     entries: EntryReader,
 }
 
@@ -100,7 +105,7 @@ impl ArchiveReader {
 
     /// Reads on, and appends what is restored to `records`.
     pub fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
-        loop {
+        while !self.is_verified {
             if let Some(entry) = self.next_entry(records)? {
                 return Ok(entry);
             }
@@ -116,10 +121,13 @@ impl ArchiveReader {
                     extras::read(&header, records).ok_or_else(damaged)?;
                 }
                 Part::Starved => return Ok(Next::Starved),
-                Part::End if self.state.is_empty() && self.has_header => return Ok(Next::End),
+                Part::End if self.state.is_empty() && self.has_header => self.is_verified = true,
                 Part::End => return Err(ArchiveError::Damaged("state.bin ends within an entry".to_owned())),
             }
         }
+        let Some(entry) = self.entries.old_intentions.take(self.entries.last_index) else { return Ok(Next::End) };
+        records.push(config::read(&entry).map_err(|_| ArchiveError::Damaged("an intention can't be read".to_owned()))?);
+        Ok(Next::Assembled(entry.len()))
     }
 
     /// The next entry; `None` if it is incomplete.

@@ -185,7 +185,7 @@ fn read_all(archive: &[u8], piece: usize) -> Result<(Vec<Record>, Vec<&'static s
             },
             Next::End => return Ok((records, left_out_all)),
             Next::Entry { left_out, .. } => left_out_all.extend(left_out),
-            Next::Meta(_) => {}
+            Next::Meta(_) | Next::Assembled(_) => {}
         }
     }
 }
@@ -375,6 +375,35 @@ fn a_token_is_left_out_rather_than_given_other_rights() {
     for unreadable in [("ExpirationTime", "soon"), ("AccessorID", "7"), ("SecretID", "")] {
         assert_eq!(outcome(&[unreadable]), Some("ACL entries that can't be read"), "{unreadable:?}");
     }
+}
+
+/// Appends an entry whose fields are all texts.
+fn put_entry(state: &mut Vec<u8>, kind: u8, fields: &[(&str, &str)]) {
+    state.push(kind);
+    put_map(state, fields.len());
+    fields.iter().flat_map(|(name, value)| [name, value]).for_each(|text| put_text(state, text.as_bytes()));
+}
+
+#[test]
+fn intentions_from_before_config_entries_are_joined_by_destination() {
+    let mut state = b"\x80".to_vec();
+    for (id, source, destination, action) in
+        [("1", "*", "db", "deny"), ("2", "db", "log", "deny"), ("3", "web", "db", "allow")]
+    {
+        put_entry(
+            &mut state,
+            12,
+            &[("ID", id), ("SourceName", source), ("DestinationName", destination), ("Action", action)],
+        );
+    }
+    // Consul 1.2 saved this although it had no CA.
+    put_entry(&mut state, 15, &[("Provider", "")]);
+    let records = read(&pack(&[("meta.json", b"{}"), ("state.bin", &state)]), 3).expect("it is whole");
+    let [Record::Header(_), Record::Config(db), Record::Config(log)] = &records[..] else { panic!("{records:?}") };
+    assert_eq!((&*db.kind, &*db.name, &*log.name), ("service-intentions", "db", "log"));
+    let body: serde_json::Value = serde_json::from_str(&db.body).expect("it is JSON");
+    let sources = [0, 1].map(|at| ["LegacyID", "Name", "Action"].map(|name| body["Sources"][at][name].clone()));
+    assert_eq!(sources, [["3", "web", "allow"], ["1", "*", "deny"]]);
 }
 
 #[test]

@@ -97,6 +97,12 @@ pub struct Config {
 }
 
 impl Config {
+    /// Whether a connection without an intention is allowed.
+    pub(crate) fn allows_by_default(&self) -> bool {
+        let by_acls = self.acl.as_ref().is_none_or(|acl| acl.default_policy == quorate_protocol::DefaultPolicy::Allow);
+        self.default_intention_policy.unwrap_or(by_acls)
+    }
+
     pub(crate) fn links(&self) -> Links {
         let leader_wait = LeaderWait(Duration::from_millis(self.leader_wait_ms));
         let timeouts = Timeouts { leader_wait, read_wait: self.read_wait, request: self.request_timeout };

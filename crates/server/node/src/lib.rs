@@ -13,7 +13,7 @@
 //! | `route`, `wan` | where a request goes; the links to other datacenters |
 //! | `server`, `client`, `role` | the two kinds of node |
 //! | `acl`, `limits` | who may do what, and how often |
-//! | `reads`, `writes`, `ca`, `leader`, `pool`, `datacenters`, `service_ca` | the parts that answer requests |
+//! | `reads`, `writes`, `config_entries`, `ca`, `leader`, `pool`, `datacenters`, `service_ca` | the parts that answer requests |
 //! | `node`, `identities`, `handle` | which part answers which request; the certificates of local services; the front |
 //! | `cluster`, `enrolment`, `restore` | connections and bootstrap; a client agent's certificate; snapshot restores |
 //!
@@ -29,6 +29,7 @@ mod calls;
 mod client;
 mod cluster;
 mod config;
+mod config_entries;
 mod datacenters;
 mod enrolment;
 mod generations;

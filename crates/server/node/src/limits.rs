@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use quorate_base::metrics::{Counter, MetricName, Registry};
 use quorate_base::throttle::LogThrottle;
-use quorate_protocol::{Body, Query, Refusal, Request};
+use quorate_protocol::{Body, ConfigQuery, Query, Refusal, Request};
 use quorate_state::Operation;
 use tokio::time::Instant;
 
@@ -54,6 +54,8 @@ impl Kind {
         match body {
             Body::Ask(ask) => match &ask.query {
                 Query::Autopilot => None,
+                // A proxy asks this for each connection, and the cache answers.
+                Query::Config(query) if matches!(**query, ConfigQuery::Rules(_)) => None,
                 Query::Key(key) if key.as_bytes().starts_with(LEASE_PREFIX.as_bytes()) => None,
                 _ => Some(Self::Read),
             },
@@ -63,7 +65,7 @@ impl Kind {
             },
             Body::Txn(txn) if txn.writes => Some(Self::Write),
             Body::Txn(_) | Body::Explain(..) | Body::Execute(..) | Body::Inspect(..) => Some(Self::Read),
-            Body::Fire(_) | Body::Acl(_) | Body::Login(_) | Body::Logout => Some(Self::Write),
+            Body::Fire(_) | Body::Acl(_) | Body::Config(_) | Body::Login(_) | Body::Logout => Some(Self::Write),
             Body::RenewSession(_)
             | Body::Events(_)
             | Body::Save(_)

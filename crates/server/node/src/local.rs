@@ -2,7 +2,7 @@
 
 use quorate_base::Host;
 use quorate_consensus::{NodeId, Progress, Role};
-use quorate_protocol::Status;
+use quorate_protocol::{Site, Status};
 use quorate_state::{Format, State};
 
 /// This node's identity and machine. None of it changes while the node runs.
@@ -17,6 +17,8 @@ pub(crate) struct Local {
     pub(crate) format_newest: Format,
     /// Whether service identities are on.
     pub(crate) connect: bool,
+    /// Whether a connection without an intention is allowed.
+    pub(crate) allows_by_default: bool,
 }
 
 impl Local {
@@ -26,6 +28,10 @@ impl Local {
 
     pub(crate) fn datacenter(&self) -> &str {
         &self.datacenter
+    }
+
+    pub(crate) fn site(&self) -> Site<'_> {
+        Site { datacenter: &self.datacenter, allows_by_default: self.allows_by_default }
     }
 
     /// The datacenter whose ACLs hold here, unless that is this one.

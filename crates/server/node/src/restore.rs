@@ -109,6 +109,7 @@ impl Reading {
                         *self.restored.left_out.entry(what).or_default() += 1;
                     }
                 }
+                Next::Assembled(bytes) => self.step_bytes += bytes + RECORD_BYTES,
                 Next::Starved => return Ok(StopReason::Starved),
                 Next::End => return Ok(StopReason::End),
             }

@@ -13,6 +13,7 @@ use crate::acl::{Acl, AclWriter};
 use crate::ca::Ca;
 use crate::client::Client;
 use crate::config::Config;
+use crate::config_entries::ConfigWriter;
 use crate::datacenters::Datacenters;
 use crate::handle::Handle;
 use crate::identities::Identities;
@@ -71,7 +72,7 @@ fn boxed_assemble(
 
 /// Builds the parts, each from those before it.
 async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> Result<Node, StartError> {
-    let links = config.links();
+    let (links, allows_by_default) = (config.links(), config.allows_by_default());
     let Config { id, name, datacenter, format_newest, gossip, metrics, autopilot, .. } = config;
     let local = Arc::new(Local {
         host: host.clone(),
@@ -81,6 +82,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         configured_primary: config.primary_datacenter,
         format_newest,
         connect: config.connect,
+        allows_by_default,
     });
     let store = Arc::new(Store::new(config.watches_max, &metrics));
     let workers = Arc::new(Workers::new(host, config.account.clone()));
@@ -117,6 +119,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     let leader =
         LeaderState::new(local.clone(), store.clone(), role.clone(), config.registration, autopilot, tombstone_ttl);
     let pool = Arc::new(Pool::new(base.clone(), acl.clone(), parked.clone(), gossip, config.wan));
+    let config_writer = ConfigWriter::new(base.clone(), role.clone());
     let limiter = Limiter::new(metrics.clone());
     let datacenters = Datacenters::new(
         base.clone(),
@@ -146,6 +149,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         limiter,
         parked,
         writes,
+        config_writer,
         ca,
     })
 }

@@ -48,7 +48,11 @@ impl Servers {
         let mut states = self.state.subscribe();
         let is_news = |state: &State| evaluator.query.index(state) > seen;
         let answer = evaluator
-            .evaluate(&states.wait_for(is_news).await.expect("a state"), "dc1", &Permissions::all(request.caller))
+            .evaluate(
+                &states.wait_for(is_news).await.expect("a state"),
+                quorate_protocol::Site { datacenter: "dc1", allows_by_default: true },
+                &Permissions::all(request.caller),
+            )
             .expect("an answer");
         let delay = *self.delay.borrow();
         sleep(delay).await;

@@ -117,6 +117,11 @@ impl Refusal {
         Self::Other("Connect must be enabled in order to use this endpoint".to_owned())
     }
 
+    /// Whether the request could not be sent or stored, because some server is of an older release.
+    pub fn needs_newer_format(&self) -> bool {
+        matches!(self, Self::Other(reason) if reason.starts_with("this needs format "))
+    }
+
     /// The error of a node that runs without gossip.
     pub fn no_pool() -> Self {
         Self::Other("this agent has no gossip pool".to_owned())

@@ -14,6 +14,7 @@ pub mod archive;
 mod caller;
 mod certificates;
 pub mod codec;
+mod config;
 mod error;
 mod events;
 mod execute;
@@ -37,6 +38,7 @@ mod txn;
 
 pub use caller::Caller;
 pub use certificates::{Applicant, CaRequest, CertificateNames, Grant};
+pub use config::{Configured, Site};
 pub use error::{Busy, Outcome, ProposeError, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};
 pub use execute::Execute;
@@ -56,6 +58,7 @@ pub use query::{
 };
 pub use quorate_consensus::{BoxFuture, Member, NodeId, Progress, Role};
 pub use quorate_gossip::KeyReport;
+pub use quorate_mesh::{ConfigQuery, ConfigRequest, IntentionId};
 pub use replication::{Delta, Pull, Update};
 pub use request::{
     AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::NodeId;
+use quorate_mesh::ConfigRequest;
 use quorate_state::{
     AclEntry, AclId, Index, NodeCoordinate, Operation, Response, Root, Secret, Session, SessionId, Token,
 };
@@ -19,6 +20,7 @@ use uuid::Uuid;
 
 use crate::caller::Caller;
 use crate::certificates::{CaRequest, Grant};
+use crate::config::Configured;
 use crate::events::{Event, EventList};
 use crate::execute::Execute;
 use crate::federation::{FederationReply, FederationRequest};
@@ -121,6 +123,8 @@ pub enum Body {
     Failover(Access, Bytes),
     /// A request to the CA of services.
     ServiceCa(Box<ServiceCaRequest>),
+    /// Changes a config entry or an intention, in the primary datacenter. Answered by [`Reply::Configured`].
+    Config(Box<ConfigRequest>),
 }
 
 /// A step of logging in.
@@ -281,6 +285,14 @@ pub enum Reply {
     Inspected(Box<Inspected>, Freshness),
     /// What the CA of services answered.
     ServiceCa(Box<ServiceCaReply>),
+    /// The outcome of a change to a config entry or an intention.
+    Configured(Configured),
+}
+
+impl From<ConfigRequest> for Body {
+    fn from(request: ConfigRequest) -> Self {
+        Self::Config(Box::new(request))
+    }
 }
 
 impl From<FederationRequest> for Body {

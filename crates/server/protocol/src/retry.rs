@@ -53,6 +53,7 @@ impl Effect {
             | Body::Pool(_)
             | Body::Ca(CaRequest::Rotate)
             | Body::Acl(_)
+            | Body::Config(_)
             | Body::Login(_)
             | Body::Logout
             | Body::Federation(_)

@@ -99,7 +99,7 @@ impl<'a> Tally<'a> {
                     records.iter().for_each(|record| self.add_key(record, *bytes));
                 }
             }
-            Next::Starved | Next::End => {}
+            Next::Assembled(_) | Next::Starved | Next::End => {}
         }
     }
 

@@ -107,7 +107,9 @@ fn checked_by(body: &Body) -> CheckedBy {
         Body::Txn(txn) if !txn.writes => CheckedBy::Server(txn.consistency),
         Body::Save(consistency) | Body::Explain(_, consistency) => CheckedBy::Server(*consistency),
         Body::ReportCoordinate(_) => CheckedBy::Server(Consistency::STALE),
-        Body::Txn(_) | Body::RenewSession(_) | Body::Govern(_) | Body::Servers | Body::Acl(_) => CheckedBy::Leader,
+        Body::Txn(_) | Body::RenewSession(_) | Body::Govern(_) | Body::Servers | Body::Acl(_) | Body::Config(_) => {
+            CheckedBy::Leader
+        }
     }
 }
 

@@ -61,6 +61,8 @@ impl Acl {
             // These are checked step by step, or filtered, while they are answered.
             Body::Txn(_) | Body::Events(_) | Body::Explain(..) | Body::Execute(..) => Ok(()),
             Body::Status(_) | Body::Counts | Body::Datacenters | Body::ReadIndex(_) | Body::Resolve => Ok(()),
+            // What it needs depends on the entry, so it is checked while that is read.
+            Body::Config(_) => Ok(()),
             Body::Login(_) | Body::Logout => Ok(()),
             Body::Ca(CaRequest::Roots | CaRequest::Introduce(..)) => Ok(()),
             // No rule grants this.
@@ -99,6 +101,10 @@ impl Acl {
             },
             Query::ServiceRoots if !self.local.connect => Err(Refusal::connect_disabled()),
             Query::ServiceRoots => Ok(()),
+            Query::Config(query) if query.needs_connect() && !self.local.connect => Err(Refusal::connect_disabled()),
+            Query::Config(query) => {
+                query.needs().iter().try_for_each(|need| permissions.require(need.resource, need.access, &need.name))
+            }
             Query::Acl(_) if self.config().is_none() => Err(Refusal::AclsDisabled),
             Query::Acl(AclQuery::OwnToken) => Ok(()),
             Query::Acl(_) => permissions.require(Resource::Acl, Read, ""),
@@ -244,7 +250,7 @@ fn check_federation(permissions: &Permissions, request: &FederationRequest) -> D
 }
 
 fn reads_all_config(permissions: &Permissions) -> Decision {
-    let mut resources = [Resource::Service, Resource::Intention, Resource::Mesh].into_iter();
+    let mut resources = [Resource::Service, Resource::Intention, Resource::Mesh, Resource::Operator].into_iter();
     let lacking = resources.find(|resource| !permissions.allows_all_under(*resource, Read, ""));
     lacking.map_or(Ok(()), |resource| Err(permissions.lacks(resource, Read, b"")))
 }

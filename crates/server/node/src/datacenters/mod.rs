@@ -6,6 +6,7 @@
 //!
 //! docs/internals/federation.md has the protocol.
 
+mod config_entries;
 mod duty;
 mod everywhere;
 mod fail_over;
@@ -16,7 +17,7 @@ mod replication;
 mod requests;
 
 pub use self::everywhere::Gathered;
-pub(crate) use self::primary::is_about_acls;
+pub(crate) use self::primary::may_need_primary;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,6 +42,9 @@ use crate::workers::Workers;
 
 /// How long a client agent trusts that a name was not in the servers' list. Made-up DNS names then cost them little.
 const NAMES_TTL: Duration = Duration::from_secs(1);
+
+/// How long a write waits for replication. An election on either side fits in.
+const REPLICATION_WAIT: Duration = Duration::from_secs(7);
 
 /// See the module's description.
 pub(crate) struct Datacenters {
@@ -171,6 +175,15 @@ impl Datacenters {
             federation: federation.into(),
         }))
     }
+}
+
+/// The error for a write that replication has not brought back in time.
+fn not_copied(link: &Link) -> Refusal {
+    Refusal::Remote(format!(
+        "the change was made in the primary datacenter {:?}, but has not reached this one; see quorate operator \
+         datacenters",
+        link.datacenter
+    ))
 }
 
 /// Sends a request towards its datacenter: over the link, or from a client agent to a server.

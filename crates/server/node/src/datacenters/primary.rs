@@ -1,7 +1,6 @@
-//! Which requests about ACLs a secondary sends to the primary, and how it waits for a write to come back.
+//! Which requests a secondary sends to the primary, and how it waits for a write to come back.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use quorate_protocol::{
     AclQuery, AclRequest, Ask, Body, Consistency, FederationReply, FederationRequest, LinkState, Query, ReadError,
@@ -10,22 +9,25 @@ use quorate_protocol::{
 use quorate_state::{ANONYMOUS_TOKEN, AclEntry, AclId, Feed, State, Token, Topic};
 use tokio::time::Instant;
 
-use super::Datacenters;
+use super::{Datacenters, REPLICATION_WAIT, not_copied};
 use crate::AgentToken;
 use crate::route::{LeaderWait, next_try};
 use crate::wan::Link;
 
-/// How long a write waits for replication. An election on either side fits in.
-const REPLICATION_WAIT: Duration = Duration::from_secs(7);
-
 /// Whether the primary datacenter may have to answer a request.
-pub(crate) fn is_about_acls(body: &Body) -> bool {
-    matches!(body, Body::Acl(_) | Body::Login(_) | Body::Logout | Body::Ask(Ask { query: Query::Acl(_), .. }))
+pub(crate) fn may_need_primary(body: &Body) -> bool {
+    matches!(
+        body,
+        Body::Acl(_) | Body::Config(_) | Body::Login(_) | Body::Logout | Body::Ask(Ask { query: Query::Acl(_), .. })
+    )
 }
 
 impl Datacenters {
     /// The primary, if a request has to go there. The refusals are Consul's.
     pub(crate) async fn primary_for(&self, request: &Request, wait: LeaderWait) -> Result<Option<String>, Refusal> {
+        if let Body::Config(_) = request.body {
+            return self.primary_of_config(wait).await;
+        }
         if self.acl.config().is_none() || !self.acl.is_secondary() {
             return Ok(None);
         }
@@ -118,6 +120,9 @@ impl Datacenters {
             Err(refusal) => return Served::Now(Err(refusal)),
         };
         let request = Request { caller: self.acl.for_remote(request.caller), datacenter: "".into(), ..request };
+        if let Body::Config(change) = request.body {
+            return Served::Now(Box::pin(self.configure_in(&link, request.caller, *change)).await);
+        }
         let Body::Ask(ask) = &request.body else { return Served::Now(self.write_in(&link, request).await) };
         let is_own_token = ask.query == Query::Acl(AclQuery::OwnToken);
         let (this, waits) = (self.clone(), ask.wait.is_some());
@@ -145,11 +150,7 @@ impl Datacenters {
         if self.is_copied(link, &reply).await || creates_token {
             return Ok(reply);
         }
-        Err(Refusal::Remote(format!(
-            "the change was made in the primary datacenter {:?}, but has not reached this one; see quorate operator \
-             datacenters",
-            link.datacenter
-        )))
+        Err(not_copied(link))
     }
 
     async fn is_copied(&self, link: &Link, written: &Reply) -> bool {

@@ -15,7 +15,8 @@ pub use self::encoded::Asker;
 pub(crate) use self::encoded::{read_request, serve_archive, serve_bytes};
 use crate::acl::{Acl, AclWriter};
 use crate::ca::Ca;
-use crate::datacenters::{Datacenters, is_about_acls};
+use crate::config_entries::ConfigWriter;
+use crate::datacenters::{Datacenters, may_need_primary};
 use crate::leader::LeaderState;
 use crate::limits::Limiter;
 use crate::local::Local;
@@ -40,6 +41,7 @@ pub(crate) struct Node {
     pub(crate) parked: Arc<Parked>,
     pub(crate) reads: Arc<Reads>,
     pub(crate) writes: Writes,
+    pub(crate) config_writer: ConfigWriter,
     pub(crate) ca: Ca,
     pub(crate) leader: Arc<LeaderState>,
     pub(crate) pool: Arc<Pool>,
@@ -55,8 +57,8 @@ impl Node {
     pub(crate) fn serve<'a>(self: &'a Arc<Self>, request: Request, wait: LeaderWait) -> BoxFuture<'a, Served> {
         if self.local.is_remote(&request.datacenter) {
             Box::pin(self.datacenters.forward(request))
-        } else if self.role.is_server() && is_about_acls(&request.body) {
-            Box::pin(self.serve_acl(request, wait))
+        } else if self.role.is_server() && may_need_primary(&request.body) {
+            Box::pin(self.serve_global(request, wait))
         } else {
             self.serve_locally(request, wait)
         }
@@ -78,13 +80,13 @@ impl Node {
         }
     }
 
-    /// Answers a request about ACLs here or in the primary datacenter, and follows a primary that is moving.
-    async fn serve_acl(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
+    /// Answers a request about ACLs or config entries here or in the primary, and follows a primary that is moving.
+    async fn serve_global(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
         let deadline = Instant::now() + self.leader_wait().0;
         loop {
             let served = match self.datacenters.primary_for(&request, wait).await {
                 Ok(Some(primary)) => self.datacenters.forward_to_primary(&primary, request.clone()).await,
-                Ok(None) => self.serve_acl_locally(request.clone(), wait).await,
+                Ok(None) => self.serve_global_locally(request.clone(), wait).await,
                 Err(refusal) => Served::Now(Err(refusal)),
             };
             if !matches!(served, Served::Now(Err(Refusal::NotPrimary))) || Instant::now() >= deadline {
@@ -96,8 +98,11 @@ impl Node {
 
     /// A change that may take permissions away returns when this server has applied it. The leader's reply can arrive
     /// before the entry, and some decisions go by the local state alone.
-    async fn serve_acl_locally(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
-        let may_revoke = matches!(request.body, Body::Acl(AclRequest::Write(_) | AclRequest::Delete(_)) | Body::Logout);
+    async fn serve_global_locally(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
+        let may_revoke = matches!(
+            request.body,
+            Body::Acl(AclRequest::Write(_) | AclRequest::Delete(_)) | Body::Logout | Body::Config(_)
+        );
         let served = self.serve_locally(request, wait).await;
         if may_revoke && matches!(served, Served::Now(Ok(_))) {
             // The change is committed, even if the leader is lost now.
@@ -201,6 +206,9 @@ impl Node {
             Body::Pool(request) => Reply::Pool(self.pool.ask(&permissions, request).await?),
             Body::Ca(request) => Box::pin(self.ca.ask(request, wait)).await?,
             Body::ServiceCa(request) => Box::pin(self.service_ca.ask(request, wait)).await?,
+            Body::Config(request) => {
+                Reply::Configured(Box::pin(self.config_writer.change(&permissions, request, wait)).await?)
+            }
             Body::Acl(request) => Reply::Acl(self.acl_writer.change(&permissions, request.clone(), wait).await?),
             Body::Login(login) => Box::pin(self.acl_writer.log_in(login, wait)).await?,
             Body::Logout => self.acl_writer.log_out(caller, wait).await?,

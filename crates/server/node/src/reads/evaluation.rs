@@ -71,7 +71,7 @@ fn on_state(
     let (node, evaluator) = (node.clone(), evaluated.evaluator.clone());
     move || {
         let state = part.as_ref().map_or_else(|| node.store.snapshot(), |part| part.state.clone());
-        let answer = evaluator.evaluate(&state, node.local.datacenter(), &permissions);
+        let answer = evaluator.evaluate(&state, node.local.site(), &permissions);
         let mut answer = answer.map_err(|error| Refusal::TooCostly(error.to_string()))?;
         answer.is_filtered |= part.is_some_and(|part| part.is_filtered);
         if let Answer::Autopilot(config @ None) = &mut answer.answer {

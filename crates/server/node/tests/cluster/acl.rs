@@ -98,6 +98,20 @@ impl Holder {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_config_entries_needs_permission_to_read_all_of_them() {
+    let world = closed(DownPolicy::Deny).await;
+    let all = r#"operator = "read" service_prefix "" { policy = "read" }"#;
+    for (exception, is_denied) in
+        [("", false), (r#"mesh = "deny""#, true), (r#"service "db" { policy = "read" intentions = "deny" }"#, true)]
+    {
+        let holder = Holder::new(&world, &format!("{all} {exception}")).await;
+        let pull = Pull { feed: quorate_state::Feed::Config, cursor: None, wants_tokens: false, wait: Duration::ZERO };
+        let reply = serve(&world, CLIENTS[0], &holder.caller, FederationRequest::Pull(pull).into()).await;
+        assert_eq!(matches!(reply, Err(Refusal::Denied(_))), is_denied, "{exception}: {reply:?}");
+    }
+}
+
 const READS_AGENTS: &str = r#"agent_prefix "" { policy = "read" }"#;
 const READS_KEYS: &str = r#"key_prefix "" { policy = "read" }"#;
 
@@ -482,6 +496,8 @@ async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
         Operation::Txn(Vec::new()),
         Operation::Acl(AclOperation::Expire),
         Operation::SetCa(Box::default()),
+        Operation::SetServiceCa(Box::default()),
+        Operation::Config(Box::default()),
         Operation::Documents(Box::default()),
     ] {
         // The agent skips its own check, and claims to be a server.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_node::{Joining, WanConfig};
+use quorate_node::{Config, Joining, WanConfig};
 use quorate_peer::{Call, Endpoint, Identity, Role, Target};
 use quorate_protocol::{Ask, Body, Caller, Consistency, NodeId, Proposal, Query, Refusal, Reply, Request, message};
 use quorate_state::{FORMAT_NEWEST, Operation};
@@ -11,11 +11,16 @@ use tokio::time::Instant;
 
 use super::world::{SERVERS, World, cluster, config, ip, newer, now, timed, until};
 
-const CLIENT: u8 = 4;
-const FAR: u8 = 5;
+pub(super) const CLIENT: u8 = 4;
+pub(super) const FAR: u8 = 5;
 
 async fn federation() -> World {
+    federation_with(|_| ()).await
+}
+
+pub(super) async fn federation_with(change: fn(&mut Config)) -> World {
     let world = World::start_with(|own, others| {
+        change(own);
         if others.bind.ip() == ip(FAR) {
             (own.consensus, own.datacenter) = (config(1, own.metrics.clone()).consensus, "far".into());
             (others.expected, others.retry_join.addresses) = (1, Vec::new());

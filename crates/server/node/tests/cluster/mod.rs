@@ -2,6 +2,7 @@
 
 mod acl;
 mod certificates;
+mod config_entries;
 mod controller;
 mod datacenters;
 mod forming;

@@ -68,6 +68,23 @@ async fn a_service_is_followed_once_it_was_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_proxies_of_a_service_are_followed_apart_from_its_instances() {
+    let world = World::start().await;
+    world.propose(5, register("one", "web")).await;
+    world.node(4).complete(view(&world, 4), Consistency::STALE, vec![Subject::mesh("Web")]).await.unwrap();
+    let proxies = || Some(view(&world, 4).about_mesh("web")?.mesh_instances("web").count());
+    assert_eq!(proxies(), Some(0));
+    for (destination, count) in [("web", 1), ("db", 0)] {
+        let Operation::Register(mut registration) = register("one", "sidecar") else { panic!("a registration") };
+        let sidecar = registration.service.as_mut().unwrap();
+        sidecar.kind = "connect-proxy".into();
+        sidecar.proxy = format!(r#"{{"DestinationServiceName":"{destination}"}}"#);
+        world.propose(5, Operation::Register(registration)).await;
+        until("it is known", async || proxies() == Some(count)).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn stale_queries_are_answered_without_servers_for_as_long_as_they_allow() {
     let world = World::start().await;
     world.propose(5, register("one", "web")).await;

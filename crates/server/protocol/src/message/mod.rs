@@ -154,6 +154,7 @@ wire_enum!(Body {
     22 = Inspect(inspect, consistency) since 8,
     23 = Failover(access, message) since 8,
     24 = ServiceCa(request) since 9,
+    25 = Config(request) since 9,
     30 = Login(login) since 5,
     31 = Logout since 5,
     40 = Ca(request) since 5,
@@ -218,6 +219,7 @@ wire_enum!(Query {
     25 = MeshInstances { service, tags, meta, filter } since 9,
     26 = MeshHealth(query) since 9,
     27 = ServiceRoots since 9,
+    28 = Config(query) since 9,
     50 = Summary(query) since 5,
 });
 wire_enum!(AclQuery {
@@ -254,6 +256,7 @@ wire_enum!(Answer {
     16 = Execution(execution) since 4,
     17 = Acl(entries) since 5,
     18 = ServiceRoots(roots) since 9,
+    19 = Json(text) since 9,
     50 = Summary(summary) since 5,
 });
 wire_struct!(NodeServices { node, has_services, services });
@@ -498,6 +501,7 @@ impl Wire for Reply {
                 freshness.put(out);
             }
             Self::ServiceCa(reply) => tagged_since(9, 18, reply, out),
+            Self::Configured(outcome) => tagged_since(9, 19, outcome, out),
             Self::AuthUrl(url) => tagged_since(5, 30, url, out),
             Self::Roots(roots) => tagged_since(5, 40, roots, out),
             Self::Grant(grant) => tagged_since(5, 41, grant, out),
@@ -531,6 +535,7 @@ impl Wire for Reply {
             16 if from.knows(7) => Self::Federation(Wire::take(from)?),
             17 if from.knows(8) => Self::Inspected(Wire::take(from)?, Wire::take(from)?),
             18 if from.knows(9) => Self::ServiceCa(Wire::take(from)?),
+            19 if from.knows(9) => Self::Configured(Wire::take(from)?),
             30 if from.knows(5) => Self::AuthUrl(Wire::take(from)?),
             40 if from.knows(5) => Self::Roots(Wire::take(from)?),
             41 if from.knows(5) => Self::Grant(Wire::take(from)?),

@@ -33,10 +33,15 @@ impl<'a> AclFilter<'a> {
         self.has_hidden.get() && self.permissions.learns_of_hidden()
     }
 
+    /// Notes whether code that asks the permissions itself has left something out.
+    pub(crate) fn note(&self, has_hidden: bool) {
+        self.has_hidden.set(self.has_hidden.get() || has_hidden);
+    }
+
     /// Anything that needs one permission to read.
     pub fn shows(&self, resource: Resource, name: impl AsRef<[u8]>) -> bool {
         let is_shown = self.permissions.allows(resource, Read, name);
-        self.has_hidden.set(self.has_hidden.get() || !is_shown);
+        self.note(!is_shown);
         is_shown
     }
 

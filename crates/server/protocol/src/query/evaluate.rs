@@ -10,6 +10,7 @@ use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Rea
 use super::select::{Compiled, NodeMeta, Run, Tags};
 use super::summarize::Summarizer;
 use super::{Answer, HealthQuery, Indexed, Instance, NodeEntries, NodeServices, Query, Wanted, bytes_of, node_named};
+use crate::config::Site;
 use crate::permissions::{Access, AclFilter, Permissions, Resource};
 use crate::selection;
 use crate::service_ca::ServiceRoots;
@@ -77,6 +78,7 @@ impl Query {
             | Self::AllPrepared
             | Self::Prepared(_)
             | Self::ServiceRoots
+            | Self::Config(_)
             | Self::Acl(_) => None,
         }
     }
@@ -95,6 +97,7 @@ impl Query {
             | Self::NodeChange(_)
             | Self::Prepared(_)
             | Self::ServiceRoots => false,
+            Self::Config(query) => query.is_long(),
             Self::Acl(query) => query.has_more_than(limit, state),
             Self::AllPrepared => state.queries().nth(limit).is_some(),
             Self::Keys(prefix) | Self::KeyNames { prefix, .. } => {
@@ -193,23 +196,23 @@ impl Evaluator {
     }
 
     /// The answer on this state, as far as the caller may see it.
-    pub fn evaluate(&self, state: &State, datacenter: &str, permissions: &Permissions) -> Result<Indexed, TooCostly> {
+    pub fn evaluate(&self, state: &State, site: Site<'_>, permissions: &Permissions) -> Result<Indexed, TooCostly> {
         let acl_filter = AclFilter::new(permissions);
         let mut evaluation = Evaluation {
             state,
-            datacenter,
+            datacenter: site.datacenter,
             acl_filter: &acl_filter,
             filter: self.filter.run(),
             room: Room(INSTANCES_BYTES_MAX),
             selected: DefaultHasher::new(),
         };
-        let answer = self.answer(&mut evaluation)?;
+        let answer = self.answer(&mut evaluation, site)?;
         let index = self.query.index(state);
         let signal = self.query.signal(state, permissions, index).unwrap_or_else(|| evaluation.selected.finish());
         Ok(Indexed::new(index, answer).filtered(acl_filter.is_filtered()).with_signal(signal))
     }
 
-    fn answer(&self, evaluation: &mut Evaluation<'_>) -> Result<Answer, TooCostly> {
+    fn answer(&self, evaluation: &mut Evaluation<'_>, site: Site<'_>) -> Result<Answer, TooCostly> {
         let (state, datacenter, acl_filter) = (evaluation.state, evaluation.datacenter, evaluation.acl_filter);
         Ok(match &self.query {
             Query::Key(key) => Answer::Key(state.key(key.as_bytes()).filter(|_| acl_filter.key(key)).cloned()),
@@ -272,6 +275,11 @@ impl Evaluator {
             Query::Prepared(id) => {
                 let query = state.query(*id).filter(|query| query.acl_name().is_none() || acl_filter.query(query));
                 evaluation.queries(query.into_iter())
+            }
+            Query::Config(query) => {
+                let evaluated = site.evaluate(state, acl_filter.permissions(), query);
+                acl_filter.note(evaluated.is_filtered);
+                Answer::Json(evaluated.json.into())
             }
             Query::Acl(query) => Answer::Acl(query.answer(state, acl_filter)),
         })

@@ -27,7 +27,7 @@ pub struct Indexed {
 
 /// How much memory each entry of an answer counts for: its place in the list, and some of the data that the answer
 /// keeps alive after the state has let go of it.
-const ENTRY_BYTES: usize = 96;
+pub(super) const ENTRY_BYTES: usize = 96;
 
 impl Indexed {
     /// An answer with its index.
@@ -126,6 +126,7 @@ impl Answer {
             Self::Change(index) => index.hash(hasher),
             Self::Queries(queries) => queries.hash(hasher),
             Self::ServiceRoots(roots) => roots.hash(hasher),
+            Self::Json(text) => text.hash(hasher),
             Self::Acl(entries) => entries.hash(hasher),
             Self::Execution(execution) => execution.hash(hasher),
         }

@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use quorate_mesh::ConfigQuery;
 use quorate_state::{
     AclEntry, Autopilot, Check, CheckStatus, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service,
     Session, SessionId, State, Topic,
@@ -159,6 +160,14 @@ pub enum Query {
     MeshHealth(Box<HealthQuery>),
     /// The roots of the services' CA. Answered by [`Answer::ServiceRoots`].
     ServiceRoots,
+    /// Config entries, intentions, or something that follows from them. Answered by [`Answer::Json`].
+    Config(Box<ConfigQuery>),
+}
+
+impl From<ConfigQuery> for Query {
+    fn from(query: ConfigQuery) -> Self {
+        Self::Config(Box::new(query))
+    }
 }
 
 /// Asks for the instances of a service with their checks.
@@ -230,6 +239,8 @@ pub enum Answer {
     Acl(Vec<AclEntry>),
     /// The roots of the services' CA.
     ServiceRoots(ServiceRoots),
+    /// The answer to a [`ConfigQuery`].
+    Json(Arc<str>),
 }
 
 /// What a prepared query found.
@@ -310,6 +321,9 @@ impl Query {
             Self::Health(query) => vec![Topic::health(&query.service)],
             Self::MeshInstances { service, .. } => vec![Topic::mesh_service(service)],
             Self::MeshHealth(query) => vec![Topic::mesh_health(&query.service)],
+            Self::Config(query) => {
+                query.topics().into_iter().chain(query.uses_trust_domain().then_some(Topic::ServiceRoots)).collect()
+            }
             Self::ServiceRoots => vec![Topic::ServiceRoots],
             Self::Summary(query) => query.topics(),
             Self::ChecksIn { status, meta, .. } => {
@@ -354,6 +368,7 @@ impl Query {
             | Self::MeshInstances { .. }
             | Self::MeshHealth(_)
             | Self::ServiceRoots
+            | Self::Config(_)
             | Self::AllPrepared => true,
             Self::Key(_)
             | Self::NodeServices { .. }
@@ -411,6 +426,7 @@ impl Answer {
             Self::Change(_) => 0,
             Self::Queries(queries) => queries.len(),
             Self::ServiceRoots(found) => found.roots.len(),
+            Self::Json(text) => text.len().div_ceil(indexed::ENTRY_BYTES),
             Self::Acl(entries) => entries.len(),
             Self::Execution(found) => found.as_ref().map_or(0, |found| in_instances(&found.instances)),
         }

@@ -1,8 +1,9 @@
 //! Two states, one copying from the other.
 
 use quorate_state::{
-    AclOperation, AuthMethod, Changes, Command, Federation, FederationOperation, KeyOperation, KeyValue, KeyVerb, Link,
-    Operation, OwnedPrefix, Policy, Refusal, Response, RestoreStep, Token, TxnOperation,
+    AclOperation, AuthMethod, Changes, Command, ConfigChange, ConfigEntry, Federation, FederationOperation,
+    KeyOperation, KeyValue, KeyVerb, Link, Operation, OwnedPrefix, Policy, Refusal, Response, RestoreStep, Token,
+    TxnOperation,
 };
 
 use super::*;
@@ -129,6 +130,21 @@ impl Datacenter {
         assert!(self.commit(feed, update));
     }
 
+    /// Writes a config entry; an empty body deletes it.
+    fn configure(&mut self, name: &str, body: &str) -> Response {
+        let (kind, name) = ("kind".to_owned(), name.to_owned());
+        let edit = match body {
+            "" => ConfigEdit::Delete { kind, name },
+            _ => ConfigEdit::Put(ConfigEntry { kind, name, body: body.into(), ..ConfigEntry::default() }.into()),
+        };
+        let since = self.state.last_change(&Topic::Config);
+        self.apply(Operation::Config(ConfigChange { since, edits: vec![edit] }.into()))
+    }
+
+    fn config(&self) -> Vec<String> {
+        self.state.config_entries().map(|entry| format!("{}={}", entry.name, entry.body)).collect()
+    }
+
     fn tokens(&self) -> Vec<u128> {
         self.state.tokens().map(|token| token.accessor.as_u128()).collect()
     }
@@ -139,6 +155,33 @@ impl Datacenter {
             .map(|(key, entry)| format!("{}={}", key.as_bytes().escape_ascii(), entry.value.escape_ascii()))
             .collect()
     }
+}
+
+#[test]
+fn a_copy_loses_deleted_config_entries_even_after_their_marks_are_gone() {
+    let (mut east, mut west) = pair();
+    for name in ["A", "b", "c"] {
+        east.configure(name, "1");
+    }
+    west.copy(&Feed::Config, &mut east);
+    assert_eq!(west.configure("d", "1"), Response::Refused(Refusal::NotPrimary));
+    east.configure("a", "");
+    west.copy(&Feed::Config, &mut east);
+    assert_eq!(west.config(), ["b=1", "c=1"]);
+    east.configure("b", "");
+    east.configure("C", "2");
+    east.apply(Operation::Reap(Index::MAX));
+    west.copy(&Feed::Config, &mut east);
+    assert_eq!(west.config(), ["C=2"]);
+}
+
+#[test]
+fn config_entries_from_before_the_federation_go_only_with_consent() {
+    let (mut east, mut west) = pair();
+    east.configure("same", "1");
+    west.configure("same", "1");
+    west.configure("own", "1");
+    assert_eq!(west.plan(&Feed::Config, &east).conflicts, [r#"kind "own""#]);
 }
 
 #[test]

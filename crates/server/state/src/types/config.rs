@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use super::{Index, Stamp};
 
+/// How long the bodies of all config entries may be together. A secondary's first copy must fit into one message.
+pub const CONFIG_BYTES_MAX: usize = 32 << 20;
+
 /// A config entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ConfigEntry {

@@ -176,6 +176,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("query-delete", Operation::QueryDelete(query().id)),
         ],
         5 => [acl_operations(), vec![("set-authority", Operation::SetCa(ca().into()))]].concat(),
+        9 => super::mesh::operations(),
         7 => super::federation::operations(),
         6 => vec![("documents", Operation::Documents(document_change().into()))],
         _ => Vec::new(),
@@ -195,6 +196,7 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
         ],
         4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
         5 => [acl_records(), vec![("authority", Record::Ca(ca().into()))]].concat(),
+        9 => super::mesh::records(),
         7 => super::federation::records(),
         6 => vec![
             ("document", Record::Document("written".into(), b"\x00\xff"[..].into())),

@@ -4,6 +4,7 @@ pub(crate) mod added;
 pub(crate) mod federation;
 mod formats;
 mod frozen;
+pub(crate) mod mesh;
 pub(crate) mod values;
 
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation};
