@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 
 use domain::base::iana::{Rcode, Rtype};
-use quorate_state::{Node, SERVER_SERVICE};
+use quorate_state::{Node, Reach, SERVER_SERVICE};
 
 use crate::catalog::{self, Family, Instance, Place};
 use crate::finder::{End, Finder};
@@ -32,7 +32,7 @@ impl<'s> Finder<'s, '_> {
             Lookup::Remote { datacenter, rest } => return self.in_remote(datacenter, rest, kind),
             Lookup::Parent => true,
             Lookup::Node(name) => self.node(name, kind, &mut answer),
-            Lookup::Service { name, tag, port } => self.service(name, tag, port, kind, &mut answer),
+            Lookup::Service { reach, name, tag, port } => self.service(reach, name, tag, port, kind, &mut answer),
             Lookup::Query(name) => self.query(name, kind, &mut answer),
             Lookup::Address(address) => {
                 if Family::of(kind).has(address) && matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY) {
@@ -142,7 +142,7 @@ impl<'s> Finder<'s, '_> {
 
     /// A few servers with valid DNS names, in random order.
     fn servers(&mut self) -> Vec<&'s Node> {
-        let instances = self.in_service(SERVER_SERVICE, None, false);
+        let instances = self.in_service(Reach::Direct, SERVER_SERVICE, None, false);
         let mut nodes: Vec<&Node> = instances.iter().map(|instance| instance.node).collect();
         nodes.retain(|node| self.is_writable(Target::Node(&node.name)));
         nodes.dedup_by_key(|node| &node.name);
@@ -201,6 +201,7 @@ impl<'s> Finder<'s, '_> {
 
     fn service(
         &mut self,
+        reach: Reach,
         name: &str,
         tag: Option<&str>,
         port: Option<&str>,
@@ -209,7 +210,7 @@ impl<'s> Finder<'s, '_> {
     ) -> bool {
         let mut instances: Vec<Instance<'s>> = match self.known {
             Some(known) => self.shown(known.iter().map(Instance::from).collect()),
-            None => self.at_port(name, tag, port),
+            None => self.at_port(reach, name, tag, port),
         };
         if instances.is_empty() {
             // All services exist below a protocol in the form of RFC 2782, so the protocol exists as well (RFC 8020).

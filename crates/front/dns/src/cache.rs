@@ -8,7 +8,7 @@
 
 use std::collections::HashMap;
 
-use quorate_state::{Index, State, Topic};
+use quorate_state::{Index, Reach, State, Topic};
 
 use crate::catalog::{self, Found};
 use crate::ports;
@@ -55,11 +55,11 @@ impl Cache {
     }
 
     /// Whether the entry for `asked`, about the service `name`, is still valid.
-    fn has_current(&mut self, (state, edition): (&State, u64), asked: &[u8], name: &str) -> bool {
+    fn has_current(&mut self, (state, edition): (&State, u64), asked: &[u8], reach: Reach, name: &str) -> bool {
         let Some(entry) = self.entries.get_mut(asked).filter(|entry| entry.edition == edition) else { return false };
         let catalog_changed = state.last_change_of_catalog();
         if entry.catalog_changed != catalog_changed {
-            if entry.changed != state.last_change(&Topic::health(name)) {
+            if entry.changed != state.last_change(&topic(reach, name)) {
                 return false;
             }
             entry.catalog_changed = catalog_changed;
@@ -73,16 +73,17 @@ impl Cache {
         &mut self,
         (state, edition): (&State, u64),
         asked: &[u8],
-        name: &str,
+        (reach, name): (Reach, &str),
         tag: Option<&str>,
         port: Option<&str>,
         only_passing: bool,
     ) -> Option<&[Found]> {
-        if !self.has_current((state, edition), asked, name) {
+        if !self.has_current((state, edition), asked, reach, name) {
             self.forget(asked);
-            let mut instances = catalog::found_in_service(state, name, tag, only_passing);
+            let mut instances = catalog::found_in_service(state, reach, name, tag, only_passing);
             instances.retain(|found| ports::has(&found.service, port));
-            let is_made_up = instances.is_empty() && (tag.or(port).is_some() || state.instances(name).next().is_none());
+            let is_made_up =
+                instances.is_empty() && (tag.or(port).is_some() || state.instances_of(reach, name).next().is_none());
             if is_made_up {
                 return Some(&[]);
             }
@@ -93,10 +94,17 @@ impl Cache {
                 self.clear();
             }
             self.instances += instances.len();
-            let changed = state.last_change(&Topic::health(name));
+            let changed = state.last_change(&topic(reach, name));
             let catalog_changed = state.last_change_of_catalog();
             self.entries.insert(asked.into(), Entry { changed, catalog_changed, edition, instances });
         }
         self.entries.get(asked).map(|entry| entry.instances.as_slice())
+    }
+}
+
+fn topic(reach: Reach, name: &str) -> Topic {
+    match reach {
+        Reach::Direct => Topic::health(name),
+        Reach::Mesh => Topic::mesh_health(name),
     }
 }

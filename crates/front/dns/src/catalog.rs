@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use domain::base::iana::Rtype;
 use quorate_protocol::Execution;
-use quorate_state::{CheckStatus, Node, Service, State};
+use quorate_state::{CheckStatus, Node, Reach, Service, State};
 
 /// A healthy instance.
 #[derive(Clone, Copy, Debug)]
@@ -75,14 +75,26 @@ impl Family {
 
 /// The healthy instances of a service, by node and id: none of their checks or of their node's is critical or, with
 /// `only_passing`, warning.
-pub(crate) fn in_service<'s>(state: &'s State, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
-    let instances = judged(state, name, tag, only_passing);
+pub(crate) fn in_service<'s>(
+    state: &'s State,
+    reach: Reach,
+    name: &str,
+    tag: Option<&str>,
+    only_passing: bool,
+) -> Vec<Instance<'s>> {
+    let instances = judged(state, reach, name, tag, only_passing);
     instances.map(|(node, service, status)| Instance { node, service, status, datacenter: None }).collect()
 }
 
 /// The same, with ownership.
-pub(crate) fn found_in_service(state: &State, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Found> {
-    let instances = judged(state, name, tag, only_passing);
+pub(crate) fn found_in_service(
+    state: &State,
+    reach: Reach,
+    name: &str,
+    tag: Option<&str>,
+    only_passing: bool,
+) -> Vec<Found> {
+    let instances = judged(state, reach, name, tag, only_passing);
     instances.map(|(node, service, status)| Found { node: node.clone(), service: service.clone(), status }).collect()
 }
 
@@ -94,13 +106,14 @@ pub(crate) fn worst_served(only_passing: bool) -> CheckStatus {
 /// Healthy instances, each with the worst status of its checks.
 fn judged<'s, 'n>(
     state: &'s State,
+    reach: Reach,
     name: &'n str,
     tag: Option<&'n str>,
     only_passing: bool,
 ) -> impl Iterator<Item = (&'s Arc<Node>, &'s Arc<Service>, CheckStatus)> + use<'s, 'n> {
     let worst_taken = worst_served(only_passing);
     let has_tag = move |service: &Service| tag.is_none_or(|tag| service.tags.iter().any(|known| is_same(known, tag)));
-    let instances = state.instances(name).filter(move |(_, service)| has_tag(service));
+    let instances = state.instances_of(reach, name).filter(move |(_, service)| has_tag(service));
     instances.filter_map(move |(node, service)| {
         let checks = state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id));
         let mut worst = CheckStatus::Passing;

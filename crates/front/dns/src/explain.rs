@@ -5,7 +5,7 @@
 
 use domain::base::iana::Rtype;
 use quorate_protocol::{Execution, Instance, Permissions};
-use quorate_state::{Check, CheckStatus, State};
+use quorate_state::{Check, CheckStatus, Reach, State};
 
 use crate::catalog::{self, Family, Found, Place};
 use crate::finder::Finder;
@@ -110,8 +110,7 @@ impl Zone {
             Lookup::Remote { rest, .. } => in_datacenter(rest),
             lookup => lookup,
         };
-        let is_found =
-            matches!(lookup, Lookup::Service { name, tag: None, port: None } if name.eq_ignore_ascii_case(service));
+        let is_found = matches!(lookup, Lookup::Service { reach: Reach::Direct, name, tag: None, port: None } if name.eq_ignore_ascii_case(service));
         (!is_found).then_some("DNS takes a part of the service's name for a tag, because the name has a dot.")
     }
 
@@ -120,7 +119,8 @@ impl Zone {
         let known = [Found { node: node.clone(), service: service.clone(), status: CheckStatus::Passing }];
         let (foreign, mut random) = (Foreign::default(), Shuffle::new(1));
         let mut finder = Finder::new((self, &self.domain), (empty, &foreign), &mut random, Some(&known), 1);
-        let answer = finder.answer(Lookup::Service { name: &service.name, tag: None, port: None }, Rtype::SRV);
+        let answer = finder
+            .answer(Lookup::Service { reach: Reach::Direct, name: &service.name, tag: None, port: None }, Rtype::SRV);
         match finder.place_of(&(&known[0]).into(), Family::Any).filter(|_| !answer.answers.is_empty()) {
             Some(Place::Address(_)) => Address::Ip,
             Some(Place::Name(_)) => Address::HostName,

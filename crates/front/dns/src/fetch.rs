@@ -72,22 +72,17 @@ async fn ask(node: &Handle, caller: Caller, name: &RemoteName, settings: &Settin
 }
 
 fn body(subject: &RemoteSubject, consistency: Consistency) -> Body {
-    let (meta, filter) = Default::default();
+    let health = |service, tag: Option<Box<str>>| {
+        let (meta, filter) = Default::default();
+        let tags = Tags::new(tag.as_deref().into_iter());
+        Box::new(HealthQuery { service, tags, only_passing: false, is_imported: false, meta, filter })
+    };
     let query = match subject.clone() {
         RemoteSubject::Datacenter => return Body::Datacenters,
         RemoteSubject::Query(name) => return Body::Execute(Execute { name, ..Execute::default() }.into(), consistency),
-        RemoteSubject::Node(node) => Query::NodeServices { node, filter },
-        RemoteSubject::Service(service, tag) => {
-            let tags = Tags::new(tag.as_deref().into_iter());
-            Query::Health(Box::new(HealthQuery {
-                service,
-                tags,
-                only_passing: false,
-                is_imported: false,
-                meta,
-                filter,
-            }))
-        }
+        RemoteSubject::Node(node) => Query::NodeServices { node, filter: Default::default() },
+        RemoteSubject::Service(service, tag) => Query::Health(health(service, tag)),
+        RemoteSubject::Mesh(service) => Query::MeshHealth(health(service, None)),
     };
     Body::Ask(Ask { query, consistency, wait: None, near: None })
 }

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use domain::base::iana::Rcode;
 use quorate_base::duration::GoDuration;
 use quorate_node::Subject;
-use quorate_state::{Node, Service, State, fold};
+use quorate_state::{Node, Reach, Service, State, fold};
 
 use crate::catalog::{self, Found, Instance};
 use crate::foreign::Foreign;
@@ -17,7 +17,7 @@ use crate::ports;
 use crate::random::Shuffle;
 use crate::record::{Data, Owner, Record};
 use crate::remote::{Fetched, RemoteName, RemoteSubject};
-use crate::source::Source;
+use crate::source::{Source, subject};
 use crate::zone::{Domain, Zone};
 
 /// How many missing subjects are fetched per round. The rest wait for the next round.
@@ -115,6 +115,7 @@ impl<'s, 'r> Finder<'s, 'r> {
         let lookup = in_datacenter(rest);
         let subject = match lookup {
             Lookup::Node(name) => RemoteSubject::Node(name.into()),
+            Lookup::Service { reach: Reach::Mesh, name, .. } => RemoteSubject::Mesh(name.into()),
             Lookup::Service { name, tag, .. } => RemoteSubject::Service(name.into(), tag.map(Box::from)),
             Lookup::Query(name) => RemoteSubject::Query(name.into()),
             _ => RemoteSubject::Datacenter,
@@ -133,18 +134,33 @@ impl<'s, 'r> Finder<'s, 'r> {
     }
 
     /// The healthy instances of a service.
-    pub(crate) fn in_service(&mut self, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
+    pub(crate) fn in_service(
+        &mut self,
+        reach: Reach,
+        name: &str,
+        tag: Option<&str>,
+        only_passing: bool,
+    ) -> Vec<Instance<'s>> {
         if let Some(fetched) = self.remote.take() {
             let worst = catalog::worst_served(only_passing);
             return fetched.found.iter().flat_map(catalog::in_execution).filter(|it| it.status <= worst).collect();
         }
-        let state = self.known_or(self.source.service(name), || Subject::service(name));
-        self.shown(state.map_or_else(Vec::new, |state| catalog::in_service(state, name, tag, only_passing)))
+        if !self.source.shows_instances(reach, name) {
+            return Vec::new();
+        }
+        let state = self.known_or(self.source.instances(reach, name).map(|(state, _)| state), || subject(reach, name));
+        self.shown(state.map_or_else(Vec::new, |state| catalog::in_service(state, reach, name, tag, only_passing)))
     }
 
     /// The instances that a service's name leads to: healthy, and with its tag and its port.
-    pub(crate) fn at_port(&mut self, name: &str, tag: Option<&str>, port: Option<&str>) -> Vec<Instance<'s>> {
-        let mut instances = self.in_service(name, tag, self.zone.settings.only_passing);
+    pub(crate) fn at_port(
+        &mut self,
+        reach: Reach,
+        name: &str,
+        tag: Option<&str>,
+        port: Option<&str>,
+    ) -> Vec<Instance<'s>> {
+        let mut instances = self.in_service(reach, name, tag, self.zone.settings.only_passing);
         instances.retain(|instance| ports::has(instance.service, port));
         instances
     }

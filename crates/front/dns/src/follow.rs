@@ -122,8 +122,8 @@ impl<'s> Finder<'s, '_> {
                 let place = self.node_place(node, family);
                 Some((place.into_iter().collect(), self.node_ttl()))
             }
-            Lookup::Service { name, tag, port } => {
-                let instances = self.at_port(name, tag, port);
+            Lookup::Service { reach, name, tag, port } => {
+                let instances = self.at_port(reach, name, tag, port);
                 let places: Vec<_> = instances.iter().filter_map(|instance| self.place_of(instance, family)).collect();
                 (!instances.is_empty()).then(|| (places, self.zone.service_ttl(name)))
             }

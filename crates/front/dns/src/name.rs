@@ -6,6 +6,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use quorate_state::Reach;
+
 use crate::wire_name::{NAME_BYTES_MAX, WireName};
 use crate::zone::{Domain, Zone};
 
@@ -14,8 +16,9 @@ use crate::zone::{Domain, Zone};
 pub(crate) enum Lookup<'a> {
     /// `NAME.node[.DC]`
     Node(&'a str),
-    /// `[TAG.]NAME.service[.PORT.port][.DC]` or `_NAME._TAG[.service][.PORT.port][.DC]`
-    Service { name: &'a str, tag: Option<&'a str>, port: Option<&'a str> },
+    /// `[TAG.]NAME.service[.PORT.port][.DC]` or `_NAME._TAG[.service][.PORT.port][.DC]`; in the mesh,
+    /// `NAME.connect[.DC]`
+    Service { reach: Reach, name: &'a str, tag: Option<&'a str>, port: Option<&'a str> },
     /// `NAME.query[.DC]` or `_NAME._PROTOCOL.query[.DC]`: a prepared query, by name or id.
     Query(&'a str),
     /// `HEXIP.addr[.DC]`: an address written as a name.
@@ -147,14 +150,16 @@ fn without_kind(name: &str) -> Lookup<'_> {
 /// What `name` refers to below this label, if the label is a kind.
 fn of_kind<'a>(kind: &str, name: &'a str) -> Option<Lookup<'a>> {
     let lookup = match kind {
-        "node" | "service" | "query" | "addr" if name.is_empty() => Lookup::Parent,
+        "node" | "service" | "connect" | "query" | "addr" if name.is_empty() => Lookup::Parent,
         "node" => Lookup::Node(name),
         "service" => service(name),
         "query" => Lookup::Query(query(name)),
         "addr" => address(name).map_or(Lookup::Nothing, Lookup::Address),
         "port" => at_port(name)?,
-        // There is nothing below these yet.
-        "connect" | "virtual" | "ingress" => Lookup::Nothing,
+        // As in Consul, labels before the name mean nothing.
+        "connect" => Lookup::Service { reach: Reach::Mesh, name: split_last(name).1, tag: None, port: None },
+        // These need Envoy.
+        "virtual" | "ingress" => Lookup::Nothing,
         _ => return None,
     };
     Some(lookup)
@@ -167,11 +172,11 @@ fn at_port(name: &str) -> Option<Lookup<'_>> {
         _ if port.starts_with('_') => return None,
         ("", "" | "service") => Lookup::Parent,
         (name, "service") => service(name),
-        _ if matches!(port, "node" | "service" | "query") => return None,
+        _ if matches!(port, "node" | "service" | "connect" | "query") => return None,
         _ => without_kind(before),
     };
     match lookup {
-        Lookup::Service { name, tag, .. } => Some(Lookup::Service { name, tag, port: Some(port) }),
+        Lookup::Service { reach, name, tag, .. } => Some(Lookup::Service { reach, name, tag, port: Some(port) }),
         Lookup::Parent => Some(Lookup::Parent),
         _ => None,
     }
@@ -186,6 +191,7 @@ fn split_last(name: &str) -> (&str, &str) {
 fn service(name: &str) -> Lookup<'_> {
     let (before, last) = split_last(name);
     by_protocol(before, last).unwrap_or(Lookup::Service {
+        reach: Reach::Direct,
         name: last,
         tag: (!before.is_empty()).then_some(before),
         port: None,
@@ -201,7 +207,12 @@ fn query(name: &str) -> &str {
 /// A service in the form of RFC 2782. The protocol stands for the tag; `_tcp` stands for no tag.
 fn by_protocol<'a>(service: &'a str, protocol: &'a str) -> Option<Lookup<'a>> {
     let (name, tag) = (service.strip_prefix('_')?, protocol.strip_prefix('_')?);
-    (!name.contains('.')).then_some(Lookup::Service { name, tag: (tag != "tcp").then_some(tag), port: None })
+    (!name.contains('.')).then_some(Lookup::Service {
+        reach: Reach::Direct,
+        name,
+        tag: (tag != "tcp").then_some(tag),
+        port: None,
+    })
 }
 
 /// The address in the hexadecimal digits of a label.

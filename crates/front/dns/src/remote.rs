@@ -27,6 +27,8 @@ pub enum RemoteSubject {
     Node(Box<str>),
     /// The instances of a service, optionally with a tag.
     Service(Box<str>, Option<Box<str>>),
+    /// The proxies and the native instances of a service.
+    Mesh(Box<str>),
     /// A prepared query that is stored there.
     Query(Box<str>),
 }

@@ -3,6 +3,7 @@
 use domain::base::iana::{Class, Rcode, Rtype};
 use quorate_node::Subject;
 use quorate_protocol::Execute;
+use quorate_state::Reach;
 
 use crate::cache::Cache;
 use crate::finder::Finder;
@@ -12,7 +13,7 @@ use crate::query::{BAD_VERSION, Edns, Query, Unreadable};
 use crate::random::Shuffle;
 use crate::record::Answer;
 use crate::remote::RemoteName;
-use crate::source::Source;
+use crate::source::{Source, subject};
 use crate::wire_name::wire_of_text;
 use crate::write::{self, Frame};
 use crate::zone::Zone;
@@ -119,12 +120,14 @@ impl Responder {
             return outside(&frame, out);
         }
         let known = match lookup {
-            Lookup::Service { name, tag, port } => match source.edition_of_service(name) {
-                Some(state) => {
-                    self.cache.in_service(state, text.as_bytes(), name, tag, port, zone.settings.only_passing)
-                }
-                None => return Outcome::Learn(vec![Subject::service(name)]),
-            },
+            Lookup::Service { reach, name, tag, port } if source.shows_instances(reach, name) => {
+                let Some(state) = source.instances(reach, name) else {
+                    return Outcome::Learn(vec![subject(reach, name)]);
+                };
+                // Any labels may come before a name in the mesh, and must not fill the cache.
+                let asked = if reach == Reach::Mesh { name.as_bytes() } else { text.as_bytes() };
+                self.cache.in_service(state, asked, (reach, name), tag, port, zone.settings.only_passing)
+            }
             _ => None,
         };
         let random = &mut self.random;

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_node::View;
+use quorate_node::{Subject, View};
 use quorate_protocol::{Execution, Permissions};
-use quorate_state::{Index, State};
+use quorate_state::{Index, Reach, State};
 
 use crate::remote::{Fetched, RemoteName};
 
@@ -16,6 +16,15 @@ pub trait Source {
     /// The same with a number that changes whenever that state may differ although its indices don't.
     fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
         Some((self.service(name)?, 0))
+    }
+    /// The same for the proxies and the native instances of a service.
+    fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)>;
+    /// One of those two.
+    fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
+        match reach {
+            Reach::Direct => self.edition_of_service(name),
+            Reach::Mesh => self.edition_of_mesh(name),
+        }
     }
     /// A state that has a node, if it exists. `None` if that is not known yet.
     fn node(&self, name: &str) -> Option<&State>;
@@ -36,13 +45,29 @@ pub trait Source {
     fn permissions(&self) -> Option<&Permissions> {
         None
     }
+    /// Whether any instances may be shown. Proxies have names of their own, but say where their destination runs.
+    fn shows_instances(&self, reach: Reach, name: &str) -> bool {
+        reach == Reach::Direct || self.permissions().is_none_or(|permissions| permissions.sees_service(name))
+    }
     /// A number that grows with each change.
     fn index(&self) -> Index;
+}
+
+/// What a client agent must learn to know these instances.
+pub(crate) fn subject(reach: Reach, name: &str) -> Subject {
+    match reach {
+        Reach::Direct => Subject::service(name),
+        Reach::Mesh => Subject::mesh(name),
+    }
 }
 
 impl Source for State {
     fn service(&self, _: &str) -> Option<&State> {
         Some(self)
+    }
+
+    fn edition_of_mesh(&self, _: &str) -> Option<(&State, u64)> {
+        Some((self, 0))
     }
 
     fn node(&self, _: &str) -> Option<&State> {
@@ -69,6 +94,10 @@ impl Source for View {
 
     fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
         self.edition_of_service(name)
+    }
+
+    fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
+        self.edition_of_mesh(name)
     }
 
     fn node(&self, name: &str) -> Option<&State> {
@@ -111,6 +140,10 @@ impl Source for WithQueries<'_> {
 
     fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
         self.0.edition_of_service(name)
+    }
+
+    fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
+        self.0.edition_of_mesh(name)
     }
 
     fn node(&self, name: &str) -> Option<&State> {

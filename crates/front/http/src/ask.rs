@@ -11,6 +11,7 @@ use quorate_state::Key;
 
 use crate::answers::Rendered;
 use crate::call::Call;
+use crate::central;
 use crate::everywhere;
 use crate::options::Options;
 use crate::render::{Form, SummaryForm};
@@ -56,6 +57,7 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
     let served = match form.settles_for_stale() && consistency == Consistency::Default {
         // Boxed, so that other requests don't pay for this future's size.
         true => Box::pin(fresh_or_stale(&call, ask)).await,
+        false if central::is_asked(&call, form) => Box::pin(central::serve(&call, ask)).await,
         false => call.serve_in(remote.as_deref().unwrap_or_default(), protocol::Body::Ask(ask)).await,
     };
     let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key, remote, accepts_gzip };

@@ -19,6 +19,8 @@ mod audit;
 mod body;
 mod call;
 mod catalog_log;
+mod central;
+mod combined;
 mod connection;
 mod content_hash;
 mod date;

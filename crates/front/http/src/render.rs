@@ -76,8 +76,6 @@ pub(crate) enum Form {
     Services,
     /// Instances, each in one record with its node.
     Instances,
-    /// An empty list in their place.
-    NoInstances,
     /// The services of a node, by id.
     NodeServices,
     /// The services of a node as a list.
@@ -153,7 +151,7 @@ impl Form {
     pub(crate) fn extra_headers(self) -> ExtraHeaders {
         let (shows_consistency, shows_on_error, shows_cache) = match self {
             Self::Key | Self::RawKey | Self::Keys | Self::Names | Self::RootNames => (false, false, false),
-            Self::Services | Self::Instances | Self::NoInstances | Self::Executed => (true, true, true),
+            Self::Services | Self::Instances | Self::Executed => (true, true, true),
             Self::Nodes | Self::NodeServices | Self::NodeServiceList | Self::Checks => (true, true, false),
             Self::GatewayServices | Self::Queries | Self::Query | Self::Explained => (true, true, false),
             Self::MeshList | Self::ConfigEntry => (false, false, false),
@@ -204,7 +202,6 @@ impl Form {
             },
             (Self::Summary(form), _) => form.render(answer, datacenter, meta, pretty),
             (Self::HealthInvalidPassing, _) => Encoded::text(StatusCode::BAD_REQUEST, "Invalid value for ?passing"),
-            (Self::NoInstances, _) => Encoded::json(encode::json(&[(); 0], pretty)),
             (Self::ConfigEntry, _) => Encoded::text(StatusCode::NOT_FOUND, NO_CONFIG_ENTRY),
             (_, Answer::Key(None)) => Encoded::not_found(),
             (Self::RawKey, Answer::Key(Some(entry))) => {

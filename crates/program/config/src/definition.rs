@@ -16,6 +16,9 @@ use quorate_hcl::{Kind as Tree, Object, Value};
 use super::findings::Finding;
 use super::shape;
 
+/// Where a service has its sidecar.
+const SIDECAR: &str = "/connect/sidecar_service";
+
 /// What is defined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DefinitionKind {
@@ -74,29 +77,10 @@ impl std::fmt::Debug for Definition {
 impl Definition {
     /// Its values as the agent takes them.
     pub fn json(&self) -> serde_json::Value {
-        let mut values = self.values.clone();
+        let mut json = shape::json(&Value { line: self.line, kind: Tree::Object(self.values.clone()) });
         if self.kind == DefinitionKind::Service {
-            join_checks(&mut values);
-        }
-        let mut json = shape::json(&Value { line: self.line, kind: Tree::Object(values) });
-        // In a file, either weight may be left out.
-        if let Some(serde_json::Value::Object(weights)) = json.get_mut("weights") {
-            for key in ["passing", "warning"] {
-                if weights.get(key).is_none_or(serde_json::Value::is_null) {
-                    weights.insert(key.to_owned(), 1.into());
-                }
-            }
-        }
-        // Only files can give the check of a service a token. As in Consul, the service's counts.
-        for key in ["check", "checks"] {
-            let checks = match json.get_mut(key) {
-                Some(serde_json::Value::Array(checks)) => checks.as_mut_slice(),
-                Some(check) => slice::from_mut(check),
-                None => continue,
-            };
-            for check in checks.iter_mut().filter_map(serde_json::Value::as_object_mut) {
-                check.remove("token");
-            }
+            complete_service(&mut json);
+            json.pointer_mut(SIDECAR).into_iter().for_each(complete_service);
         }
         json
     }
@@ -122,24 +106,49 @@ impl Definition {
     }
 }
 
-/// Puts the one `check` of a service after its `checks`, as Consul does with files: checks without an id are numbered
-/// in this order.
-fn join_checks(service: &mut Object) {
-    let place = |service: &Object, key| service.members.iter().position(|member| member.key == key);
-    let (Some(one), Some(list)) = (place(service, "check"), place(service, "checks")) else { return };
-    let is_there = matches!(&service.members[one].value.kind, Tree::Object(check) if !check.members.is_empty());
-    if !is_there || !matches!(service.members[list].value.kind, Tree::List(_)) {
-        return;
-    }
-    let check = service.members[one].value.clone();
-    if let Tree::List(checks) = &mut service.members[list].value.kind {
+/// Applies the rules in which files differ from requests.
+fn complete_service(service: &mut serde_json::Value) {
+    let Some(service) = service.as_object_mut() else { return };
+    // The one `check` comes after the `checks`, as in Consul. Checks without an id are numbered in this order.
+    let check = service.get("check").filter(|check| check.as_object().is_some_and(|it| !it.is_empty())).cloned();
+    if let (Some(check), Some(serde_json::Value::Array(checks))) = (check, service.get_mut("checks")) {
         checks.push(check);
+        service.remove("check");
     }
-    service.members.remove(one);
+    // Either weight may be left out.
+    if let Some(serde_json::Value::Object(weights)) = service.get_mut("weights") {
+        for key in ["passing", "warning"] {
+            if weights.get(key).is_none_or(serde_json::Value::is_null) {
+                weights.insert(key.to_owned(), 1.into());
+            }
+        }
+    }
+    // Only files can give the check of a service a token. As in Consul, the service's counts.
+    for key in ["check", "checks"] {
+        let checks = match service.get_mut(key) {
+            Some(serde_json::Value::Array(checks)) => checks.as_mut_slice(),
+            Some(check) => slice::from_mut(check),
+            None => continue,
+        };
+        for check in checks.iter_mut().filter_map(serde_json::Value::as_object_mut) {
+            check.remove("token");
+        }
+    }
 }
 
 /// A service in the agent's types, or the agent's error message.
 pub(super) fn service_of(json: &serde_json::Value) -> Result<ServiceDefinition, String> {
-    let service = definition::service_from_file(json).map_err(|error| error.to_string())?;
-    service.try_into().map_err(|error: quorate_agent::DefinitionError| error.0)
+    request_of(json.clone())?.try_into().map_err(|error: quorate_agent::DefinitionError| error.0)
+}
+
+/// A service as a request would have it.
+fn request_of(mut json: serde_json::Value) -> Result<quorate_api::ServiceDefinition, String> {
+    if let Some(sidecar) = json.pointer_mut(SIDECAR).filter(|sidecar| sidecar.is_object()) {
+        *sidecar = serde_json::to_value(request_of(sidecar.take())?).map_err(|error| error.to_string())?;
+    }
+    // Requests may have underscores in all other keys of a proxy.
+    if let Some(serde_json::Value::Object(keys)) = json.pointer_mut("/proxy/transparent_proxy") {
+        *keys = std::mem::take(keys).into_iter().map(|(key, value)| (key.replace('_', ""), value)).collect();
+    }
+    definition::service_from_file(&json).map_err(|error| error.to_string())
 }

@@ -8,7 +8,7 @@ use std::slice;
 use std::sync::Arc;
 
 use quorate_agent::machine::Machine;
-use quorate_agent::{AgentError, CheckDefinition, ServiceDefinition, Settings as AgentSettings};
+use quorate_agent::{AgentError, CheckDefinition, NEEDS_ENVOY, ServiceDefinition, Settings as AgentSettings};
 use quorate_api::definition::check_from_file;
 use quorate_hcl::{Kind as Tree, Member, Object, Value};
 use quorate_state::{CheckStatus, MEMBERSHIP_CHECK, SERVER_SERVICE};
@@ -42,14 +42,21 @@ impl std::fmt::Debug for Definitions {
 
 impl Definitions {
     /// Converts these definitions. Invalid ones are reported as findings.
-    pub(super) fn of(mut written: Vec<Definition>, findings: &mut Findings) -> Self {
+    pub(super) fn of(mut written: Vec<Definition>, may_have_mesh: bool, findings: &mut Findings) -> Self {
         written.retain_mut(|definition| definition.settle(&mut findings.warnings));
+        findings.warnings.extend(written.iter_mut().filter_map(|it| it.take_unusable_sidecar(may_have_mesh)));
         let (mut services, mut checks, mut watches) = (Vec::new(), Vec::new(), Vec::new());
         // Drop invalid definitions, so that the rest line up with their converted forms.
         written.retain(|definition| {
             let taken = definition.check().and_then(|()| {
                 match definition.kind {
-                    DefinitionKind::Service => services.push(definition.service()?),
+                    DefinitionKind::Service => {
+                        let service = definition.service()?;
+                        findings
+                            .warnings
+                            .extend(service.keys_for_envoy().iter().map(|key| definition.needs_envoy(key)));
+                        services.push(service);
+                    }
                     DefinitionKind::Check => checks.push(definition.check_of_its_own()?),
                     DefinitionKind::Watch => watches.push(watches::of(definition)?),
                 }
@@ -74,7 +81,7 @@ impl Definitions {
         if !may_have_others {
             return self.refused(|services, checks| machine.refusal_of_files(services, checks));
         }
-        let named: HashSet<&str> = self.services.iter().map(|service| &*service.service.id).collect();
+        let named: HashSet<&str> = self.services.iter().flat_map(ServiceDefinition::ids).collect();
         let without_unknown = |check: &CheckDefinition| {
             let mut check = check.clone();
             if !named.contains(&*check.service_id) {
@@ -90,7 +97,7 @@ impl Definitions {
 
     /// A warning for each check of a service that no file defines.
     pub(super) fn undefined_services(&self) -> impl Iterator<Item = Finding> {
-        let named: HashSet<&str> = self.services.iter().map(|service| &*service.service.id).collect();
+        let named: HashSet<&str> = self.services.iter().flat_map(ServiceDefinition::ids).collect();
         self.written.iter().filter(|one| one.kind == DefinitionKind::Check).filter_map(move |check| {
             let id = check.text("service_id").filter(|id| !id.is_empty() && !named.contains(id))?;
             let problem =
@@ -122,7 +129,7 @@ impl Definitions {
             refused.extend(refusal.map(|(_, error)| definition.refused(&error)));
         }
         for (check, definition) in self.checks.iter().zip(written(DefinitionKind::Check)) {
-            let service = self.services.iter().find(|service| service.service.id == check.service_id);
+            let service = self.services.iter().find(|service| service.ids().any(|id| id == check.service_id));
             // Without its checks: those are the service's affair.
             let service = service.map(|service| ServiceDefinition { checks: Vec::new(), ..service.clone() });
             let refusal = refusal_of_files(service.as_slice(), slice::from_ref(check));
@@ -143,7 +150,6 @@ impl Definition {
             warnings.push(self.finding(key, WITHOUT));
             return false;
         }
-        warnings.extend(self.take_sidecar());
         warnings.extend(self.name_by_id());
         warnings.extend(self.take_unreachable_address());
         self.take_unknown_statuses(warnings);
@@ -237,20 +243,32 @@ impl Definition {
         service_of(&self.json()).map_err(|problem| self.blame(&problem))
     }
 
+    fn needs_envoy(&self, key: &str) -> Finding {
+        match key.rsplit_once('.') {
+            // A key in a list of blocks has no single line.
+            Some((list, last)) if !self.has(key) => self.finding(list, format_args!("{last}: {NEEDS_ENVOY}")),
+            _ => self.finding(key, NEEDS_ENVOY),
+        }
+    }
+
     fn check_of_its_own(&self) -> Result<CheckDefinition, Finding> {
         let check = check_from_file(&self.json()).map_err(|error| self.blame(&error.to_string()))?;
         check.try_into().map_err(|error: quorate_agent::DefinitionError| self.blame(&error.0))
     }
 
-    /// Removes the sidecar of a service, because there is no mesh for it.
-    fn take_sidecar(&mut self) -> Option<Finding> {
-        const WITHOUT: &str =
-            "it has no effect: the mesh is not served yet, and the service is registered without a proxy";
+    /// Removes a sidecar that can't be registered. That is no error, because earlier releases ignored all sidecars.
+    fn take_unusable_sidecar(&mut self, may_have_mesh: bool) -> Option<Finding> {
         const SIDECAR: &str = "connect.sidecar_service";
         if !self.has(SIDECAR) {
             return None;
         }
-        let warning = self.finding(SIDECAR, WITHOUT);
+        let problem = match may_have_mesh {
+            true => service_of(&self.json()).err()?,
+            false => "it needs connect { enabled = true }".to_owned(),
+        };
+        // Of a list of problems, the first.
+        let problem = problem.split("\n\t* ").nth(1).unwrap_or(&problem).trim_end();
+        let warning = self.finding(SIDECAR, format_args!("the service is registered without a proxy: {problem}"));
         let connect = self.values.members.iter_mut().find(|member| member.key == "connect")?;
         if let Tree::Object(connect) = &mut connect.value.kind {
             connect.members.retain(|member| member.key != "sidecar_service");

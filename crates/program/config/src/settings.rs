@@ -33,6 +33,7 @@ mod peers;
 mod process;
 mod resolver;
 mod role;
+mod sidecars;
 mod tls;
 mod tolerated;
 mod ui;
@@ -99,6 +100,8 @@ pub struct Settings {
     pub dns: DnsSettings,
     /// How the agent's checks are run and reported.
     pub checks: CheckSettings,
+    /// How proxies are registered.
+    pub sidecars: quorate_agent::MeshSettings,
     /// What is logged.
     pub log: LogSettings,
     /// Where HTTP is served in addition to the addresses, and by which rules.
@@ -203,7 +206,7 @@ pub(super) fn resolve(
     mut findings: Findings,
 ) -> Result<Settings, ConfigError> {
     let Given { merged, is_dev, purpose, machine } = given;
-    let definitions = Definitions::of(definitions, &mut findings);
+    let definitions = Definitions::of(definitions, sidecars::may_have_mesh(merged, is_dev), &mut findings);
     let resolver = Resolver::new(merged, is_dev, findings);
     resolver.check_durations();
     resolver.treat_unserved();
@@ -257,6 +260,7 @@ pub(super) fn resolve(
         drain: drain.to_std(),
         dns,
         checks,
+        sidecars: resolver.sidecars(),
         log,
         http,
         ui,

@@ -67,6 +67,7 @@ pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSetting
         check_update_interval: checks.update_interval,
         discard_check_output: checks.discard_output,
         check_output_bytes_max: checks.output_bytes_max,
+        mesh: settings.sidecars.clone(),
         is_guarded: true,
         commands_max: open_files::commands_of_checks(defaults.commands_max),
         docker_socket: docker_socket().unwrap_or(defaults.docker_socket),

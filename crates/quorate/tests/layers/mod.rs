@@ -70,7 +70,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "tls",
         ],
     ),
-    ("agent", &["api", "base", "node", "protocol", "state", "tls"]),
+    ("agent", &["api", "base", "mesh", "node", "protocol", "state", "tls"]),
     ("dns", &["api", "base", "node", "protocol", "state"]),
     ("failover", &["base", "node", "protocol", "state", "topology"]),
     ("failover-http", &["api", "base", "failover", "node", "protocol", "tls", "topology"]),

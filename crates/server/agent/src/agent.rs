@@ -1,6 +1,7 @@
 //! The agent: the machine behind one lock, and the tasks that carry out its effects.
 
 mod access;
+mod mesh;
 mod restore;
 mod tasks;
 
@@ -21,6 +22,7 @@ use tracing::field::display;
 use crate::catalog::Catalog;
 use crate::convert;
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
+use crate::envoy::NEEDS_ENVOY;
 use crate::error::{AgentError, DefinitionError};
 use crate::machine::{Changed, Effect, Entries, Machine, Reason, StoreKey, TtlState};
 use crate::run::{Guard, Runner};
@@ -51,7 +53,7 @@ struct Inner {
     runner: Runner,
     store: Option<Store>,
     /// Cancels each run that is under way. At most [`Settings::commands_max`] and [`Settings::connections_max`], plus
-    /// one for each alias of a different node and those that are being cancelled.
+    /// one for each proxy, each alias of a different node, and those that are being cancelled.
     cancels: Mutex<HashMap<u64, oneshot::Sender<()>>>,
     /// Wakes the task that sleeps until the next deadline when there is an earlier one.
     wake_driver: Notify,
@@ -129,6 +131,7 @@ impl Agent {
         agent.repeat(Self::keep_catalog);
         host.spawn(agent.clone().watch_catalog());
         host.spawn(agent.clone().watch_tokens());
+        host.spawn(agent.clone().watch_for_mesh());
         if agent.inner.store.is_some() {
             let writer = agent.clone();
             host.spawn(async move {
@@ -167,28 +170,59 @@ impl Agent {
         self.inner.changes.subscribe()
     }
 
-    /// Registers a service, as [`Machine::register_service`] does. When this returns, it is on disk.
+    /// Registers a service, as [`Machine::register_service`] does, and its sidecar: both or neither. When this returns,
+    /// they are on disk.
     pub async fn register_service(&self, body: api::ServiceDefinition, replace_checks: bool) -> Result<(), AgentError> {
-        let count = body.checks.len();
+        let body = api::ServiceDefinition { token: self.token().to_owned(), ..body };
+        let mut alone = body.clone();
+        let count = body.checks.len() + convert::sidecar::take(&mut alone)?.map_or(0, |sidecar| sidecar.checks.len());
         if count > CHECKS_OF_SERVICE_MAX {
             let text =
                 format!("{count} checks in one registration are more than {CHECKS_OF_SERVICE_MAX}, which is the limit");
             return Err(DefinitionError(text).into());
         }
-        let body = api::ServiceDefinition { token: self.token().to_owned(), ..body };
-        let definition = ServiceDefinition::try_from(body.clone())?;
-        let id = definition.service.id.clone();
+        let definition = ServiceDefinition::try_from(body)?;
+        let ids: Vec<String> = definition.ids().map(str::to_owned).collect();
+        let sidecar = match &definition.sidecar {
+            // Boxed, so that other registrations don't pay for this future's size.
+            Some(sidecar) => Some((Box::pin(self.for_sidecar(&definition, sidecar)).await?, sidecar.clone())),
+            None => None,
+        };
         let (registered, written) = self.act(|machine, now| {
             self.may_register_service(machine, &definition)?;
-            let before = machine.entries();
-            machine.register_service(now, definition, Source::Api, replace_checks)?;
-            self.log_service(&id, &before, &machine.entries());
-            Ok::<_, AgentError>(self.keep_service(&id, body))
+            let Some((proxy, (owner, sidecar))) = machine.sidecar_of(&definition)?.zip(sidecar) else {
+                return self.put_service(machine, now, definition, alone, replace_checks);
+            };
+            owner.may_register_service(machine, &proxy)?;
+            let body = sidecar.body(proxy.service.port);
+            let definition = ServiceDefinition { sidecar: None, ..definition };
+            let mut receipts = self.put_service(machine, now, definition, alone, replace_checks)?;
+            receipts.extend(self.put_service(machine, now, proxy, body, replace_checks)?);
+            Ok(receipts)
         });
-        self.kept(registered?.into_iter().chain(written)).await
+        self.kept(registered?.into_iter().chain(written)).await?;
+        for id in &ids {
+            self.await_defaults(id).await;
+        }
+        Ok(())
     }
 
-    /// Removes a service with its checks.
+    /// Registers, logs and stores one service.
+    fn put_service(
+        &self,
+        machine: &mut Machine,
+        now: u64,
+        definition: ServiceDefinition,
+        body: api::ServiceDefinition,
+        replace_checks: bool,
+    ) -> Result<Vec<Receipt>, AgentError> {
+        let (id, for_envoy, before) = (definition.service.id.clone(), definition.keys_for_envoy(), machine.entries());
+        machine.register_service(now, definition, Source::Api, replace_checks)?;
+        self.log_service(&id, &before, &machine.entries(), &for_envoy);
+        Ok(self.keep_service(&id, body))
+    }
+
+    /// Removes a service with its checks and its sidecar.
     pub async fn deregister_service(&self, id: &str) -> Result<(), AgentError> {
         let (removed, written) = self.act(|machine, now| {
             self.may_change_service(machine, id).and_then(|()| machine.deregister_service(now, id))
@@ -328,7 +362,7 @@ impl Agent {
     }
 
     /// Logs a registration, unless it changed nothing: some clients register every few seconds.
-    fn log_service(&self, id: &str, before: &Entries, after: &Entries) {
+    fn log_service(&self, id: &str, before: &Entries, after: &Entries, for_envoy: &[String]) {
         let registered = |entries: &Entries| {
             let service = entries.services.get(id)?.service.clone();
             let checks: Vec<_> = entries.checks_of(id).map(|entry| entry.definition.clone()).collect();
@@ -343,6 +377,10 @@ impl Agent {
             tracing::info!(service = id, checks, client, "Changed service");
         } else {
             tracing::debug!(service = id, client, "Service registered again unchanged");
+            return;
+        }
+        for key in for_envoy {
+            tracing::warn!(service = id, "{key}: {NEEDS_ENVOY}");
         }
     }
 
@@ -393,6 +431,7 @@ impl Agent {
         match effect {
             Effect::Run { run, check } => self.start_run(run, check),
             Effect::Follow { run, check, interval_ms } => self.start_following(run, check, interval_ms),
+            Effect::FollowDefaults { run, proxy, query } => self.start_following_defaults(run, proxy, query),
             Effect::Cancel { run } => {
                 // The run's task reports its end. If it is ending already, this does nothing.
                 drop(self.cancels().remove(&run));
@@ -401,6 +440,10 @@ impl Agent {
                 let expires_ms = self.inner.host.wall.now_ms().saturating_add(left_ms);
                 let record = Record::State { id: id.to_string(), status, output, expires_ms };
                 return self.keep(&StoreKey::State(id), record);
+            }
+            Effect::KeepProxy(id, state) => {
+                let record = Record::Proxy { id: id.to_string(), state };
+                return self.keep(&StoreKey::Proxy(id), record);
             }
             Effect::Forget(key) => return self.inner.store.as_ref().map(|store| store.put(&key, None)),
             Effect::Sync => self.inner.wake_sync.notify_one(),

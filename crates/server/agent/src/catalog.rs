@@ -4,18 +4,20 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_mesh::ConfigQuery;
 use quorate_node::{AgentToken, Handle};
 use quorate_protocol::{
-    Answer, Answered, Ask, Body, Caller, Consistency, NodeEntries, Proposal, ProposeError, Query, Refusal, Reply,
-    Request, Wait,
+    Answer, Answered, Ask, Body, Caller, Consistency, NodeEntries, Permissions, Proposal, ProposeError, Query, Refusal,
+    Reply, Request, Wait,
 };
 use quorate_state::{CheckStatus, Index, Operation, Response, Secret};
 use tokio::sync::watch;
 
 use crate::definition::{Alias, Source};
-use crate::machine::{NodeView, Outcome, Step, Writer};
+use crate::machine::{DefaultsQuery, NodeView, Outcome, Step, Writer};
 
 /// A boxed future.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -29,7 +31,7 @@ pub struct AliasView {
     pub checks: Vec<(String, CheckStatus, String)>,
 }
 
-/// A catalog. Errors are texts for the log; the agent retries in any case.
+/// A catalog. Errors that are texts are for the log; the agent retries those in any case.
 pub trait Catalog: Send + Sync + 'static {
     /// The entries of a node.
     fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>>;
@@ -39,10 +41,21 @@ pub trait Catalog: Send + Sync + 'static {
     fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>>;
     /// The health of a service of a node, or of the node itself, as far as this token may see it.
     fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, String>>;
+    /// Succeeds if the servers have service identities.
+    fn find_mesh(&self) -> BoxFuture<Result<(), Refusal>>;
+    /// The central defaults of a proxy with their index. Unless `seen` is 0, this waits a while for a larger one.
+    fn defaults(&self, query: &DefaultsQuery, seen: Index) -> BoxFuture<Result<(Index, Arc<str>), Refusal>>;
+    /// What a token may do.
+    fn permissions(&self, token: &Secret) -> BoxFuture<Result<Permissions, Refusal>>;
     /// Signals each change of the agent's tokens, if it has any.
     fn token_changes(&self) -> Option<watch::Receiver<()>> {
         None
     }
+}
+
+/// Whether the servers refused because they have no service identities: those are off, or the servers are too old.
+pub fn is_without_mesh(refusal: &Refusal) -> bool {
+    *refusal == Refusal::connect_disabled() || refusal.needs_newer_format()
 }
 
 /// The catalog as the node of the agent knows it.
@@ -75,11 +88,22 @@ impl NodeCatalog {
 
     /// Asks the leader, or a server that knows as much.
     async fn ask(&self, caller: Caller, query: Query, wait: Option<Wait>) -> Result<Answered, String> {
+        self.answer(caller, query, wait).await.map_err(|refusal| refusal.to_string())
+    }
+
+    async fn answer(&self, caller: Caller, query: Query, wait: Option<Wait>) -> Result<Answered, Refusal> {
         let ask = Ask { query, consistency: Consistency::Default, wait, near: None };
-        match self.0.serve(Request::by(caller, Body::Ask(ask))).await.reply().await {
-            Ok(Reply::Answered(answered)) => Ok(answered),
-            Ok(other) => Err(format!("unexpected reply: {other:?}")),
-            Err(refusal) => Err(refusal.to_string()),
+        match self.0.serve(Request::by(caller, Body::Ask(ask))).await.reply().await? {
+            Reply::Answered(answered) => Ok(answered),
+            _ => Err(Refusal::wrong_reply()),
+        }
+    }
+
+    /// Who owns an entry that was registered with this token.
+    fn owner(&self, token: &Secret, source: Source) -> Caller {
+        match source {
+            Source::Api => self.caller(token, AgentToken::Default),
+            Source::File => self.caller(token, AgentToken::Registration),
         }
     }
 
@@ -111,8 +135,7 @@ impl Catalog for NodeCatalog {
         let (catalog, agent) = (self.clone(), self.0.agent_caller());
         let caller = match writer {
             Writer::Agent => agent.clone(),
-            Writer::Owner(token, Source::Api) => self.caller(token, AgentToken::Default),
-            Writer::Owner(token, Source::File) => self.caller(token, AgentToken::Registration),
+            Writer::Owner(token, source) => self.owner(token, *source),
             Writer::FormerOwner(token) => self.caller(token, AgentToken::Agent),
         };
         let second_try = (matches!(writer, Writer::FormerOwner(_)) && caller != agent).then(|| operation.clone());
@@ -135,6 +158,29 @@ impl Catalog for NodeCatalog {
                 }
             }
         })
+    }
+
+    fn find_mesh(&self) -> BoxFuture<Result<(), Refusal>> {
+        let catalog = self.clone();
+        Box::pin(async move { catalog.answer(Caller::anonymous(), Query::ServiceRoots, None).await.map(drop) })
+    }
+
+    fn defaults(&self, query: &DefaultsQuery, seen: Index) -> BoxFuture<Result<(Index, Arc<str>), Refusal>> {
+        let (catalog, caller) = (self.clone(), self.owner(&query.token, query.source));
+        let query = ConfigQuery::ServiceDefaults(query.destination.clone()).into();
+        let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
+        Box::pin(async move {
+            let found = catalog.answer(caller, query, wait).await?.answer;
+            match &found.answer {
+                Answer::Json(defaults) => Ok((found.index, defaults.clone())),
+                _ => Err(Refusal::wrong_reply()),
+            }
+        })
+    }
+
+    fn permissions(&self, token: &Secret) -> BoxFuture<Result<Permissions, Refusal>> {
+        let (node, caller) = (self.0.clone(), self.caller(token, AgentToken::Default));
+        Box::pin(async move { node.permissions(&caller).await })
     }
 
     fn token_changes(&self) -> Option<watch::Receiver<()>> {

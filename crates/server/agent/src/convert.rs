@@ -1,6 +1,7 @@
 //! Converts definitions from the API's types to the agent's, validated as Consul 1.13.9 does and with its messages.
 
 mod mesh;
+pub(crate) mod sidecar;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -38,14 +39,16 @@ impl TryFrom<api::ServiceDefinition> for ServiceDefinition {
                 return Err(wrong("Status for checks must 'passing', 'warning', 'critical'"));
             }
         }
-        mesh::complete(&mut body)?;
+        let sidecar = sidecar::take(&mut body)?;
+        mesh::complete(&mut body, sidecar.as_ref())?;
+        let sidecar = sidecar.map(|given| Sidecar::of(&body, given)).transpose()?;
         let checks = given.into_iter().map(|check| {
             let mut check = converted(check);
             show_as_of_service(&mut check);
             check
         });
         let checks = checks.collect();
-        Ok(Self { token: (&*body.token).into(), service: service(id, body)?, checks })
+        Ok(Self { token: (&*body.token).into(), service: service(id, body)?, checks, sidecar, is_sidecar: false })
     }
 }
 

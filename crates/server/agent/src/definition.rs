@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_state::{CheckStatus, Secret, Service};
 
 /// A service with its checks.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct ServiceDefinition {
     /// The service; its node and stamp are empty.
     pub service: Service,
@@ -13,6 +13,34 @@ pub struct ServiceDefinition {
     pub checks: Vec<CheckDefinition>,
     /// The token with which it is written to the catalog; empty for the agent's default.
     pub token: Secret,
+    /// The proxy to register beside it.
+    pub sidecar: Option<Box<Sidecar>>,
+    /// Whether it is such a proxy itself, which is removed with its service.
+    pub is_sidecar: bool,
+}
+
+impl ServiceDefinition {
+    /// Its id, and that of its sidecar.
+    pub fn ids(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(&*self.service.id).chain(self.sidecar.as_deref().map(Sidecar::id))
+    }
+}
+
+/// Follows the id and the name of a service in those of its sidecar.
+pub(crate) const SIDECAR_SUFFIX: &str = "-sidecar-proxy";
+
+/// A valid sidecar that may still lack its port.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Sidecar {
+    /// Its registration, without the token.
+    pub(crate) body: quorate_api::ServiceDefinition,
+    pub(crate) token: Secret,
+}
+
+impl Sidecar {
+    pub(crate) fn id(&self) -> &str {
+        &self.body.id
+    }
 }
 
 /// A check: its description, and how it runs.

@@ -5,6 +5,12 @@
 #[error("{0}")]
 pub struct DefinitionError(pub String);
 
+impl From<serde_json::Error> for DefinitionError {
+    fn from(error: serde_json::Error) -> Self {
+        Self(error.to_string())
+    }
+}
+
 /// Why a request to the agent failed. Nothing changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AgentError {
@@ -40,6 +46,15 @@ pub enum AgentError {
     /// The caller lacks a right.
     #[error("{0}")]
     Denied(String),
+    /// A sidecar has no port, and the agent assigns none.
+    #[error("no port provided for sidecar_service and auto-assignment disabled in config")]
+    NoSidecarPorts,
+    /// A sidecar has no port, and all of this range are taken.
+    #[error("no port provided for sidecar_service and none left in the configured range [{0}, {1}]")]
+    SidecarPortsUsedUp(u16, u16),
+    /// The servers did not say whether a sidecar may be registered.
+    #[error("the sidecar can't be registered now: {0}")]
+    Servers(String),
     /// The limit is reached.
     #[error("there are {0} already, which is the limit")]
     TooMany(usize),

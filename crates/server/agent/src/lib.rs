@@ -18,6 +18,7 @@ mod agent;
 pub mod catalog;
 mod convert;
 mod definition;
+mod envoy;
 mod error;
 pub mod machine;
 pub mod run;
@@ -26,8 +27,9 @@ pub mod store;
 
 pub use agent::{Agent, Refused};
 pub use definition::{
-    Alias, Check, CheckDefinition, Docker, Grpc, H2Ping, Http, Script, ServiceDefinition, Source, Target, Thresholds,
-    Tls,
+    Alias, Check, CheckDefinition, Docker, Grpc, H2Ping, Http, Script, ServiceDefinition, Sidecar, Source, Target,
+    Thresholds, Tls,
 };
+pub use envoy::NEEDS_ENVOY;
 pub use error::{AgentError, DefinitionError};
-pub use settings::Settings;
+pub use settings::{MeshSettings, Settings};

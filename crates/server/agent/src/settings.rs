@@ -1,5 +1,6 @@
 //! The settings of an agent. The binary makes them from its flags and files.
 
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -52,6 +53,24 @@ pub struct Settings {
     pub entries_max: usize,
     /// The Unix socket of the Docker API.
     pub docker_socket: PathBuf,
+    /// How proxies are registered.
+    pub mesh: MeshSettings,
+}
+
+/// How proxies are registered. Changes need a restart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MeshSettings {
+    /// Whether this agent has `connect.enabled`. If not, it asks the servers before it registers its first sidecar.
+    pub is_enabled: bool,
+    /// The ports for sidecars that name none; 21000 to 21255 by default. With `None`, each must name its own.
+    pub sidecar_ports: Option<RangeInclusive<u16>>,
+    /// Whether `proxy-defaults` and `service-defaults` are merged into proxies; on by default.
+    pub merges_defaults: bool,
+}
+
+impl MeshSettings {
+    /// Consul's range of ports for sidecars.
+    pub const SIDECAR_PORTS: RangeInclusive<u16> = 21_000..=21_255;
 }
 
 impl Default for Settings {
@@ -73,6 +92,11 @@ impl Default for Settings {
             deregister_after_min: Duration::from_secs(60),
             entries_max: 100_000,
             docker_socket: PathBuf::from("/var/run/docker.sock"),
+            mesh: MeshSettings {
+                is_enabled: false,
+                sidecar_ports: Some(MeshSettings::SIDECAR_PORTS),
+                merges_defaults: true,
+            },
         }
     }
 }

@@ -11,7 +11,7 @@ use quorate_state::CheckStatus::{Critical, Passing, Warning};
 use quorate_state::{Check, CheckStatus, Node, Service};
 
 /// Starts an agent with its files on this disk.
-fn start(
+pub(crate) fn start(
     disk: &Arc<MemoryDisk>,
     catalog: &Memory,
     services: Vec<ServiceDefinition>,
@@ -30,7 +30,7 @@ fn start(
     Agent::start(settings, host.clone(), host, Arc::new(catalog.clone()), services, checks).expect("it starts")
 }
 
-fn disk() -> Arc<MemoryDisk> {
+pub(crate) fn disk() -> Arc<MemoryDisk> {
     Arc::new(MemoryDisk::new(64 << 20))
 }
 

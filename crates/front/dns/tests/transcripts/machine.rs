@@ -49,6 +49,10 @@ impl Source for Parts<'_> {
         self.1.contains(&Subject::service(name)).then_some(self.0)
     }
 
+    fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
+        self.1.contains(&Subject::mesh(name)).then_some((self.0, 0))
+    }
+
     fn node(&self, name: &str) -> Option<&State> {
         self.1.contains(&Subject::node(name)).then_some(self.0)
     }
@@ -120,6 +124,11 @@ impl Machine {
                     let number = |text: &str| text.parse().expect("a weight");
                     service.weights = Weights { passing: number(passing), warning: number(warning) };
                 }
+                "native" => service.connect = format!(r#"{{"Native":{value}}}"#),
+                "proxy_for" => {
+                    service.kind = "connect-proxy".into();
+                    service.proxy = format!(r#"{{"DestinationServiceName":"{value}"}}"#);
+                }
                 _ => {
                     let tag = key.strip_prefix("tagged.").expect("a part of a service");
                     service.tagged_addresses.insert(tag.into(), ServiceAddress { address: value.into(), port: 0 });
@@ -176,6 +185,7 @@ impl Machine {
             (RemoteSubject::Datacenter, Fetched { exists: true, ..Fetched::default() }),
             (RemoteSubject::Node(name.into()), Fetched { node: self.state.node(name).cloned(), ..nothing }),
             (RemoteSubject::Service(name.into(), None), instances.clone()),
+            (RemoteSubject::Mesh(name.into()), instances.clone()),
             (RemoteSubject::Query(name.into()), instances),
         ];
         self.remote

@@ -13,8 +13,8 @@ use std::path::Path;
 use self::machine::Machine;
 
 quorate_transcript::transcripts!(
-    play: addresses, client_agent, datacenters, messages, names_as_addresses, nodes, queries, services, settings, sizes,
-    zone
+    play: addresses, client_agent, datacenters, mesh, messages, names_as_addresses, nodes, queries, services, settings,
+    sizes, zone
 );
 
 fn play(path: &Path) {

@@ -58,9 +58,13 @@ impl From<AgentError> for Refused {
             }
             AgentError::Denied(_) => Self::forbidden(text),
             AgentError::TooMany(_) => Self::overloaded(text),
-            AgentError::NotTtl(_) | AgentError::RemoteScripts | AgentError::Scripts | AgentError::NotKept(_) => {
-                Self::internal(text)
-            }
+            AgentError::NotTtl(_)
+            | AgentError::RemoteScripts
+            | AgentError::Scripts
+            | AgentError::NoSidecarPorts
+            | AgentError::SidecarPortsUsedUp(..)
+            | AgentError::Servers(_)
+            | AgentError::NotKept(_) => Self::internal(text),
         }
     }
 }

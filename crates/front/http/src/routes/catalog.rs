@@ -3,10 +3,9 @@
 use hyper::header::{AGE, HeaderValue};
 use quorate_api as api;
 use quorate_protocol::{Body, Proposal, Query};
-use quorate_state::Operation;
+use quorate_state::{Operation, Reach};
 
-use super::narrowing::{self, Instances};
-use super::{Action, HandlerFuture, registration};
+use super::{Action, HandlerFuture, narrowing, registration};
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::catalog_log::Line;
@@ -20,8 +19,8 @@ pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call
 pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as HandlerFuture);
 pub(super) const NODES: Action = Action::Ask(ask_nodes);
 pub(super) const SERVICES: Action = Action::Ask(ask_services);
-pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Instances::Own));
-pub(super) const CONNECT: Action = Action::Ask(|call| ask_service(call, Instances::Unserved));
+pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Reach::Direct));
+pub(super) const CONNECT: Action = Action::Ask(|call| ask_service(call, Reach::Mesh));
 pub(super) const NODE: Action = Action::Ask(ask_node);
 pub(super) const NODE_SERVICES: Action = Action::Ask(ask_node_services);
 
@@ -39,18 +38,16 @@ fn ask_services(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { query, options, form: Form::Services })
 }
 
-fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
+fn ask_service(call: &Call, reach: Reach) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
-    let name = call.named("Missing service name")?;
-    let (service, form) = match instances {
-        Instances::Own => (name.into(), Form::Instances),
-        // Asked only for an index and to check the filter. Without the name, changes of that service wake nobody.
-        Instances::Unserved => ("".into(), Form::NoInstances),
+    let service = call.named("Missing service name")?.into();
+    let (tags, meta, filter) = (narrowing::tags(call)?, narrowing::node_meta(call)?, narrowing::filter(call));
+    let query = match reach {
+        Reach::Direct => Query::Instances { service, tags, meta, filter },
+        Reach::Mesh => Query::MeshInstances { service, tags, meta, filter },
     };
-    let (tags, meta) = (narrowing::tags(call)?, narrowing::node_meta(call)?);
-    let query = Query::Instances { service, tags, meta, filter: narrowing::filter(call) };
-    Ok(Ask { query, options, form })
+    Ok(Ask { query, options, form: Form::Instances })
 }
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {

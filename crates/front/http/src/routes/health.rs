@@ -1,7 +1,7 @@
 //! Checks and healthy instances: `/v1/health/`.
 
 use quorate_protocol::{HealthQuery, Query, Wanted};
-use quorate_state::CheckStatus;
+use quorate_state::{CheckStatus, Reach};
 
 use super::Action;
 use super::narrowing::{self, Instances};
@@ -14,8 +14,9 @@ use crate::reply::Refused;
 pub(super) const NODE: Action = Action::Ask(ask_node);
 pub(super) const CHECKS: Action = Action::Ask(ask_checks);
 pub(super) const STATE: Action = Action::Ask(ask_state);
-pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, narrowing::instances(call)));
-pub(super) const IN_MESH: Action = Action::Ask(|call| ask_service(call, Instances::Unserved));
+pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Reach::Direct, narrowing::instances(call)));
+pub(super) const IN_MESH: Action = Action::Ask(|call| ask_service(call, Reach::Mesh, narrowing::instances(call)));
+pub(super) const INGRESS: Action = Action::Ask(|call| ask_service(call, Reach::Direct, Instances::Unserved));
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
@@ -44,7 +45,7 @@ fn ask_state(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { query, options, form: Form::Checks })
 }
 
-fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
+fn ask_service(call: &Call, reach: Reach, instances: Instances) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let parameters = &call.parameters;
@@ -63,5 +64,9 @@ fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
         filter: narrowing::filter(call),
     };
     let form = if passing.is_some() { Form::Health } else { Form::HealthInvalidPassing };
-    Ok(Ask { query: Query::Health(Box::new(query)), options, form })
+    let query = match reach {
+        Reach::Direct => Query::Health(Box::new(query)),
+        Reach::Mesh => Query::MeshHealth(Box::new(query)),
+    };
+    Ok(Ask { query, options, form })
 }

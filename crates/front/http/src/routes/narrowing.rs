@@ -15,7 +15,7 @@ const NODE_META_MAX: usize = 64;
 pub(super) enum Instances {
     /// Those that are registered here.
     Own,
-    /// Those in the mesh or of a peer. There are none.
+    /// Its gateways, or the instances of a peer. There are none.
     Unserved,
 }
 

@@ -253,7 +253,7 @@ const MESH: &[Entry] = &[
     ("/v1/connect/intentions/match", &[get(Nothing, NO_MESH)]),
     ("/v1/discovery-chain/", &[get(Nothing, NO_MESH), post(Nothing, NO_MESH)]),
     ("/v1/health/connect/", &[get(Nothing, health::IN_MESH)]),
-    ("/v1/health/ingress/", &[get(Nothing, health::IN_MESH)]),
+    ("/v1/health/ingress/", &[get(Nothing, health::INGRESS)]),
     ("/v1/peering/", &[get(Nothing, NO_PEERING), delete(Nothing, NO_PEERING)]),
     ("/v1/peering/establish", &[post(Nothing, NO_PEERING)]),
     ("/v1/peering/token", &[post(Nothing, NO_PEERING)]),

@@ -13,19 +13,28 @@ use crate::store::Record;
 
 impl Agent {
     /// Registers all of it.
-    pub(super) fn restore(&self, records: Vec<Record>, services: Vec<ServiceDefinition>, checks: Vec<CheckDefinition>) {
+    pub(super) fn restore(
+        &self,
+        mut records: Vec<Record>,
+        services: Vec<ServiceDefinition>,
+        checks: Vec<CheckDefinition>,
+    ) {
         let by_file: HashSet<String> = services.iter().map(|service| service.service.id.clone()).collect();
         let of_services = services.iter().flat_map(|service| &service.checks);
-        let checks_by_file: HashSet<String> = of_services.chain(&checks).map(|check| check.id.clone()).collect();
-        let registrations = records.iter().filter(|record| !matches!(record, Record::State { .. })).count();
+        let mut checks_by_file: HashSet<String> = of_services.chain(&checks).map(|check| check.id.clone()).collect();
+        let registrations =
+            records.iter().filter(|record| !matches!(record, Record::State { .. } | Record::Proxy { .. })).count();
         if registrations > 0 {
             tracing::info!(registrations, "restoring what clients had registered before the restart");
         }
         let mut states = Vec::new();
         let mut of_checks = Vec::new();
+        // Before the services that they are about.
+        records.sort_by_key(|record| !matches!(record, Record::Proxy { .. }));
         for record in records {
             match record {
                 Record::Service(body) => self.restore_service(*body, &by_file),
+                Record::Proxy { id, state } => self.machine().restore_proxy(&id, state),
                 Record::State { .. } => states.push(record),
                 other => of_checks.push(other),
             }
@@ -33,6 +42,9 @@ impl Agent {
         for (name, error) in self.replace_files(services, checks) {
             tracing::error!(name, %error, "a definition in the configuration was refused");
         }
+        self.act(|machine, _| machine.forget_unused_proxies());
+        // Those of sidecars are known only now.
+        checks_by_file.extend(self.machine().checks().keys().map(|id| id.to_string()));
         for record in of_checks {
             self.restore_check(record, &checks_by_file);
         }
@@ -57,6 +69,7 @@ impl Agent {
                 self.forget(StoreKey::Service(id.as_str().into()));
                 return Ok(());
             }
+            let definition = ServiceDefinition { is_sidecar: self.machine().sidecar_port(id).is_some(), ..definition };
             self.act(|machine, now| machine.register_service(now, definition, Source::Api, false)).0
         });
         if let Err(error) = restored {
@@ -96,7 +109,7 @@ impl Agent {
                 }
                 put.map(|_| ())
             }
-            Record::Service(_) | Record::State { .. } => Ok(()),
+            Record::Service(_) | Record::State { .. } | Record::Proxy { .. } => Ok(()),
         };
         if let Err(error) = restored {
             tracing::warn!(%error, "a check that was registered before the restart was refused");

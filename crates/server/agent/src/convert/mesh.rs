@@ -9,23 +9,21 @@ use quorate_api::proxy::{ConnectProxy, Expose, Upstream};
 use super::wrong;
 use crate::error::DefinitionError;
 
-/// Fills in the type of upstreams, and refuses errors and sidecars, since there is no mesh yet.
-pub(super) fn complete(body: &mut api::ServiceDefinition) -> Result<(), DefinitionError> {
-    let unreadable = |error: serde_json::Error| wrong(error.to_string());
-    let connect = body.connect.part().map_err(unreadable)?;
-    let mut proxy = body.proxy.part().map_err(unreadable)?;
+/// Fills in the type of upstreams, and refuses errors.
+pub(super) fn complete(
+    body: &mut api::ServiceDefinition,
+    sidecar: Option<&api::ServiceDefinition>,
+) -> Result<(), DefinitionError> {
+    let mut proxy = body.proxy.part()?;
     for upstream in proxy.upstreams.iter_mut().filter(|upstream| upstream.destination_type.is_empty()) {
         upstream.destination_type = "service".to_owned();
     }
-    let errors = errors(body, &proxy, connect.native);
-    if connect.sidecar_service.is_some() {
-        return Err(wrong(
-            "Connect.SidecarService: the mesh is not served yet, so no sidecar is registered; register the proxy as a \
-             service of its own",
-        ));
+    let mut errors = errors(body, &proxy, body.connect.part()?.native);
+    if let Some(sidecar) = sidecar {
+        add_of_sidecar(&body.kind, sidecar, &mut errors);
     }
     if errors.is_empty() {
-        body.proxy = api::Kept::new(&proxy).map_err(unreadable)?;
+        body.proxy = api::Kept::new(&proxy)?;
         return Ok(());
     }
     let count = if errors.len() == 1 { "1 error".to_owned() } else { format!("{} errors", errors.len()) };
@@ -68,6 +66,18 @@ fn errors(body: &api::ServiceDefinition, proxy: &ConnectProxy, is_native: bool) 
         errors.push("Port or SocketPath must be set for a Connect native service.".to_owned());
     }
     errors
+}
+
+fn add_of_sidecar(kind: &str, sidecar: &api::ServiceDefinition, errors: &mut Vec<String>) {
+    if kind.ends_with("-gateway") {
+        errors.push(format!("A {kind} cannot have a sidecar service defined"));
+    }
+    if !sidecar.id.is_empty() {
+        errors.push("A SidecarService cannot specify an ID as this is managed by the agent".to_owned());
+    }
+    if sidecar.connect.part().is_ok_and(|connect| connect.sidecar_service.is_some()) {
+        errors.push("A SidecarService cannot have a nested SidecarService".to_owned());
+    }
 }
 
 /// A gateway has no service of its own, so it can't have these fields.
@@ -224,7 +234,7 @@ mod tests {
         let json = br#"{"Name":"x","Kind":"connect-proxy","Port":5,"Proxy":{"DestinationServiceName":"a",
             "Upstreams":[{"DestinationName":"b","LocalBindPort":1}]}}"#;
         let mut body: api::ServiceDefinition = go_json::from_slice(json).unwrap();
-        complete(&mut body).unwrap();
+        complete(&mut body, None).unwrap();
         assert_eq!(body.proxy.part().unwrap().upstreams[0].destination_type, "service");
     }
 }

@@ -1,6 +1,7 @@
 //! The local state as a state machine: it is fed requests, results of runs and the time, and returns [`Effect`]s.
 //!
 //! - `services`: registering and removing;
+//! - `sidecars`, `proxies`: the ports of sidecars, and the central defaults of all proxies;
 //! - `checks`: when a check runs, how results change its status, and when a critical service is deregistered;
 //! - `aliases`: checks that take over the health of others;
 //! - `sync`: what the catalog doesn't know yet;
@@ -15,13 +16,15 @@
 mod aliases;
 mod checks;
 mod compare;
+mod proxies;
 mod services;
+mod sidecars;
 mod sync;
 mod timers;
 mod tokens;
 mod turns;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use imbl::OrdMap;
@@ -34,6 +37,7 @@ use timers::{Timer, Timers};
 use turns::Turns;
 
 pub(crate) use aliases::health_of;
+pub use proxies::{DefaultsQuery, ProxyState};
 pub(crate) use services::maintenance_of;
 pub use services::{Changed, Reason};
 pub use sync::{Extent, NodeView, Outcome, Step};
@@ -62,13 +66,25 @@ pub enum Effect {
         /// The longest time between two lookups if nothing changes, in milliseconds.
         interval_ms: u64,
     },
-    /// End a run whose result is no longer needed. [`Machine::run_ended`] is still called, except after `Follow`.
+    /// Watch the central defaults of a proxy, until this is cancelled. Call [`Machine::set_defaults`] with them,
+    /// initially and after each change.
+    FollowDefaults {
+        /// The run.
+        run: u64,
+        /// The proxy.
+        proxy: Id,
+        /// What to ask.
+        query: DefaultsQuery,
+    },
+    /// End a run whose result is no longer needed. [`Machine::run_ended`] is still called after `Run`.
     Cancel {
         /// The run.
         run: u64,
     },
     /// Store the report of a TTL check.
     KeepState(Id, TtlState),
+    /// Store what the agent has added to a proxy.
+    KeepProxy(Id, ProxyState),
     /// Remove this file.
     Forget(StoreKey),
     /// There is something to write to the catalog, or to compare.
@@ -95,6 +111,8 @@ pub enum StoreKey {
     Check(Id),
     /// The last report of a TTL check.
     State(Id),
+    /// What the agent has added to a proxy.
+    Proxy(Id),
 }
 
 /// The last report of a TTL check.
@@ -192,6 +210,10 @@ pub struct Machine {
     checks_of: ChecksOf,
     /// The alias checks that stand for each service of this node, or for the node itself under the empty id.
     aliases_of: ChecksOf,
+    proxies: BTreeMap<Id, proxies::Proxy>,
+    has_mesh: bool,
+    /// The definitions of files, while their sidecars wait for a mesh.
+    awaiting_mesh: Option<(Vec<ServiceDefinition>, Vec<CheckDefinition>)>,
     timers: Timers,
     turns: Turns,
     runs_started: u64,
@@ -204,6 +226,9 @@ impl Machine {
     /// An empty local state. The first comparison with the catalog is due immediately.
     pub fn new(settings: Arc<Settings>, seed: u64) -> Self {
         let mut machine = Self {
+            has_mesh: settings.mesh.is_enabled,
+            awaiting_mesh: None,
+            proxies: BTreeMap::new(),
             settings,
             services: OrdMap::new(),
             checks: OrdMap::new(),

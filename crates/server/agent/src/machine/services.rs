@@ -47,20 +47,34 @@ impl Machine {
         }
     }
 
-    /// Registers a service with its checks. Checks that it already has stay, unless `replace_checks`.
+    /// Refuses a service or one of its checks. The limits count what is registered `ahead` of it.
+    pub(super) fn admit_service(
+        &self,
+        definition: &ServiceDefinition,
+        source: Source,
+        ahead: Option<&ServiceDefinition>,
+    ) -> Result<(), AgentError> {
+        let id = &*definition.service.id;
+        self.admit(id, !self.services.contains_key(id), self.services.len() + usize::from(ahead.is_some()))?;
+        let checks = self.checks.len() + ahead.map_or(0, |ahead| ahead.checks.len());
+        for check in &definition.checks {
+            self.admit(&check.id, !self.checks.contains_key(&*check.id), checks)?;
+            self.admit_script(&check.check, source)?;
+        }
+        Ok(())
+    }
+
+    /// Registers a service with its checks. Checks that it already has stay, unless `replace_checks`. Its sidecar is
+    /// registered separately: see [`Self::sidecar_of`].
     pub fn register_service(
         &mut self,
         now: u64,
-        definition: ServiceDefinition,
+        mut definition: ServiceDefinition,
         source: Source,
         replace_checks: bool,
     ) -> Result<(), AgentError> {
         let id: Id = definition.service.id.as_str().into();
-        self.admit(&id, !self.services.contains_key(&id), self.services.len())?;
-        for check in &definition.checks {
-            self.admit(&check.id, !self.checks.contains_key(&*check.id), self.checks.len())?;
-            self.admit_script(&check.check, source)?;
-        }
+        self.admit_service(&definition, source, None)?;
         if replace_checks {
             let named: BTreeSet<&str> = definition.checks.iter().map(|check| &*check.id).collect();
             let old: Vec<Id> = self.checks_of.get(&id).into_iter().flatten().cloned().collect();
@@ -75,7 +89,8 @@ impl Machine {
             }
         }
         let of_file = (source == Source::File).then(|| Box::new(definition.clone()));
-        let ServiceDefinition { service, checks, token } = definition;
+        self.put_proxy(&id, &mut definition, source);
+        let ServiceDefinition { service, checks, token, .. } = definition;
         let is_same = self.services.get(&id).is_some_and(|entry| entry.service == service && entry.token == token);
         self.services.insert(id.clone(), ServiceEntry { service, source, token, of_file });
         self.service_is_back(&id);
@@ -93,7 +108,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Removes a service with its checks.
+    /// Removes a service with its checks and its sidecar.
     pub fn deregister_service(&mut self, now: u64, id: &str) -> Result<(), AgentError> {
         let Some((id, entry)) = self.services.remove_with_key(id) else {
             return Err(AgentError::UnknownService(id.to_owned()));
@@ -104,6 +119,8 @@ impl Machine {
         self.service_is_gone(&id, checks);
         self.emit(Effect::Forget(StoreKey::Service(id.clone())));
         self.emit(Effect::ServicesChanged);
+        self.remove_proxy(&id);
+        self.remove_sidecar_of(now, &id);
         self.refresh_aliases(now, &id);
         Ok(())
     }
@@ -188,7 +205,7 @@ impl Machine {
         services: &[ServiceDefinition],
         checks: &[CheckDefinition],
     ) -> Option<(String, AgentError)> {
-        let named: BTreeSet<&str> = services.iter().map(|service| &*service.service.id).collect();
+        let named: BTreeSet<&str> = services.iter().flat_map(ServiceDefinition::ids).collect();
         let stays = |id: &str| self.services.get(id).is_some_and(|entry| entry.source == Source::Api);
         let of_services = services.iter().map(|service| {
             let admitted = self.admit(&service.service.id, false, 0);
@@ -214,9 +231,10 @@ impl Machine {
     pub fn replace_files(
         &mut self,
         now: u64,
-        services: Vec<ServiceDefinition>,
-        checks: Vec<CheckDefinition>,
+        mut services: Vec<ServiceDefinition>,
+        mut checks: Vec<CheckDefinition>,
     ) -> Vec<(String, AgentError)> {
+        let mut refused = self.add_sidecars(&mut services, &mut checks);
         let named: BTreeSet<&str> = services.iter().map(|service| &*service.service.id).collect();
         let of_files = self.services.iter().filter(|(_, entry)| entry.source == Source::File);
         let gone: Vec<Id> = of_files.filter(|(id, _)| !named.contains(&***id)).map(|(id, _)| id.clone()).collect();
@@ -225,11 +243,10 @@ impl Machine {
         let gone_checks: Vec<Id> =
             of_files.filter(|(id, _)| !named.contains(&***id)).map(|(id, _)| id.clone()).collect();
         for id in gone {
-            // It exists: it was just found.
+            // A sidecar may have gone with its service.
             let _ = self.deregister_service(now, &id);
         }
         gone_checks.iter().for_each(|id| self.remove_check(now, id));
-        let mut refused = Vec::new();
         for service in services {
             let (id, name) = (Id::from(&*service.service.id), service.service.name.clone());
             let same = |entry: &ServiceEntry| entry.of_file.as_deref() == Some(&service);

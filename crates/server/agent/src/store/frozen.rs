@@ -9,7 +9,7 @@ use quorate_state::CheckStatus;
 use quorate_transcript::{contents, fixtures, frozen};
 
 use super::*;
-use crate::machine::maintenance_of;
+use crate::machine::{ProxyState, maintenance_of};
 
 const SERVICE_DEFINITION: &str = r#"{
     "ID": "web-1", "Name": "web", "Tags": ["a", "b"], "Address": "10.0.0.3", "Port": 8080,
@@ -62,6 +62,16 @@ fn files_of_the_newest_version_do_not_change() {
         frozen(&folder.join(file_name(&key)), &record.encode());
     }
     assert_eq!(contents(&folder).len(), records().len());
+}
+
+#[test]
+fn the_file_of_a_proxy_does_not_change() {
+    let merge = Some((r#"{"Mode":""}"#.to_owned(), r#"{"Mode":"direct"}"#.to_owned()));
+    let id = "web-1-sidecar-proxy";
+    let record = Record::Proxy { id: id.into(), state: ProxyState { sidecar_port: Some(21_000), merge } };
+    let folder = fixtures(env!("CARGO_MANIFEST_DIR"), 3);
+    frozen(&folder.join(file_name(&StoreKey::Proxy(id.into()))), &record.encode());
+    assert_eq!(Directory::new(contents(&folder)).open().1, [record]);
 }
 
 /// An agent's directory on a disk in memory.

@@ -1,5 +1,5 @@
-//! The agent's files: one for each service and check that a client registered, and one for the last report of each TTL
-//! check.
+//! The agent's files: one for each service and check that a client registered, one for the last report of each TTL
+//! check, and one for each proxy that the agent has added to.
 //!
 //! A file is written under a temporary name and renamed, so after a crash it is either the old one or the new one.
 //! Definitions are synced, with their directory, before the client gets its answer. Reports of TTL checks are not
@@ -11,8 +11,8 @@
 //! registration is missing until a client repeats it. A damaged report is logged and removed, since the next one
 //! replaces it. Definitions of the first version have no checksum and are written anew at the start.
 //!
-//! **Bounds.** A queue has at most one entry per file, and there are no more files than services, checks and TTL
-//! checks.
+//! **Bounds.** A queue has at most one entry per file, and there are no more files than services, proxies, checks and
+//! TTL checks.
 
 #[cfg(test)]
 mod frozen;
@@ -41,6 +41,7 @@ const DAMAGED: &str = ".damaged";
 /// What file names begin with.
 const SERVICE: &str = "service";
 const CHECK: &str = "check";
+const PROXY: &str = "proxy";
 const STATE: &str = "state";
 
 /// The files of one agent.
@@ -98,7 +99,7 @@ impl Store {
     /// Writes a file, or removes it if there is no content.
     pub(crate) fn put(&self, key: &StoreKey, content: Option<Vec<u8>>) -> Receipt {
         let queue = match key {
-            StoreKey::Service(_) | StoreKey::Check(_) => &self.definitions,
+            StoreKey::Service(_) | StoreKey::Check(_) | StoreKey::Proxy(_) => &self.definitions,
             StoreKey::State(_) => &self.states,
         };
         queue.put(file_name(key), content)
@@ -165,6 +166,7 @@ fn file_name(key: &StoreKey) -> String {
         StoreKey::Service(id) => (SERVICE, id),
         StoreKey::Check(id) => (CHECK, id),
         StoreKey::State(id) => (STATE, id),
+        StoreKey::Proxy(id) => (PROXY, id),
     };
     let digest = ring::digest::digest(&ring::digest::SHA256, id.as_bytes());
     let hex: String = digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();

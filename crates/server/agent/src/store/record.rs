@@ -1,13 +1,16 @@
-//! What a file keeps: a service, a check, a maintenance mode, or the last report of a TTL check, as JSON.
+//! What a file keeps: a service, a check, a maintenance mode, the last report of a TTL check, or what the agent has
+//! added to a proxy, as JSON.
 //!
 //! ```text
 //! {"version":2,"kind":"service","definition":{"Name":"web",...},"crc32c":"0a1b2c3d"}
 //! {"version":2,"kind":"check","definition":{"Name":"disk",...},"is_of_service":false,"crc32c":...}
 //! {"version":2,"kind":"maintenance","service_id":"web","notes":"why","crc32c":...}
 //! {"version":2,"kind":"state","id":"disk","status":"passing","output":"fine","expires_ms":1795420220999,"crc32c":...}
+//! {"version":3,"kind":"proxy","id":"web-sidecar-proxy","sidecar_port":21000,"merge":["{...}","{...}"],"crc32c":...}
 //! ```
 //!
-//! The checksum covers every byte before `,"crc32c"`. Version 1 is the same without it.
+//! The checksum covers every byte before `,"crc32c"`. Version 1 is the same without it. Version 3 only adds a kind, so
+//! the other kinds stay at 2, which older agents can read.
 //!
 //! A registration keeps its token: in the definition, or as `"token"` of a maintenance mode.
 //!
@@ -19,8 +22,13 @@ use quorate_base::framing::checksum;
 use quorate_state::{CheckStatus, Secret};
 use serde::{Deserialize, Serialize};
 
-/// The version that is written.
-const VERSION: u32 = 2;
+use crate::machine::ProxyState;
+
+/// The newest version.
+const VERSION: u32 = 3;
+
+/// The first version with a checksum.
+const SEALED: u32 = 2;
 
 /// The version without a checksum.
 const UNSEALED: u32 = 1;
@@ -61,6 +69,13 @@ pub enum Record {
         output: String,
         /// When the report expires, in milliseconds since the Unix epoch.
         expires_ms: u64,
+    },
+    /// What the agent has added to a proxy.
+    Proxy {
+        /// The proxy.
+        id: String,
+        /// Its port and its defaults.
+        state: ProxyState,
     },
 }
 
@@ -107,6 +122,11 @@ enum Content {
         output: String,
         expires_ms: u64,
     },
+    Proxy {
+        id: String,
+        sidecar_port: Option<i64>,
+        merge: Option<(String, String)>,
+    },
 }
 
 impl Record {
@@ -130,8 +150,12 @@ impl Record {
                 output: output.clone(),
                 expires_ms: *expires_ms,
             },
+            Self::Proxy { id, state } => {
+                Content::Proxy { id: id.clone(), sidecar_port: state.sidecar_port, merge: state.merge.clone() }
+            }
         };
-        let mut bytes = serde_json::to_vec(&File { version: VERSION, content }).unwrap_or_default();
+        let version = if matches!(self, Self::Proxy { .. }) { VERSION } else { SEALED };
+        let mut bytes = serde_json::to_vec(&File { version, content }).unwrap_or_default();
         // The closing brace, which follows the checksum.
         bytes.pop();
         let digits = format!("{:08x}", checksum(&bytes));
@@ -150,7 +174,7 @@ impl Record {
         match version {
             UNSEALED if !is_sealed => Self::read(bytes).map_err(|error| damaged(&error)),
             _ if !is_sealed => Err(damaged(&"the checksum does not match")),
-            VERSION => Self::read(bytes).map_err(|error| Unusable::Refused(error.to_string())),
+            SEALED | VERSION => Self::read(bytes).map_err(|error| Unusable::Refused(error.to_string())),
             newer => Err(Unusable::Newer(newer)),
         }
     }
@@ -166,6 +190,7 @@ impl Record {
             Content::Maintenance { service_id, notes, token } => {
                 Self::Maintenance { service_id, notes, token: (&*token).into() }
             }
+            Content::Proxy { id, sidecar_port, merge } => Self::Proxy { id, state: ProxyState { sidecar_port, merge } },
             Content::State { id, status, output, expires_ms } => {
                 let status = CheckStatus::from_word(&status).ok_or("unknown status")?;
                 Self::State { id, status, output, expires_ms }
@@ -232,7 +257,7 @@ mod tests {
             let content = text.strip_suffix('}').unwrap();
             format!("{content},\"crc32c\":\"{:08x}\"}}", checksum(content.as_bytes())).into_bytes()
         };
-        assert_eq!(Record::decode(&sealed(r#"{"version":3,"kind":"x"}"#)), Err(Unusable::Newer(3)));
+        assert_eq!(Record::decode(&sealed(r#"{"version":4,"kind":"x"}"#)), Err(Unusable::Newer(4)));
         let unknown = sealed(r#"{"version":2,"kind":"check","is_of_service":true,"definition":{"Bogus":1}}"#);
         assert!(matches!(Record::decode(&unknown), Err(Unusable::Refused(_))));
     }

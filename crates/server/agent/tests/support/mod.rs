@@ -6,9 +6,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_agent::catalog::{AliasView, BoxFuture, Catalog};
-use quorate_agent::machine::{NodeView, Outcome, Step, Writer};
+use quorate_agent::machine::{DefaultsQuery, NodeView, Outcome, Step, Writer};
 use quorate_agent::{Alias, CheckDefinition};
 use quorate_api::{AgentCheckDefinition, ServiceDefinition, go_json};
+use quorate_protocol::{Permissions, Refusal};
 use quorate_state::{Check, CheckStatus, Index, Node, Secret, Service};
 use tokio::net::TcpSocket;
 use tokio::sync::watch;
@@ -51,6 +52,10 @@ pub(crate) struct Held {
     pub(crate) writes: usize,
     /// How often all entries were read.
     pub(crate) views: usize,
+    /// Whether its servers have `connect`.
+    pub(crate) has_mesh: bool,
+    /// The central defaults of all proxies.
+    pub(crate) defaults: &'static str,
 }
 
 /// A catalog in memory.
@@ -147,6 +152,24 @@ impl Catalog for Memory {
         Box::pin(
             async move { changed.wait_for(|index| *index > seen).await.map(|index| *index).map_err(|_| "gone".into()) },
         )
+    }
+
+    fn find_mesh(&self) -> BoxFuture<Result<(), Refusal>> {
+        Box::pin(std::future::ready(
+            self.look(|held| held.has_mesh).then_some(()).ok_or_else(Refusal::connect_disabled),
+        ))
+    }
+
+    fn defaults(&self, _: &DefaultsQuery, seen: Index) -> BoxFuture<Result<(Index, Arc<str>), Refusal>> {
+        let catalog = self.clone();
+        Box::pin(async move {
+            let index = catalog.changed("", seen).await.map_err(Refusal::Other)?;
+            catalog.look(|held| if held.is_away { Err(Refusal::stopping()) } else { Ok((index, held.defaults.into())) })
+        })
+    }
+
+    fn permissions(&self, _: &Secret) -> BoxFuture<Result<Permissions, Refusal>> {
+        Box::pin(std::future::ready(Err(Refusal::unknown_token())))
     }
 
     fn health(&self, alias: &Alias, _: &Secret) -> BoxFuture<Result<AliasView, String>> {

@@ -384,6 +384,9 @@ fn shown(effect: &Effect) -> String {
         Effect::Forget(StoreKey::Service(id)) => format!("forget service {id}"),
         Effect::Forget(StoreKey::Check(id)) => format!("forget check {id}"),
         Effect::Forget(StoreKey::State(id)) => format!("forget the state of {id}"),
+        Effect::FollowDefaults { run, proxy, .. } => format!("follow {run}: the defaults of {proxy}"),
+        Effect::KeepProxy(id, state) => format!("keep proxy {id}: {state:?}"),
+        Effect::Forget(StoreKey::Proxy(id)) => format!("forget proxy {id}"),
         Effect::Sync => "sync the catalog".to_owned(),
         Effect::ServicesChanged => "services changed".to_owned(),
         Effect::StatusChanged { check, before, status } => {
