@@ -15,6 +15,7 @@ mod certificates;
 mod cloud_join;
 mod cluster;
 mod cluster_ports;
+mod config_entries;
 mod data_directory;
 mod events;
 mod failover;

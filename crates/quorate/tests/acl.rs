@@ -53,6 +53,10 @@ fn all_but(missing: Resource, access: Access) -> String {
             (false, _) => "write",
         };
         match resource.has_names() {
+            true if resource == Resource::Service && missing == Resource::Intention => {
+                let intentions = if access == Access::Write { "read" } else { "deny" };
+                format!("service_prefix \"\" {{ policy = \"{level}\" intentions = \"{intentions}\" }}\n")
+            }
             true => format!("{}_prefix \"\" {{ policy = \"{level}\" }}\n", resource.word()),
             false => format!("{} = \"{level}\"\n", resource.word()),
         }
@@ -65,6 +69,7 @@ struct Filled {
     agent: Agent,
     session: String,
     query: String,
+    intention: String,
 }
 
 impl Filled {
@@ -85,7 +90,8 @@ impl Filled {
         let session = id(manage(&agent, "PUT", "/v1/session/create", json!({})));
         manage(&agent, "PUT", &format!("/v1/kv/quorate-grid/{NAME}/descriptor?acquire={session}"), Value::Null);
         let query = id(manage(&agent, "POST", "/v1/query", Self::query()));
-        Self { agent, session, query }
+        let intention = id(manage(&agent, "POST", "/v1/connect/intentions", Self::intention()));
+        Self { agent, session, query, intention }
     }
 
     fn service() -> Value {
@@ -94,6 +100,10 @@ impl Filled {
 
     fn query() -> Value {
         json!({ "Name": NAME, "Service": { "Service": NAME } })
+    }
+
+    fn intention() -> Value {
+        json!({ "SourceName": NAME, "DestinationName": NAME, "Action": "allow" })
     }
 
     fn coordinate() -> Value {
@@ -106,6 +116,10 @@ impl Filled {
         let rest = match pattern {
             "/v1/session/destroy/" | "/v1/session/info/" | "/v1/session/renew/" => &self.session,
             "/v1/query/" => &self.query,
+            "/v1/config/" => "service-defaults/zebra",
+            "/v1/connect/intentions/" => &self.intention,
+            "/v1/connect/intentions/check" | "/v1/connect/intentions/exact" => "?source=zebra&destination=zebra",
+            "/v1/connect/intentions/match" => "?by=source&name=zebra",
             "/v1/search/kv" => "?q=ebr",
             "/v1/acl/explain" => "?resource=key&access=read&accessor=00000000-0000-0000-0000-000000000002",
             "/v1/failover/move" => "?server=a&below=b&plan=1",
@@ -128,6 +142,11 @@ impl Filled {
             "/v1/agent/check/register" => json!({ "Name": "more", "ServiceID": NAME, "TTL": "1h" }),
             "/v1/agent/check/update/" => json!({ "Status": "passing" }),
             "/v1/catalog/register" | "/v1/catalog/deregister" => json!({ "Node": NAME, "Address": "10.0.0.1" }),
+            "/v1/agent/connect/authorize" => {
+                json!({ "Target": NAME, "ClientCertURI": "spiffe://a/ns/default/dc/a/svc/a" })
+            }
+            "/v1/config" => json!({ "Kind": "service-defaults", "Name": NAME }),
+            "/v1/connect/intentions" | "/v1/connect/intentions/" => Self::intention(),
             "/v1/coordinate/update" => Self::coordinate(),
             "/v1/operator/keyring" => json!({ "Key": "AAAAAAAAAAAAAAAAAAAAAA==" }),
             "/v1/query" | "/v1/query/" => Self::query(),

@@ -10,6 +10,7 @@ mod dns_reload;
 mod failover;
 mod failover_commands;
 mod import;
+mod intentions;
 mod layers;
 mod listeners;
 mod local_agent;

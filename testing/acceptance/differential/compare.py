@@ -22,8 +22,8 @@ ACCESSOR_PREFIX, SECRET_PREFIX = "acce5500-", "5ec2e700-"
 FIXED_IDS = ("00000000-0000-0000-0000-", ACCESSOR_PREFIX, SECRET_PREFIX)
 # Error texts that carry an index number.
 INDEX_IN_TEXT = re.compile(r"(current modify index |reset index: )\d+( != \d+)?")
-# When a token was made and when it ends. Go's zero time is no moment, and is compared as it is.
-TIME_KEYS = {"CreateTime", "ExpirationTime"}
+# When a token or an intention was made, changed or ends. Go's zero time is no moment, and is compared as it is.
+TIME_KEYS = {"CreateTime", "ExpirationTime", "CreatedAt", "UpdatedAt", "LegacyCreateTime", "LegacyUpdateTime"}
 TIME = re.compile(r"2\d{3}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)")
 # Consul says how often a request was passed on inside the cluster.
 PASSED_ON = re.compile(r"(rpc error making call: )+")

@@ -46,6 +46,7 @@ targets! {
     certificates in "../../fuzz/targets/certificates.rs",
     cloud in "../../fuzz/targets/cloud.rs",
     commands in "../../fuzz/targets/commands.rs",
+    config_entry in "../../fuzz/targets/config_entry.rs",
     database_answers in "../../fuzz/targets/database_answers.rs",
     definitions in "../../fuzz/targets/definitions.rs",
     dns in "../../fuzz/targets/dns.rs",

@@ -23,11 +23,13 @@ use crate::reply::{self, Reply};
 pub(crate) struct Rendered {
     encoded: Encoded,
     compressed: OnceLock<Bytes>,
+    /// About a config entry.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Rendered {
     pub(crate) fn new(encoded: Encoded) -> Self {
-        Self { encoded, compressed: OnceLock::new() }
+        Self { encoded, compressed: OnceLock::new(), warnings: Vec::new() }
     }
 
     /// Whether it still has to be compressed, and that takes long.

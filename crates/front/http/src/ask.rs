@@ -5,6 +5,7 @@ use std::sync::Arc;
 use hyper::header::HeaderValue;
 use quorate_api::query::Meta;
 use quorate_base::duration::GoDuration;
+use quorate_mesh::ConfigQuery;
 use quorate_protocol as protocol;
 use quorate_protocol::{Answer, Answered, Consistency, Query, Reply as NodeReply, Served, Wait, Waiting};
 use quorate_state::Key;
@@ -12,7 +13,9 @@ use quorate_state::Key;
 use crate::answers::Rendered;
 use crate::call::Call;
 use crate::central;
+use crate::config_form::{self, ConfigForm};
 use crate::everywhere;
+use crate::older_servers::serve_or_nothing;
 use crate::options::Options;
 use crate::render::{Form, SummaryForm};
 use crate::reply::{self, Outcome, Refused, Reply, show_freshness};
@@ -26,7 +29,11 @@ pub(crate) struct Ask {
 }
 
 /// Answers a request that asks a query, or parks it.
-pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>, accepts_gzip: bool) -> Outcome {
+pub(crate) async fn answer(
+    call: Call,
+    parse: impl FnOnce(&Call) -> Result<Ask, Refused>,
+    accepts_gzip: bool,
+) -> Outcome {
     let Ask { query, options, form } = match parse(&call) {
         Ok(ask) => ask,
         Err(refused) => return Outcome::Ready(refused.into_reply()),
@@ -35,6 +42,10 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
     call.server.requests.increment();
     let key = match &query {
         Query::Key(key) => Some(key.clone()),
+        Query::Config(query) => match &**query {
+            ConfigQuery::Entry { kind, name } => Some(format!("{kind}/{name}").as_str().into()),
+            _ => None,
+        },
         _ => None,
     };
     let is_waiting = options.index > 0 && !call.server.is_draining();
@@ -58,6 +69,9 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
         // Boxed, so that other requests don't pay for this future's size.
         true => Box::pin(fresh_or_stale(&call, ask)).await,
         false if central::is_asked(&call, form) => Box::pin(central::serve(&call, ask)).await,
+        false if matches!(form, Form::Config(ConfigForm::Entry | ConfigForm::Entries)) => {
+            Box::pin(serve_or_nothing(&call, ask)).await
+        }
         false => call.serve_in(remote.as_deref().unwrap_or_default(), protocol::Body::Ask(ask)).await,
     };
     let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key, remote, accepts_gzip };
@@ -120,7 +134,7 @@ struct Asker {
     server: Arc<Shared>,
     options: Options,
     form: Form,
-    /// The key that was asked for: the answer does not contain it.
+    /// The key or config entry that was asked for: the answer does not contain it.
     key: Option<Key>,
     /// The datacenter that was asked, unless it is this one.
     remote: Option<Box<str>>,
@@ -197,7 +211,11 @@ impl Asker {
                 pretty,
             );
             encoded.body = server.large.count(encoded.body)?;
-            Ok::<_, Refused>(Arc::new(Rendered::new(encoded)))
+            let mut rendered = Rendered::new(encoded);
+            if let (Form::Config(ConfigForm::Entry), Answer::Json(json)) = (form, &answer.answer) {
+                rendered.warnings = config_form::warnings_of(json);
+            }
+            Ok::<_, Refused>(Arc::new(rendered))
         };
         self.server.node.offload_if_long(is_long, render).await?
     }
@@ -213,8 +231,15 @@ impl Asker {
             // As in Consul. The headers would tell a hidden node from one that doesn't exist.
             return reply;
         }
+        if matches!(self.form, Form::Config(_)) && !matches!(reply.status().as_u16(), 200 | 404) {
+            if self.form.extra_headers().shows_on_error {
+                show_freshness(&mut reply, answered.answer.index, protocol::Freshness::UNKNOWN);
+            }
+            return reply;
+        }
         show_freshness(&mut reply, answered.answer.index, answered.freshness);
         reply::show_filtered(&mut reply, answered.answer.is_filtered);
+        config_form::show_warnings(&mut reply, &rendered.warnings);
         let extra_headers = self.form.extra_headers();
         if extra_headers.shows_consistency {
             let word = HeaderValue::from_static(self.options.consistency_word());

@@ -6,6 +6,7 @@
 //! **Invariant:** a field that is shown counts even if the tables lack it, so a blocking query notices its changes.
 
 use quorate_api::AgentService;
+use quorate_mesh::go_hash::{fnv, pair};
 use serde_json::Value;
 
 use self::Shape::{Any, Flag, Integer, List, Map, Optional, Struct, Text};
@@ -148,15 +149,4 @@ fn hash(value: &Value, shape: &Shape) -> u64 {
 
 fn field(name: &str, value: &Value, shape: &Shape) -> u64 {
     pair(fnv(name.as_bytes()), hash(value, shape))
-}
-
-fn pair(first: u64, second: u64) -> u64 {
-    fnv([first.to_le_bytes(), second.to_le_bytes()].as_flattened())
-}
-
-/// FNV-1, with 64 bits.
-fn fnv(bytes: &[u8]) -> u64 {
-    const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
-    const PRIME: u64 = 0x0100_0000_01b3;
-    bytes.iter().fold(OFFSET, |sum, byte| sum.wrapping_mul(PRIME) ^ u64::from(*byte))
 }

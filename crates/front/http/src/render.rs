@@ -12,13 +12,11 @@ use quorate_protocol::{Answer, NodeServices, Summary};
 use quorate_state::ValueShown;
 
 use crate::acl::AclForm;
+use crate::config_form::ConfigForm;
 use crate::encode;
 use crate::prepared;
 use crate::summaries;
 use crate::views;
-
-/// Clients look for the first four words, which are Consul's.
-const NO_CONFIG_ENTRY: &str = "Config entry not found: Quorate does not serve the service mesh";
 
 /// What the body of an answer contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -91,8 +89,8 @@ pub(crate) enum Form {
     GatewayServices,
     /// Any other list of the mesh, which is just as empty.
     MeshList,
-    /// A config entry, which is never found.
-    ConfigEntry,
+    /// Config entries, or what follows from them.
+    Config(ConfigForm),
     /// Sessions.
     Sessions,
     /// Network coordinates.
@@ -154,7 +152,9 @@ impl Form {
             Self::Services | Self::Instances | Self::Executed => (true, true, true),
             Self::Nodes | Self::NodeServices | Self::NodeServiceList | Self::Checks => (true, true, false),
             Self::GatewayServices | Self::Queries | Self::Query | Self::Explained => (true, true, false),
-            Self::MeshList | Self::ConfigEntry => (false, false, false),
+            Self::MeshList => (false, false, false),
+            Self::Config(ConfigForm::Derived) => (true, true, true),
+            Self::Config(form) => (false, form == ConfigForm::Intentions, false),
             Self::Health | Self::HealthInvalidPassing => (true, false, true),
             Self::Summary(SummaryForm::Usage) => (true, true, false),
             Self::Summary(SummaryForm::Overview) => (false, false, false),
@@ -202,7 +202,14 @@ impl Form {
             },
             (Self::Summary(form), _) => form.render(answer, datacenter, meta, pretty),
             (Self::HealthInvalidPassing, _) => Encoded::text(StatusCode::BAD_REQUEST, "Invalid value for ?passing"),
-            (Self::ConfigEntry, _) => Encoded::text(StatusCode::NOT_FOUND, NO_CONFIG_ENTRY),
+            (Self::Config(form), Answer::Json(json)) => match form.render(json, key, pretty) {
+                Ok(json) => Encoded::json(json),
+                Err(refused) => {
+                    Encoded { status: refused.status, content: Content::Text, body: refused.text.into_owned().into() }
+                }
+            },
+            // The servers are of an older release.
+            (Self::Config(ConfigForm::Entry), _) => Encoded::text(StatusCode::NOT_FOUND, "Config entry not found"),
             (_, Answer::Key(None)) => Encoded::not_found(),
             (Self::RawKey, Answer::Key(Some(entry))) => {
                 Encoded { status: StatusCode::OK, content: Content::Raw, body: Bytes::copy_from_slice(&entry.value) }

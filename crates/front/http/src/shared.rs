@@ -21,6 +21,7 @@ use crate::answers::RenderedAnswers;
 use crate::audit::Auditor;
 use crate::catalog_log::CatalogLog;
 use crate::date::Dates;
+use crate::intention_cache::IntentionCache;
 use crate::large::LargeAnswers;
 use crate::local::Local;
 use crate::measure::{Gauges, REQUESTS, RouteMetrics, Timers};
@@ -47,6 +48,7 @@ pub(crate) struct Shared {
     /// Counts everything that is asked of the state, including queries.
     pub(crate) requests: Counter,
     pub(crate) answers: RenderedAnswers,
+    pub(crate) intentions: IntentionCache,
     pub(crate) large: LargeAnswers,
     pub(crate) catalog_log: CatalogLog,
     pub(crate) auditor: Option<Arc<Auditor>>,
@@ -97,6 +99,7 @@ impl Shared {
             queries: metrics.counter("consul.rpc.query"),
             requests: metrics.counter(REQUESTS),
             answers: RenderedAnswers::new(settings.answer_cache_bytes_max, &metrics),
+            intentions: IntentionCache::default(),
             large: LargeAnswers::new(node.account().clone()),
             catalog_log: CatalogLog::default(),
             auditor: local.as_ref().and_then(|local| local.hooks.audit.clone()).map(|sink| Auditor::new(&node, sink)),

@@ -21,6 +21,7 @@ mod cluster;
 mod connect;
 mod coordinates;
 mod dns;
+mod entries;
 mod failover;
 mod federation;
 mod gossip;
@@ -47,6 +48,7 @@ pub use self::cluster::{ClusterSettings, PortsNeeded};
 pub use self::connect::ConnectSettings;
 pub use self::coordinates::CoordinateSettings;
 pub use self::dns::DnsSettings;
+pub use self::entries::EntrySettings;
 pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
 pub use self::federation::{FederationSettings, WanSettings};
 pub use self::gossip::GossipSettings;
@@ -98,6 +100,8 @@ pub struct Settings {
     pub drain: Duration,
     /// How DNS is answered.
     pub dns: DnsSettings,
+    /// Config entries and intentions.
+    pub entries: EntrySettings,
     /// How the agent's checks are run and reported.
     pub checks: CheckSettings,
     /// How proxies are registered.
@@ -234,6 +238,7 @@ pub(super) fn resolve(
     let connect = resolver.connect();
     let coordinates = resolver.coordinates();
     let (failover, lease) = resolver.failover(http.tls.as_ref());
+    let entries = resolver.entries(cluster.is_server && connect.is_enabled);
     let is_clean = resolver.is_clean();
     resolver.check_listeners(&addresses, &http, &dns, failover.as_ref());
     resolver.check_definitions(&definitions, &checks, purpose);
@@ -259,6 +264,7 @@ pub(super) fn resolve(
         http_thread,
         drain: drain.to_std(),
         dns,
+        entries,
         checks,
         sidecars: resolver.sidecars(),
         log,

@@ -31,8 +31,8 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, cluster, data_directory, events, failover, files, last_seen, lease, listening, local,
-    measure, open_files, peers_file, preflight, reload, telemetry,
+    Askers, banner, certificates, cluster, config_entries, data_directory, events, failover, files, last_seen, lease,
+    listening, local, measure, open_files, peers_file, preflight, reload, telemetry,
 };
 use quorate_config::settings::Mode;
 use quorate_config::version;
@@ -118,6 +118,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     if let Some(enrolled) = enrolled {
         enrolled.keep(&node, tls.clone());
     }
+    host.spawn(config_entries::bootstrap(node.clone(), settings.entries.bootstrap.clone()));
     measure::register(&metrics, &node, tls.clone());
     log.count_losses(&metrics);
     let check_thread = Arc::new(SideThread::new("checks"));

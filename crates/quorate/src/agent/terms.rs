@@ -90,7 +90,7 @@ pub(super) fn node_config(
         connect: settings.connect.is_enabled,
         service_ca: settings.connect.ca.clone(),
         rotation_spread: settings.connect.rotation_spread,
-        default_intention_policy: None,
+        default_intention_policy: settings.entries.allows_by_default,
         web: Arc::new(SystemWeb),
         tokens,
         metrics,

@@ -86,6 +86,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "failover-http",
             "filter",
             "grid",
+            "mesh",
             "node",
             "prometheus",
             "protocol",
@@ -112,6 +113,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "hcl",
             "http",
             "mysql",
+            "mesh",
             "node",
             "peer",
             "protocol",
@@ -124,8 +126,8 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "acl", "agent", "api", "backup", "base", "config", "grid", "hcl", "node", "protocol", "proxy", "scripts",
-            "state", "tls",
+            "acl", "agent", "api", "backup", "base", "config", "grid", "hcl", "mesh", "node", "protocol", "proxy",
+            "scripts", "state", "tls",
         ],
     ),
     (
@@ -144,6 +146,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "gossip",
             "http",
             "mysql",
+            "mesh",
             "node",
             "peer",
             "protocol",

@@ -27,6 +27,8 @@ mod permissions;
 mod plan;
 mod query;
 mod shape;
+#[cfg(test)]
+mod tests;
 mod tree;
 mod validate;
 mod warnings;
@@ -36,7 +38,7 @@ pub use context::{Context, Error, Need};
 pub use defaults::merge_defaults;
 pub use entry::{ENTRY_BYTES_MAX, Entry};
 pub use intentions::{Decision, Identity, Intention, IntentionId, Rules};
-pub use kinds::{Kind, is_replicated};
+pub use kinds::Kind;
 pub use permissions::read_need;
 pub use plan::{ConfigRequest, Plan, plan};
 pub use query::{ConfigQuery, Evaluated, Outcome};

@@ -177,6 +177,13 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn answer(&mut self, query: &ConfigQuery) -> Result<String, String> {
         let (state, context) = (self.state, self.context);
+        // Clusters without service identities have always answered for any kind.
+        if let ConfigQuery::Entry { kind, .. } | ConfigQuery::Entries { kind, .. } = query
+            && !kind.is_empty()
+            && !context.trust_domain.is_empty()
+        {
+            Kind::parse(kind)?;
+        }
         Ok(match query {
             ConfigQuery::Entry { kind, name } => match state.config_entry(kind, name) {
                 Some(entry) if self.shows_entry(entry) => with_indexes(entry),

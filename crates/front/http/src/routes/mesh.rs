@@ -5,11 +5,12 @@
 //! - What lists their parts is empty. The node is asked all the same, so that these reads have an index and wait like
 //!   any other. `catalog/connect` and `health/connect` are with their siblings, whose parameters they share.
 
-use quorate_protocol::{FilterText, HealthQuery, NodeMeta, Query, Tags};
+use quorate_protocol::FilterText;
 
 use super::{Action, HandlerFuture};
 use crate::ask::Ask;
 use crate::call::Call;
+pub(super) use crate::older_servers::nothing;
 use crate::options::Options;
 use crate::render::Form;
 use crate::reply::Refused;
@@ -21,19 +22,12 @@ pub(super) const NO_MESH: Action = Action::Do(|_| {
 /// A route that needs peering.
 pub(super) const NO_PEERING: Action =
     Action::Do(|_| refuse("Quorate does not serve cluster peering: peering must be enabled to use this endpoint"));
-pub(super) const CONFIG: Action = Action::Ask(ask_config);
 pub(super) const GATEWAY_SERVICES: Action = Action::Ask(ask_gateway_services);
 /// The services that are exported to peers, or imported from them.
 pub(super) const SHARED_SERVICES: Action = Action::Ask(|call| ask_for_nothing(call, call.options()?, Form::MeshList));
 
 fn refuse(text: &'static str) -> HandlerFuture {
     Box::pin(async move { Err(Refused::internal(text)) })
-}
-
-/// `KIND` or `KIND/NAME`. Any kind is accepted, since each release of Consul adds some.
-fn ask_config(call: &Call) -> Result<Ask, Refused> {
-    let form = if call.rest().contains(&b'/') { Form::ConfigEntry } else { Form::MeshList };
-    ask_for_nothing(call, call.options()?, form)
 }
 
 fn ask_gateway_services(call: &Call) -> Result<Ask, Refused> {
@@ -45,16 +39,4 @@ fn ask_gateway_services(call: &Call) -> Result<Ask, Refused> {
 fn ask_for_nothing(call: &Call, options: Options, form: Form) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     Ok(Ask { query: nothing(FilterText::default()), options, form })
-}
-
-/// A query whose answer is always an empty list, because nothing is ever imported. The filter is only validated.
-pub(super) fn nothing(filter: FilterText) -> Query {
-    Query::Health(Box::new(HealthQuery {
-        service: "".into(),
-        tags: Tags::default(),
-        only_passing: false,
-        is_imported: true,
-        meta: NodeMeta::default(),
-        filter,
-    }))
 }

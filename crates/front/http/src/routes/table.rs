@@ -3,7 +3,9 @@
 
 use hyper::Method;
 use quorate_protocol::Access::{Read, Write};
-use quorate_protocol::Resource::{Acl, Agent, Event, Key, Keyring, Mesh, Node, Operator, Query, Service, Session};
+use quorate_protocol::Resource::{
+    Acl, Agent, Event, Intention, Key, Keyring, Mesh, Node, Operator, Query, Service, Session,
+};
 
 use super::Needs::{self, Cluster, Nothing, Own, Sees, To};
 use super::acl::{login, own, read, write};
@@ -13,8 +15,8 @@ use super::{
     datacenters, explain_dns, grid, inspect,
 };
 use super::{
-    autopilot, ca, catalog, coordinate, event, health, keyring, kv, pool, query, raft, service_ca, session, snapshot,
-    status, summary, txn,
+    authorize, autopilot, ca, catalog, config, coordinate, event, health, intentions, keyring, kv, pool, query, raft,
+    service_ca, session, snapshot, status, summary, txn,
 };
 
 pub(super) type Entry = (&'static str, &'static [Verb]);
@@ -231,27 +233,43 @@ const AGENT: &[Entry] = &[
     ("/v1/agent/services", &[get(Sees(Service), agent_services::LIST)]),
 ];
 
-const INTENTION: &[Verb] = &[get(Nothing, NO_MESH), put(Nothing, NO_MESH), delete(Nothing, NO_MESH)];
-
 const MESH: &[Entry] = &[
-    ("/v1/agent/connect/authorize", &[post(Nothing, NO_MESH)]),
+    ("/v1/agent/connect/authorize", &[post(To(Service, Write), authorize::AUTHORIZE)]),
     ("/v1/agent/connect/ca/leaf/", &[get(To(Service, Write), service_ca::LEAF)]),
     ("/v1/agent/connect/ca/roots", &[get(Nothing, service_ca::AGENT_ROOTS)]),
     ("/v1/catalog/connect/", &[get(Nothing, catalog::CONNECT)]),
     ("/v1/catalog/gateway-services/", &[get(Nothing, mesh::GATEWAY_SERVICES)]),
-    ("/v1/config", &[put(Nothing, NO_MESH)]),
-    ("/v1/config/", &[get(Nothing, mesh::CONFIG), delete(Nothing, NO_MESH)]),
+    // For `service-defaults`. The permission depends on the kind.
+    ("/v1/config", &[put(To(Service, Write), config::PUT)]),
+    ("/v1/config/", &[get(To(Service, Read), config::GET), delete(To(Service, Write), config::DELETE)]),
     (
         "/v1/connect/ca/configuration",
         &[get(To(Operator, Write), service_ca::CONFIGURATION), put(To(Operator, Write), service_ca::CONFIGURE)],
     ),
     ("/v1/connect/ca/roots", &[get(Nothing, service_ca::ROOTS)]),
-    ("/v1/connect/intentions", &[get(Nothing, NO_MESH), post(Nothing, NO_MESH)]),
-    ("/v1/connect/intentions/", INTENTION),
-    ("/v1/connect/intentions/check", &[get(Nothing, NO_MESH)]),
-    ("/v1/connect/intentions/exact", INTENTION),
-    ("/v1/connect/intentions/match", &[get(Nothing, NO_MESH)]),
-    ("/v1/discovery-chain/", &[get(Nothing, NO_MESH), post(Nothing, NO_MESH)]),
+    (
+        "/v1/connect/intentions",
+        &[get(Sees(Intention), intentions::LIST), post(To(Intention, Write), intentions::CREATE)],
+    ),
+    (
+        "/v1/connect/intentions/",
+        &[
+            get(Sees(Intention), intentions::GET),
+            put(To(Intention, Write), intentions::UPDATE),
+            delete(To(Intention, Write), intentions::DELETE),
+        ],
+    ),
+    ("/v1/connect/intentions/check", &[get(To(Service, Read), intentions::CHECK)]),
+    (
+        "/v1/connect/intentions/exact",
+        &[
+            get(Sees(Intention), intentions::GET_EXACT),
+            put(To(Intention, Write), intentions::PUT_EXACT),
+            delete(To(Intention, Write), intentions::DELETE_EXACT),
+        ],
+    ),
+    ("/v1/connect/intentions/match", &[get(To(Intention, Read), intentions::MATCH)]),
+    ("/v1/discovery-chain/", &[get(To(Service, Read), config::CHAIN), post(To(Service, Read), config::CHAIN)]),
     ("/v1/health/connect/", &[get(Nothing, health::IN_MESH)]),
     ("/v1/health/ingress/", &[get(Nothing, health::INGRESS)]),
     ("/v1/peering/", &[get(Nothing, NO_PEERING), delete(Nothing, NO_PEERING)]),

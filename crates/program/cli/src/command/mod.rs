@@ -5,6 +5,7 @@ mod agent_control;
 mod autopilot;
 mod catalog;
 mod completion;
+mod config;
 mod connect;
 mod connect_ca;
 mod datacenters;
@@ -16,6 +17,7 @@ mod explain;
 mod failover;
 mod grid;
 mod import;
+mod intention;
 mod key_transactions;
 mod keygen;
 mod keyring;
@@ -74,6 +76,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Catalog(CatalogCommand::Nodes(flags)) => catalog::nodes(flags).await,
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
         Command::Completion(flags) => completion::completion(&flags),
+        Command::Config(command) => config::run(command).await,
         Command::Connect(ConnectCommand::Ca(command)) => connect_ca::run(command).await,
         Command::Connect(ConnectCommand::Proxy(flags)) => Box::pin(proxy::run(*flags, agent)).await,
         Command::Debug(flags) => debug::debug(flags).await,
@@ -86,6 +89,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Grid(command) => grid::run(command).await.map_err(Failure::multiline),
         Command::Import(flags) => import::import(flags).await,
         Command::Info(flags) => members::info(flags).await,
+        Command::Intention(command) => intention::run(command).await,
         Command::Join(flags) => agent_control::join(flags).await,
         Command::Keygen(_) => keygen::keygen(),
         Command::Keyring(flags) => keyring::keyring(flags).await,

@@ -39,7 +39,7 @@ impl Misuse {
 const UNKNOWN_COMMAND: u8 = 127;
 
 /// Commands of Consul that are not available yet.
-const MISSING_COMMANDS: &[&str] = &["config", "intention", "peering"];
+const MISSING_COMMANDS: &[&str] = &["peering"];
 
 /// Commands of Consul that work only with Envoy.
 const ENVOY_COMMANDS: &[&str] = &["connect envoy", "connect expose", "connect redirect-traffic", "troubleshoot"];

@@ -12,6 +12,7 @@ mod connect_ca;
 mod datacenters;
 mod debug;
 mod demo;
+mod entries;
 mod explain;
 mod failover;
 mod go_style;
@@ -36,6 +37,7 @@ pub(crate) use self::connect_ca::*;
 pub(crate) use self::datacenters::*;
 pub(crate) use self::debug::DebugFlags;
 pub(crate) use self::demo::DemoFlags;
+pub(crate) use self::entries::*;
 pub(crate) use self::explain::*;
 pub(crate) use self::failover::*;
 pub(crate) use self::go_style::{Misuse, names};
@@ -80,6 +82,9 @@ pub(crate) enum Command {
     #[command(after_help = "Example: source <(quorate completion bash)")]
     #[command(override_usage = "quorate completion bash|zsh|fish")]
     Completion(CompletionFlags),
+    /// Writes, reads and deletes config entries.
+    #[command(subcommand, after_help = "Example: quorate config write web.hcl")]
+    Config(ConfigCommand),
     /// Works with service identities.
     #[command(subcommand, after_help = "Example: quorate connect proxy -sidecar-for=web")]
     Connect(ConnectCommand),
@@ -118,6 +123,9 @@ pub(crate) enum Command {
     /// Prints runtime statistics of the agent.
     #[command(after_help = "Example: quorate info")]
     Info(BareFlags),
+    /// Manages which services may connect to which.
+    #[command(subcommand, after_help = "Example: quorate intention create web db")]
+    Intention(IntentionCommand),
     /// Makes the agent join a cluster.
     #[command(after_help = "Example: quorate join 10.0.0.1")]
     #[command(override_usage = "quorate join [OPTIONS] ADDRESS...")]

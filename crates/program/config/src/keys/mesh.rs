@@ -7,7 +7,7 @@ use super::{ENTERPRISE, Key, MESH, PEERING, blocks, key};
 pub(super) static KEYS: &[Key] = &[
     key("audit.enabled", Bool, Served),
     key("audit.sink", BlockMap(&blocks::AUDIT_SINK), Served),
-    key("config_entries.bootstrap", Any, WarnedThat("there are no configuration entries yet")),
+    key("config_entries.bootstrap", Any, Served),
     key("connect.ca_config", AnyObject, Served),
     key("connect.ca_provider", Text, Served),
     key("connect.enable_mesh_gateway_wan_federation", Bool, MootIf("false", MESH)),

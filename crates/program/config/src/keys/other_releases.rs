@@ -13,7 +13,7 @@ pub(super) static KEYS: &[Key] = &[
     key("addresses.grpc_tls", Text, WarnedThat(GRPC)),
     key("audit.rpc_enabled", Bool, MootIf("false", "only HTTP requests are audited")),
     key("cloud", AnyObject, WarnedThat("HashiCorp's cloud service is not supported")),
-    key("default_intention_policy", Text, WarnedThat(MESH)),
+    key("default_intention_policy", Text, Served),
     key("disable_kv_key_validation", Bool, MootIf("true", "all keys are accepted")),
     key("enable_xds_load_balancing", Bool, MootIf("false", MESH)),
     key("experiments", List, WarnedThat("Consul's experiments are not served")),

@@ -95,8 +95,3 @@ impl Kind {
         KINDS[self as usize].2
     }
 }
-
-/// Whether secondary datacenters get copies of this kind.
-pub fn is_replicated(kind: &str) -> bool {
-    kind != Kind::ExportedServices.word()
-}

@@ -1,0 +1,35 @@
+//! Servers of a release without config entries can't be asked about them. Clients are told that there are none.
+
+use quorate_protocol::{Ask, Body, FilterText, HealthQuery, NodeMeta, Query, Request, Served, Tags};
+
+use crate::call::Call;
+
+/// Asks as usual, and for [`nothing`] if the servers don't know the query. That has an index, and waits.
+pub(crate) async fn serve_or_nothing(call: &Call, ask: Ask) -> Served {
+    let body = Body::Ask(Ask { query: nothing(FilterText::default()), ..ask.clone() });
+    let instead =
+        Request { datacenter: call.parameters.first("dc").into(), caller: call.caller(), client: call.peer, body };
+    let node = call.server.node.clone();
+    match call.serve(Body::Ask(ask)).await {
+        Served::Now(Err(refusal)) if refusal.needs_newer_format() => node.serve(instead).await,
+        Served::Now(reply) => Served::Now(reply),
+        Served::Later(waiting) => Served::Later(Box::pin(async move {
+            match waiting.await {
+                Err(refusal) if refusal.needs_newer_format() => node.serve(instead).await.reply().await,
+                reply => reply,
+            }
+        })),
+    }
+}
+
+/// A query whose answer is always an empty list, because nothing is ever imported. The filter is only validated.
+pub(crate) fn nothing(filter: FilterText) -> Query {
+    Query::Health(Box::new(HealthQuery {
+        service: "".into(),
+        tags: Tags::default(),
+        only_passing: false,
+        is_imported: true,
+        meta: NodeMeta::default(),
+        filter,
+    }))
+}

@@ -1,0 +1,49 @@
+//! `agent/connect/authorize`, which a service asks for each connection after it has verified the client's certificate.
+
+use hyper::header::{AGE, HeaderValue};
+use quorate_mesh::Identity;
+use quorate_protocol::{Access, Resource};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::Action;
+use crate::call::{Call, DECODE_FAILED};
+use crate::reply::{Outcome, Refused, X_CACHE};
+
+pub(super) const AUTHORIZE: Action = Action::Do(|call| Box::pin(authorize(call)));
+
+/// No intention has a longer destination, and the name stays in a cache.
+const TARGET_BYTES_MAX: usize = 512;
+
+#[derive(Default, Deserialize)]
+#[serde(rename = "structs.ConnectAuthorizeRequest", default)]
+struct Connection {
+    #[serde(rename = "Target")]
+    target: String,
+    #[serde(rename = "ClientCertURI")]
+    uri: String,
+    /// Certificates can't be revoked, here or in Consul.
+    #[serde(rename = "ClientCertSerial")]
+    _serial: String,
+}
+
+async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    let Connection { target, uri, .. } = call.take_decoded(DECODE_FAILED).await?;
+    if target.is_empty() {
+        return Err(Refused::bad_request("Target service must be specified"));
+    }
+    if target.len() > TARGET_BYTES_MAX {
+        return Err(Refused::bad_request(format!("Target exceeds maximum length {TARGET_BYTES_MAX}")));
+    }
+    let client = Identity::parse(&uri).map_err(Refused::bad_request)?;
+    call.permissions().await?.require(Resource::Service, Access::Write, &target)?;
+    let (rules, age) = call.server.intentions.get(&call.server.node, call.caller(), target).await?;
+    let decision = rules.decide(&client);
+    let mut reply = call.json(&json!({"Authorized": decision.is_allowed, "Reason": decision.reason}));
+    reply.headers_mut().insert(X_CACHE, HeaderValue::from_static(if age.is_some() { "HIT" } else { "MISS" }));
+    if let Some(age) = age {
+        reply.headers_mut().insert(AGE, age.as_secs().into());
+    }
+    Ok(Outcome::Ready(reply))
+}

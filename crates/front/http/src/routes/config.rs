@@ -1,0 +1,102 @@
+//! `config` and `discovery-chain`. Bodies are decoded here for a quick 400, and validated by the leader.
+
+use hyper::Method;
+use quorate_mesh::{ConfigQuery, ConfigRequest, Entry, Kind, chain_options};
+use quorate_protocol::{Configured, Refusal, Reply};
+use serde_json::{Value, json};
+
+use super::Action;
+use crate::ask::{self, Ask};
+use crate::call::Call;
+use crate::config_form::{ConfigForm, show_warnings};
+use crate::go;
+use crate::render::Form;
+use crate::reply::{Outcome, Refused};
+
+pub(super) const GET: Action = Action::Ask(get);
+pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)));
+pub(super) const DELETE: Action = Action::Do(|call| Box::pin(delete(call)));
+pub(super) const CHAIN: Action = Action::Do(|call| Box::pin(chain(call)));
+
+/// The overrides of a chain are three short fields.
+const OVERRIDES_BYTES_MAX: usize = 4 << 10;
+
+pub(super) fn query(call: &Call, query: ConfigQuery, form: ConfigForm) -> Result<Ask, Refused> {
+    let options = call.options()?;
+    call.refuse_namespace()?;
+    Ok(Ask { query: query.into(), options, form: Form::Config(form) })
+}
+
+/// Sends a write to the leader, and answers with what `show` makes of the result.
+pub(super) async fn write(
+    call: &Call,
+    request: ConfigRequest,
+    show: fn(&Configured) -> Value,
+) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    call.server.requests.increment();
+    let Reply::Configured(done) = call.serve_now(request.into()).await? else {
+        return Err(Refusal::wrong_reply().into());
+    };
+    let mut reply = call.json(&show(&done));
+    show_warnings(&mut reply, &done.warnings);
+    for warning in &done.warnings {
+        tracing::warn!("config entry {}", quorate_base::printable::line(warning));
+    }
+    Ok(Outcome::Ready(reply))
+}
+
+pub(super) fn is_done(done: &Configured) -> Value {
+    done.is_done.into()
+}
+
+fn get(call: &Call) -> Result<Ask, Refused> {
+    let rest = call.rest_text();
+    if let Some((kind, name)) = rest.split_once('/') {
+        return query(call, ConfigQuery::Entry { kind: kind.into(), name: name.into() }, ConfigForm::Entry);
+    }
+    query(
+        call,
+        ConfigQuery::Entries { kind: rest.into(), filter: call.parameters.first("filter").into() },
+        ConfigForm::Entries,
+    )
+}
+
+async fn put(mut call: Call) -> Result<Outcome, Refused> {
+    let body = call.take_json_body().await?;
+    let decode = |body: &[u8]| match Entry::from_json(body) {
+        Ok(entry) => Ok(entry.to_json()),
+        Err(error) => Err(Refused::bad_request(format!("Request decoding failed: {error}"))),
+    };
+    let entry = call.server.decode(body, decode).await?;
+    write(&call, ConfigRequest::Put { entry, cas: cas(&call)? }, is_done).await
+}
+
+async fn delete(call: Call) -> Result<Outcome, Refused> {
+    let rest = call.rest_text();
+    let (kind, name) = rest.split_once('/').ok_or(Refused::not_found("Must provide both a kind and name to delete"))?;
+    Kind::parse(kind).map_err(Refused::bad_request)?;
+    let cas = cas(&call)?;
+    let request = ConfigRequest::Delete { kind: kind.into(), name: name.into(), cas };
+    write(&call, request, if cas.is_some() { is_done } else { |_| json!({}) }).await
+}
+
+fn cas(call: &Call) -> Result<Option<u64>, Refused> {
+    match &*call.parameters.first("cas") {
+        "" => Ok(None),
+        index => go::parse_unsigned(index).map(Some).map_err(Refused::internal),
+    }
+}
+
+async fn chain(mut call: Call) -> Result<Outcome, Refused> {
+    let service = call.named("Missing chain name")?;
+    let too_large = |_| Refused::too_large(format!("Request body too large, max size: {OVERRIDES_BYTES_MAX} bytes"));
+    let overrides = if call.head.method == Method::POST {
+        call.take_body(OVERRIDES_BYTES_MAX, too_large).await?
+    } else {
+        "{}".into()
+    };
+    let options = chain_options(&overrides, &call.parameters.first("compile-dc")).map_err(Refused::bad_request)?;
+    let parse = |call: &Call| query(call, ConfigQuery::Chain { service, options }, ConfigForm::Derived);
+    Ok(ask::answer(call, parse, false).await)
+}

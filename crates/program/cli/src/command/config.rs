@@ -1,0 +1,101 @@
+//! `config`: writes, reads, lists and deletes config entries.
+
+use quorate_api::client::{Client, Query, RawAnswer};
+use quorate_mesh::{Entry, Kind};
+use serde_json::Value;
+
+use super::connect::{client, get, put, query};
+use super::output::{Failure, load_text, note, print, print_raw, require};
+use crate::flags::{ConfigCommand, ConfigDeleteFlags, ConfigListFlags, ConfigReadFlags, ConfigWriteFlags, EntryFlags};
+
+const NO_KIND: &str = "Must specify the -kind parameter";
+const NO_NAME: &str = "Must specify the -name parameter";
+
+pub(super) async fn run(command: ConfigCommand) -> Result<(), Failure> {
+    match command {
+        ConfigCommand::Write(flags) => write(&flags).await,
+        ConfigCommand::Read(flags) => read(&flags).await,
+        ConfigCommand::List(flags) => list(&flags).await,
+        ConfigCommand::Delete(flags) => delete(&flags).await,
+    }
+}
+
+pub(super) async fn agent(flags: &EntryFlags) -> Result<Client, Failure> {
+    client(&flags.http, Some(&flags.tenant)).await
+}
+
+/// The text of a file, or of standard input for `-`.
+pub(super) fn load(path: &str) -> Result<String, Failure> {
+    let source = if path == "-" { path.to_owned() } else { format!("@{path}") };
+    load_text(&source).map_err(Failure::of("Failed to load data"))
+}
+
+fn load_entry(path: &str) -> Result<Entry, Failure> {
+    Entry::from_file(&load(path)?).map_err(Failure::of("Failed to decode config entry input"))
+}
+
+/// The index of a check-and-set.
+fn cas(flags: &ConfigWriteFlags) -> Result<Option<String>, Failure> {
+    match (flags.cas.unwrap_or_default(), flags.modify_index.unwrap_or_default()) {
+        (true, index) => Ok(Some(index.to_string())),
+        (false, 0) => Ok(None),
+        (false, _) => Err(Failure::new("Cannot specify -modify-index without -cas")),
+    }
+}
+
+async fn write(flags: &ConfigWriteFlags) -> Result<(), Failure> {
+    let [path] = &flags.rest.arguments[..] else {
+        return Err(Failure::new("Must provide exactly one positional argument to specify the config entry to write"));
+    };
+    let (entry, index) = (load_entry(path)?, cas(flags)?);
+    let id = format!("{}/{}", entry.kind().word(), entry.name());
+    let (parameter, failed) =
+        (index.as_deref().map(|index| ("cas", index)), format!("Error writing config entry {id}"));
+    let answer =
+        put(&agent(&flags.rest).await?, "/v1/config", parameter.as_slice(), entry.to_json().into(), &failed).await?;
+    if !answer.starts_with(b"true") {
+        return Err(Failure::new(format!("Config entry not updated: {id}")));
+    }
+    quorate_mesh::warnings(&entry).iter().for_each(|warning| note(format_args!("Warning: {warning}")));
+    print(format!("Config entry written: {id}"))
+}
+
+async fn read(ConfigReadFlags { kind, name, rest }: &ConfigReadFlags) -> Result<(), Failure> {
+    require(kind, NO_KIND)?;
+    require(name, NO_NAME)?;
+    let failed = format!("Error reading config entry {kind}/{name}");
+    Kind::parse(kind).map_err(Failure::of(&failed))?;
+    let answer =
+        agent(rest).await?.raw_get(&format!("/v1/config/{kind}/{name}"), &[("pretty", "")], &query(&rest.http)).await;
+    print_raw(answer.and_then(RawAnswer::success).map_err(Failure::of(&failed))?.trim_ascii_end())
+}
+
+async fn list(ConfigListFlags { kind, filter, rest }: &ConfigListFlags) -> Result<(), Failure> {
+    require(kind, NO_KIND)?;
+    let query = Query { filter: filter.clone(), ..query(&rest.http) };
+    let failed = format!("Error listing config entries for kind {kind:?}");
+    let entries: Vec<Value> = get(&agent(rest).await?, &format!("/v1/config/{kind}"), &[], &query, &failed).await?;
+    // The entry `mesh` has no name but its kind.
+    entries.iter().try_for_each(|entry| print(entry["Name"].as_str().unwrap_or(kind)))
+}
+
+async fn delete(flags: &ConfigDeleteFlags) -> Result<(), Failure> {
+    let id = match (&*flags.kind, &*flags.name, &*flags.filename) {
+        ("", "", "") => return Err(Failure::new("Must specify the -kind or -filename parameter")),
+        ("", "", path) => load_entry(path).map(|entry| format!("{}/{}", entry.kind().word(), entry.name()))?,
+        (kind, name, "") => require(kind, NO_KIND).and(require(name, NO_NAME)).map(|()| format!("{kind}/{name}"))?,
+        _ => return Err(Failure::new("filename can't be used with kind or name")),
+    };
+    let index = cas(&flags.write)?;
+    if index.as_deref() == Some("0") {
+        return Err(Failure::new("Must specify a -modify-index greater than 0 with -cas"));
+    }
+    let (parameter, failed) =
+        (index.as_deref().map(|index| ("cas", index)), format!("Error deleting config entry {id}"));
+    let answer =
+        agent(&flags.write.rest).await?.raw_delete_with(&format!("/v1/config/{id}"), parameter.as_slice()).await;
+    if answer.and_then(RawAnswer::success).map_err(Failure::of(&failed))?.starts_with(b"false") {
+        return Err(Failure::new(format!("Config entry not deleted: {id}")));
+    }
+    print(format!("Config entry deleted: {id}"))
+}

@@ -1,0 +1,211 @@
+//! `intention`: which services may connect to which.
+
+use quorate_api::client::{Client, Query, RawAnswer};
+use quorate_mesh::Intention;
+use serde_json::{Map, Value, json};
+
+use super::config::{agent, load};
+use super::connect::{get, put, query};
+use super::output::{Failure, columns, go_json, print, print_block};
+use crate::flags::{EntryFlags, IntentionCommand, IntentionCreateFlags, IntentionMatchFlags};
+
+const PATH: &str = "/v1/connect/intentions";
+/// The exit code of `check` for an error, since 1 means denied, and of `list` if there is nothing.
+const OTHER_FAILURE: u8 = 2;
+
+pub(super) async fn run(command: IntentionCommand) -> Result<(), Failure> {
+    match command {
+        IntentionCommand::Create(flags) => create(&flags).await,
+        IntentionCommand::Check(flags) => match is_allowed(&flags).await {
+            Ok(true) => print("Allowed"),
+            Ok(false) => print("Denied").and(Err(Failure::silent(1))),
+            Err(failure) => Err(Failure::with_code(failure.to_string(), OTHER_FAILURE)),
+        },
+        IntentionCommand::Get(flags) => show(&flags).await,
+        IntentionCommand::List(flags) => list(&flags).await,
+        IntentionCommand::Match(flags) => matching(&flags).await,
+        IntentionCommand::Delete(flags) => delete(&flags).await,
+    }
+}
+
+/// The path and the parameters that refer to one intention.
+struct Address<'a> {
+    path: String,
+    parameters: Vec<(&'a str, &'a str)>,
+}
+
+impl<'a> Address<'a> {
+    fn of(arguments: &'a [String]) -> Result<Self, Failure> {
+        match arguments {
+            [id] => Ok(Self::by_id(id)),
+            [source, destination] => Ok(Self::between(source, destination)),
+            _ => Err(Failure::new("command requires exactly 1 or 2 arguments")),
+        }
+    }
+
+    fn by_id(id: &str) -> Self {
+        Self { path: format!("{PATH}/{id}"), parameters: Vec::new() }
+    }
+
+    fn between(source: &'a str, destination: &'a str) -> Self {
+        Self { path: format!("{PATH}/exact"), parameters: vec![("source", source), ("destination", destination)] }
+    }
+
+    async fn read(&self, client: &Client, query: &Query) -> Result<Option<Value>, Failure> {
+        const FAILED: &str = "Error reading the intention";
+        match client.raw_get(&self.path, &self.parameters, query).await.and_then(RawAnswer::success) {
+            Err(error) if error.status() == Some(404) => Ok(None),
+            body => serde_json::from_slice(&body.map_err(Failure::of(FAILED))?).map(Some).map_err(Failure::of(FAILED)),
+        }
+    }
+}
+
+fn text<'a>(intention: &'a Value, field: &str) -> &'a str {
+    intention[field].as_str().unwrap_or_default()
+}
+
+/// A source in a peer or a sameness group must not look like a local one.
+fn source(intention: &Value) -> String {
+    let name = text(intention, "SourceName");
+    match (text(intention, "SourcePeer"), text(intention, "SourceSamenessGroup")) {
+        ("", "") => name.to_owned(),
+        ("", group) => format!("sameness-group:{group}/{name}"),
+        (peer, _) => format!("peer:{peer}/{name}"),
+    }
+}
+
+fn summary(intention: &Value) -> String {
+    let effect = match intention["Permissions"].as_array().map_or(0, Vec::len) {
+        0 => text(intention, "Action").to_owned(),
+        1 => "1 permission".to_owned(),
+        count => format!("{count} permissions"),
+    };
+    format!("{} => {} ({effect})", source(intention), text(intention, "DestinationName"))
+}
+
+async fn create(flags: &IntentionCreateFlags) -> Result<(), Failure> {
+    let [allows, denies, has_files, replaces] =
+        [flags.allow, flags.deny, flags.file, flags.replace].map(Option::unwrap_or_default);
+    let intentions = match &flags.rest.arguments[..] {
+        _ if allows && denies => return Err(Failure::new("Only one of -allow or -deny may be specified.")),
+        _ if has_files && (allows || denies || !flags.meta.is_empty()) => {
+            return Err(Failure::new("Error: with -file, the action and the metadata must be in the files"));
+        }
+        paths if has_files => paths.iter().map(|path| from_file(path)).collect::<Result<_, _>>()?,
+        [source, destination] => vec![from_flags(flags, source, destination)],
+        _ => return Err(Failure::new("Error: Must specify two arguments: source and destination")),
+    };
+    let client = agent(&flags.rest).await?;
+    for intention in &intentions {
+        if !(replaces && replace(&client, intention).await?) {
+            let answer = client.raw_post(PATH, intention.to_string().into()).await.and_then(RawAnswer::success);
+            answer.map_err(Failure::of(&format!("Error creating intention {:?}", summary(intention))))?;
+            print(format!("Created: {}", summary(intention)))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns false if there is nothing to replace.
+async fn replace(client: &Client, intention: &Value) -> Result<bool, Failure> {
+    let by_name = Address::between(text(intention, "SourceName"), text(intention, "DestinationName"));
+    let Some(old) = by_name.read(client, &Query::default()).await? else { return Ok(false) };
+    let Address { path, parameters } = old["ID"].as_str().map_or(by_name, Address::by_id);
+    let failed = format!("Error replacing intention {:?}", summary(&old));
+    put(client, &path, &parameters, intention.to_string().into(), &failed).await.map(|_| true)
+}
+
+fn from_flags(flags: &IntentionCreateFlags, source: &str, destination: &str) -> Value {
+    let meta: Map<_, _> = flags.meta.iter().map(|(key, value)| (key.clone(), value.as_str().into())).collect();
+    let mut intention = json!({"Action": if flags.deny == Some(true) { "deny" } else { "allow" }, "Meta": meta});
+    for (end, given) in [("Source", source), ("Destination", destination)] {
+        for (field, part) in ["Name", "NS", "Partition"].iter().zip(given.rsplitn(3, '/')) {
+            intention[format!("{end}{field}")] = part.into();
+        }
+    }
+    intention
+}
+
+fn from_file(path: &str) -> Result<Value, Failure> {
+    let failed = format!("Error: {path}");
+    let decoded = Intention::from_json(load(path)?.as_bytes()).map_err(Failure::of(&failed))?;
+    let intention: Value = serde_json::from_slice(decoded.to_json().as_bytes()).map_err(Failure::of(&failed))?;
+    if intention["Permissions"].is_array() {
+        return Err(Failure::new(format!(
+            "{failed}: an intention with permissions must be written with `config write`"
+        )));
+    }
+    Ok(intention)
+}
+
+async fn is_allowed(flags: &EntryFlags) -> Result<bool, Failure> {
+    let [source, destination] = &flags.arguments[..] else {
+        return Err(Failure::new("Error: command requires exactly two arguments: src and dst"));
+    };
+    let (path, ends) = (format!("{PATH}/check"), Address::between(source, destination).parameters);
+    let answer: Value =
+        get(&agent(flags).await?, &path, &ends, &query(&flags.http), "Error checking the connection").await?;
+    Ok(answer["Allowed"] == true)
+}
+
+async fn show(flags: &EntryFlags) -> Result<(), Failure> {
+    let Some(found) = Address::of(&flags.arguments)?.read(&agent(flags).await?, &query(&flags.http)).await? else {
+        return Err(Failure::new(match &flags.arguments[..] {
+            [from, to] => format!("Intention not found with source {from:?} and destination {to:?}"),
+            id => format!("Intention not found with ID {:?}", id.concat()),
+        }));
+    };
+    let row = |label: &str, value: &str| vec![format!("{label}:"), value.to_owned()];
+    let mut rows = vec![row("Source", &source(&found)), row("Destination", text(&found, "DestinationName"))];
+    rows.extend(["Action", "ID", "Description"].iter().filter_map(|field| Some(row(field, found[*field].as_str()?))));
+    for (key, _) in found["Meta"].as_object().into_iter().flatten() {
+        rows.push(row(&format!("Meta[{key}]"), text(&found["Meta"], key)));
+    }
+    if let Ok(created) = text(&found, "CreatedAt").parse::<jiff::Timestamp>() {
+        rows.push(row("Created At", &created.strftime("%A, %d-%b-%y %H:%M:%S UTC").to_string()));
+    }
+    print_block(columns(&rows, "", 2))?;
+    if let Some(permissions) = found.get("Permissions") {
+        let json = go_json(permissions, "  ").map_err(Failure::of("Error encoding the permissions"))?;
+        print_block(format!("Permissions:\n{json}"))?;
+    }
+    Ok(())
+}
+
+async fn list(flags: &EntryFlags) -> Result<(), Failure> {
+    let failed = "Failed to retrieve the intentions list";
+    let all: Vec<Value> = get(&agent(flags).await?, PATH, &[], &query(&flags.http), failed).await?;
+    if all.is_empty() {
+        return Err(Failure::with_code("There are no intentions.", OTHER_FAILURE));
+    }
+    let mut rows = vec![["ID", "Source", "Action", "Destination", "Precedence"].map(String::from).to_vec()];
+    for intention in &all {
+        let [id, action, destination] = ["ID", "Action", "DestinationName"].map(|field| text(intention, field).into());
+        rows.push(vec![id, source(intention), action, destination, intention["Precedence"].to_string()]);
+    }
+    print_block(columns(&rows, "", 2))
+}
+
+async fn matching(IntentionMatchFlags { source, destination, rest }: &IntentionMatchFlags) -> Result<(), Failure> {
+    let [name] = &rest.arguments[..] else {
+        return Err(Failure::new("Error: command requires exactly one argument: src or dst"));
+    };
+    let by = match (source, destination) {
+        (Some(true), Some(true)) => {
+            return Err(Failure::new("Error: only one of -source or -destination may be specified"));
+        }
+        (Some(true), _) => "source",
+        _ => "destination",
+    };
+    let (path, failed) = (format!("{PATH}/match"), "Error matching the connection");
+    let found: Value =
+        get(&agent(rest).await?, &path, &[("by", by), ("name", name)], &query(&rest.http), failed).await?;
+    found[name].as_array().into_iter().flatten().try_for_each(|intention| print(summary(intention)))
+}
+
+async fn delete(flags: &EntryFlags) -> Result<(), Failure> {
+    let Address { path, parameters } = Address::of(&flags.arguments)?;
+    let answer = agent(flags).await?.raw_delete_with(&path, &parameters).await;
+    answer.and_then(RawAnswer::success).map_err(Failure::of("Error deleting the intention"))?;
+    print("Intention deleted.")
+}

@@ -1,0 +1,210 @@
+//! What Consul 1.13 can't judge: newer kinds, bounds, and the places where Quorate is stricter.
+//! The rest is compared with it in `testing/acceptance/differential`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_state::{ConfigEdit, ConfigEntry, Record, Stamp, State};
+use serde_json::{Value, json};
+
+use crate::tree::stored;
+use crate::{
+    ConfigQuery, ConfigRequest, Context, Entry, Error, Identity, IntentionId, Outcome, Rules, archived, merge_defaults,
+    plan,
+};
+
+const OPEN: Context<'_> =
+    Context { datacenter: "dc1", trust_domain: "own.consul", allows_by_default: true, allows: &|_, _, _| true };
+const HTTP: &str = r#"name = "global" config { protocol = "http" }"#;
+const PROVIDER: &str = r#"name = "sso" json_web_key_set { local { filename = "keys" } }"#;
+
+#[derive(Default)]
+struct Cluster(BTreeMap<(String, String), ConfigEntry>);
+
+impl Cluster {
+    fn state(&self) -> State {
+        let mut builder = State::from_records();
+        self.0.values().for_each(|entry| builder.push(Record::Config(Arc::new(entry.clone()))));
+        builder.finish()
+    }
+
+    /// Returns the warnings. Each entry must survive an archive.
+    fn write(&mut self, request: ConfigRequest) -> Result<String, String> {
+        let id = format!("id-{}", self.0.len());
+        let plan = plan(&self.state(), &request, &OPEN, 1_234, &id).map_err(|error| format!("{error:?}"))?;
+        match plan.edit {
+            Some(ConfigEdit::Put(entry)) => {
+                let entry = ConfigEntry { stamp: Stamp { created: 1, modified: 2 }, ..(*entry).clone() };
+                let read = archived::read(&archived::write(&entry)).unwrap().unwrap();
+                assert_eq!((&read.name, &read.body, read.stamp), (&entry.name, &entry.body, entry.stamp));
+                self.0.insert((read.kind, read.name), entry);
+            }
+            Some(ConfigEdit::Delete { kind, name }) => drop(self.0.remove(&(kind, name))),
+            None => {}
+        }
+        Ok(plan.warnings.join("\n"))
+    }
+
+    fn put(&mut self, kind: &str, fields: &str) -> Result<String, String> {
+        let entry = Entry::from_file(&format!("kind = {kind:?}\n{fields}"))?.to_json();
+        self.write(ConfigRequest::Put { entry, cas: None })
+    }
+
+    fn read(&self, query: ConfigQuery) -> String {
+        query.evaluate(&self.state(), &OPEN).json
+    }
+
+    fn allows(&self, domain: &str, source: &str, destination: &str) -> bool {
+        let rules = Rules::from_json(&self.read(ConfigQuery::Rules(destination.into())));
+        let uri = format!("spiffe://{domain}.consul/ns/default/dc/dc1/svc/{source}");
+        rules.decide(&Identity::parse(&uri).unwrap()).is_allowed
+    }
+}
+
+#[track_caller]
+fn assert_refused(result: Result<String, String>, words: &str) {
+    assert!(result.as_ref().is_err_and(|error| error.contains(words)), "{words}: {result:?}");
+}
+
+#[test]
+fn newer_kinds_are_validated_and_stored_with_a_warning() {
+    for (kind, valid, addition, error) in [
+        (
+            "api-gateway",
+            r#"listeners { name = "a" port = 1 protocol = "GRPC" }"#,
+            r#"listeners { name = "a" }"#,
+            "multiple",
+        ),
+        ("http-route", r#"rules { matches {} services { name = "a" } }"#, r#"hostnames = ["*.a"]"#, "wildcard"),
+        ("tcp-route", r#"parents { name = "a" }"#, r#"parents { name = "a" }"#, "unique"),
+        ("file-system-certificate", r#"private_key = "/key""#, r#"PrivateKey = "/other""#, "set twice"),
+        ("jwt-provider", PROVIDER, "locations {}", "exactly one"),
+        ("sameness-group", r#"members { peer = "a" }"#, "members {}", "either"),
+        ("control-plane-request-limit", "kv { read_rate = 0.5 }", r#"mode = "odd""#, "Invalid Mode"),
+        ("rate-limit", "config { readRate = 0 }", r#"name = "a""#, "invalid name"),
+        (
+            "exported-services",
+            r#"name = "default" services { name = "a" consumers { peer_name = "p" } }"#,
+            "services {}",
+            "empty",
+        ),
+    ] {
+        let (mut cluster, valid) = (Cluster::default(), format!("name = \"global\"\n{valid}\n"));
+        assert!(cluster.put(kind, &valid).unwrap().contains("has no effect"), "{kind}");
+        assert_eq!(cluster.0.keys().next().unwrap().0, kind);
+        assert_refused(cluster.put(kind, &(valid + addition)), error);
+    }
+    assert_refused(Cluster::default().put("inline-certificate", r#"name = "a""#), "no certificate");
+    assert_refused(Cluster::default().put("mesh", r#"kind = "mesh""#), "line 2: a second entry");
+}
+
+#[test]
+fn only_settings_for_envoy_get_a_warning() {
+    let mut cluster = Cluster::default();
+    let plain = r#"name = "a" protocol = "tcp" upstream_config { defaults { connect_timeout_ms = 1 } }"#;
+    assert_eq!(cluster.put("service-defaults", plain).unwrap(), "");
+    let mixed = r#"config { bind_address = "::" envoy_stats_tags = ["a=b"] } mode = "transparent""#;
+    assert!(cluster.put("proxy-defaults", mixed).unwrap().ends_with(": Mode, envoy_stats_tags"));
+}
+
+#[test]
+fn intentions_that_cannot_be_enforced_deny() {
+    let mut cluster = Cluster::default();
+    cluster.put("proxy-defaults", HTTP).unwrap();
+    let sources = r#"name = "db" sources = [
+        { name = "http" permissions { action = "allow" http { path_prefix = "/" } } },
+        { name = "grouped" sameness_group = "g" action = "allow" },
+        { name = "both" sameness_group = "g" action = "allow" }, { name = "both" action = "allow" },
+        { name = "far" peer = "p" action = "allow" }]"#;
+    assert_eq!(cluster.put("service-intentions", sources).unwrap().matches("are denied").count(), 3);
+    assert_eq!(
+        ["http", "grouped", "both", "far"].map(|it| cluster.allows("own", it, "db")),
+        [false, false, true, true]
+    );
+    assert_eq!(["far", "both"].map(|it| cluster.allows("other", it, "db")), [false, true]);
+    cluster.put("service-intentions", r#"name = "*" sources { name = "*" action = "deny" }"#).unwrap();
+    assert!(!cluster.allows("own", "far", "db"), "a peer's intention must not let in a local namesake");
+
+    let with_jwt = r#"name = "api" jwt { providers { name = "sso" } } sources { name = "web" action = "allow" }"#;
+    assert_refused(cluster.put("service-intentions", with_jwt), "does not exist");
+    cluster.put("jwt-provider", PROVIDER).unwrap();
+    assert!(cluster.put("service-intentions", with_jwt).unwrap().contains("deny all"));
+    assert!(!cluster.allows("own", "web", "api"));
+    assert_refused(
+        cluster.write(ConfigRequest::Delete { kind: "jwt-provider".into(), name: "SSO".into(), cas: None }),
+        "referenced",
+    );
+    assert!(!Rules::from_json("null").for_service("web").is_allowed);
+}
+
+#[test]
+fn an_intention_can_be_deleted_by_name_beside_one_with_metadata() {
+    let mut cluster = Cluster::default();
+    for source in ["a", "b"] {
+        let intention = json!({"SourceName": source, "DestinationName": "db", "Action": "deny", "Meta": {"k": "v"}});
+        cluster.write(ConfigRequest::CreateIntention(intention.to_string())).unwrap();
+    }
+    cluster
+        .write(ConfigRequest::DeleteIntention(IntentionId::Exact { source: "a".into(), destination: "db".into() }))
+        .unwrap();
+    assert!(cluster.allows("own", "a", "db"));
+    assert_eq!(stored(&cluster.read(ConfigQuery::Intention(IntentionId::Legacy("id-1".into()))))["Meta"]["k"], "v");
+}
+
+#[test]
+fn a_permission_for_another_spelling_does_not_reach_an_entry() {
+    let mut cluster = Cluster::default();
+    cluster.put("service-defaults", r#"name = "db""#).unwrap();
+    let (kind, name) = ("service-defaults".to_owned(), "DB".to_owned());
+    let context = Context { allows: &|_, _, name| name == "DB", ..OPEN };
+    let read = ConfigQuery::Entry { kind: kind.clone(), name: name.clone() }.evaluate(&cluster.state(), &context);
+    assert_eq!(Outcome::of(&read.json), Outcome::Denied);
+    let delete = plan(&cluster.state(), &ConfigRequest::Delete { kind, name, cas: None }, &context, 0, "");
+    assert!(matches!(delete, Err(Error::Denied(need)) if need.name == "db"));
+}
+
+#[test]
+fn chains_have_no_cycles_and_a_bounded_size() {
+    let mut cluster = Cluster::default();
+    cluster.put("proxy-defaults", HTTP).unwrap();
+    for (kind, block) in [("service-resolver", "redirect {"), ("service-splitter", "splits { weight = 100")] {
+        cluster.put(kind, &format!(r#"name = "a" {block} service = "b" }}"#)).unwrap();
+        assert_refused(cluster.put(kind, &format!(r#"name = "b" {block} service = "a" }}"#)), "detected circular");
+    }
+    let mut multiply = |name: &str, next: &str| {
+        let split = format!("splits {{ weight = 1 service = {next:?} request_headers {{}} }}\n");
+        cluster.put("service-splitter", &format!("name = {name:?}\n{}", split.repeat(100)))
+    };
+    multiply("y", "z").unwrap();
+    assert_refused(multiply("x", "y"), "is too large");
+}
+
+#[test]
+fn failover_targets_may_be_in_peers() {
+    let mut cluster = Cluster::default();
+    let targets =
+        r#"name = "a" failover "*" { targets = [{ peer = "p" }, { datacenter = "dc1" }, { service = "b" }] }"#;
+    cluster.put("service-resolver", targets).unwrap();
+    let chain = stored(&cluster.read(ConfigQuery::Chain { service: "a".into(), options: "{}".into() }));
+    let failover = &chain["Chain"]["Nodes"]["resolver:a.default.default.dc1"]["Resolver"]["Failover"];
+    assert_eq!(failover["Targets"], json!(["a.default.default.external.p", "b.default.default.dc1"]));
+}
+
+#[test]
+fn the_more_specific_default_wins() {
+    let mut cluster = Cluster::default();
+    let proxy = r#"{"Upstreams":[{"DestinationName":"db"},{"DestinationName":"api"}],"Config":{"bind_port":1}}"#;
+    let merge = |cluster: &Cluster| merge_defaults(&cluster.read(ConfigQuery::ServiceDefaults("web".into())), proxy);
+    assert_eq!(merge(&cluster), proxy);
+    cluster.put("proxy-defaults", r#"config { protocol = "http" bind_port = 2 bind_address = "::" }"#).unwrap();
+    cluster.put("service-defaults", r#"name = "db" protocol = "tcp""#).unwrap();
+    let own = r#"name = "web" protocol = "grpc"
+        upstream_config { defaults { connect_timeout_ms = 3 } overrides { name = "db" connect_timeout_ms = 4 } }"#;
+    cluster.put("service-defaults", own).unwrap();
+    let merged: Value = stored(&merge(&cluster));
+    assert_eq!(merged["Config"], json!({"protocol": "grpc", "bind_port": 1, "bind_address": "::"}));
+    assert_eq!(merged["Upstreams"][0]["Config"], json!({"protocol": "tcp", "connect_timeout_ms": 4}));
+    assert_eq!(merged["Upstreams"][1]["Config"], json!({"protocol": "http", "connect_timeout_ms": 3}));
+    let list = cluster.read(ConfigQuery::Entries { kind: "service-defaults".into(), filter: "Protocol == tcp".into() });
+    assert!(list.contains(r#""Name":"db""#) && !list.contains("web"), "{list}");
+}
