@@ -7,6 +7,7 @@ import pathlib
 import subprocess
 import tempfile
 
+import identities
 import mariadb
 from cluster import ROOT, Agent, eventually, process, proxy, three_servers
 from server import ACCEPTANCE
@@ -17,6 +18,7 @@ SECURED = f"""-hcl=primary_datacenter = "east"
       enabled = true, default_policy = "deny", enable_token_replication = true
       tokens {{ initial_management = "{ROOT}", agent = "{ROOT}", replication = "{ROOT}", dns = "{ROOT}" }}
     }}
+    connect {{ enabled = true }}
     ui_config {{ dashboard_url_templates {{ service = "https://grafana.example/?s={{{{Service.Name}}}}" }} }}"""
 
 # The address of each kind of page, and a text that shows that it has loaded.
@@ -27,6 +29,12 @@ PAGES = {
     "instance": ("services/checkout?node=app-2&id=checkout-2", "connection refused"),
     "nodes": ("nodes", "app-3"),
     "node": ("nodes/app-2", "checkout-2"),
+    "proxied-service": ("services/billing", "Books invoices"),
+    "intentions": ("connect", "denied here"),
+    "connection": ("connect/check?source=billing&destination=ledger", "Allowed."),
+    "entries": ("connect/config", "Modify index"),
+    "entry": ("connect/config?kind=service-splitter&name=search", "Weight"),
+    "ca": ("connect/ca", "LeafCertTTL"),
     "keys": ("kv/config/", "features.json"),
     "key": ("kv/config/features.json/edit", "gift_cards"),
     "locks": ("locks", "jobs/invoices"),
@@ -57,6 +65,8 @@ class Shop(contextlib.ExitStack):
         self.client = self.join("worker-1")
         self.address = self.enter_context(proxy(self.directory, self.agent))
         self.fill()
+        eventually(lambda: self.api("connect/ca/roots")["Roots"])
+        identities.fill(self.agent)
         self.start_libraries()
         self.databases.wait_until_watched(self.agent.address, ROOT)
 

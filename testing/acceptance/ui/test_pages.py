@@ -10,6 +10,7 @@ from shop import PAGES
 from tab import DESKTOP, PHONE, Tab
 
 SECTIONS = ["", "services", "nodes", "kv", "locks", "servers", "datacenters", "acls", "databases", "grids", "actors"]
+CONNECT = ["connect", "connect/check", "connect/config", "connect/ca"]
 
 
 @pytest.mark.parametrize("name", PAGES)
@@ -32,7 +33,7 @@ def test_every_page_has_a_loading_forbidden_and_error_state(visitor):
     visitor.sees("There is no such page")
     for status, text in [(403, "Access denied"), (500, "Could not load this"), (None, None)]:
         visitor.page.route("**/v1/**", lambda route, _, status=status: status and route.fulfill(status=status, body="why"))
-        for section in SECTIONS:
+        for section in SECTIONS + CONNECT:
             visitor.open(section)
             if text:
                 visitor.sees(text + "why")
@@ -45,6 +46,7 @@ def test_empty_pages_say_what_to_do(browser, lone):
     empty = {"": "All is well", "kv": "No keys here", "locks": "No locks", "datacenters": "the only datacenter"}
     empty |= {"acls": "ACLs are off", "databases": "Failover is off", "grids": "No grids", "actors": "No actor clusters"}
     empty |= {"services/x": "No instances", "nodes/x": "No such node", "kv/x/edit": "No such key", "grids/x": "Not found"}
+    empty |= dict.fromkeys(CONNECT, "Connect is off")
     with Tab(browser, f"http://{lone.address}", "/admin/console/dc1/") as tab:
         tab.page.goto(f"http://{lone.address}/")
         tab.sees("Overview of dc1")

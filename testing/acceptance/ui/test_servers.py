@@ -4,7 +4,7 @@ import contextlib
 import re
 import subprocess
 
-from cluster import eventually, three_servers
+from cluster import Agent, eventually, three_servers
 from playwright.sync_api import expect
 from server import QUORATE_BIN
 from tab import Tab
@@ -33,6 +33,25 @@ def test_leadership_moves_and_pages_go_on_without_a_leader(browser, tmp_path):
         tab.sees("As this agent sees them")
         others[1].launch()
         tab.lacks("has no leader")
+
+
+def test_read_replicas_and_zones_are_shown(browser, tmp_path):
+    zoned = ["-server", '-hcl=autopilot { redundancy_zone_tag = "zone", cleanup_dead_servers = false }']
+    with contextlib.ExitStack() as stack:
+        first = stack.enter_context(Agent(tmp_path, "first", *zoned, "-bootstrap-expect=1", "-node-meta=zone:a"))
+        eventually(lambda: first.api("health/node/first"))
+        zoned.append(f"-retry-join=127.0.0.1:{first.lan}")
+        stack.enter_context(Agent(tmp_path, "second", *zoned, "-node-meta=zone:a"))
+        replica = stack.enter_context(Agent(tmp_path, "third", *zoned, "-hcl=read_replica = true"))
+        tab = stack.enter_context(Tab(browser, f"http://{first.address}", "/ui/dc1/"))
+        tab.load("servers")
+        tab.sees("thirdhealthyread replica")
+        tab.sees("secondhealthystandbya")
+        tab.sees("a2 of 2 healthyfirstsecond")
+        tab.lacks("Make leader")
+        tab.open("")
+        replica.kill()
+        tab.sees("warningRead replica third is unhealthy")
 
 
 def test_snapshot_is_downloaded_whole(tab):

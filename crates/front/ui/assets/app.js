@@ -9,6 +9,7 @@ import { Account, Login, finishOidc } from "./pages/access/login.js";
 import { Actors } from "./pages/actors.js";
 import { Nodes } from "./pages/catalog/nodes.js";
 import { Services } from "./pages/catalog/services.js";
+import { Connect } from "./pages/connect/browser.js";
 import { Databases } from "./pages/databases/clusters.js";
 import { Datacenters } from "./pages/datacenters.js";
 import { Grids } from "./pages/grids.js";
@@ -28,6 +29,7 @@ const GROUPS = [
     { section: "", title: "Home", view: Home },
     { section: "services", title: "Services", view: Services },
     { section: "nodes", title: "Nodes", view: Nodes },
+    { section: "connect", title: "Connect", view: Connect },
     { section: "kv", title: "Keys", view: Keys },
     { section: "locks", title: "Locks", view: Locks },
   ],
@@ -43,9 +45,10 @@ const GROUPS = [
   ],
 ];
 
-/** Consul has its servers under "overview". */
+/** Consul has its servers under "overview", and a section for intentions. */
 const UNLISTED = new Map([
   ["overview", Servers],
+  ["intentions", Connect],
   ["login", settings.ACLsEnabled ? Login : Access],
 ]);
 

@@ -19,6 +19,19 @@ interface Service {
   Address: string;
   Port: number;
   Meta: Record<string, string> | null;
+  Kind?: string;
+  Connect?: { Native?: boolean };
+  Proxy?: { DestinationServiceName?: string; DestinationServiceID?: string; Upstreams?: Upstream[] };
+}
+
+interface Upstream {
+  DestinationType?: string;
+  DestinationName: string;
+  DestinationPeer?: string;
+  Datacenter?: string;
+  LocalBindAddress?: string;
+  LocalBindPort?: number;
+  LocalBindSocketPath?: string;
 }
 
 interface ServiceSummary {
@@ -29,6 +42,9 @@ interface ServiceSummary {
   ChecksPassing: number;
   ChecksWarning: number;
   ChecksCritical: number;
+  Kind?: string;
+  ConnectNative: boolean;
+  ConnectedWithProxy: boolean;
 }
 
 interface CatalogNode {
@@ -52,6 +68,49 @@ interface DnsExplanation {
   Excluded: { Node: string; ServiceID: string; Reasons: string[] }[];
 }
 
+/** It has either an action or permissions, which are rules for HTTP requests. */
+interface Intention {
+  ID?: string;
+  SourceName: string;
+  SourcePeer?: string;
+  SourceSamenessGroup?: string;
+  DestinationName: string;
+  Action?: string;
+  Permissions?: object[];
+  JWT?: { Providers?: object[] };
+  Description?: string;
+  Precedence: number;
+}
+
+/** An intention inside the config entry of its destination. */
+interface IntentionSource extends Pick<Intention, "Action" | "Permissions" | "Description"> {
+  Name: string;
+  Peer?: string;
+  SamenessGroup?: string;
+  LegacyID?: string;
+  LegacyMeta?: Record<string, string>;
+}
+
+interface ConfigEntry {
+  Kind: string;
+  Name?: string;
+  Meta?: Record<string, string>;
+  Sources?: IntentionSource[];
+  ModifyIndex: number;
+}
+
+interface CaRoot {
+  ID: string;
+  Name: string;
+  Active: boolean;
+  NotAfter: string;
+  RootCert: string;
+  PrivateKeyType: string;
+  PrivateKeyBits: number;
+}
+
+type CaRoots = { TrustDomain: string; Roots: CaRoot[] | null };
+
 interface Session {
   ID: string;
   Name: string;
@@ -73,9 +132,19 @@ interface RaftServer {
   LastContact: string;
   LastTerm: number;
   LastIndex: number;
+  NodeType: string;
+  ReadReplica?: boolean;
+  RedundancyZone?: string;
 }
 
-type RaftCluster = { Healthy: boolean; FailureTolerance: number; Leader: string; Servers: Record<string, RaftServer> };
+interface RaftCluster {
+  Healthy: boolean;
+  FailureTolerance: number;
+  Leader: string;
+  Servers: Record<string, RaftServer>;
+  RedundancyZones?: Record<string, { Servers: string[]; Voters: string[] | null }>;
+}
+
 type Replication = { Kind: string; Prefix: string; Source: string; LagSeconds: number; Error: string };
 type Federation = { Primary: string; Successor: string; Datacenters: Datacenter[] };
 

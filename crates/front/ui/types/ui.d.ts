@@ -8,6 +8,11 @@ type Query = Record<string, string | number | boolean | undefined>;
 type Permission = [resource: string, name?: string];
 type Values = Record<string, any>;
 
+/** Browsers have it if they pass a context to a reviver. */
+interface JSON {
+  rawJSON(text: string): unknown;
+}
+
 interface Settings {
   API: string;
   Datacenter: string;

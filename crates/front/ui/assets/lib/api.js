@@ -27,6 +27,10 @@ export class ApiError extends Error {
 /** @param {unknown} error */
 export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
 
+/** Whether the servers refused because `connect.enabled` is off. As in Consul, only the text says so.
+ * @param {Live<unknown>["error"]} error */
+export const isConnectOff = (error) => error?.status === 500 && error.message.includes("Connect must be enabled");
+
 /** A request to the datacenter in view. That is fixed now, so a confirmed request can't end up in a different one.
  * @param {string} method
  * @param {string} path Below /v1/, not escaped.

@@ -2,7 +2,7 @@
 //
 // Reads are stale reads, so they go on without a leader. After an error the last answer stays, with its time.
 
-import { ApiError, call, checked, messageOf, parseJson, send, token } from "./api.js";
+import { ApiError, call, checked, isConnectOff, messageOf, parseJson, send, token } from "./api.js";
 import { route } from "./router.js";
 import { useLayoutEffect, useState } from "./view.js";
 
@@ -19,7 +19,7 @@ const POLL_MS = 750;
 /** The pause between blocking queries, so that a busy cluster doesn't freeze the page. */
 const PAUSE_MS = 250;
 /** Each refusal is a line in the agent's log. */
-const FORBIDDEN_RETRY_MS = 10_000;
+const REFUSED_RETRY_MS = 10_000;
 
 let blockingQueries = 0;
 
@@ -38,6 +38,7 @@ export const freshAt = ({ headers, answeredAt = Date.now() }) =>
  * @property {number} [everyMs] How often to poll otherwise.
  * @property {unknown} [missing] The data to assume for a 404.
  * @property {unknown} [transaction] Reads by a transaction with these operations.
+ * @property {(text: string) => unknown} [parse] For users' own JSON, in which "flags" are not those of a key.
  * @property {boolean} [reportsRepeats] Redraws even for the same answer, with its new time and headers.
  */
 
@@ -50,7 +51,7 @@ export const freshAt = ({ headers, answeredAt = Date.now() }) =>
 async function follow(
   path,
   query,
-  { blocking, everyMs = POLL_MS, missing, transaction, reportsRepeats },
+  { blocking, everyMs = POLL_MS, missing, transaction, reportsRepeats, parse = parseJson },
   stop,
   report,
 ) {
@@ -74,16 +75,16 @@ async function follow(
       const answer = `${headers.get("X-Quorate-Missing-Datacenters")} ${isOutdated({ headers })} ${text}`;
       if (stop.aborted) return;
       if (answer !== last || reportsRepeats)
-        report({ data: isMissing ? missing : parseJson(text), headers, error: undefined });
+        report({ data: isMissing ? missing : parse(text), headers, error: undefined });
       [index, last, answeredAt] = [(blocks && headers.get("X-Consul-Index")) || "", answer, Date.now()];
       // A costly answer is polled less often.
       pauseMs = index ? PAUSE_MS : Math.max(everyMs, 2 * (answeredAt - askedAt));
     } catch (cause) {
       if (stop.aborted) return;
       const error = cause instanceof ApiError ? cause : new ApiError(0, messageOf(cause));
-      const isGone = [401, 403, 404].includes(error.status);
+      const isGone = [401, 403, 404].includes(error.status) || isConnectOff(error);
       report(isGone ? { error, data: undefined } : { error, ...(answeredAt ? { answeredAt, headers } : {}) });
-      [index, last, pauseMs] = ["", "", error.status === 403 ? FORBIDDEN_RETRY_MS : POLL_MS];
+      [index, last, pauseMs] = ["", "", error.status === 403 || isConnectOff(error) ? REFUSED_RETRY_MS : POLL_MS];
     }
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }

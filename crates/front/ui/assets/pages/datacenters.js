@@ -19,7 +19,8 @@ export const levelOfLink = ({ Link }) =>
   Link === "up" || (Link === "local" && !outage.value) ? "passing" : Link === "connecting" ? "warning" : "critical";
 
 /** @param {Replication} copy */
-export const nameOfCopy = ({ Kind, Prefix }) => (Kind === "acls" ? "ACLs" : `keys in ${Prefix}`);
+export const nameOfCopy = ({ Kind, Prefix }) =>
+  Kind === "acls" ? "ACLs" : Kind === "config-entries" ? "config entries" : `keys in ${Prefix}`;
 
 /** @param {Federation} federation */
 function links({ Datacenters, Primary, Successor }) {
@@ -54,7 +55,7 @@ function replication({ Datacenters }) {
   return html`
     <${Section} title="Replication">
       ${silent.length > 0 && html`<${Notice} level="warning">No report from ${silent.join(", ")}.<//>`}
-      ${!silent.length && !rows.length && html`<p class="muted">Neither ACLs nor keys are replicated.</p>`}
+      ${!silent.length && !rows.length && html`<p class="muted">Nothing is replicated.</p>`}
       ${
         rows.length > 0 &&
         table(rows, (row) => `${row.Name} ${nameOfCopy(row)}`, {

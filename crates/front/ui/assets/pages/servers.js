@@ -65,6 +65,36 @@ export function Tolerance({ cluster: { FailureTolerance, Servers, Healthy }, hre
   return html`<${Tile} label="Servers that may still fail" value=${FailureTolerance} note=${note} href=${href} />`;
 }
 
+/** @param {RaftServer} server */
+function roleOf({ Status, ReadReplica, NodeType }) {
+  if (Status !== "non-voter") return Status;
+  return ReadReplica ? "read replica" : NodeType === "zone-standby" ? "standby" : Status;
+}
+
+/** @param {RaftCluster} cluster */
+function zones({ RedundancyZones = {}, Servers }) {
+  const rows = Object.entries(RedundancyZones).sort(([a], [b]) => byName(a, b));
+  const names = (/** @type {string[]} */ ids) =>
+    ids
+      .map((id) => Servers[id].Name)
+      .sort(byName)
+      .join(", ") || "none";
+  return html`
+    <${Section} title="Redundancy zones">
+      ${table(rows, ([name]) => name, {
+        Zone: ([name]) => name,
+        Status: ([, zone]) => {
+          const healthy = zone.Servers.filter((id) => Servers[id].Healthy).length;
+          const level = healthy === zone.Servers.length ? "passing" : healthy ? "warning" : "critical";
+          return html`<${Status} level=${level}>${healthy} of ${zone.Servers.length} healthy<//>`;
+        },
+        Voters: ([, zone]) => names(zone.Voters ?? []),
+        Standbys: ([, zone]) => names(zone.Servers.filter((id) => !zone.Voters?.includes(id))),
+      })}
+    <//>
+  `;
+}
+
 /** @param {{cluster: RaftCluster, members: Member[]}} props */
 function Cluster({ cluster, members }) {
   const leader = cluster.Servers[cluster.Leader];
@@ -84,7 +114,8 @@ function Cluster({ cluster, members }) {
       Server: (server) => html`<a href=${linkTo("nodes", server.Name)}>${server.Name}</a>`,
       Status: ({ Healthy }) =>
         html`<${Status} level=${Healthy ? "passing" : "critical"}>${Healthy ? "healthy" : "unhealthy"}<//>`,
-      Role: (server) => (server === leader ? html`<span class="tag accent">leader</span>` : server.Status),
+      Role: (server) => (server === leader ? html`<span class="tag accent">leader</span>` : roleOf(server)),
+      ...(cluster.RedundancyZones && { Zone: (server) => server.RedundancyZone }),
       Address: (server) => code(server.Address),
       Lag: (server) => leader && server !== leader && (server.LastIndex ? lag(server) : "unknown"),
       "Last contact": (server) => server !== leader && (server.LastIndex ? server.LastContact : "unknown"),
@@ -92,6 +123,7 @@ function Cluster({ cluster, members }) {
       Actions: (server) =>
         server.Status === "voter" && server.Healthy && offer("Make leader", ["operator"], () => transfer(server)),
     })}
+    ${cluster.RedundancyZones && zones(cluster)}
   `;
 }
 

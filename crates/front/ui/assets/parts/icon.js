@@ -14,6 +14,7 @@ const PATHS = {
   home: "M3 12h4l3-7 4 14 3-7h4",
   services: "M12 3 4 7.5v9l8 4.5 8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",
   nodes: "M3 5h18v11H3zm5 15h8m-4-4v4",
+  connect: "M4 8h16m-4-4 4 4-4 4m4 4H4m4-4-4 4 4 4",
   keys: "M3 15a5 5 0 1 0 10 0 5 5 0 1 0-10 0m8.5-3.5L20 3m-3 3 3 3",
   locks: "M5 11h14v10H5zm3 0V7a4 4 0 0 1 8 0v4",
   servers: "M4 4h16v6H4zm0 10h16v6H4zM8 7h.1M8 17h.1",

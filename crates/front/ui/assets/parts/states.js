@@ -1,6 +1,6 @@
 // What a page shows while it is loading, empty, forbidden or failing.
 
-import { token } from "../lib/api.js";
+import { isConnectOff, token } from "../lib/api.js";
 import { time } from "../lib/format.js";
 import { freshAt, isOutdated } from "../lib/live.js";
 import { link } from "../lib/router.js";
@@ -39,6 +39,12 @@ export const Empty = ({ children, ...rest }) => html`
 
 /** @param {{error: NonNullable<Live<unknown>["error"]>}} props */
 function Failure({ error: { status, message } }) {
+  if (isConnectOff({ status, message }))
+    return html`
+      <${Message} icon="connect" title="Connect is off" command="connect { enabled = true }">
+        It gives services certificates, and decides which may reach which. To turn it on, add this to the configuration of every server.
+      <//>
+    `;
   if (status === 404) return html`<${Message} icon="search" title="Not found">${message}<//>`;
   if (status !== 403)
     return html`

@@ -10,7 +10,7 @@ import { loaded } from "../../parts/states.js";
 import { table } from "../../parts/table.js";
 
 const NAMED = ["key", "service", "node", "session", "agent", "event", "query"];
-const UNNAMED = ["operator", "acl", "keyring"];
+const UNNAMED = ["operator", "acl", "keyring", "mesh"];
 
 /** @param {AclExplanation} explanation */
 const verdict = ({ Allowed, Reason, Rules }) => html`

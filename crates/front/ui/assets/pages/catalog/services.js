@@ -11,6 +11,7 @@ import { Status } from "../../parts/icon.js";
 import { Copyable, Facts, Heading, code, metaTags, tags } from "../../parts/layout.js";
 import { Empty, both, loaded } from "../../parts/states.js";
 import { Filters, matching, table } from "../../parts/table.js";
+import { ServiceConnect, connectFacts, marksOf, upstreams } from "../connect/service.js";
 import { actionsFor } from "./actions.js";
 import { Checks } from "./checks.js";
 
@@ -44,10 +45,15 @@ function AllServices() {
   const list = () => html`
     <${Filters} label="Search names and tags" rows=${rows} />
     ${table(
-      matching(rows, (row) => [row.name, row.Tags]),
+      matching(rows, (row) => [row.name, row.Tags, marksOf(row)]),
       (row) => row.name,
       {
-        Service: (row) => html`<a href=${linkTo("services", row.name)}>${row.name}</a>`,
+        Service: (row) => html`
+          <span class="line">
+            <a href=${linkTo("services", row.name)}>${row.name}</a>
+            ${marksOf(row).map((mark) => html`<span class="tag accent">${mark}</span>`)}
+          </span>
+        `,
         Status: (row) => html`<${Status} level=${row.level} />`,
         Instances: (row) => number(row.InstanceCount),
         Checks: checksMeter,
@@ -111,6 +117,7 @@ function OneService({ name }) {
       of=${[
         ["DNS name", dns ? code(dns.Name) : "…"],
         ["Instances in DNS", dns && `${number(dns.Included)} of ${number(rows.length)}`],
+        ...connectFacts((instances.data ?? []).map((it) => it.Service)),
         ["Note", error?.message ?? dns?.Notes.join(" ")],
       ]}
     />
@@ -141,6 +148,7 @@ function OneService({ name }) {
       <a class="button" href=${link("datacenters", { service: name })}>In all datacenters</a>
     <//>
     ${loaded(instances, () => (rows.length ? list() : empty))}
+    <${ServiceConnect} name=${name} />
   `;
 }
 
@@ -179,11 +187,13 @@ function OneInstance({ name, nodeName, id }) {
             ["Node", html`<a href=${linkTo("nodes", node.Node)}>${node.Node}</a>`],
             ["Address", code(address(service.Address || node.Address, service.Port))],
             ["In DNS", dnsVerdict(dns.data, { node: node.Node, name: id, level: levelOfChecks(checks) })],
+            ...connectFacts([service]),
             ["Tags", tags(service.Tags)],
             ["Metadata", metaTags(service.Meta)],
           ]}
         />
         <${Checks} checks=${checks} />
+        ${upstreams([service])}
       `,
     )}
   `;

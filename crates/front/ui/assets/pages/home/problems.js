@@ -54,7 +54,11 @@ export function ofServers({ Servers, FailureTolerance }) {
     : "If one more fails, writes stop.";
   return Object.values(Servers)
     .filter((it) => !it.Healthy)
-    .map((it) => problem(level, `Server ${it.Name} is unhealthy`, detail, href));
+    .map((it) =>
+      it.ReadReplica
+        ? problem("warning", `Read replica ${it.Name} is unhealthy`, "It has no vote, so writes are not at risk.", href)
+        : problem(level, `Server ${it.Name} is unhealthy`, detail, href),
+    );
 }
 
 /** @param {Federation} federation */
