@@ -81,11 +81,11 @@ fn damaged_bytes_never_panic() {
 
 #[test]
 fn a_newer_format_is_named_and_staged_records_do_not_nest() {
-    let newer = Malformed::Newer { found: 9 };
-    assert_eq!(decode_command(&[9, 0]), Err(newer));
-    assert_eq!(decode_record(&[1], 9), Err(newer));
-    let sentence = "format 9, and this Quorate reads formats up to 8; start the version of Quorate that wrote it, or a \
-                    later one";
+    let newer = Malformed::Newer { found: 10 };
+    assert_eq!(decode_command(&[10, 0]), Err(newer));
+    assert_eq!(decode_record(&[1], 10), Err(newer));
+    let sentence = "format 10, and this Quorate reads formats up to 9; start the version of Quorate that wrote it, or \
+                    a later one";
     assert_eq!(newer.to_string(), sentence);
     assert_eq!(decode_record(&[11; 100_000], FORMAT_NEWEST), Err(Malformed::Tag(11)));
 }

@@ -1,0 +1,70 @@
+"""The config entries, the intentions and the CA that go into an archive, and what must be true after a restore."""
+
+import pathlib
+import subprocess
+from collections.abc import Callable
+from typing import Any
+
+from server import Server
+
+Call = Callable[..., Any]
+
+ENABLED = "-hcl=connect { enabled = true }"
+KINDS = ["ConfigEntry", "ConnectCA", "ConnectCAProviderState", "ConnectCAConfig"]
+ROUTE = {"Match": {"HTTP": {"PathPrefix": "/v2"}}, "Destination": {"ServiceSubset": "v2", "RequestTimeout": "1.5s"}}
+ENTRIES = [
+    {"Kind": "proxy-defaults", "Name": "global", "Config": {"limit": 7, "deep": {"list": ["a", 0.5, True]}}},
+    {"Kind": "service-defaults", "Name": "web", "Protocol": "http"},
+    {"Kind": "service-resolver", "Name": "web", "ConnectTimeout": "15s", "Subsets": {"v2": {"OnlyPassing": True}}},
+    {"Kind": "service-splitter", "Name": "web", "Splits": [{"Weight": 66.67}, {"Weight": 33.33, "ServiceSubset": "v2"}]},
+    {"Kind": "service-router", "Name": "web", "Routes": [ROUTE]},
+    {"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 80, "Services": [{"Name": "db"}]}]},
+    {"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "billing", "SNI": "billing.test"}]},
+]
+PERMISSION = {"Action": "allow", "HTTP": {"PathExact": "/", "Methods": ["GET"]}}
+# Consul 1.8 has none of these kinds.
+NEWER_ENTRIES = [
+    {"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "ui", "Permissions": [PERMISSION]}]},
+    {"Kind": "mesh", "TransparentProxy": {"MeshDestinationsOnly": True}, "Meta": {"owner": "ops"}},
+    {"Kind": "exported-services", "Name": "default", "Services": [{"Name": "web", "Consumers": [{"PeerName": "far"}]}]},
+]
+QUESTIONS = [
+    *(f"/v1/config/{entry['Kind']}" for entry in ENTRIES),
+    "/v1/connect/ca/roots",
+    "/v1/connect/ca/configuration",
+    "/v1/connect/intentions/check?source=web&destination=db",
+    "/v1/connect/intentions/check?source=other&destination=db",
+    "/v1/health/connect/web",
+]
+NEWER_QUESTIONS = [*(f"/v1/config/{entry['Kind']}" for entry in NEWER_ENTRIES), "/v1/connect/intentions"]
+
+
+def fill(server: Server, call: Call, entries: list[dict]) -> None:
+    """Writes the entries and two intentions with ids, and rotates the root."""
+    server.wait_for("/v1/connect/ca/roots", lambda found: found["Roots"])
+    for entry in entries:
+        call(server, "PUT", "/v1/config", entry)
+    for source, action in (("*", "deny"), ("web", "allow")):
+        intention = {"SourceName": source, "DestinationName": "db", "Action": action, "Meta": {"by": "ops"}}
+        call(server, "POST", "/v1/connect/intentions", intention)
+    settings = {"PrivateKeyType": "ec", "PrivateKeyBits": 384, "LeafCertTTL": "48h", "IntermediateCertTTL": "8760h"}
+    call(server, "PUT", "/v1/connect/ca/configuration", {"Provider": "consul", "Config": settings})
+
+
+def afterwards(old: Server, new: Server, call: Call, directory: pathlib.Path) -> list[tuple[bool, str, object]]:
+    """The restored CA signs certificates that both of the old cluster's roots vouch for."""
+    before = call(old, "GET", "/v1/connect/ca/roots")
+    new.wait_for("/v1/agent/connect/ca/roots", lambda found: found["ActiveRootID"] == before["ActiveRootID"])
+    leaf = call(new, "GET", "/v1/agent/connect/ca/leaf/web")
+    (directory / "leaf.pem").write_text(leaf["CertPEM"])
+    outcomes: list[tuple[bool, str, object]] = [
+        (len(before["Roots"]) == 2, "the root was rotated", before),
+        (before["TrustDomain"] in leaf["ServiceURI"], "the trust domain is the same", leaf["ServiceURI"]),
+    ]
+    for root in before["Roots"]:
+        (directory / "root.pem").write_text(root["RootCert"])
+        command = ["openssl", "verify", "-CAfile", "root.pem", "-untrusted", "leaf.pem", "leaf.pem"]
+        done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
+        which = "active" if root["Active"] else "former"
+        outcomes.append((done.returncode == 0, f"the {which} root vouches for a new leaf", done.stderr))
+    return outcomes
