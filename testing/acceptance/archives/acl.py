@@ -60,6 +60,8 @@ def comparable(question: str, answer: tuple) -> tuple:
     """The answer to a question, without what each server may choose: hashes, and the order of lists of ACLs."""
     status, body = without_hashes(answer)
     if question in QUESTIONS and isinstance(body, list):
+        # Quorate adds this policy after restoring an archive that lacks it.
+        body = [entry for entry in body if entry.get("Name") != "builtin/global-read-only"]
         body = sorted(body, key=lambda entry: entry["CreateIndex"])
     return status, body
 

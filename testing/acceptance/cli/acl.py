@@ -21,6 +21,8 @@ from lib import jwt
 COMMAND_SECONDS_MAX = 30
 # Fixed ids start with zeros or a's; all others are random.
 CHANGING = [
+    # Consul 1.13.9 lacks this policy.
+    (re.compile(r'builtin/global-read-only:\n(   .*\n)+|    \{\n.*\n.*"builtin/global-read-only",\n( {8}.*\n)+    \},?\n'), ""),
     (re.compile(r"\b(?!0{8}|a{8})[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"), "ID"),
     (re.compile(r'("ID": "|synthetic-policy-)[0-9a-f]{32,}'), r"\1ID"),
     (re.compile(r"\d{4}-\d\d-\d\d[ T][\d:.]+(Z|[+-][\d:]+| [+-]\d{4} \S+)"), "TIME"),

@@ -30,6 +30,7 @@ from sides import clear, done
 from story import Both, Side
 
 MANAGEMENT_POLICY = "00000000-0000-0000-0000-000000000001"
+READ_ONLY_POLICY = "00000000-0000-0000-0000-000000000002"
 ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 # Agents are named after their places. With more servers, Consul's would sometimes not know a token that was just made.
 SERVER, CLIENT = "leader", "client"
@@ -216,5 +217,5 @@ def clear_acls(side: Side) -> None:
         done(side, "DELETE", f"/v1/acl/token/{accessor}")
     for entry in listed("roles"):
         done(side, "DELETE", f"/v1/acl/role/{entry['ID']}")
-    for id in {entry["ID"] for entry in listed("policies")} - {MANAGEMENT_POLICY}:
+    for id in {entry["ID"] for entry in listed("policies")} - {MANAGEMENT_POLICY, READ_ONLY_POLICY}:
         done(side, "DELETE", f"/v1/acl/policy/{id}")

@@ -165,12 +165,22 @@ def compare_bodies(reference, subject, normalizers, view: View, found: list, pai
         return
     elif layout(reference) != layout(subject):
         found.append(Disagreement("layout", layout(reference), layout(subject)))
-    values = [left.value, right.value]
+    values = [without_additions(left.value), without_additions(right.value)]
     if view.select:
         values = [view.select(value) for value in values]
     if view.unordered:
         values = [in_order(value) for value in values]
     Walk(normalizers, view.shape, found, pairs).value("body", "", *values)
+
+
+def without_additions(value):
+    """The value without the policy and the node metadata that Consul 1.16 added. ../newer-api checks those."""
+    if isinstance(value, list):
+        kept = (item for item in value if not isinstance(item, dict) or item.get("Name") != "builtin/global-read-only")
+        return [without_additions(item) for item in kept]
+    if isinstance(value, dict):
+        return {key: without_additions(item) for key, item in value.items() if (key, item) != ("consul-version", "1.13.9")}
+    return value
 
 
 def plain_body(answer: Answer) -> bytes:

@@ -105,6 +105,7 @@ pub fn others(machine: &Machine, life: &Life, addresses: &[IpAddr], expected: us
         bind: SocketAddr::new(machine.address, NODE_PORT),
         expected,
         cluster: machine.cluster.get(),
+        is_read_replica: false,
         keep_cluster: Arc::new(move |cluster| kept.keep(cluster)),
         gossip,
         wan: None,

@@ -1,6 +1,7 @@
 //! Collects what observers report, and weighs it: each observer's last probe of a server is its vote.
 //!
-//! A server is down if a strict majority of the fresh observers say so, and those are a majority of Quorate's voters.
+//! A server is down if a strict majority of the fresh observers say so, and they outnumber half of Quorate's voters.
+//! Servers that don't vote observe, too.
 //! An observer that has not voted counts against.
 
 use std::collections::BTreeMap;

@@ -164,7 +164,7 @@ impl<'s> Finder<'s, '_> {
             _ if !answer.answers.is_empty() && self.zone.settings.node_meta_txt => &mut answer.additional,
             _ => return true,
         };
-        into.extend(catalog::meta_texts(&node.meta).map(|text| Record {
+        into.extend(catalog::meta_texts(&node.meta, kind).map(|text| Record {
             owner: Owner::Question,
             ttl,
             data: Data::Txt(text),
@@ -318,7 +318,7 @@ impl<'s> Finder<'s, '_> {
                 }
             }
             if matches!(target, Target::Node(_) | Target::NodeIn(..)) && self.zone.settings.node_meta_txt {
-                answer.additional.extend(catalog::meta_texts(&instance.node.meta).map(|text| Record {
+                answer.additional.extend(catalog::meta_texts(&instance.node.meta, Rtype::SRV).map(|text| Record {
                     owner: Owner::Target(number),
                     ttl,
                     data: Data::Txt(text),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use domain::base::iana::Rtype;
 use quorate_protocol::Execution;
-use quorate_state::{CheckStatus, Node, Reach, Service, State};
+use quorate_state::{CheckStatus, Node, Reach, Service, State, VERSION_META};
 
 /// A healthy instance.
 #[derive(Clone, Copy, Debug)]
@@ -198,11 +198,15 @@ fn parsed(text: &str) -> Option<IpAddr> {
 }
 
 /// The metadata of a node as texts, without repetitions. For keys that start with `rfc1035-`, the text is the value
-/// alone.
-pub(crate) fn meta_texts(meta: &BTreeMap<String, String>) -> impl Iterator<Item = std::borrow::Cow<'_, str>> {
+/// alone. The version is only for queries of a `kind` that asks for texts: elsewhere it would take room from addresses.
+pub(crate) fn meta_texts(
+    meta: &BTreeMap<String, String>,
+    kind: Rtype,
+) -> impl Iterator<Item = std::borrow::Cow<'_, str>> {
     const ALONE: &str = "rfc1035-";
     let mut alone = HashSet::new();
-    meta.iter().filter_map(move |(key, value)| {
+    let has_version = matches!(kind, Rtype::TXT | Rtype::ANY);
+    meta.iter().filter(move |(key, _)| has_version || *key != VERSION_META).filter_map(move |(key, value)| {
         let is_alone = key.get(..ALONE.len()).is_some_and(|start| start.eq_ignore_ascii_case(ALONE));
         match is_alone {
             true => alone.insert(value).then(|| value.into()),

@@ -18,6 +18,7 @@ mod agent_services;
 mod agent_stats;
 mod authorize;
 mod autopilot;
+mod autopilot_zones;
 mod ca;
 mod catalog;
 mod config;

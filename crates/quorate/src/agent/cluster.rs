@@ -35,6 +35,7 @@ pub(super) fn config(
     Ok(ClusterConfig {
         bind: settings.addresses.nodes,
         expected: cluster.servers_expected,
+        is_read_replica: cluster.is_read_replica,
         cluster: Identity::cluster(host, directory)?,
         keep_cluster: keep_cluster(host, directory, id),
         gossip: gossip(settings, directory, metrics),

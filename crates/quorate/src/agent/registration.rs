@@ -1,7 +1,9 @@
 //! An agent's own catalog entries: its node and, on a server, the `consul` service and the liveness check. The leader
 //! registers the last two.
 
-use quorate_state::{Check, CheckStatus, MEMBERSHIP_CHECK, Node, Registration, SERVER_SERVICE, Service, Weights};
+use quorate_state::{
+    Check, CheckStatus, MEMBERSHIP_CHECK, Node, Registration, SERVER_SERVICE, Service, VERSION_META, Weights,
+};
 use uuid::Uuid;
 
 use quorate_config::Settings;
@@ -15,6 +17,7 @@ pub(super) fn of_agent(settings: &Settings, id: Uuid) -> Registration {
     let name = settings.node.name.clone();
     let mut meta = settings.node.meta.clone();
     meta.insert(SEGMENT.to_owned(), String::new());
+    meta.insert(VERSION_META.to_owned(), version::CONSUL_API.to_owned());
     Registration {
         node: Node {
             id: id.to_string(),
@@ -39,10 +42,11 @@ pub(super) fn of_agent(settings: &Settings, id: Uuid) -> Registration {
 
 /// The service under which clients find the servers. Its metadata has what Consul's clients look for.
 fn server_service(settings: &Settings, node: String) -> Service {
+    let is_read_replica = if settings.cluster.is_read_replica { "true" } else { "false" };
     let meta = [
-        ("non_voter", "false"),
+        ("non_voter", is_read_replica),
         ("raft_version", "3"),
-        ("read_replica", "false"),
+        ("read_replica", is_read_replica),
         ("serf_protocol_current", "2"),
         ("serf_protocol_max", "5"),
         ("serf_protocol_min", "1"),

@@ -104,6 +104,7 @@ fn autopilot(settings: &AutopilotSettings) -> Autopilot {
         last_contact_threshold_ns: nanoseconds(settings.last_contact_threshold),
         max_trailing_logs: settings.max_trailing_logs,
         min_quorum: settings.min_quorum,
+        redundancy_zone_tag: settings.redundancy_zone_tag.clone(),
         server_stabilization_time_ns: nanoseconds(settings.server_stabilization_time),
         ..Autopilot::default()
     }

@@ -37,4 +37,4 @@ pub use matching::Match;
 pub use parse::{Error, Parsed, Problem, TEXT_BYTES_MAX, parse};
 pub use resource::{Access, Resource};
 pub use rules::Rules;
-pub use template::{Template, management_rules, recovery_rules};
+pub use template::{Template, management_rules, read_only_rules, recovery_rules};

@@ -88,12 +88,21 @@ impl Template {
 
 /// The rules of the built-in policy that allows everything.
 pub fn management_rules() -> String {
+    rules_for_everything("write")
+}
+
+/// The rules of the built-in policy that allows reading everything.
+pub fn read_only_rules() -> String {
+    rules_for_everything("read")
+}
+
+fn rules_for_everything(level: &str) -> String {
     use Resource::*;
     let all = [Acl, Agent, Event, Key, Keyring, Node, Operator, Mesh, Peering, Query, Service, Session];
     let everything = |resource: Resource| match resource {
-        Service => "\nservice_prefix \"\" {\n\tpolicy = \"write\"\n\tintentions = \"write\"\n}".to_owned(),
-        named if named.has_names() => rule(&format!("{}_prefix \"\"", named.word()), "write"),
-        other => rule(other.word(), "write"),
+        Service => format!("\nservice_prefix \"\" {{\n\tpolicy = \"{level}\"\n\tintentions = \"{level}\"\n}}"),
+        named if named.has_names() => rule(&format!("{}_prefix \"\"", named.word()), level),
+        other => rule(other.word(), level),
     };
     all.map(everything).concat()
 }
@@ -125,6 +134,16 @@ mod tests {
     fn management_allows_everything() {
         let management = authorizer(&management_rules());
         assert!(Resource::ALL.into_iter().all(|resource| management.allows_all_under(resource, Access::Write, "")));
+    }
+
+    #[test]
+    fn read_only_allows_every_read_and_no_write() {
+        let reader = authorizer(&read_only_rules());
+        for resource in Resource::ALL {
+            assert!(
+                reader.allows_all_under(resource, Access::Read, "") && !reader.allows(resource, Access::Write, "a")
+            );
+        }
     }
 
     #[test]

@@ -23,6 +23,7 @@ mod freshness;
 pub mod inspect;
 pub mod message;
 mod permissions;
+mod placement;
 mod pool;
 mod query;
 mod replication;
@@ -50,6 +51,7 @@ pub use permissions::{
     ACLS_TAG, Access, AclFilter, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Permissions, Resource,
     rules_of_identities,
 };
+pub use placement::{FORMAT_OF_ZONES, Placement};
 pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
 pub use query::{
     AclQuery, Answer, Evaluator, Execution, FilterText, HealthQuery, Indexed, Instance, LONG_BYTES, NodeEntries,

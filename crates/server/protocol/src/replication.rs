@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_state::{
     ANONYMOUS_TOKEN, AclEntry, AclId, Change, ConfigEdit, CopyEnd, Cursor, Feed, Grants, Index, Key, KeyEntry,
-    MANAGEMENT_POLICY, Revocation, State, Topic,
+    Revocation, State, Topic, built_in_policy_name,
 };
 use uuid::Uuid;
 
@@ -228,7 +228,9 @@ fn lost_by(change: &Change, state: &State) -> Option<String> {
         AclEntry::Token(token) if token.accessor != ANONYMOUS_TOKEN || token.grants != Grants::default() => {
             Some(format!("token {} {:?}", token.accessor, token.description))
         }
-        AclEntry::Policy(policy) if policy.id != MANAGEMENT_POLICY => Some(format!("policy {:?}", policy.name)),
+        AclEntry::Policy(policy) if built_in_policy_name(policy.id).is_none() => {
+            Some(format!("policy {:?}", policy.name))
+        }
         AclEntry::Role(role) => Some(format!("role {:?}", role.name)),
         _ => None,
     }

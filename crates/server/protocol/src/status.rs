@@ -3,6 +3,8 @@
 use quorate_consensus::{LogId, NodeId, Progress, Role};
 use quorate_state::{Format, State};
 
+use crate::placement::Placement;
+
 /// A server's view of itself and the cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Status {
@@ -78,6 +80,8 @@ pub struct ServerHealth {
     pub last_log: Option<LogId>,
     /// When its health last changed, in milliseconds since the Unix epoch.
     pub stable_since_ms: u64,
+    /// Whether it is a read replica, or in a zone.
+    pub placement: Placement,
 }
 
 /// The overall health of the servers.
@@ -142,6 +146,7 @@ mod tests {
             last_contact_ms: None,
             last_log: None,
             stable_since_ms: 0,
+            placement: Placement::Voter,
         }
     }
 

@@ -21,6 +21,8 @@ const ALONE: &str = "bootstrap";
 const EXPECTED: &str = "expect";
 const FORMAT: &str = "format";
 const PORT: &str = "port";
+/// Consul's tags for a read replica: the current one, and its old name.
+const READ_REPLICA: [&str; 2] = ["read_replica", "nonvoter"];
 /// The tag with a member's role.
 pub const ROLE: &str = "role";
 
@@ -132,6 +134,11 @@ impl Member {
         self.tags.get(DATACENTER).map_or("", String::as_str)
     }
 
+    /// The version of Consul whose API it serves.
+    pub fn consul_version(&self) -> Option<&str> {
+        self.tags.get("build")?.split(':').next()
+    }
+
     /// Its id, if it has a valid one.
     pub fn id(&self) -> Option<Uuid> {
         Uuid::try_parse(self.tags.get(ID)?).ok()
@@ -154,6 +161,7 @@ impl Member {
                 None => usize::from(tag(ALONE).is_some()),
             },
             format_newest: tag(FORMAT)?.parse().ok()?,
+            is_read_replica: READ_REPLICA.into_iter().any(|name| tag(name).is_some()),
         })
     }
 }
@@ -175,6 +183,8 @@ pub struct Server {
     pub expected: usize,
     /// The newest format that it can read.
     pub format_newest: Format,
+    /// Whether it asks not to vote.
+    pub is_read_replica: bool,
 }
 
 impl Server {
@@ -212,6 +222,8 @@ pub struct OwnServer {
     pub expected: usize,
     /// The cluster that it belongs to.
     pub cluster: Option<Uuid>,
+    /// Whether it asks not to vote.
+    pub is_read_replica: bool,
 }
 
 impl Own {
@@ -240,6 +252,9 @@ impl Own {
                 1 => tags.insert(ALONE.to_owned(), "1".to_owned()),
                 more => tags.insert(EXPECTED.to_owned(), more.to_string()),
             };
+            if server.is_read_replica {
+                tags.extend(READ_REPLICA.map(|name| (name.to_owned(), "1".to_owned())));
+            }
             tags.extend(server.cluster.map(|id| (CLUSTER.to_owned(), id.to_string())));
         }
         tags.extend(self.others.clone());
@@ -306,7 +321,7 @@ mod tests {
 
     #[test]
     fn a_server_is_recognised_by_its_tags() {
-        let facts = OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(9)) };
+        let facts = OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(9)), is_read_replica: false };
         let server = member(&own(Some(facts))).server().expect("a server");
         assert_eq!((server.id, server.cluster), (Uuid::from_u128(7), Some(Uuid::from_u128(9))));
         assert_eq!((server.address, server.expected), ("10.0.0.1:8300".parse().unwrap(), 3));
@@ -319,7 +334,9 @@ mod tests {
 
     #[test]
     fn strangers_are_refused_with_the_reason() {
-        let cluster = |id| own(Some(OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(id)) }));
+        let cluster = |id| {
+            own(Some(OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(id)), is_read_replica: false }))
+        };
         let admit = |tags: &Tags| cluster(1).admit("n2", [10, 0, 0, 2].into(), tags, Some(Uuid::from_u128(1)));
         let refusal = |tags: &Tags| admit(tags).unwrap_err();
         assert_eq!((admit(&own(None).tags()), admit(&cluster(1).tags())), (Ok(()), Ok(())));

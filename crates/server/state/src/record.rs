@@ -72,6 +72,9 @@ pub enum FederationRecord {
     Revoked(Revocation, Index),
 }
 
+/// The first format in which the read-only policy is built in.
+pub const FORMAT_OF_READ_ONLY_POLICY: Format = 9;
+
 /// The number of an encoding of commands and records, on disk and between servers. Higher ones can express more.
 pub type Format = u8;
 

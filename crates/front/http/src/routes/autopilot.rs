@@ -5,9 +5,13 @@ use std::collections::BTreeMap;
 use hyper::StatusCode;
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
-use quorate_protocol::{Answer, Body, ClusterHealth, Consistency, PoolMember, Presence, Query, Reply, ServerHealth};
+use quorate_protocol::{
+    Answer, Body, ClusterHealth, Consistency, Placement, PoolMember, Presence, Query, Reply, ServerHealth,
+};
 use quorate_state::{Autopilot, Operation, Response, Stamp};
+use serde::Serialize;
 
+use super::autopilot_zones::{Zone, node_type, optimistic_failure_tolerance, read_replicas, zones};
 use super::pool::member_named;
 use super::{Action, HandlerFuture};
 use crate::ask;
@@ -102,8 +106,7 @@ fn serf_status(member: Option<&PoolMember>) -> &'static str {
 
 /// The version of the API that a server serves.
 fn version(member: Option<&PoolMember>) -> String {
-    let build = member.and_then(|member| member.tags.get("build"));
-    build.and_then(|build| build.split(':').next()).unwrap_or_default().to_owned()
+    member.and_then(PoolMember::consul_version).unwrap_or_default().to_owned()
 }
 
 fn last_contact(server: &ServerHealth) -> GoDuration {
@@ -135,29 +138,57 @@ async fn health(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(reply))
 }
 
+/// [`api::AutopilotState`] with the fields of Consul Enterprise. Adding them there would break that crate's users.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct StateView<'a> {
+    healthy: bool,
+    failure_tolerance: usize,
+    optimistic_failure_tolerance: usize,
+    servers: BTreeMap<String, ServerView<'a>>,
+    leader: String,
+    voters: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    read_replicas: Vec<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    redundancy_zones: BTreeMap<&'a str, Zone>,
+}
+
+#[derive(Serialize)]
+struct ServerView<'a> {
+    #[serde(flatten)]
+    server: api::AutopilotServer<'static>,
+    #[serde(rename = "RedundancyZone", skip_serializing_if = "Option::is_none")]
+    zone: Option<&'a str>,
+}
+
 async fn state(call: Call) -> Result<Outcome, Refused> {
     let (ClusterHealth { healthy, failure_tolerance }, known) = servers(&call).await?;
+    let all: Vec<&ServerHealth> = known.iter().map(|(server, _)| server).collect();
     let mut servers = BTreeMap::new();
-    for (server, member) in &known {
-        let meta = metadata(&call, &server.name).await?;
-        servers.insert(server.id.to_string().into(), view(server, member.as_ref(), meta));
+    for (health, member) in &known {
+        let meta = metadata(&call, &health.name).await?;
+        let server = view(health, &all, member.as_ref(), meta);
+        servers.insert(health.id.to_string(), ServerView { server, zone: health.placement.zone() });
     }
-    let mut voters: Vec<&ServerHealth> = known.iter().map(|(server, _)| server).filter(|server| server.voter).collect();
+    let mut voters: Vec<_> = all.iter().filter(|server| server.voter).collect();
     voters.sort_by_key(|server| (!server.leader, server.id));
-    let leader = known.iter().find(|(server, _)| server.leader);
-    let state = api::AutopilotState {
+    let state = StateView {
         healthy,
         failure_tolerance,
-        optimistic_failure_tolerance: failure_tolerance,
+        optimistic_failure_tolerance: optimistic_failure_tolerance(&all),
         servers,
-        leader: leader.map(|(server, _)| server.id.to_string()).unwrap_or_default().into(),
-        voters: voters.into_iter().map(|server| server.id.to_string().into()).collect(),
+        leader: all.iter().find(|server| server.leader).map(|server| server.id.to_string()).unwrap_or_default(),
+        voters: voters.into_iter().map(|server| server.id.to_string()).collect(),
+        read_replicas: read_replicas(&all),
+        redundancy_zones: zones(&all),
     };
     Ok(Outcome::Ready(call.json(&state)))
 }
 
 fn view(
     server: &ServerHealth,
+    all: &[&ServerHealth],
     member: Option<&PoolMember>,
     meta: BTreeMap<String, String>,
 ) -> api::AutopilotServer<'static> {
@@ -172,7 +203,7 @@ fn view(
         last_index: server.last_log.map_or(0, |last| last.index),
         healthy: server.healthy,
         stable_since: date::json_text(server.stable_since_ms).into(),
-        read_replica: false,
+        read_replica: server.placement == Placement::ReadReplica,
         status: match (server.leader, server.voter) {
             (true, _) => "leader",
             (false, true) => "voter",
@@ -180,7 +211,7 @@ fn view(
         }
         .into(),
         meta: meta.into_iter().map(|(key, value)| (key.into(), value.into())).collect(),
-        node_type: "voter".into(),
+        node_type: node_type(server, all).into(),
     }
 }
 

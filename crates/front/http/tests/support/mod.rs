@@ -102,6 +102,7 @@ fn cluster_of_one(host: &Host) -> ClusterConfig {
         bind: "127.0.0.1:8300".parse().unwrap(),
         expected: 1,
         cluster: None,
+        is_read_replica: false,
         keep_cluster: Arc::new(|_| Ok(())),
         gossip: quorate_gossip::Settings::new("n1", "127.0.0.1:8301".parse().unwrap()),
         tls: Arc::new(Tls::new(host, TlsSettings::default()).unwrap()),

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use quorate_api::client::Query;
 use quorate_api::{AutopilotConfiguration, AutopilotServer, AutopilotState};
+use serde_json::Value;
 
 use super::connect::{client, query};
 use super::output::{Failure, columns, print, print_block, print_raw};
@@ -80,23 +81,20 @@ async fn health(flags: &AutopilotGetFlags) -> Result<(), Failure> {
 async fn state(flags: AutopilotStateFlags) -> Result<(), Failure> {
     let failed = "Error querying Autopilot state";
     let client = client(&flags.http, None).await?;
-    match flags.format.as_str() {
-        "pretty" => {
-            let state = client.autopilot_state(&query(&flags.http)).await.map_err(Failure::of(failed))?;
-            print_block(described(&state))
-        }
-        // The agent can indent it, too.
-        "json" => {
-            let path = "/v1/operator/autopilot/state";
-            let answer = client.raw_get(path, &[("pretty", "")], &query(&flags.http)).await;
-            let answer = answer.and_then(|answer| answer.success()).map_err(Failure::of(failed))?;
-            print_raw(answer.trim_ascii_end())
-        }
-        other => Err(Failure::new(format!("Unknown format: {other}"))),
+    if !["pretty", "json"].contains(&flags.format.as_str()) {
+        return Err(Failure::new(format!("Unknown format: {}", flags.format)));
     }
+    let answer = client.raw_get("/v1/operator/autopilot/state", &[("pretty", "")], &query(&flags.http)).await;
+    let answer = answer.and_then(|answer| answer.success()).map_err(Failure::of(failed))?;
+    if flags.format == "json" {
+        return print_raw(answer.trim_ascii_end());
+    }
+    let state = serde_json::from_slice(&answer).map_err(Failure::of(failed))?;
+    print_block(described(&state, &serde_json::from_slice(&answer).map_err(Failure::of(failed))?))
 }
 
-fn described(state: &AutopilotState<'_>) -> String {
+/// `json` is the same state. It also has the zones and read replicas.
+fn described(state: &AutopilotState<'_>, json: &Value) -> String {
     let mut text = format!(
         "Healthy:                      {}\nFailure Tolerance:            {}\nOptimistic Failure Tolerance: {}\n\
          Leader:                       {}\nVoters:\n",
@@ -105,12 +103,29 @@ fn described(state: &AutopilotState<'_>) -> String {
     for voter in &state.voters {
         text += &format!("   {voter}\n");
     }
+    if json["ReadReplicas"].is_array() {
+        text += &id_list("", "Read Replicas", &json["ReadReplicas"]);
+    }
+    if let Some(zones) = json["RedundancyZones"].as_object() {
+        text += "Redundancy Zones:\n";
+        for (name, zone) in zones {
+            text += &format!("   {}:\n      Failure Tolerance: {}\n", printable::line(name), zone["FailureTolerance"]);
+            text.extend(["Voters", "Servers"].map(|title| id_list("      ", title, &zone[title])));
+        }
+    }
     text += "Servers:\n";
-    state.servers.values().for_each(|server| describe(server, &mut text));
+    for server in state.servers.values() {
+        describe(server, json["Servers"][&*server.id]["RedundancyZone"].as_str(), &mut text);
+    }
     text
 }
 
-fn describe(server: &AutopilotServer<'_>, text: &mut String) {
+fn id_list(indent: &str, title: &str, ids: &Value) -> String {
+    let ids = ids.as_array().into_iter().flatten().filter_map(Value::as_str);
+    ids.fold(format!("{indent}{title}:\n"), |text, id| format!("{text}{indent}   {}\n", printable::line(id)))
+}
+
+fn describe(server: &AutopilotServer<'_>, zone: Option<&str>, text: &mut String) {
     text.push_str(&format!("   {}\n", server.id));
     let lines = [
         ("Name", server.name.to_string()),
@@ -124,7 +139,9 @@ fn describe(server: &AutopilotServer<'_>, text: &mut String) {
         ("Last Term", server.last_term.to_string()),
         ("Last Index", server.last_index.to_string()),
     ];
-    for (name, value) in lines {
+    let zone = zone.map(|zone| ("Redundancy Zone", zone.to_owned()));
+    let replica = server.read_replica.then(|| ("Read Replica", true.to_string()));
+    for (name, value) in lines.into_iter().chain(zone).chain(replica) {
         // Writing to a String can't fail.
         let _ = writeln!(text, "      {:<16} {}", format!("{name}:"), printable::line(&value));
     }
@@ -189,6 +206,6 @@ Servers:
       Meta
          \"consul-network-segment\": \"\"
 ";
-        assert_eq!(described(&state), expected);
+        assert_eq!(described(&state, &Value::Null), expected);
     }
 }

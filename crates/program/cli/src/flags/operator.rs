@@ -114,7 +114,7 @@ pub(crate) struct AutopilotSetFlags {
     /// Remove dead servers only as long as this many remain.
     #[arg(long, value_parser = go_uint, value_name = "NUMBER")]
     pub(crate) min_quorum: Option<u64>,
-    /// Stored, but without effect, as in Consul's open edition.
+    /// The key in node_meta that names a server's redundancy zone; empty turns zones off.
     #[arg(long, value_name = "TAG")]
     pub(crate) redundancy_zone_tag: Option<String>,
     /// How long a new server must be healthy before it may vote.

@@ -15,7 +15,7 @@ pub(super) static KEYS: &[Key] = &[
     key("autopilot.last_contact_threshold", Duration, Served),
     key("autopilot.max_trailing_logs", Int, Served),
     key("autopilot.min_quorum", Int, Served),
-    key("autopilot.redundancy_zone_tag", Text, WarnedThat(ENTERPRISE)),
+    key("autopilot.redundancy_zone_tag", Text, Served),
     key("autopilot.server_stabilization_time", Duration, Served),
     key("autopilot.upgrade_version_tag", Text, WarnedThat(ENTERPRISE)),
     key("bootstrap", Bool, Served),

@@ -25,7 +25,7 @@ pub(super) static KEYS: &[Key] = &[
     key("peering.test_allow_peer_registrations", Bool, WarnedThat(PEERING)),
     key("primary_gateways", List, WarnedThat(MESH)),
     key("primary_gateways_interval", Duration, WarnedThat(MESH)),
-    key("read_replica", Bool, WarnedThat(ENTERPRISE)),
+    key("read_replica", Bool, Served),
     key("reporting.license.enabled", Bool, MootIf("false", ENTERPRISE)),
     key("segment", Text, WarnedThat(ENTERPRISE)),
     key("segment_limit", Int, Moot),

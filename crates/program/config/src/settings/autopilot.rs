@@ -19,6 +19,8 @@ pub struct AutopilotSettings {
     pub max_trailing_logs: u64,
     /// Dead servers are removed only as long as this many remain; 0 by default.
     pub min_quorum: u64,
+    /// The key in `node_meta` that names a server's redundancy zone; empty, the default, for no zones.
+    pub redundancy_zone_tag: String,
     /// How long a new server must be healthy before it may vote; 10 s by default.
     pub server_stabilization_time: Duration,
 }
@@ -32,6 +34,7 @@ impl Resolver<'_> {
             last_contact_threshold: duration("autopilot.last_contact_threshold", GoDuration::from_ms(200)),
             max_trailing_logs: number("autopilot.max_trailing_logs", 250),
             min_quorum: number("autopilot.min_quorum", 0),
+            redundancy_zone_tag: self.text("autopilot.redundancy_zone_tag").unwrap_or_default().to_owned(),
             server_stabilization_time: duration("autopilot.server_stabilization_time", seconds(10)),
         }
     }

@@ -15,6 +15,8 @@ pub struct ClusterSettings {
     /// Whether it is a server, one of the few that keep the cluster's data. All others are client agents, which forward
     /// requests to servers.
     pub is_server: bool,
+    /// Whether it is a server that keeps the data without voting; not by default.
+    pub is_read_replica: bool,
     /// How many new servers form a cluster together: 1 starts one alone, 0 waits to be added to one. A server that
     /// belongs to a cluster already stays in it, whatever this says.
     pub servers_expected: usize,
@@ -77,8 +79,9 @@ impl Resolver<'_> {
             self.warn("server", "it has no effect: with -dev, the agent is a server");
         }
         let is_alone = self.is_dev || self.ports_needed() == PortsNeeded::Disabled;
-        ClusterSettings {
+        let mut cluster = ClusterSettings {
             is_server: self.is_server(),
+            is_read_replica: false,
             servers_expected: self.servers_expected(),
             ports: self.ports_needed(),
             start_join: self.members_to_join("start_join"),
@@ -89,7 +92,15 @@ impl Resolver<'_> {
             rejoin_after_leave: self.flag("rejoin_after_leave").unwrap_or(false),
             allows_remote_exec: !self.flag("disable_remote_exec").unwrap_or(true),
             autopilot: self.autopilot(),
+        };
+        match self.is_on("read_replica") {
+            true if !cluster.is_server => self.warn("read_replica", "it has no effect: this agent is not a server"),
+            true if is_alone || !cluster.has_other_servers() => {
+                self.warn("read_replica", "it has no effect: this server starts a cluster alone, so it must vote");
+            }
+            is_on => cluster.is_read_replica = is_on,
         }
+        cluster
     }
 
     pub(super) fn retry_interval(&self, path: &str) -> Duration {

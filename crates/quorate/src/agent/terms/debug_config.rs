@@ -81,6 +81,7 @@ fn cluster(settings: &Settings) -> Entries {
         ("BootstrapExpect", json!(if expected == 1 { 0 } else { expected })),
         ("DisableRemoteExec", json!(!cluster.allows_remote_exec)),
         ("NodeMeta", json!(settings.node.meta)),
+        ("ReadReplica", json!(cluster.is_read_replica)),
         ("RejoinAfterLeave", json!(cluster.rejoin_after_leave)),
         ("RetryJoinIntervalLAN", duration(cluster.retry_interval)),
         ("RetryJoinLAN", to_join(&cluster.retry_join, &cluster.clouds)),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_acl::{Template, names};
 use quorate_base::duration::GoDuration;
 use quorate_protocol::bytes_of;
-use quorate_state::{AclEntry, AuthMethod, Grants, Policy, ServiceIdentity, Token, parse_id};
+use quorate_state::{AclEntry, AuthMethod, Grants, Policy, ServiceIdentity, Token, built_in_policy_name, parse_id};
 
 /// The most bytes in an entry, apart from a policy's rules. That is room for some 2,000 links, or for a chain of
 /// certificates in an auth method.
@@ -59,7 +59,9 @@ fn name(kind: &str, name: &str, is_valid: fn(&str) -> bool) -> Checked {
 }
 
 fn policy(policy: &Policy) -> Checked {
-    name("Policy", &policy.name, names::is_policy)?;
+    if built_in_policy_name(policy.id) != Some(&policy.name) {
+        name("Policy", &policy.name, names::is_policy)?;
+    }
     let parsed = quorate_acl::parse(&policy.rules).map_err(|error| format!("Failed to parse ACL rules: At {error}"))?;
     for warning in parsed.warnings {
         tracing::warn!(policy = policy.name, %warning, "ACL policy accepted with a warning");

@@ -16,7 +16,7 @@ use super::formation::{Agreement, InitialServers, Prospect, has_bootstrapped, pr
 use super::identity::ClusterId;
 use crate::calls::BOOTSTRAP;
 use crate::config::Config;
-use crate::members::{self, Server};
+use crate::members::{self, Own, Server};
 use crate::server::Server as LocalServer;
 
 /// How long an initial server may take to answer.
@@ -34,15 +34,24 @@ pub(super) struct Bootstrap {
     own: Uuid,
     /// Whether this server would have the same id after the loss of its disk.
     is_id_fixed: bool,
+    is_read_replica: bool,
     cluster: Arc<ClusterId>,
     agreement: Mutex<Agreement>,
     has_formed: AtomicBool,
 }
 
 impl Bootstrap {
-    pub(super) fn new(config: &Config, cluster: Arc<ClusterId>) -> Self {
+    pub(super) fn new(config: &Config, own: &Own, cluster: Arc<ClusterId>) -> Self {
         let is_id_fixed = config.consensus.as_ref().is_some_and(|consensus| consensus.is_id_fixed);
-        Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default(), has_formed: AtomicBool::new(false) }
+        let is_read_replica = own.server.is_some_and(|server| server.is_read_replica);
+        Self {
+            own: config.id,
+            is_id_fixed,
+            is_read_replica,
+            cluster,
+            agreement: Mutex::default(),
+            has_formed: AtomicBool::new(false),
+        }
     }
 
     /// Whether this server agrees that these initial servers form a cluster.
@@ -52,7 +61,8 @@ impl Bootstrap {
         let is_free = self.cluster.get().is_none_or(|cluster| {
             initial.first().is_some_and(|first| has_bootstrapped(*first, cluster)) && node.has_no_log()
         });
-        is_free && agreement.agree(initial, Instant::now())
+        // Servers of older releases ask read replicas, too.
+        is_free && !self.is_read_replica && agreement.agree(initial, Instant::now())
     }
 
     /// Whether this server has a part in forming a cluster: it belongs to none, or has formed one but has no log yet.

@@ -8,7 +8,7 @@
 //!
 //! As in Consul, one server that knows the number is enough: those that expect nothing count, too. And a server that
 //! bootstraps alone (`bootstrap`, or `bootstrap_expect = 1`) takes precedence over those that expect more. It asks them
-//! to agree as well, in case they are forming a cluster at this moment.
+//! to agree as well, in case they are forming a cluster at this moment. Read replicas never count.
 //!
 //! Nothing is formed while the pool has a server that already belongs to a cluster: its leader will add the new ones.
 
@@ -70,7 +70,7 @@ pub(crate) enum Prospect {
 
 /// What a new server can do, given the servers in the pool, itself included.
 pub(crate) fn prospect(own: Uuid, servers: &[Server]) -> Option<Prospect> {
-    let alive = || servers.iter().filter(|server| server.presence == Presence::Alive);
+    let alive = || servers.iter().filter(|server| server.presence == Presence::Alive && !server.is_read_replica);
     // Ignore the cluster that this server was about to found: either its members have no log yet, or its leader will
     // add this server.
     if let Some(member) =
@@ -155,6 +155,7 @@ pub(super) mod tests {
             cluster: None,
             expected,
             format_newest: 3,
+            is_read_replica: false,
         }
     }
 
@@ -191,6 +192,12 @@ pub(super) mod tests {
         let Some(Prospect::Form(initial)) = ask(4, &servers) else { panic!("one knows the number") };
         assert_eq!(initial.ids(), [4, 1, 2].map(Uuid::from_u128));
         assert_eq!(ask(4, &servers[2..]), Some(Prospect::TooFew { present: 2, expected: 3 }));
+    }
+
+    #[test]
+    fn read_replicas_do_not_count() {
+        let servers = [Server { is_read_replica: true, ..server(1, 0) }, server(2, 3), server(3, 3)];
+        assert_eq!((ask(1, &servers), ask(2, &servers)), (None, Some(Prospect::TooFew { present: 2, expected: 3 })));
     }
 
     #[test]

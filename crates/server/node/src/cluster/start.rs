@@ -42,6 +42,8 @@ pub struct ClusterConfig {
     pub bind: SocketAddr,
     /// How many servers must be present before they form a new cluster; 0 to join an existing one only. Servers only.
     pub expected: usize,
+    /// Whether this server keeps the data without voting. It then takes no part in forming a cluster.
+    pub is_read_replica: bool,
     /// The cluster that this server already belongs to, as persisted by [`KeepCluster`].
     pub cluster: Option<Uuid>,
     /// See [`KeepCluster`].
@@ -147,7 +149,7 @@ async fn start_member(
         cluster.wan.filter(|_| is_server).and_then(|wan| open_wan(wan, &config, host, &endpoint, &mut own, &gossip));
     let wan = wan_member.as_ref().map(|member| member.wan.clone());
     config.wan.clone_from(&wan);
-    let bootstrap = Arc::new(Bootstrap::new(&config, id.clone()));
+    let bootstrap = Arc::new(Bootstrap::new(&config, &own, id.clone()));
     let node = Handle::start(config, duties, host.clone(), connections.clone()).await?;
 
     host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
@@ -231,14 +233,20 @@ async fn found(
 }
 
 fn own(config: &Config, cluster: &ClusterConfig) -> Own {
-    let (port, expected) = (cluster.bind.port(), cluster.expected);
+    let (port, is_read_replica) = (cluster.bind.port(), cluster.is_read_replica);
+    let expected = if is_read_replica { 0 } else { cluster.expected };
     Own {
         id: config.id,
         datacenter: config.datacenter.clone(),
         version: cluster.version.clone(),
         consul_version: cluster.consul_version.clone(),
         format_newest: config.format_newest,
-        server: config.consensus.is_some().then_some(OwnServer { port, expected, cluster: cluster.cluster }),
+        server: config.consensus.is_some().then_some(OwnServer {
+            port,
+            expected,
+            cluster: cluster.cluster,
+            is_read_replica,
+        }),
         others: cluster.tags.clone(),
     }
 }

@@ -11,6 +11,7 @@ mod members;
 mod prepared;
 mod reads;
 mod views;
+mod voters;
 mod waits;
 mod world;
 

@@ -313,6 +313,7 @@ pub(crate) fn cluster(host: &Host, number: u8) -> ClusterConfig {
         expected: SERVERS.len(),
         cluster: None,
         wan: None,
+        is_read_replica: false,
         keep_cluster: Arc::new(|_| Ok(())),
         gossip: quorate_gossip::Settings::new(format!("n{number}"), (ip(number), 8301).into()),
         tls: Arc::new(Tls::new(host, TlsSettings::default()).expect("nothing to check")),

@@ -7,6 +7,7 @@
 mod federation;
 mod inspect;
 mod mesh;
+mod placement;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -322,6 +323,7 @@ wire_struct!(ServerHealth {
     last_contact_ms,
     last_log,
     stable_since_ms,
+    placement,
 });
 wire_enum!(Role { 1 = Learner, 2 = Follower, 3 = Candidate, 4 = Leader, 5 = Stopped });
 wire_struct!(Progress { last_log, committed, applied, snapshot, purged });

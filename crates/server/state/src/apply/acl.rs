@@ -12,8 +12,9 @@ use crate::apply::Outcome;
 use crate::effects::Effects;
 use crate::quote::quote;
 use crate::{
-    ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, Grants, Index, Link,
-    MANAGEMENT_POLICY, Policy, Refusal, Response, Revocation, SecretDigest, Stamp, State, Token, Topic, parse_id,
+    ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, FORMAT_OF_READ_ONLY_POLICY,
+    Grants, Index, Link, MANAGEMENT_POLICY, Policy, Refusal, Response, Revocation, SecretDigest, Stamp, State, Token,
+    Topic, built_in_policy_name, parse_id,
 };
 
 impl State {
@@ -104,7 +105,7 @@ impl State {
             (AclEntry::Policy(policy), _) if is_taken => {
                 return Err(format!("Invalid Policy: A policy with name {} already exists", quote(&policy.name)));
             }
-            (AclEntry::Policy(policy), AclEntry::Policy(old)) => check_management(policy, old)?,
+            (AclEntry::Policy(policy), AclEntry::Policy(old)) => self.check_built_in(policy, old)?,
             (AclEntry::Role(role), _) if is_taken => {
                 return Err(format!("Invalid Role: A role with name {} already exists", quote(&role.name)));
             }
@@ -137,12 +138,31 @@ impl State {
         Ok(())
     }
 
+    /// The original name of a policy that can't be deleted, and whose rules can't change.
+    fn protected_policy(&self, id: Uuid) -> Option<&'static str> {
+        built_in_policy_name(id).filter(|_| id == MANAGEMENT_POLICY || self.format() >= FORMAT_OF_READ_ONLY_POLICY)
+    }
+
+    fn check_built_in(&self, policy: &Policy, old: &Policy) -> Outcome {
+        match self.protected_policy(policy.id) {
+            Some(name) if !policy.datacenters.is_empty() => {
+                Err(format!("Changing the Datacenters of the builtin {name} policy is not permitted"))
+            }
+            Some(name) if policy.rules != old.rules => {
+                Err(format!("Changing the Rules for the builtin {name} policy is not permitted"))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn delete_acl(&mut self, id: &AclId, effects: &mut Effects) -> Outcome {
+        if let AclId::Policy(id) = id
+            && let Some(name) = self.protected_policy(*id)
+        {
+            return Err(format!("Delete operation not permitted on the builtin {name} policy"));
+        }
         match id {
             AclId::Token(ANONYMOUS_TOKEN) => Err("Delete operation not permitted on the anonymous token".to_owned()),
-            AclId::Policy(MANAGEMENT_POLICY) => {
-                Err("Delete operation not permitted on the builtin global-management policy".to_owned())
-            }
             AclId::Token(accessor) if self.token(*accessor).is_none() => {
                 self.revoke_unknown(*accessor, effects);
                 Ok(())
@@ -238,18 +258,6 @@ fn carry_over_token(token: &mut Token, old: &Token) -> Outcome {
     let (description, grants) = (std::mem::take(&mut token.description), std::mem::take(&mut token.grants));
     *token = Token { description, grants, ..old.clone() };
     Ok(())
-}
-
-fn check_management(policy: &Policy, old: &Policy) -> Outcome {
-    match policy.id {
-        MANAGEMENT_POLICY if !policy.datacenters.is_empty() => {
-            Err("Changing the Datacenters of the builtin global-management policy is not permitted".to_owned())
-        }
-        MANAGEMENT_POLICY if policy.rules != old.rules => {
-            Err("Changing the Rules for the builtin global-management policy is not permitted".to_owned())
-        }
-        _ => Ok(()),
-    }
 }
 
 fn check_same_method(rule: &BindingRule, old: &BindingRule) -> Outcome {

@@ -12,10 +12,21 @@ use super::{Index, Secret, Stamp};
 
 /// The built-in policy that allows everything. It can be renamed, but not changed or deleted.
 pub const MANAGEMENT_POLICY: Uuid = Uuid::from_u128(1);
+/// The built-in policy that allows reading everything. It is protected in the same way.
+pub const READ_ONLY_POLICY: Uuid = Uuid::from_u128(2);
 /// The accessor of the built-in token for requests that carry none. It can't be deleted.
 pub const ANONYMOUS_TOKEN: Uuid = Uuid::from_u128(2);
 /// The secret of that token.
 pub const ANONYMOUS_SECRET: &str = "anonymous";
+
+/// The name with which a built-in policy is created; `None` for any other policy.
+pub fn built_in_policy_name(id: Uuid) -> Option<&'static str> {
+    match id {
+        MANAGEMENT_POLICY => Some("global-management"),
+        READ_ONLY_POLICY => Some("builtin/global-read-only"),
+        _ => None,
+    }
+}
 
 /// A secret, and what its holder may do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -7,6 +7,8 @@ use super::Stamp;
 
 /// The service through which clients find the servers.
 pub const SERVER_SERVICE: &str = "consul";
+/// The key in a node's metadata for the version of Consul whose API its agent serves.
+pub const VERSION_META: &str = "consul-version";
 
 /// The check that the leader keeps for each member of the cluster, and for no other node.
 pub const MEMBERSHIP_CHECK: &str = "serfHealth";

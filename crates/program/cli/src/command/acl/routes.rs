@@ -19,25 +19,28 @@ pub(super) struct Kind {
     short_noun: &'static str,
     /// The route that lists it.
     pub(super) list: &'static str,
-    /// The word that may stand for the built-in entry, and its id.
-    built_in: Option<(&'static str, &'static str)>,
+    /// The words that may stand for built-in entries, and their ids.
+    built_in: &'static [(&'static str, &'static str)],
 }
 
 pub(super) const TOKEN: Kind = Kind {
     noun: "token",
     short_noun: "token",
     list: "acl/tokens",
-    built_in: Some(("anonymous", "00000000-0000-0000-0000-000000000002")),
+    built_in: &[("anonymous", "00000000-0000-0000-0000-000000000002")],
 };
 pub(super) const POLICY: Kind = Kind {
     noun: "policy",
     short_noun: "policy",
     list: "acl/policies",
-    built_in: Some(("global-management", "00000000-0000-0000-0000-000000000001")),
+    built_in: &[
+        ("global-management", "00000000-0000-0000-0000-000000000001"),
+        ("builtin/global-read-only", "00000000-0000-0000-0000-000000000002"),
+    ],
 };
-pub(super) const ROLE: Kind = Kind { noun: "role", short_noun: "role", list: "acl/roles", built_in: None };
+pub(super) const ROLE: Kind = Kind { noun: "role", short_noun: "role", list: "acl/roles", built_in: &[] };
 pub(super) const BINDING_RULE: Kind =
-    Kind { noun: "binding rule", short_noun: "rule", list: "acl/binding-rules", built_in: None };
+    Kind { noun: "binding rule", short_noun: "rule", list: "acl/binding-rules", built_in: &[] };
 
 /// The part of a listed entry that names it.
 #[derive(Deserialize)]
@@ -101,7 +104,7 @@ impl Routes {
 
     /// The only id with this prefix. A whole id is not looked up, so it needs no right to list.
     pub(super) async fn complete(&self, kind: &Kind, prefix: &str) -> Result<String, String> {
-        if let Some((_, id)) = kind.built_in.filter(|(word, _)| *word == prefix) {
+        if let Some(&(_, id)) = kind.built_in.iter().find(|(word, _)| *word == prefix) {
             return Ok(id.to_owned());
         }
         if prefix.len() == ID_LENGTH {

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use quorate_consensus::BoxFuture;
 use quorate_state::{
-    ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclOperation, Format, MANAGEMENT_POLICY, Operation, Policy, Response,
-    Token, Topic,
+    ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclOperation, FORMAT_OF_READ_ONLY_POLICY, Format, MANAGEMENT_POLICY,
+    Operation, Policy, READ_ONLY_POLICY, Response, State, Token, Topic, built_in_policy_name,
 };
 use tokio::time::sleep;
 use tracing::{info, warn};
+use uuid::Uuid;
 
 use super::{Duty, Leader, RETRY_DELAY, touched};
 use crate::acl::AclConfig;
@@ -46,7 +47,10 @@ impl Duty for KeepAcls {
                 if set_up_for != now && (leader.acl.is_secondary() || set_up(&leader, config).await) {
                     set_up_for = now;
                 }
-                let pause = if set_up_for == now { expire(&leader).await } else { RETRY_DELAY };
+                let pause = match set_up_for == now {
+                    true => keep_read_only_policy(&leader).await.min(expire(&leader).await),
+                    false => RETRY_DELAY,
+                };
                 tokio::select! {
                     () = touched(&mut tokens) => {}
                     () = sleep(pause) => {}
@@ -61,15 +65,11 @@ async fn set_up(leader: &Leader, config: &AclConfig) -> bool {
     let state = leader.store.snapshot();
     let mut missing = Vec::new();
     if state.policy(MANAGEMENT_POLICY).is_none() {
-        let policy = Policy {
-            id: MANAGEMENT_POLICY,
-            name: "global-management".to_owned(),
-            description: "Builtin Policy that grants unlimited access".to_owned(),
-            rules: quorate_acl::management_rules().into(),
-            ..Policy::default()
-        };
-        missing.push(("the global-management policy", AclOperation::Create(AclEntry::Policy(policy.into()))));
+        let description = "Builtin Policy that grants unlimited access";
+        let policy = built_in_policy(MANAGEMENT_POLICY, description, quorate_acl::management_rules());
+        missing.push(("the global-management policy", policy));
     }
+    missing.extend(missing_read_only_policy(&state));
     let secret = &config.initial_management;
     if !secret.exposed.is_empty() && state.token_by_secret(&secret.digest()).is_none() {
         let token = leader.acl.management_token(secret.clone(), "Initial Management Token");
@@ -85,6 +85,34 @@ async fn set_up(leader: &Leader, config: &AclConfig) -> bool {
             Token { accessor: ANONYMOUS_TOKEN, secret: ANONYMOUS_SECRET.into(), description, ..leader.acl.new_token() };
         missing.push(("the anonymous token", AclOperation::Create(AclEntry::Token(Arc::new(token)))));
     }
+    create(leader, missing).await
+}
+
+fn built_in_policy(id: Uuid, description: &str, rules: String) -> AclOperation {
+    let (name, description) = (built_in_policy_name(id).unwrap_or_default().to_owned(), description.to_owned());
+    let policy = Policy { id, name, description, rules: rules.into(), ..Policy::default() };
+    AclOperation::Create(AclEntry::Policy(policy.into()))
+}
+
+fn missing_read_only_policy(state: &State) -> Option<(&'static str, AclOperation)> {
+    (state.format() >= FORMAT_OF_READ_ONLY_POLICY && state.policy(READ_ONLY_POLICY).is_none()).then(|| {
+        let description = "Builtin Policy that grants unlimited read-only access to all components";
+        ("the global-read-only policy", built_in_policy(READ_ONLY_POLICY, description, quorate_acl::read_only_rules()))
+    })
+}
+
+/// Creates the read-only policy when an upgrade ends, or this datacenter takes over from an older primary. Returns when
+/// to look again: no watch reports a new format.
+async fn keep_read_only_policy(leader: &Leader) -> Duration {
+    let state = leader.store.snapshot();
+    let is_done = leader.acl.is_secondary()
+        || state.format() >= FORMAT_OF_READ_ONLY_POLICY
+            && create(leader, Vec::from_iter(missing_read_only_policy(&state))).await;
+    if is_done { SLEEP_MAX } else { RETRY_DELAY }
+}
+
+/// Returns false if that must be retried.
+async fn create(leader: &Leader, missing: Vec<(&'static str, AclOperation)>) -> bool {
     for (what, operation) in missing {
         match leader.propose(&Operation::Acl(operation)).await {
             Ok(Response::Refused(refusal)) => warn!(%refusal, "creating {what} was refused"),

@@ -18,7 +18,7 @@ use quorate_gossip::pool as gossip;
 use quorate_gossip::wire::message::Name;
 use quorate_state::{
     CatalogVerb, Check, CheckStatus, Deregistration, Key, MEMBERSHIP_CHECK, Node, Operation, Registration, Response,
-    SERVER_SERVICE, Service, State, Topic, TxnOperation, Weights,
+    SERVER_SERVICE, Service, State, Topic, TxnOperation, VERSION_META, Weights,
 };
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -220,7 +220,9 @@ fn join(state: &State, member: &Member) -> Option<Correction> {
         return None;
     }
     let address = member.address.ip().to_string();
-    let node = Node { id: id_of(member), name: member.name.clone(), address, ..Node::default() };
+    let meta =
+        member.consul_version().map(|version| (VERSION_META.to_owned(), version.to_owned())).into_iter().collect();
+    let node = Node { id: id_of(member), name: member.name.clone(), address, meta, ..Node::default() };
     let checks = vec![membership_check(&member.name, CheckStatus::Passing)];
     // The agent registers its own node details, possibly concurrently. So only a node that does not exist, or belonged
     // to a different machine, is written here.
@@ -287,13 +289,13 @@ fn server_service(member: &Member) -> Option<Service> {
     let tag = |name: &str| member.tags.get(name).cloned().unwrap_or_default();
     let [least, greatest, current, ..] = member.versions;
     let meta = [
-        ("non_voter", "false".to_owned()),
+        ("non_voter", server.is_read_replica.to_string()),
         ("raft_version", tag("raft_vsn")),
-        ("read_replica", "false".to_owned()),
+        ("read_replica", server.is_read_replica.to_string()),
         ("serf_protocol_current", current.to_string()),
         ("serf_protocol_max", greatest.to_string()),
         ("serf_protocol_min", least.to_string()),
-        ("version", tag("build").split(':').next().unwrap_or_default().to_owned()),
+        ("version", member.consul_version().unwrap_or_default().to_owned()),
     ];
     Some(Service {
         node: member.name.clone(),

@@ -14,6 +14,7 @@ mod room;
 mod servers;
 mod sessions;
 mod tombstones;
+mod voters;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,6 +3,7 @@
 //!
 //! Unlike in Consul, a voter that has merely failed keeps its vote. It may only be cut off, and once it is back the
 //! cluster needs that vote to survive the next failure. Gossip alone never removes a server that answers Raft.
+//! [`voters`] has the rules for read replicas and redundancy zones.
 //!
 //! Each change is a single step. Whatever a crash leaves half-done, the next leader sees in the membership and
 //! continues.
@@ -12,18 +13,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_consensus::{BoxFuture, Member, MembershipChange as Change, NodeId};
-use quorate_protocol::ServerHealth;
-use quorate_state::{Autopilot, Format, Operation};
+use quorate_protocol::{FORMAT_OF_ZONES, Placement, ServerHealth};
+use quorate_state::{Autopilot, Format, Operation, SERVER_SERVICE, State};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
+use super::voters::{self, Condition, Peer, Step};
 use super::{Duty, Joining, Leader, interval};
 use crate::members::{self, Presence, Server};
 
 /// How often the leader looks at the servers.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// The pause after a demotion, in which consensus reports the new membership.
+const NEXT_STEP: Duration = Duration::from_millis(10);
 /// A server that has not answered Raft for this many election timeouts no longer counts as answering.
 const SILENT_AFTER_TIMEOUTS: u32 = 2;
+/// How many entries a standby may lack, and still be counted on as a successor. Consensus has the same limit.
+const STANDBY_LAG_MAX: u64 = 1024;
 
 /// Keeps the membership in line with the pool and the autopilot configuration.
 pub(super) struct KeepServers {
@@ -36,6 +42,7 @@ impl Duty for KeepServers {
             let mut history = History::new();
             let mut look = interval(LOOK_INTERVAL);
             let mut too_old = Vec::new();
+            report_unused_zone_tag(&leader);
             loop {
                 look.tick().await;
                 keep_config(&leader).await;
@@ -46,14 +53,23 @@ impl Duty for KeepServers {
                 let pool = pool_servers(&leader);
                 // While a format is being activated, nobody joins.
                 let joining = self.joining.try_lock();
-                let format = joining.as_ref().map_or(Format::MAX, |_| leader.store.published().format());
+                let active = leader.store.published().format();
+                let format = joining.as_ref().map_or(Format::MAX, |_| active);
                 if joining.is_ok() {
                     report_too_old(&pool, format, &mut too_old);
                 }
                 let moved = leader.server.router.peers().map(|peers| peers.moved()).unwrap_or_default();
-                match update(&servers, moved).or_else(|| decide(&config, own, &servers, &pool, format)) {
-                    Some(change) => make(&leader, change).await,
-                    None => history.report_failed_voters(&servers),
+                if let Some(change) = update(&servers, moved).or_else(|| decide(&config, own, &servers, &pool, format))
+                {
+                    make(&leader, change).await;
+                } else if let Some(step) = next_vote(&config, &servers, active) {
+                    // The successor of a failed voter should not wait.
+                    if take(&leader, step).await && matches!(step, Step::Demote(_)) {
+                        look.reset_after(NEXT_STEP);
+                    }
+                } else {
+                    history.report_failed_voters(&servers);
+                    history.report_voting_replicas(&servers);
                 }
             }
         })
@@ -69,8 +85,7 @@ struct Observed {
     is_over: bool,
     /// Whether gossip has lost it, and it has not answered Raft for the stabilization time.
     is_dead: bool,
-    /// How long its health has been unchanged.
-    unchanged_for: Duration,
+    condition: Condition,
 }
 
 /// What this leader remembers about the servers.
@@ -83,9 +98,24 @@ struct Remembered {
     is_healthy: bool,
     /// When that last changed, by the monotonic clock and the wall clock.
     since: (Instant, u64),
+    /// Its placement, and when that was first seen.
+    placed: (Placement, Instant),
     was_in_pool: bool,
     /// Whether the log says that it has failed.
     is_reported: bool,
+    /// Whether the log says that it votes although it is a read replica.
+    is_vote_reported: bool,
+}
+
+impl Remembered {
+    /// A new placement must last, too: after a restore, the catalog lacks the zones for a moment.
+    fn condition(&self, stabilization: Duration, silence_min: Duration) -> Condition {
+        match self.is_healthy {
+            true if self.since.0.max(self.placed.1).elapsed() >= stabilization => Condition::Stable,
+            false if self.since.0.elapsed() >= stabilization.max(silence_min) => Condition::Failed,
+            _ => Condition::Unsettled,
+        }
+    }
 }
 
 impl History {
@@ -93,15 +123,48 @@ impl History {
         Self { began: Instant::now(), servers: BTreeMap::new() }
     }
 
-    fn note(&mut self, id: NodeId, is_healthy: bool, is_in_pool: bool, wall_ms: u64) -> &Remembered {
+    fn note(
+        &mut self,
+        id: NodeId,
+        placement: &Placement,
+        is_healthy: bool,
+        is_in_pool: bool,
+        wall_ms: u64,
+    ) -> &Remembered {
         let since = (Instant::now(), wall_ms);
-        let new = Remembered { is_healthy, since, was_in_pool: false, is_reported: false };
+        let placed = || (placement.clone(), since.0);
+        let new = Remembered {
+            is_healthy,
+            since,
+            placed: placed(),
+            was_in_pool: false,
+            is_reported: false,
+            is_vote_reported: false,
+        };
         let server = self.servers.entry(id).or_insert(new);
         if server.is_healthy != is_healthy {
             (server.is_healthy, server.since) = (is_healthy, since);
         }
+        if server.placed.0 != *placement {
+            server.placed = placed();
+        }
         server.was_in_pool |= is_in_pool;
         server
+    }
+
+    /// Warns once about each read replica that can't be demoted.
+    fn report_voting_replicas(&mut self, servers: &[Observed]) {
+        for Observed { health, .. } in servers.iter().filter(|server| server.condition == Condition::Stable) {
+            let Some(remembered) = self.servers.get_mut(&health.id) else { continue };
+            let votes = health.voter && health.placement == Placement::ReadReplica;
+            if !std::mem::replace(&mut remembered.is_vote_reported, votes) && votes {
+                warn!(
+                    server = health.name,
+                    "a read replica keeps its vote until all servers are upgraded, and the other voters are healthy \
+                     and at least three (or min_quorum)"
+                );
+            }
+        }
     }
 
     /// Warns once about each dead voter that stays.
@@ -138,12 +201,38 @@ async fn keep_config(leader: &Leader) {
     }
 }
 
+/// Only a new cluster takes the tag from its configuration files.
+fn report_unused_zone_tag(leader: &Leader) {
+    let tag = &leader.state.autopilot.redundancy_zone_tag;
+    if !tag.is_empty() && autopilot(leader).redundancy_zone_tag.is_empty() {
+        warn!(
+            tag,
+            "autopilot.redundancy_zone_tag only applies to new clusters; to turn zones on, run quorate operator \
+             autopilot set-config -redundancy-zone-tag=TAG"
+        );
+    }
+}
+
+/// Whether a server is a read replica, as it says in gossip or has said before. `None` if that is not known yet.
+fn is_read_replica(server: &quorate_protocol::Server, pool: &[Server], state: &State) -> Option<bool> {
+    // A copy may claim the id under a different name.
+    let member = pool.iter().find(|member| member.id == server.id && member.name == server.name);
+    let registered = || Some(state.service_on(&server.name, SERVER_SERVICE)?.meta.get("read_replica")? == "true");
+    member.map(|member| member.is_read_replica).or_else(registered)
+}
+
+/// A server's zone, from its node's metadata. There are none while a server of an older release may become the leader.
+fn zone(name: &str, config: &Autopilot, state: &State) -> Option<String> {
+    let tag = Some(&config.redundancy_zone_tag).filter(|tag| !tag.is_empty() && state.format() >= FORMAT_OF_ZONES)?;
+    state.node(name)?.meta.get(tag).filter(|zone| !zone.is_empty()).cloned()
+}
+
 fn pool_servers(leader: &Leader) -> Arc<[Server]> {
     leader.gossip.as_ref().map(members::servers).unwrap_or_default()
 }
 
 fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
-    let pool = pool_servers(leader);
+    let (pool, state) = (pool_servers(leader), leader.store.snapshot());
     let (status, config) = (leader.server.status(), autopilot(leader));
     let followers = leader.server.consensus.followers();
     let own_log = status.progress.last_log;
@@ -169,8 +258,15 @@ fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
         let is_alive = presence.map_or(answers && !is_replaced, |presence| presence == Presence::Alive);
         let is_healthy =
             is_alive && lag <= config.max_trailing_logs && last_contact.is_some_and(|contact| contact <= contact_max);
-        let remembered = history.note(server.id, is_healthy, presence.is_some(), wall_ms);
-        let (since, stable_since_ms) = remembered.since;
+        let is_read_replica = is_read_replica(server, &pool, &state);
+        let placement = match is_read_replica {
+            Some(true) => Placement::ReadReplica,
+            _ => zone(&server.name, &config, &state).map_or(Placement::Voter, Placement::Zone),
+        };
+        // The operator's thresholds may be more generous than those by which consensus grants a vote.
+        let can_vote_now = lag <= STANDBY_LAG_MAX && silence < leader.server.election_timeout / 2;
+        let is_standby = !server.voter && placement.zone().is_some();
+        let remembered = history.note(server.id, &placement, is_healthy, presence.is_some(), wall_ms);
         // After `force-leave -prune`, the pool forgets a member as soon as it has left.
         let has_left = is_replaced || presence.map_or(remembered.was_in_pool, |presence| presence == Presence::Left);
         let is_over = has_left && silence >= silence_min || follower.is_some_and(|it| it.has_lost_log);
@@ -187,9 +283,15 @@ fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
                 alive: is_alive,
                 last_contact_ms: last_contact.map(|contact| contact.as_millis() as u64),
                 last_log,
-                stable_since_ms,
+                stable_since_ms: remembered.since.1,
+                placement,
             },
-            unchanged_for: since.elapsed(),
+            condition: match remembered.condition(stabilization_time(&config), silence_min) {
+                Condition::Stable if is_read_replica.is_none() => Condition::Unsettled,
+                Condition::Stable if is_standby && !can_vote_now => Condition::Unsettled,
+                Condition::Failed if answers => Condition::Slow,
+                condition => condition,
+            },
         }
     };
     status.servers.iter().map(observe).collect()
@@ -207,12 +309,9 @@ fn report_too_old(pool: &[Server], format: Format, reported: &mut Vec<NodeId>) {
     *reported = too_old().map(|server| server.id).collect();
 }
 
-/// The next step, if there is one. New servers must be able to read this format.
+/// The next server to add or remove. New servers must be able to read this format.
 fn decide(config: &Autopilot, own: NodeId, servers: &[Observed], pool: &[Server], format: Format) -> Option<Change> {
-    leavers(own, servers)
-        .or_else(|| dead(config, servers, pool))
-        .or_else(|| newcomers(servers, pool, format))
-        .or_else(|| promoted(config, servers))
+    leavers(own, servers).or_else(|| dead(config, servers, pool)).or_else(|| newcomers(servers, pool, format))
 }
 
 fn stabilization_time(config: &Autopilot) -> Duration {
@@ -245,16 +344,25 @@ fn leavers(own: NodeId, servers: &[Observed]) -> Option<Change> {
     Some(Change::Remove(left.health.id))
 }
 
-/// A dead server to remove: any that does not vote, and a voter once its replacement votes.
+/// A dead server to remove: any that does not vote, and a voter once its replacement votes. With zones,
+/// a voter is demoted first. The servers of a lost zone stay, because they show each leader that its vote is missing.
 fn dead(config: &Autopilot, servers: &[Observed], pool: &[Server]) -> Option<Change> {
     if !config.cleanup_dead_servers {
         return None;
     }
     let voters = servers.iter().filter(|server| server.health.voter).count();
     let healthy = servers.iter().filter(|server| server.health.voter && server.health.healthy).count();
-    let can_spare_voter =
-        has_replacement(voters, servers, pool) && healthy > voters / 2 && voters as u64 > config.min_quorum.max(2);
-    let found = servers.iter().find(|server| server.is_dead && (!server.health.voter || can_spare_voter))?;
+    let zoned = || servers.iter().map(|server| &server.health).filter(|health| health.placement.zone().is_some());
+    let can_spare_voter = zoned().next().is_none()
+        && has_replacement(voters, servers, pool)
+        && healthy > voters / 2
+        && voters as u64 > config.min_quorum.max(2);
+    let can_spare = |dead: &ServerHealth| match dead.placement {
+        _ if dead.voter => can_spare_voter,
+        Placement::Zone(_) => zoned().any(|other| other.placement == dead.placement && other.voter && other.healthy),
+        Placement::Voter | Placement::ReadReplica => true,
+    };
+    let found = servers.iter().find(|server| server.is_dead && can_spare(&server.health))?;
     Some(Change::Remove(found.health.id))
 }
 
@@ -272,32 +380,54 @@ fn has_replacement(voters: usize, servers: &[Observed], pool: &[Server]) -> bool
     voters.is_multiple_of(2) && members.all(|member| member.expected != voters)
 }
 
-fn promoted(config: &Autopilot, servers: &[Observed]) -> Option<Change> {
-    let is_ready = |server: &&Observed| {
-        !server.health.voter && server.health.healthy && server.unchanged_for >= stabilization_time(config)
+/// The next change to who votes or leads. A leader of an older release would undo a demotion, so that has to wait.
+fn next_vote(config: &Autopilot, servers: &[Observed], format: Format) -> Option<Step> {
+    let peer = |Observed { health, condition, .. }: &Observed| Peer {
+        id: health.id,
+        placement: health.placement.clone(),
+        condition: *condition,
+        votes: health.voter,
+        leads: health.leader,
     };
-    servers.iter().find(is_ready).map(|server| Change::Promote(server.health.id))
+    let step = voters::next_step(&servers.iter().map(peer).collect::<Vec<_>>(), config.min_quorum);
+    step.filter(|step| format >= FORMAT_OF_ZONES || !matches!(step, Step::Demote(_)))
 }
 
-async fn make(leader: &Leader, change: Change) {
+/// Returns whether the step succeeded.
+async fn take(leader: &Leader, step: Step) -> bool {
+    match step {
+        Step::Promote(id) => make(leader, Change::Promote(id)).await,
+        Step::Demote(id) => make(leader, Change::Demote(id)).await,
+        Step::HandOver(successor) => {
+            info!(%successor, "this server is a read replica; transferring leadership");
+            let transferred = leader.server.consensus.transfer_leader(Some(successor)).await;
+            transferred.inspect_err(|error| warn!(%error, "the transfer failed; it will be retried")).is_ok()
+        }
+    }
+}
+
+/// Returns whether the change succeeded.
+async fn make(leader: &Leader, change: Change) -> bool {
     let what = match &change {
-        Change::Add(..) => "added a server to the cluster; it votes once it has proved stable",
+        Change::Add(..) => {
+            "added a server to the cluster; it votes once it has proved stable, unless it is a replica or standby"
+        }
         Change::Update(..) => "recorded the new name or address of a server",
         Change::Promote(_) => "a server votes from now on",
         Change::Demote(_) => "a server no longer votes: it is a read replica or a standby, or has failed",
         Change::Remove(_) => "removed a server from the cluster, because it has left, or is dead and not needed",
     };
-    match leader.server.consensus.change_membership(change.clone()).await {
+    let changed = leader.server.consensus.change_membership(change.clone()).await;
+    match &changed {
         Ok(_) => info!(?change, "{what}"),
         Err(error) => warn!(?change, %error, "changing the servers of the cluster failed; it will be retried"),
     }
+    changed.is_ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const STABLE: Duration = Duration::from_secs(60);
 
     fn id(number: u128) -> NodeId {
         NodeId::from_u128(number)
@@ -316,16 +446,22 @@ mod tests {
                 last_contact_ms: Some(0),
                 last_log: None,
                 stable_since_ms: 0,
+                placement: Placement::Voter,
             },
             is_over: false,
             is_dead: false,
-            unchanged_for: STABLE,
+            condition: Condition::Stable,
         }
     }
 
     fn dead_server(number: u128) -> Observed {
         let server = known(number);
-        Observed { health: ServerHealth { healthy: false, alive: false, ..server.health }, is_dead: true, ..server }
+        Observed {
+            health: ServerHealth { healthy: false, alive: false, ..server.health },
+            is_dead: true,
+            condition: Condition::Failed,
+            ..server
+        }
     }
 
     fn in_pool(number: u128) -> Server {
@@ -337,12 +473,17 @@ mod tests {
             cluster: None,
             expected: 0,
             format_newest: 3,
+            is_read_replica: false,
         }
     }
 
     fn next(servers: &[Observed], pool: &[u128]) -> Option<Change> {
         let pool: Vec<Server> = pool.iter().map(|number| in_pool(*number)).collect();
-        decide(&Autopilot::default(), id(1), servers, &pool, 3)
+        let config = Autopilot::default();
+        decide(&config, id(1), servers, &pool, 3).or_else(|| match next_vote(&config, servers, FORMAT_OF_ZONES)? {
+            Step::Promote(id) => Some(Change::Promote(id)),
+            other => panic!("{other:?} without zones or read replicas"),
+        })
     }
 
     #[test]
@@ -355,7 +496,7 @@ mod tests {
         learner.health.voter = false;
         let four = |learner: &Observed| [known(1), known(2), known(3), learner.clone()];
         assert_eq!(next(&four(&learner), &[1, 2, 3, 4]), Some(Change::Promote(id(4))));
-        learner.unchanged_for = Duration::from_secs(1);
+        learner.condition = Condition::Unsettled;
         assert_eq!(next(&four(&learner), &[1, 2, 3, 4]), None);
     }
 
@@ -401,6 +542,23 @@ mod tests {
         let config = Autopilot { min_quorum: 3, ..Autopilot::default() };
         let servers = [known(1), known(2), dead_server(3), learner];
         assert_eq!(dead(&config, &servers, &[]), Some(Change::Remove(id(4))));
+    }
+
+    #[test]
+    fn a_dead_standby_is_removed_unless_its_zone_is_lost() {
+        let mut servers = [known(1), known(2), known(3), dead_server(4)];
+        (servers[3].health.voter, servers[3].health.placement) = (false, Placement::Zone("c".into()));
+        assert_eq!(dead(&Autopilot::default(), &servers, &[]), None);
+        servers[2].health.placement = Placement::Zone("c".into());
+        assert_eq!(dead(&Autopilot::default(), &servers, &[]), Some(Change::Remove(id(4))));
+    }
+
+    #[test]
+    fn nobody_is_demoted_during_an_upgrade() {
+        let mut servers = [1, 2, 3, 4].map(known);
+        servers[3].health.placement = Placement::ReadReplica;
+        assert_eq!(next_vote(&Autopilot::default(), &servers, FORMAT_OF_ZONES - 1), None);
+        assert_eq!(next_vote(&Autopilot::default(), &servers, FORMAT_OF_ZONES), Some(Step::Demote(id(4))));
     }
 
     #[test]
