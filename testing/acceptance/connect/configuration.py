@@ -4,13 +4,18 @@ import socket
 import subprocess
 
 from application import Application, echoes, greeted, reaches
+from lib import tools
 from lib.checks import SECONDS_MAX, same
-from lib.sidecars import LOOPBACK, listens, started, until
+from lib.sidecars import LOOPBACK, MANAGEMENT, listens, started, until
 from server import QUORATE_BIN, free_port
 
 
 def to(name, port, **more):
     return {"DestinationName": name, "LocalBindPort": port} | more
+
+
+def prepare(mesh, name, **service):
+    assert tools.call(mesh.agent.http_port, "POST", "query", {"Name": name, "Service": service}, MANAGEMENT)["ID"]
 
 
 def changes_take_effect_without_a_restart():
@@ -28,7 +33,7 @@ def changes_take_effect_without_a_restart():
         web = mesh.proxy("web")
         held = until("db answers", lambda: greeted(first))
 
-        mesh.api("query", {"Name": "nearest", "Service": {"Service": "db"}})
+        prepare(mesh, "nearest", Service="db")
         # One address is taken for a while, and one has the socket of a killed process.
         socket.create_server(str(outer), family=socket.AF_UNIX).close()
         with socket.create_server((LOOPBACK, second)):
@@ -61,7 +66,7 @@ def an_upstream_can_be_in_a_different_datacenter():
     both = 'connect { enabled = true } primary_datacenter = "dc1"'
     joining = f'{both} datacenter = "dc2" retry_join_wan = ["{LOOPBACK}:{wan}"] retry_interval_wan = "1s"'
     with started(settings=both, wan_port=wan) as one, started(settings=joining, wan_port=free_port()) as two:
-        one.api("query", {"Name": "any", "Service": {"Service": "db", "Failover": {"Datacenters": ["dc2"]}}})
+        prepare(one, "any", Service="db", Failover={"Datacenters": ["dc2"]})
         one.register("web", 1, {"Upstreams": [to("db", local, Datacenter="dc2"), to("any", query, DestinationType="prepared_query")]})
         two.register("db", Application("far").port)
         for mesh, service in [(one, "web"), (two, "db")]:

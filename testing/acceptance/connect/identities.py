@@ -7,9 +7,9 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from application import Application, connect, echoes, greeted, line, reaches, who
-from lib import reference
+from lib import reference, tools
 from lib.checks import same
-from lib.sidecars import LOOPBACK, listens, started, until
+from lib.sidecars import LOOPBACK, MANAGEMENT, listens, started, until
 from server import QUORATE_BIN, free_port
 
 
@@ -28,7 +28,7 @@ def client(identity=None, version=ssl.TLSVersion.TLSv1_3):
     return context
 
 
-def each_proxy_with_each(mesh):
+def each_proxy_with_each(mesh, rotates):
     """Two services, each with one kind of proxy and both as upstreams."""
     programs = {"ours": QUORATE_BIN, "theirs": reference.binary()}
     applications = {name: Application(name) for name in programs}
@@ -50,12 +50,22 @@ def each_proxy_with_each(mesh):
         reaches(port, destination)
 
     held = [greeted(port) for port in ways.values()]
-    rotate_under_load(mesh, ways, public)
+    if rotates:
+        rotate_under_load(mesh, ways, public)
     for (source, destination), port in ways.items():
-        mesh.intend(source, destination, "deny")
-        reaches(port, "")
+        deny(mesh, source, destination)
+        # With a resumed TLS session, Consul's proxy would not ask.
+        same(who(port), "")
     for connection in held:
         echoes(connection)
+
+
+def deny(mesh, source, destination):
+    """Returns when the agent knows."""
+    mesh.intend(source, destination, "deny")
+    uri = f"spiffe://{mesh.api('connect/ca/roots')['TrustDomain']}/ns/default/dc/dc1/svc/{source}"
+    request = [mesh.agent.http_port, "POST", "agent/connect/authorize", {"Target": destination, "ClientCertURI": uri}]
+    until("the agent denies", lambda: not tools.call(*request, MANAGEMENT)["Authorized"])
 
 
 def rotate_under_load(mesh, ways, public):
@@ -81,12 +91,13 @@ def rotate_under_load(mesh, ways, public):
 
 def both_proxies_on_the_agent():
     with started() as mesh:
-        each_proxy_with_each(mesh)
+        each_proxy_with_each(mesh, rotates=True)
 
 
 def both_proxies_on_consul():
     with started(is_consul=True) as mesh:
-        each_proxy_with_each(mesh)
+        # Its rotation takes up to 30 s, and is left to SERVER=consul.
+        each_proxy_with_each(mesh, rotates=False)
 
 
 def certificate(mesh, name, uri, *options):

@@ -15,6 +15,7 @@ from typing import Any
 from server import DIE_WITH_PARENT, IS_CONSUL, QUORATE_BIN, Server, free_port
 
 from lib.checks import SECONDS_MAX, call
+from lib.wire import WireError
 
 LOOPBACK = "127.0.0.1"
 MANAGEMENT = "5ec2e700-0000-4000-8000-00000000000a"
@@ -34,7 +35,7 @@ def until(what: str, condition: Callable[[], Any]) -> Any:
         try:
             if found := condition():
                 return found
-        except (OSError, AssertionError, http.client.HTTPException) as error:
+        except (OSError, AssertionError, WireError, http.client.HTTPException) as error:
             found = error
         time.sleep(0.1)  # polling interval; the loop ends on a condition
     raise AssertionError(f"still waiting until {what}: {found!r}")

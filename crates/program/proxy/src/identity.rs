@@ -5,19 +5,16 @@ use std::time::Duration;
 
 use quorate_api::client::Client;
 use quorate_tls::{OwnCertificate, Roots, Setup, Trust, pem};
-use rustls::client::Resumption;
 use rustls::pki_types::UnixTime;
-use rustls::server::ServerSessionMemoryCache;
 use rustls::{ClientConfig, CommonState, ServerConfig};
 use serde_json::Value;
 use tokio::sync::watch;
 
 use crate::agent::{self, list, text};
 use crate::error::Error;
+use crate::resumption;
 use crate::spiffe::Leaf;
 
-/// How many TLS sessions each side remembers. Resuming one saves all signatures of a handshake.
-const SESSIONS_MAX: usize = 1_024;
 /// A resumed session's chain is not verified again. So all are forgotten this often, and when the roots or the leaf change.
 const SESSIONS_LIFE: Duration = Duration::from_secs(60);
 
@@ -40,11 +37,8 @@ impl Identity {
         let setup = Setup::default();
         let mut client = setup.bulk_client(Trust::AnyName(trust.roots.clone()), Some(own.resolver()));
         client.enable_sni = false;
-        client.resumption = Resumption::in_memory_sessions(SESSIONS_MAX);
         let mut server = setup.server(own.resolver(), Some(trust.roots.clone()));
-        server.session_storage = ServerSessionMemoryCache::new(SESSIONS_MAX);
-        // Each connection replaces the one ticket that it has used.
-        server.send_tls13_tickets = 1;
+        resumption::enable(&mut client, &mut server);
         Self {
             service: service.to_owned(),
             client: Arc::new(client),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_api::client::{self, Client};
 use quorate_base::clients::Clients;
+use rustls::ServerConnection;
 use serde_json::json;
 use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
@@ -52,7 +53,8 @@ impl Acceptor {
         let Some(unverified) = self.handshakes.enter(from) else {
             return Err(Error::Other("too many unfinished handshakes from this address".to_owned()));
         };
-        let handshake = TlsAcceptor::from(identity.server.clone()).accept(stream);
+        let handshake =
+            TlsAcceptor::from(identity.server.clone()).accept_with(stream, ServerConnection::reject_early_data);
         let (peer, session) = match within(self.config.handshake_timeout, handshake).await {
             Ok(stream) => stream.into_inner(),
             // A health check connects and hangs up.

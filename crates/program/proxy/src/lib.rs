@@ -16,6 +16,7 @@ mod listeners;
 mod meter;
 mod registration;
 mod relay;
+mod resumption;
 mod serve;
 mod socket;
 mod spiffe;
