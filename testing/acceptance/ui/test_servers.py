@@ -36,22 +36,21 @@ def test_leadership_moves_and_pages_go_on_without_a_leader(browser, tmp_path):
 
 
 def test_read_replicas_and_zones_are_shown(browser, tmp_path):
-    zoned = ["-server", '-hcl=autopilot { redundancy_zone_tag = "zone", cleanup_dead_servers = false }']
+    zoned = ["-node-meta=zone:a", '-hcl=autopilot { redundancy_zone_tag = "zone", cleanup_dead_servers = false }']
     with contextlib.ExitStack() as stack:
-        first = stack.enter_context(Agent(tmp_path, "first", *zoned, "-bootstrap-expect=1", "-node-meta=zone:a"))
-        eventually(lambda: first.api("health/node/first"))
-        zoned.append(f"-retry-join=127.0.0.1:{first.lan}")
-        stack.enter_context(Agent(tmp_path, "second", *zoned, "-node-meta=zone:a"))
-        replica = stack.enter_context(Agent(tmp_path, "third", *zoned, "-hcl=read_replica = true"))
-        tab = stack.enter_context(Tab(browser, f"http://{first.address}", "/ui/dc1/"))
+        own, *_ = three_servers(stack, tmp_path, *zoned)
+        join = ["-server", f"-retry-join=127.0.0.1:{own.lan}"]
+        stack.enter_context(Agent(tmp_path, "server-4", *join, *zoned))
+        replica = stack.enter_context(Agent(tmp_path, "reader", *join, "-hcl=read_replica = true"))
+        tab = stack.enter_context(Tab(browser, f"http://{own.address}", "/ui/dc1/"))
         tab.load("servers")
-        tab.sees("thirdhealthyread replica")
-        tab.sees("secondhealthystandbya")
-        tab.sees("a2 of 2 healthyfirstsecond")
-        tab.lacks("Make leader")
+        tab.sees("readerhealthyread replica")
+        tab.sees("healthystandbya")
+        tab.sees(re.compile(r"a4 of 4 healthy(server-\d, ){2}server-\dserver-\d"))
+        expect(tab.row("Make leader")).to_have_count(2)
         tab.open("")
         replica.kill()
-        tab.sees("warningRead replica third is unhealthy")
+        tab.sees("warningRead replica reader is unhealthy")
 
 
 def test_snapshot_is_downloaded_whole(tab):
