@@ -55,7 +55,7 @@ export function ofServers({ Servers, FailureTolerance }) {
   return Object.values(Servers)
     .filter((it) => !it.Healthy)
     .map((it) =>
-      it.ReadReplica
+      it.ReadReplica && it.Status === "non-voter"
         ? problem("warning", `Read replica ${it.Name} is unhealthy`, "It has no vote, so writes are not at risk.", href)
         : problem(level, `Server ${it.Name} is unhealthy`, detail, href),
     );
