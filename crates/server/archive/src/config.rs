@@ -1,6 +1,6 @@
 //! Converts between config entries and their entries in `state.bin`, and migrates the intentions of Consul 1.8.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_base::msgpack::{Value, put_list, put_map, put_text};
@@ -45,14 +45,15 @@ pub(crate) struct OldIntentions {
 
 struct Destination {
     name: String,
-    /// Each in MessagePack.
-    sources: VecDeque<Vec<u8>>,
+    /// Each in MessagePack, by whether it is the wildcard, which must come last, and by folded name.
+    sources: BTreeMap<(bool, String), Vec<u8>>,
 }
 
 impl OldIntentions {
     pub(crate) fn add(&mut self, entry: &Value<'_>) -> Result<(), Unfit> {
         let text = |name| field(entry, name).text();
-        if ["SourceNS", "DestinationNS"].into_iter().any(|name| !matches!(&*text(name), "" | "default")) {
+        let namespaces = ["SourceNS", "DestinationNS"].map(|name| text(name).to_lowercase());
+        if namespaces.iter().any(|name| !matches!(&**name, "" | "default" | "*")) {
             return Err(Unfit::LeftOut("intentions between namespaces"));
         }
         let fields = json!({
@@ -72,11 +73,11 @@ impl OldIntentions {
             return Err(Unfit::LeftOut("intentions beyond the size limit of config entries"));
         }
         let destination =
-            self.destinations.entry(fold(&name).into_owned()).or_insert(Destination { name, sources: VecDeque::new() });
-        // Sources are ordered by precedence, so the wildcard comes last.
-        match text("SourceName") == "*" {
-            true => destination.sources.push_back(source),
-            false => destination.sources.push_front(source),
+            self.destinations.entry(fold(&name).into_owned()).or_insert(Destination { name, sources: BTreeMap::new() });
+        let key = (text("SourceName") == "*", text("SourceName").to_lowercase());
+        // One for all namespaces holds here too, unless there is one for exactly this one.
+        if !destination.sources.contains_key(&key) || namespaces.iter().all(|name| name != "*") {
+            destination.sources.insert(key, source);
         }
         Ok(())
     }
@@ -101,7 +102,7 @@ impl OldIntentions {
         }
         put_text(&mut out, b"Sources");
         put_list(&mut out, sources.len());
-        out.extend(sources.into_iter().flatten());
+        out.extend(sources.into_values().flatten());
         Some(out)
     }
 }

@@ -396,11 +396,17 @@ fn intentions_from_before_config_entries_are_joined_by_destination() {
             &[("ID", id), ("SourceName", source), ("DestinationName", destination), ("Action", action)],
         );
     }
+    // The first yields to the one above.
+    for destination in ["db", "*"] {
+        put_entry(&mut state, 12, &[("SourceNS", "*"), ("SourceName", "*"), ("DestinationName", destination)]);
+    }
     // Consul 1.2 saved this although it had no CA.
     put_entry(&mut state, 15, &[("Provider", "")]);
     let records = read(&pack(&[("meta.json", b"{}"), ("state.bin", &state)]), 3).expect("it is whole");
-    let [Record::Header(_), Record::Config(db), Record::Config(log)] = &records[..] else { panic!("{records:?}") };
-    assert_eq!((&*db.kind, &*db.name, &*log.name), ("service-intentions", "db", "log"));
+    let [Record::Header(_), Record::Config(all), Record::Config(db), Record::Config(log)] = &records[..] else {
+        panic!("{records:?}")
+    };
+    assert_eq!((&*db.kind, &*all.name, &*db.name, &*log.name), ("service-intentions", "*", "db", "log"));
     let body: serde_json::Value = serde_json::from_str(&db.body).expect("it is JSON");
     let sources = [0, 1].map(|at| ["LegacyID", "Name", "Action"].map(|name| body["Sources"][at][name].clone()));
     assert_eq!(sources, [["3", "web", "allow"], ["1", "*", "deny"]]);

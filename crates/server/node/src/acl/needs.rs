@@ -11,8 +11,8 @@
 use quorate_protocol::Access::{List, Read, Write};
 use quorate_protocol::inspect::Inspect;
 use quorate_protocol::{
-    AclQuery, Amendment, Body, CaRequest, DefaultPolicy, FederationRequest, KeyRequest, Permissions, PoolRequest, Pull,
-    Query, Refusal, Resource, ServiceCaRequest, SummaryQuery,
+    AclQuery, Amendment, Body, CaRequest, ConfigQuery, DefaultPolicy, FederationRequest, KeyRequest, Permissions,
+    PoolRequest, Pull, Query, Refusal, Resource, ServiceCaRequest, SummaryQuery,
 };
 use quorate_state::{
     ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, Node, Operation,
@@ -102,6 +102,10 @@ impl Acl {
             Query::ServiceRoots if !self.local.connect => Err(Refusal::connect_disabled()),
             Query::ServiceRoots => Ok(()),
             Query::Config(query) if query.needs_connect() && !self.local.connect => Err(Refusal::connect_disabled()),
+            Query::Config(query) if matches!(**query, ConfigQuery::Rules(_)) && self.lacks_intentions() => {
+                const REASON: &str = "the primary's intentions have not arrived here; see quorate operator datacenters";
+                Err(Refusal::Other(REASON.to_owned()))
+            }
             Query::Config(query) => {
                 query.needs().iter().try_for_each(|need| permissions.require(need.resource, need.access, &need.name))
             }

@@ -33,6 +33,15 @@ impl Acl {
         self.local.remote_primary(&self.store.published()).is_some()
     }
 
+    /// Whether the primary has config entries, of which this secondary has none yet. Any of them may deny a connection.
+    pub(super) fn lacks_intentions(&self) -> bool {
+        let state = self.store.published();
+        let heartbeat = || self.wan.as_ref()?.link(self.local.remote_primary(&state)?).ok()?.heartbeat();
+        state.config_bytes() == 0
+            && state.cursor(&Feed::Config).is_none()
+            && heartbeat().is_some_and(|it| it.has_config)
+    }
+
     /// Whether this datacenter copies tokens while it is a secondary. The original primary always does.
     pub(crate) fn replicates_tokens(&self) -> bool {
         self.config().is_some_and(|config| config.replicates_tokens) || !self.local.is_configured_as_secondary()

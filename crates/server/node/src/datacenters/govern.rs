@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_protocol::{ACLS_TAG, Amendment, Caller, FederationRequest, LinkState, Refusal, Request, unexpected};
-use quorate_state::{Federation, Feed, OwnedPrefix, Response, Topic};
+use quorate_state::{FORMAT_OF_MESH, Federation, Feed, OwnedPrefix, Response, Topic};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -125,6 +125,7 @@ impl Datacenters {
                         old.primary
                     ));
                 }
+                self.check_knows_mesh(name)?;
                 new.successor = Some(name.clone()).filter(|name| *name != old.primary);
             }
             Amendment::Remove(name) if old.has_removed(name) => {}
@@ -144,6 +145,16 @@ impl Datacenters {
         Ok(new)
     }
 
+    /// A successor of an older release would take over without the intentions and the CA.
+    fn check_knows_mesh(&self, successor: &str) -> Result<(), String> {
+        let state = self.store.published();
+        let is_older = self.wan().and_then(|wan| wan.link(successor)).is_ok_and(|link| !link.knows(FORMAT_OF_MESH));
+        if is_older && (state.config_bytes() > 0 || state.service_ca().is_some()) {
+            return Err(format!("{successor:?} can't take over service identities; upgrade its servers first"));
+        }
+        Ok(())
+    }
+
     /// Asks the primary to hand over. The leader's duty does the rest, so the move survives this request.
     pub(super) async fn promote(&self, caller: &Caller, wait: LeaderWait) -> Result<(), Refusal> {
         let (old, own) = (self.federation(wait).await?, self.local.datacenter());
@@ -152,6 +163,9 @@ impl Datacenters {
         }
         if old.successor.as_deref() != Some(own) {
             self.check_can_be_primary(&old)?;
+            if !self.local.connect && self.store.published().config_bytes() > 0 {
+                return Err(Refusal::Other(format!("{own:?} needs connect.enabled to take over the config entries")));
+            }
             for feed in Feed::OF_PRIMARY {
                 if let Some(error) = self.copies.lasting_error(&feed, SPREADING).await {
                     return Err(Refusal::Other(format!(

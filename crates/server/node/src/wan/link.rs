@@ -180,6 +180,11 @@ impl Link {
         self.heard.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether all its servers can read a format.
+    pub(crate) fn knows(&self, format: Format) -> bool {
+        self.candidates().iter().all(|server| server.format >= format)
+    }
+
     /// What the datacenter said last.
     pub(crate) fn heartbeat(&self) -> Option<Heartbeat> {
         self.heard().last.clone()

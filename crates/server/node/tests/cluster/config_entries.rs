@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_protocol::{
-    Answer, Ask, ConfigQuery, ConfigRequest, Consistency, FederationReply, FederationRequest, Refusal, Reply,
+    Amendment, Answer, Ask, ConfigQuery, ConfigRequest, Consistency, FederationReply, FederationRequest, Refusal, Reply,
 };
 use serde_json::{Value, json};
 
@@ -117,4 +117,22 @@ async fn writes_say_that_they_need_the_format_until_the_last_server_is_upgraded(
     }
     world.restart(3, |config, _| config.connect = true).await;
     until("it is written", async || change(&world, CLIENT, put("web", "http", None)).await == Ok(true)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secondary_that_cannot_store_entries_neither_authorizes_nor_takes_over() {
+    let world = federation_with(|config| {
+        (config.connect, config.primary_datacenter) = (true, Some("far".into()));
+        if config.name == "n3" {
+            config.format_newest = 8;
+        }
+    })
+    .await;
+    let rules = async || world.ask(1, now(ConfigQuery::Rules("db".into()).into(), Consistency::Default)).await;
+    assert!(rules().await.is_ok());
+    assert_eq!(change(&world, FAR, put("web", "http", None)).await, Ok(true));
+    until("it refuses", async || rules().await.is_err_and(|it| it.to_string().contains("have not arrived"))).await;
+    let refusal =
+        world.serve(FAR, FederationRequest::Amend(Amendment::HandOver("dc1".into())).into()).await.unwrap_err();
+    assert!(refusal.to_string().ends_with("upgrade its servers first"), "{refusal}");
 }
