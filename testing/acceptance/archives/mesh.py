@@ -39,11 +39,29 @@ QUESTIONS = [
 NEWER_QUESTIONS = [*(f"/v1/config/{entry['Kind']}" for entry in NEWER_ENTRIES), "/v1/connect/intentions"]
 
 
-def fill(server: Server, call: Call, entries: list[dict]) -> None:
+def comparable(answer: Any) -> Any:
+    """An answer with its roots in order, and with the name that `PeerName` has since Consul 1.14."""
+    if isinstance(answer, list | tuple):
+        return type(answer)(map(comparable, answer))
+    if not isinstance(answer, dict):
+        return answer
+    if "Roots" in answer:
+        return answer | {"Roots": sorted(answer["Roots"], key=lambda root: root["ID"])}
+    if list(answer) == ["PeerName"]:
+        return {"Peer": answer["PeerName"]}
+    return {name: comparable(value) for name, value in answer.items()}
+
+
+def questions(version: str) -> list[str]:
+    """What a Consul of this version can be asked."""
+    return QUESTIONS if version.startswith("1.8.") else QUESTIONS + NEWER_QUESTIONS
+
+
+def fill(server: Server, call: Call, version: str) -> None:
     """Writes the entries and two intentions with ids, and rotates the root."""
     server.wait_for("/v1/connect/ca/roots", lambda found: found["Roots"])
-    for entry in entries:
-        call(server, "PUT", "/v1/config", entry)
+    for entry in ENTRIES if version.startswith("1.8.") else ENTRIES + NEWER_ENTRIES:
+        call(server, "PUT", "/v1/config", entry if version.startswith("1.13.") else comparable(entry))
     for source, action in (("*", "deny"), ("web", "allow")):
         intention = {"SourceName": source, "DestinationName": "db", "Action": action, "Meta": {"by": "ops"}}
         call(server, "POST", "/v1/connect/intentions", intention)
