@@ -1,6 +1,7 @@
 """Who gets through: both proxies on both agents, intentions, wrong certificates, and a new root."""
 
 import contextlib
+import socket
 import ssl
 import subprocess
 import threading
@@ -9,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from application import Application, connect, echoes, greeted, line, reaches, who
 from lib import reference, tools
 from lib.checks import same
-from lib.sidecars import LOOPBACK, MANAGEMENT, listens, started, until
+from lib.sidecars import MANAGEMENT, listens, started, until
 from server import QUORATE_BIN, free_port
 
 
@@ -138,6 +139,13 @@ def only_a_service_of_the_cluster_gets_in():
         genuine = certificate(mesh, "web", f"spiffe://{domain}/{web}", "-CA", ca)
         same([greeting(client(genuine, version)) for version in [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]], ["db"] * 2)
 
+        with client(genuine).wrap_socket(connect(port)) as connection:
+            same(line(connection), "db")
+            # Below TLS: the start of a record.
+            socket.socket.sendall(connection, bytes([23, 3, 3, 0, 100, 0]))
+            connection.shutdown(socket.SHUT_WR)
+            proxy.logs("ended within a TLS record")
+
 
 def wrong_instances_are_skipped_and_an_outage_denies():
     with started() as mesh:
@@ -146,7 +154,9 @@ def wrong_instances_are_skipped_and_an_outage_denies():
         mesh.proxy("cache")
         # The catalog says that it is db, as after a port has been given to a different service.
         mesh.register("db", 1, sidecar_port=public, service_id="wrong")
-        web = mesh.proxy("web", "-service=web", f"-upstream=db:{LOOPBACK}:{local}")
+        upstream = {"DestinationName": "db", "LocalBindPort": local, "Config": {"connect_timeout_ms": 600_000}}
+        mesh.register("web", 1, {"Upstreams": [upstream]})
+        web = mesh.proxy("web")
         until("it is in the catalog", lambda: mesh.api("health/connect/db?passing"))
         same(who(local), "")
         web.logs("/svc/cache, want db in dc1")

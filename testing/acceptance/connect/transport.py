@@ -31,7 +31,7 @@ def streams_end_as_they_would_without_proxies():
         mesh.intend("web", "db")
         mesh.api("acl/policy", {"Name": "register", "Rules": 'service "db-proxy" { policy = "write" }'})
         token = mesh.api("acl/token", {"Policies": [{"Name": "register"}], "ServiceIdentities": [{"ServiceName": "db"}]})
-        flags = ["-service=db", f"-listen=:{public}", f"-service-addr=localhost:{Application('db').port}"]
+        flags = ["-service=db", f"-listen=:{public}", f"-service-addr=127.0.0.1:{Application('db').port}"]
         db = mesh.proxy("db", *flags, "-register", "-register-id=a", f"-token={token['SecretID']}")
         mesh.proxy("web", "-service=web", f"-upstream=db:{local}")
         reaches(local, "db")

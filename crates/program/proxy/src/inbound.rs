@@ -16,9 +16,9 @@ use crate::config::Inbound;
 use crate::error::{Error, within};
 use crate::identity::Identity;
 use crate::meter::Meter;
-use crate::relay;
 use crate::socket::{self, Stream};
 use crate::spiffe::Leaf;
+use crate::{records, relay};
 
 /// How many authorizations run at once: as many as the client keeps connections. An agent allows a whole host 200.
 const AUTHORIZATIONS_MAX: usize = 4;
@@ -53,8 +53,8 @@ impl Acceptor {
         let Some(unverified) = self.handshakes.enter(from) else {
             return Err(Error::Other("too many unfinished handshakes from this address".to_owned()));
         };
-        let handshake =
-            TlsAcceptor::from(identity.server.clone()).accept_with(stream, ServerConnection::reject_early_data);
+        let handshake = TlsAcceptor::from(identity.server.clone())
+            .accept_with(records::whole(stream), ServerConnection::reject_early_data);
         let (peer, session) = match within(self.config.handshake_timeout, handshake).await {
             Ok(stream) => stream.into_inner(),
             // A health check connects and hangs up.

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_api::client::{Client, Consistency, Query};
+use quorate_base::host::{RealSpawn, Spawn as _};
 use serde_json::Value;
-use tokio::sync::Mutex;
-use tokio::time::Instant;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
 
 use crate::agent::{self, list, text};
 use crate::config::{Destination, Endpoint, Upstream};
@@ -17,6 +18,9 @@ use crate::error::{Error, within};
 
 /// How long an answer is used, and so how late a change of health takes effect.
 const CACHE_LIFE: Duration = Duration::from_secs(1);
+/// How long a lookup may hold up connections when instances are already known: a round trip to a distant datacenter.
+const REFRESH_WAIT: Duration = Duration::from_millis(300);
+const NONE_FOUND: &str = "no healthy instances found";
 
 /// Where to connect, and who must answer there.
 #[derive(PartialEq, Eq, Hash)]
@@ -30,58 +34,76 @@ pub(crate) struct Resolver {
     client: Client,
     destination: Destination,
     timeout: Duration,
-    /// Locked during a lookup, so that connections share it.
-    last: Mutex<Option<Lookup>>,
+    cache: watch::Sender<Cache>,
 }
 
-struct Lookup {
-    ended_at: Instant,
+/// Connections share one lookup at a time.
+struct Cache {
+    /// The outcome of the last lookup: at least one instance, or why there is none.
     found: Result<Arc<[Instance]>, String>,
+    ended_at: Instant,
+    running_since: Option<Instant>,
 }
 
 impl Resolver {
-    pub(crate) fn new(client: &Client, upstream: &Upstream) -> Self {
+    pub(crate) fn new(client: &Client, upstream: &Upstream) -> Arc<Self> {
         let client =
             if upstream.datacenter.is_empty() { client.clone() } else { client.in_datacenter(&upstream.datacenter) };
-        // If the agent hangs, the other half is left for the instances that are already known.
-        Self {
-            client,
-            destination: upstream.destination.clone(),
-            timeout: upstream.connect_timeout / 2,
-            last: Mutex::default(),
+        let cache = watch::Sender::new(Cache {
+            found: Err(NONE_FOUND.to_owned()),
+            ended_at: Instant::now(),
+            running_since: None,
+        });
+        Arc::new(Self { client, destination: upstream.destination.clone(), timeout: upstream.connect_timeout, cache })
+    }
+
+    /// The cached instances, if they are recent or the agent is slow.
+    pub(crate) async fn cached(self: &Arc<Self>) -> Result<Arc<[Instance]>, Error> {
+        let Ok(known) = self.found() else { return self.since(Instant::now()).await };
+        if self.cache.borrow().ended_at.elapsed() < CACHE_LIFE {
+            return Ok(known);
         }
+        let started = self.start_lookup();
+        timeout_at(started + REFRESH_WAIT.min(self.timeout / 2), self.since(started)).await.unwrap_or(Ok(known))
     }
 
-    /// At least one instance, from the cache if possible.
-    pub(crate) async fn cached(&self) -> Result<Arc<[Instance]>, Error> {
-        self.resolve(Instant::now(), CACHE_LIFE).await
-    }
-
-    /// At least one instance, from a lookup that ended after `moment`.
-    pub(crate) async fn since(&self, moment: Instant) -> Result<Arc<[Instance]>, Error> {
-        self.resolve(moment, Duration::ZERO).await
-    }
-
-    async fn resolve(&self, moment: Instant, age_max: Duration) -> Result<Arc<[Instance]>, Error> {
-        let mut last = self.last.lock().await;
-        if let Some(Lookup { ended_at, found }) = &*last
-            && (*ended_at > moment || (found.is_ok() && *ended_at + age_max > moment))
-        {
-            return found.clone().map_err(Error::Other);
+    /// The instances from a lookup that ended after `moment`.
+    pub(crate) async fn since(self: &Arc<Self>, moment: Instant) -> Result<Arc<[Instance]>, Error> {
+        if self.cache.borrow().ended_at <= moment {
+            self.start_lookup();
+            // It can't fail while we have the sender.
+            let _ = self.cache.subscribe().changed().await;
         }
-        let known = last.as_ref().and_then(|last| last.found.clone().ok());
-        let found = match (within(self.timeout, self.look_up()).await, known) {
-            (Ok(instances), _) if instances.is_empty() => Err("no healthy instances found".to_owned()),
+        self.found()
+    }
+
+    fn found(&self) -> Result<Arc<[Instance]>, Error> {
+        self.cache.borrow().found.clone().map_err(Error::Other)
+    }
+
+    /// Starts a lookup unless one is running, and returns since when it has been.
+    fn start_lookup(self: &Arc<Self>) -> Instant {
+        if let Some(started) = self.cache.borrow().running_since {
+            return started;
+        }
+        let now = Instant::now();
+        self.cache.send_modify(|cache| cache.running_since = Some(now));
+        RealSpawn.spawn(Box::pin(self.clone().refresh()));
+        now
+    }
+
+    async fn refresh(self: Arc<Self>) {
+        let found = match (within(self.timeout, self.look_up()).await, self.found()) {
+            (Ok(instances), _) if instances.is_empty() => Err(NONE_FOUND.to_owned()),
             (Ok(instances), _) => Ok(instances),
             (Err(Error::Agent(error)), _) if matches!(error.status(), Some(403 | 404)) => Err(error.to_string()),
-            (Err(error), Some(known)) => {
+            (Err(error), Ok(known)) => {
                 tracing::debug!(upstream = self.destination.name(), %error, "Using the last known instances");
                 Ok(known)
             }
-            (Err(error), None) => Err(format!("can't look up instances: {error}")),
+            (Err(error), Err(_)) => Err(format!("can't look up instances: {error}")),
         };
-        *last = Some(Lookup { ended_at: Instant::now(), found: found.clone() });
-        found.map_err(Error::Other)
+        self.cache.send_replace(Cache { found, ended_at: Instant::now(), running_since: None });
     }
 
     async fn look_up(&self) -> Result<Arc<[Instance]>, Error> {

@@ -14,6 +14,7 @@ mod inbound;
 mod instances;
 mod listeners;
 mod meter;
+mod records;
 mod registration;
 mod relay;
 mod resumption;

@@ -225,7 +225,7 @@ impl<'a> Relay<'a> {
     }
 
     fn decrypt(&mut self, mut records: &[u8], plaintext: &mut Vec<u8>) -> io::Result<()> {
-        // Many TLS libraries close without saying so first. Go accepts that too.
+        // The peer has closed between two records: `records::whole` reports any other end as an error.
         if records.is_empty() {
             self.to_application = Flow::Ending;
         }

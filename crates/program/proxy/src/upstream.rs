@@ -15,8 +15,8 @@ use crate::error::{Error, within};
 use crate::identity::Identity;
 use crate::instances::{Instance, Resolver};
 use crate::meter::Meter;
-use crate::relay;
 use crate::socket::{self, Stream};
+use crate::{records, relay};
 
 /// How many instances are tried for one connection. They share its timeout.
 const ATTEMPTS_MAX: usize = 3;
@@ -24,7 +24,7 @@ const ATTEMPTS_MAX: usize = 3;
 /// Serves the connections of an upstream's listener.
 pub(crate) struct Dialer {
     config: Upstream,
-    resolver: Resolver,
+    resolver: Arc<Resolver>,
     meter: Meter,
     hasher: RandomState,
     /// Instances take turns.
@@ -62,8 +62,10 @@ impl Dialer {
                 }
             }
             tried.push(instance.endpoint.clone());
-            // The instance may just have been replaced.
-            instances = within(time_left() / 2, self.resolver.since(started)).await.unwrap_or(instances);
+            // Before the last chance: the instances may just have been replaced.
+            if tried.len() == instances.len().min(ATTEMPTS_MAX - 1) {
+                instances = within(time_left() / 2, self.resolver.since(started)).await.unwrap_or(instances);
+            }
         }
         Err(Error::Other(errors.join("; ")))
     }
@@ -72,7 +74,7 @@ impl Dialer {
         // This name is neither sent nor verified. It keeps the sessions of instances on one host apart.
         let name = ServerName::try_from(format!("instance-{:x}", self.hasher.hash_one(instance)))
             .expect("it is one short label");
-        let stream = socket::connect(&instance.endpoint).await?;
+        let stream = records::whole(socket::connect(&instance.endpoint).await?);
         let (stream, session) = TlsConnector::from(identity.client.clone()).connect(name, stream).await?.into_inner();
         let (id, Instance { service, datacenter, .. }) = (identity.peer(&session)?.id, instance);
         // ACLs tell `DB` from `db`, so those are two identities.
