@@ -298,7 +298,7 @@ fn the_debug_config_has_the_settings_in_force() {
         ("HTTPAddrs", json!([format!("tcp://{}", agent.address())])),
         ("HTTPSPort", json!(-1)),
         ("GRPCPort", json!(-1)),
-        ("ConnectEnabled", json!(false)),
+        ("ConnectEnabled", json!(true)),
         ("BindAddr", json!("127.0.0.1")),
         ("EnableLocalScriptChecks", json!(true)),
         ("EnableRemoteScriptChecks", json!(false)),

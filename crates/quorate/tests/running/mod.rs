@@ -32,6 +32,9 @@ pub(crate) const RUNNING: &str = "agent: Consul agent running!";
 /// What a server logs when it is in the catalog.
 const REGISTERED: &str = "registered this server";
 
+/// What the leader logs when it has stored the services' CA, which moves the index.
+const CA_CREATED: &str = "the services' CA has a new signing certificate";
+
 /// An agent on a port of its own; killed with the test.
 pub(crate) struct Agent {
     pub(crate) process: Child,
@@ -45,9 +48,9 @@ impl Agent {
         Self::start_until(&[RUNNING], flags)
     }
 
-    /// Starts one that keeps everything in memory, and waits until it is in the catalog.
+    /// Starts one that keeps everything in memory, and waits until it is in the catalog and has a CA.
     pub(crate) fn start_in_memory(flags: &[&str]) -> Self {
-        Self::start_until(&[RUNNING, REGISTERED], &[&["-dev"], flags].concat())
+        Self::start_until(&[RUNNING, REGISTERED, CA_CREATED], &[&["-dev"], flags].concat())
     }
 
     /// Waits until it has logged each of these words.

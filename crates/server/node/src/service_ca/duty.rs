@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_ca::{Error, Key, Settings, primary, secondary, signing_certificate};
+use quorate_ca::{Error, Key, KeyKind, Settings, primary, secondary, signing_certificate};
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{
     Answer, Ask, Body, Consistency, Query, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest, ServiceRoots,
@@ -25,6 +25,9 @@ const INTERVAL_MAX: Duration = Duration::from_mins(5);
 /// The rounds in the life of a certificate, at least. A root is renewed in its last tenth.
 const ROUNDS_PER_LIFETIME: u64 = 50;
 
+/// A key that the primary has yet to sign. It is kept for the next try, because one for RSA takes seconds to make.
+type Unsigned = Option<(KeyKind, Key)>;
+
 impl Duty for ServiceIssuer {
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
@@ -34,8 +37,9 @@ impl Duty for ServiceIssuer {
             }
             // A new server needs a moment to find the primary.
             let (mut retry, mut quiet_until) = (RETRY_MIN, Instant::now() + CREATION_WAIT);
+            let mut unsigned = None;
             loop {
-                let Err(error) = self.round(leader.term()).await else {
+                let Err(error) = self.round(leader.term(), &mut unsigned).await else {
                     retry = RETRY_MIN;
                     continue;
                 };
@@ -52,7 +56,7 @@ impl Duty for ServiceIssuer {
 
 impl ServiceIssuer {
     /// Does what is due, and waits until there may be more.
-    async fn round(&self, term: u64) -> Result<(), Refusal> {
+    async fn round(&self, term: u64, unsigned: &mut Unsigned) -> Result<(), Refusal> {
         let mut watch = self.store.watch(&[Topic::ServiceCa, Topic::Federation])?;
         let Some(primary) = self.remote_primary() else {
             self.maintain_roots(term).await?;
@@ -65,7 +69,7 @@ impl ServiceIssuer {
         };
         let Reply::Answered(answered) = ask_roots(None).await? else { return Err(Refusal::wrong_reply()) };
         let Answer::ServiceRoots(theirs) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
-        self.follow(&primary, theirs, term).await?;
+        self.follow(&primary, theirs, term, unsigned).await?;
         let wait = Wait { seen: answered.answer.index, at_most: self.interval() };
         tokio::select! {
             _ = watch.changed() => Ok(()),
@@ -91,7 +95,13 @@ impl ServiceIssuer {
         self.replace(&old, new, Some(term), self.role.router().timeouts().leader_wait).await
     }
 
-    async fn follow(&self, primary: &str, theirs: &ServiceRoots, term: u64) -> Result<(), Refusal> {
+    async fn follow(
+        &self,
+        primary: &str,
+        theirs: &ServiceRoots,
+        term: u64,
+        unsigned: &mut Unsigned,
+    ) -> Result<(), Refusal> {
         if theirs.roots.is_empty() {
             return Err(Refusal::Other(format!("{primary}: {}", Error::Uninitialized)));
         }
@@ -100,7 +110,10 @@ impl ServiceIssuer {
         let settings = Settings::of(&old.config).map_err(refused)?;
         let (mut new, mut renewal) = (ServiceCa::clone(&old), Ok(()));
         if secondary::needs_intermediate(&old, &settings, &theirs.roots, now_ms) {
-            renewal = self.renewed(new.clone(), &settings, primary, theirs.clone()).await.map(|ca| new = ca);
+            renewal = self
+                .renewed(new.clone(), settings.key_kind, primary, theirs.clone(), unsigned)
+                .await
+                .map(|ca| new = ca);
         }
         // Even if the renewal failed, services here must learn a new root before its cross-signature expires.
         if !new.roots.is_empty() {
@@ -113,23 +126,36 @@ impl ServiceIssuer {
     async fn renewed(
         &self,
         old: ServiceCa,
-        &Settings { key_kind, .. }: &Settings,
+        kind: KeyKind,
         primary: &str,
         theirs: ServiceRoots,
+        unsigned: &mut Unsigned,
     ) -> Result<ServiceCa, Refusal> {
-        let key = self.workers.run(move || Key::generate(key_kind)).await?.map_err(refused)?;
-        let (datacenter, public_key) = (self.local.datacenter.clone(), key.public.clone());
-        let sign = Body::ServiceCa(Box::new(ServiceCaRequest::SignIntermediate { datacenter, public_key }));
-        let reply = match self.ask_in(primary, Request::by(self.acl.tokens.get(AgentToken::Replication), sign)).await {
-            Ok(Reply::ServiceCa(reply)) => *reply,
-            Ok(_) => return Err(Refusal::wrong_reply()),
-            Err(Refusal::Denied(reason)) => return Err(Refusal::Denied(format!("acl.tokens.replication: {reason}"))),
-            Err(refusal) => return Err(refusal),
+        let key = match unsigned.take() {
+            Some((kept, key)) if kept == kind => key,
+            _ => self.workers.run(move || Key::generate(kind)).await?.map_err(refused)?,
         };
-        let ServiceCaReply::Signed { chain, .. } = reply else { return Err(Refusal::wrong_reply()) };
+        let signed = match self.request_intermediate(primary, key.public.clone()).await {
+            Ok(certificate) => (certificate, key),
+            Err(refusal) => {
+                *unsigned = Some((kind, key));
+                return Err(refusal);
+            }
+        };
         let now_ms = self.local.host.wall.now_ms();
-        let install = move || secondary::install(&old, (&theirs.cluster_id, &theirs.roots), (chain, key), now_ms);
+        let install = move || secondary::install(&old, (&theirs.cluster_id, &theirs.roots), signed, now_ms);
         self.workers.run(install).await?.map_err(refused)
+    }
+
+    async fn request_intermediate(&self, primary: &str, public_key: Box<[u8]>) -> Result<String, Refusal> {
+        let sign = ServiceCaRequest::SignIntermediate { datacenter: self.local.datacenter.clone(), public_key };
+        let request = Request::by(self.acl.tokens.get(AgentToken::Replication), Body::ServiceCa(Box::new(sign)));
+        let reply = self.ask_in(primary, request).await.map_err(|refusal| match refusal {
+            Refusal::Denied(reason) => Refusal::Denied(format!("acl.tokens.replication: {reason}")),
+            other => other,
+        })?;
+        let Reply::ServiceCa(reply) = reply else { return Err(Refusal::wrong_reply()) };
+        if let ServiceCaReply::Signed { chain, .. } = *reply { Ok(chain) } else { Err(Refusal::wrong_reply()) }
     }
 
     fn ask_in(&self, datacenter: &str, request: Request) -> BoxFuture<'_, Result<Reply, Refusal>> {
