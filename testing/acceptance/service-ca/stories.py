@@ -106,6 +106,10 @@ def tokens_decide_who_gets_a_certificate(stage):
     replication = {"Token": server.token("replication", 'acl = "write" operator = "write"')["SecretID"]}
     until("it has the token", lambda: far.ask("agent/token/replication", replication).status == 200)
     all_connect(far.ready().identity(), server.identity())
+    db = server.token("db", 'service "db" { policy = "write" }')
+    far.call(f"{LEAF}/db?dc=dc1", token=db["SecretID"])
+    server.call(f"acl/token/{db['AccessorID']}", {"Policies": []})
+    far.refuses(403, "service:write", f"{LEAF}/db?dc=dc1", token=db["SecretID"])
 
 
 @story
@@ -153,11 +157,14 @@ def a_service_is_no_node_even_under_the_same_root(stage):
 
 @story
 def a_ca_goes_on_signing_after_a_move_from_consul_and_back(stage):
-    consul, ours = stage.start("consul", is_consul=True), stage.start("ours").ready()
-    ours.identity()
+    consul = stage.start("consul", is_consul=True)
+    ours = stage.start("ours", connect={"test_ca_leaf_root_change_spread": "24h"}).ready()
+    ours.call(ROOTS)
+    seen = ours.identity()[0]["ModifyIndex"]
     root, first = consul.ready().configure(PrivateKeyBits=384), consul.identity()
     same(ours.ask("snapshot", consul.ask("snapshot").body).status, 200)
-    all_connect(first, ours.identity_under(root))
+    # The leaf's root is gone, so its renewal is not put off.
+    all_connect(first, (ours.call(f"{LEAF}/web?index={seen}"), ours.call(ROOTS)), ours.identity_under(root))
     rotated = ours.identity_under(ours.configure(PrivateKeyBits=256))
     same(consul.ask("snapshot", ours.ask("snapshot").body).status, 200)
     same(consul.root_id(), ours.root_id())

@@ -7,8 +7,8 @@ use hyper::StatusCode;
 use hyper::header::{AGE, CONTENT_TYPE, HeaderValue};
 use quorate_node::{IdentityRequest, Leaf};
 use quorate_protocol::{
-    Answer, Ask, Body, Query, Refusal, Reply as NodeReply, Request, ServiceCaReply, ServiceCaRequest, ServiceRoots,
-    Wait,
+    Access, Answer, Ask, Body, Query, Refusal, Reply as NodeReply, Request, Resource, ServiceCaReply, ServiceCaRequest,
+    ServiceRoots, Wait,
 };
 use quorate_state::{Secret, ServiceCaConfig, ServiceRoot};
 use serde::Deserialize;
@@ -78,6 +78,12 @@ async fn leaf(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
     call.refuse_namespace()?;
     let (service, request) = (call.rest_text().into_owned(), identity_request(&call, wait));
     let leaf = call.server.node.identities().leaf(call.caller(), service.clone(), request).await?;
+    match call.remote_permissions().await {
+        Ok(Some(permissions)) => permissions.require(Resource::Service, Access::Write, &service)?,
+        Err(refused) if refused.status == StatusCode::FORBIDDEN => return Err(refused),
+        // While a different datacenter is away, a token keeps the leaf that it got from there.
+        Ok(None) | Err(_) => {}
+    }
     let mut reply = call.json(&leaf_view(&service, &leaf));
     reply.headers_mut().insert(reply::INDEX, leaf.index.into());
     // Each request checks whether the leaf is due, which Consul reports as a miss.

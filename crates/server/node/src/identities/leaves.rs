@@ -71,7 +71,9 @@ impl Leaves {
                 () = &mut over => return Ok(leaf),
                 () = sleep(Duration::from_millis(pause_ms).min(SLEEP_MAX)) => {}
                 _ = changes.changed() => {}
-                changed = roots.changed() => changed.map_err(|_| Refusal::connect_disabled())?,
+                changed = roots.changed() => if changed.is_err() {
+                    roots = self.roots.follow(&applicant.datacenter).await?;
+                },
             }
         }
     }

@@ -64,7 +64,7 @@ impl Roots {
         Some(self.followed().get(datacenter)?.borrow().clone())
     }
 
-    /// Follows the roots of a datacenter. The channel closes if its servers switch the CA off.
+    /// Follows the roots of a datacenter. The channel closes if it is removed, or its servers switch the CA off.
     pub(super) async fn follow(self: &Arc<Self>, datacenter: &str) -> Result<Followed, Refusal> {
         if let Some(followed) = self.followed().get(datacenter) {
             return Ok(followed.clone());
@@ -121,7 +121,7 @@ async fn keep_current(roots: Weak<Roots>, datacenter: Box<str>, copy: watch::Sen
             Ok(new) if !new.roots.roots.is_empty() && (new.index, &new.roots) != (old.index, &old.roots) => {
                 copy.send_replace(Arc::new(new));
             }
-            Err(refusal) if refusal == Refusal::connect_disabled() => {
+            Err(refusal) if refusal == Refusal::NoPath || refusal == Refusal::connect_disabled() => {
                 roots.followed().remove(&datacenter);
                 return;
             }

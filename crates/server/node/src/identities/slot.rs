@@ -50,13 +50,17 @@ impl Slot {
 
     /// Brings the renewal forward to `due_ms()` if these roots have a different signer.
     pub(super) fn compare(&mut self, known: &Arc<KnownRoots>, due_ms: impl FnOnce() -> u64) {
-        if self.is_signing || self.compared.replace(known.clone()).is_some_and(|old| Arc::ptr_eq(&old, known)) {
+        if self.is_signing || self.compared.as_ref().is_some_and(|old| Arc::ptr_eq(old, known)) {
             return;
         }
+        let before = self.compared.replace(known.clone());
+        // A restored snapshot may lack the leaf's root. Then connections fail until the leaf is replaced.
+        let old_root = before.as_ref().and_then(|before| active_root(&before.roots.roots));
+        let is_trusted = old_root.is_some_and(|old| known.roots.roots.iter().any(|root| root.id == old.id));
         if let (Some(leaf), Some(root)) = (&self.leaf, active_root(&known.roots.roots))
             && !is_signer_of(root, &leaf.certificate)
         {
-            (self.is_superseded, self.due_ms) = (true, self.due_ms.min(due_ms()));
+            (self.is_superseded, self.due_ms) = (true, if is_trusted { self.due_ms.min(due_ms()) } else { 0 });
         }
     }
 

@@ -143,6 +143,7 @@ impl ServiceIssuer {
 
     async fn configure(&self, config: ServiceCaConfig, wait: LeaderWait) -> Result<(), Refusal> {
         let settings = Settings::of(&config).map_err(refused)?;
+        let leaf_ttl_ms = settings.leaf_ttl_ms;
         self.workers.run(move || settings.check_own_root()).await?.map_err(refused)?;
         let _changing = self.changing.lock().await;
         let (old, unknown) = (self.current(), unknown_settings(&config));
@@ -156,6 +157,9 @@ impl ServiceIssuer {
             let configure = move || primary::configure(&old, config, host.random.uuid(), host.wall.now_ms());
             self.workers.run(configure).await?.map_err(refused)?
         };
+        if new.roots != old.roots && Settings::of(&old.config).is_ok_and(|old| old.leaf_ttl_ms > 2 * leaf_ttl_ms) {
+            warn!("with the lower LeafCertTTL, the old root is dropped before all of its leaves have expired");
+        }
         if !unknown.is_empty() {
             warn!(settings = ?unknown, "unknown settings of the services' CA have no effect");
         }

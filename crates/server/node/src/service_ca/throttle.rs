@@ -39,3 +39,19 @@ impl Throttle {
         (start <= now + DELAY_MAX).then(|| *last.insert(start))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn without_a_rate_the_permits_are_limited() {
+        let mut settings = Settings::of(&quorate_ca::initial_config(None, serde_json::Map::new())).unwrap();
+        (settings.signs_per_second_max, settings.concurrent_signs_max) = (0.0, 1);
+        let throttle = Throttle::default();
+        let first = throttle.admit(&settings).await.unwrap();
+        assert!(throttle.admit(&settings).await.is_none());
+        drop(first);
+        assert!(throttle.admit(&settings).await.is_some());
+    }
+}

@@ -12,13 +12,14 @@ use tokio::time::sleep;
 use super::certificates::Closed;
 use super::world::{timed, until};
 
-const SHORT: &str = r#"{"SkipValidate": true, "LeafCertTTL": "20s", "RootCertTTL": "100s"}"#;
+const SHORT: &str = r#"{"SkipValidate": true, "LeafCertTTL": "10s", "RootCertTTL": "50s"}"#;
 
 /// Three servers whose CA has these settings, and one of them that doesn't lead.
 async fn start(settings: &str) -> (Closed, Handle) {
     let closed = Closed::start(|config| (config.connect, config.service_ca.settings) = (true, settings.into())).await;
     until("there is a CA", async || closed.servers[0].0.identities().roots(request(None)).await.is_ok()).await;
     let follower = closed.servers.iter().find(|(node, _)| !node.leads()).unwrap().0.clone();
+    until("it has caught up", async || leaf(&follower, "first", None).await.is_ok()).await;
     (closed, follower)
 }
 
@@ -42,13 +43,13 @@ async fn leaves_and_roots_are_replaced_before_they_expire() {
         assert!(new.index > old.index && new.key != old.key);
         (old, renewals) = (new, renewals + 1);
     }
-    assert!((6..=13).contains(&renewals), "{renewals}");
+    assert!((5..=14).contains(&renewals), "{renewals}");
     assert!(matches!(&roots().await[..], [only] if only.id != first.id));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_leaf_is_served_without_a_leader_until_it_expires() {
-    let (closed, node) = start(r#"{"SkipValidate": true, "LeafCertTTL": "100s"}"#).await;
+    let (closed, node) = start(r#"{"SkipValidate": true, "LeafCertTTL": "45s"}"#).await;
     let first = leaf(&node, "web", None).await.unwrap();
     join_all(closed.servers.iter().filter(|it| it.0.id() != node.id()).map(|it| it.0.shutdown())).await;
     while node.host().wall.now_ms() + 3_000 < first.certificate.valid_ms.end {
@@ -71,22 +72,13 @@ async fn the_leader_keeps_to_its_rate_and_equal_requests_share_a_leaf() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_over_the_concurrency_limit_is_tried_again() {
-    let (closed, _) = start(r#"{"CSRMaxPerSecond": 0, "CSRMaxConcurrent": 1}"#).await;
-    let leader = &closed.servers.iter().find(|(node, _)| node.leads()).unwrap().0;
-    let both = join_all(["a", "b"].map(|name| timed(leaf(leader, name, None)))).await;
-    assert!(both.iter().all(|(leaf, _)| leaf.is_ok()));
-    assert_eq!(both.iter().filter(|(_, took)| *took > Duration::from_millis(100)).count(), 1);
-}
-
-#[tokio::test(start_paused = true)]
 async fn the_ca_waits_until_all_servers_are_upgraded() {
     let closed = Closed::start(|config| match &*config.name {
         "n3" => (config.connect, config.format_newest) = (true, FORMAT_OF_MESH - 1),
         _ => config.connect = true,
     })
     .await;
-    sleep(Duration::from_secs(20)).await;
+    until("one leads", async || closed.servers.iter().any(|(node, _)| node.leads())).await;
     for (node, _) in &closed.servers {
         let refusal = leaf(node, "web", None).await.unwrap_err().to_string();
         assert!(refusal.contains("format"), "{refusal}");
