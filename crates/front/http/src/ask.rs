@@ -69,7 +69,10 @@ pub(crate) async fn answer(
         // Boxed, so that other requests don't pay for this future's size.
         true => Box::pin(fresh_or_stale(&call, ask)).await,
         false if central::is_asked(&call, form) => Box::pin(central::serve(&call, ask)).await,
-        false if matches!(form, Form::Config(ConfigForm::Entry | ConfigForm::Entries)) => {
+        false
+            if matches!(form, Form::Config(ConfigForm::Entry | ConfigForm::Entries))
+                || matches!(ask.query, Query::MeshHealth(_) | Query::MeshInstances { .. }) =>
+        {
             Box::pin(serve_or_nothing(&call, ask)).await
         }
         false => call.serve_in(remote.as_deref().unwrap_or_default(), protocol::Body::Ask(ask)).await,

@@ -12,9 +12,10 @@ use quorate_state::Service;
 
 use crate::call::Call;
 use crate::combined::Reads;
+use crate::older_servers::serve_or_nothing;
 use crate::render::Form;
 
-/// How much the merged proxies of one answer may take together, since each gets a copy of the defaults.
+/// How much the defaults and the merged proxies of one answer may take together. Each proxy gets a copy.
 const MERGED_BYTES_MAX: usize = 64 << 20;
 
 pub(crate) fn is_asked(call: &Call, form: Form) -> bool {
@@ -30,6 +31,7 @@ pub(crate) async fn serve(call: &Call, ask: Ask) -> Served {
             reads.changed(wait).await?;
             merged(&mut reads, &ask.query).await
         })),
+        (Err(refusal), _) if refusal.needs_newer_format() => serve_or_nothing(call, ask).await,
         (reply, _) => Served::Now(reply),
     }
 }
@@ -43,31 +45,37 @@ async fn merged(reads: &mut Reads, query: &Query) -> Result<Reply, Refusal> {
         (answer, destinations)
     };
     let (mut answer, destinations) = reads.node().offload_if_long(answered.answer.answer.is_long(), copy).await?;
-    let mut defaults = BTreeMap::new();
+    let (mut defaults, mut bytes) = (BTreeMap::new(), 0);
     for destination in destinations.iter().flatten() {
         if !defaults.contains_key(destination) {
-            defaults.insert(destination.clone(), defaults_of(reads, destination).await?);
+            let found = defaults_of(reads, destination).await?;
+            count(&mut bytes, found.as_deref().unwrap_or_default())?;
+            defaults.insert(destination.clone(), found);
         }
     }
     if defaults.is_empty() {
         return Ok(Reply::Answered(answered));
     }
     let merge = move || {
-        let mut bytes = 0;
         for (service, destination) in services(&mut answer).into_iter().zip(destinations) {
             let Some(Some(defaults)) = destination.and_then(|name| defaults.get(&name)) else { continue };
             let proxy = merge_defaults(defaults, &service.proxy);
-            bytes += proxy.len();
-            if bytes > MERGED_BYTES_MAX {
-                return Err(Refusal::TooCostly(format!("the merged proxies exceed {MERGED_BYTES_MAX} bytes")));
-            }
+            count(&mut bytes, &proxy)?;
             Arc::make_mut(service).proxy = proxy;
         }
-        Ok(answer)
+        Ok::<_, Refusal>(answer)
     };
     let answer = reads.node().offload(merge).await??;
     let answer = Indexed::new(reads.index(), answer).filtered(answered.answer.is_filtered);
     Ok(Reply::Answered(Answered::new(Arc::new(answer), answered.freshness)))
+}
+
+fn count(bytes: &mut usize, text: &str) -> Result<(), Refusal> {
+    *bytes += text.len();
+    if *bytes > MERGED_BYTES_MAX {
+        return Err(Refusal::TooCostly(format!("the proxies and their defaults exceed {MERGED_BYTES_MAX} bytes")));
+    }
+    Ok(())
 }
 
 /// `None` if the caller may not read the destination, or the servers have no config entries.

@@ -1,4 +1,5 @@
-//! Servers of a release without config entries can't be asked about them. Clients are told that there are none.
+//! Servers of a release without a mesh can't be asked about its config entries and instances. Clients are told that
+//! there are none.
 
 use quorate_protocol::{Ask, Body, FilterText, HealthQuery, NodeMeta, Query, Request, Served, Tags};
 

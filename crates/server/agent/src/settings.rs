@@ -60,7 +60,7 @@ pub struct Settings {
 /// How proxies are registered. Changes need a restart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MeshSettings {
-    /// Whether this agent has `connect.enabled`. If not, it asks the servers before it registers its first sidecar.
+    /// Whether this is a server with `connect.enabled`. Other agents ask before they register their first sidecar.
     pub is_enabled: bool,
     /// The ports for sidecars that name none; 21000 to 21255 by default. With `None`, each must name its own.
     pub sidecar_ports: Option<RangeInclusive<u16>>,

@@ -69,12 +69,14 @@ async fn concurrent_registrations_get_different_ports_until_none_is_left() {
 async fn sidecars_wait_until_the_servers_have_a_mesh() {
     let catalog = Memory::default();
     let extra = check(r#"{"Name":"extra","ServiceID":"a-sidecar-proxy","TTL":"1h"}"#).try_into().unwrap();
-    let agent = start(&disk(), &catalog, files(&["a"]), vec![extra]);
+    let agent = start(&disk(), &catalog, files(&["a", "gone"]), vec![extra]);
+    agent.deregister_service("gone").await.unwrap();
     let refused = agent.register_service(with_sidecar("b"), false).await;
     assert!(matches!(refused, Err(AgentError::Definition(_))), "{refused:?}");
     assert!(agent.look(|machine| machine.services().keys().map(|id| &**id).eq(["a"])));
     catalog.with(|held| held.has_mesh = true);
     catalog.until("the sidecar", |held| held.services.len() == 2 && held.checks.contains_key("extra")).await;
+    assert_eq!(agent.services().0.len(), 2);
 }
 
 #[tokio::test]

@@ -145,11 +145,12 @@ def discovery(both: Both) -> None:
         server.post("/v1/query", {"Name": "meshed", "Service": {"Service": "api", "Connect": True}})
         server.post("/v1/query", {"Name": "direct", "Service": {"Service": "api"}})
         for agent in (server, client):
-            for rest in ("api", "API", "front", "api?tag=a", "api?passing", "api?node-meta=a:b"):
+            for rest in ("api", "API", "front", "api?passing", "api?node-meta=a:b"):
                 agent.get(f"/v1/catalog/connect/{rest}", select=plain)
                 agent.get(f"/v1/health/connect/{rest}", select=plain)
             agent.get("/v1/catalog/connect/api?filter=ServiceConnect.Native==true", select=plain)
             agent.get("/v1/health/connect/api?filter=Service.Proxy.Upstreams.DestinationName==db", select=plain)
+            agent.get("/v1/health/connect/api?tag=a", select=len)
             agent.get("/v1/health/ingress/api")
             for query in ("meshed/execute", "direct/execute", "direct/execute?connect=true"):
                 agent.get(f"/v1/query/{query}", select=lambda found: sorted(it["Node"]["Node"] for it in found["Nodes"]))

@@ -19,7 +19,7 @@ pub(super) fn may_have_mesh(merged: &Merged, is_dev: bool) -> bool {
 impl Resolver<'_> {
     pub(super) fn sidecars(&self) -> MeshSettings {
         MeshSettings {
-            is_enabled: self.flag("connect.enabled").unwrap_or(self.is_dev),
+            is_enabled: self.is_server() && may_have_mesh(self.merged, self.is_dev),
             sidecar_ports: self.sidecar_ports(),
             merges_defaults: self.flag("enable_central_service_config").unwrap_or(true),
         }

@@ -24,7 +24,15 @@ impl Machine {
     /// Notes that the servers have service identities, and registers the sidecars that waited for it.
     pub fn enable_mesh(&mut self, now: u64) -> Refused {
         self.has_mesh = true;
-        self.awaiting_mesh.take().map_or_else(Vec::new, |(services, checks)| self.replace_files(now, services, checks))
+        let Some((mut services, mut checks)) = self.awaiting_mesh.take() else { return Vec::new() };
+        // What clients have removed or replaced since then returns only with a reload.
+        services.retain(|it| self.services.get(&*it.service.id).is_some_and(|entry| entry.source == Source::File));
+        let sidecars: BTreeSet<&str> = sidecars_among(&services).into_iter().map(Sidecar::id).collect();
+        checks.retain(|check| match self.checks.get(&*check.id) {
+            Some(entry) => entry.source == Source::File,
+            None => sidecars.contains(&*check.service_id),
+        });
+        self.replace_files(now, services, checks)
     }
 
     /// The sidecar of a service that a client registers, with its port. Changes nothing. If this succeeds, the sidecar

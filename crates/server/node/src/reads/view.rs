@@ -176,7 +176,11 @@ impl Reads {
             let view_keys = subjects.into_iter().map(|subject| ViewKey { permissions: permissions.clone(), subject });
             // A subject may have seemed unknown only because the caller's token had to be confirmed first.
             let learnt = view_keys.filter(|view_key| parts.get(view_key).is_none()).map(async |view_key| {
-                let part = client.learn(&view_key, consistency).await?;
+                let part = match client.learn(&view_key, consistency).await {
+                    // Servers that don't know of a mesh have nothing in it.
+                    Err(refusal) if refusal.needs_newer_format() => Arc::new(Part::new(&view_key.subject, &[])),
+                    part => part?,
+                };
                 Ok::<_, Refusal>((view_key.subject, part))
             });
             let learnt = futures_util::future::try_join_all(learnt).await?;
