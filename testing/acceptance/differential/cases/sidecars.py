@@ -38,6 +38,9 @@ def agents(both: Both) -> Iterator[list[Both]]:
             "service": {"name": "filed", "port": 80, "connect": {"sidecar_service": IN_FILE}},
         }
         _pairs.append(Pair(both, settings, PLACES))
+        # A client agent first asks its servers whether they have a mesh.
+        for agent in _pairs[0].agents():
+            agent.wait_for(SERVICES, lambda services: "filed-sidecar-proxy" in services)
     with _pairs[0].at(both, SERVER, CLIENT) as asked:
         yield asked
 
