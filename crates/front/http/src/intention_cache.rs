@@ -53,7 +53,7 @@ impl IntentionCache {
         if node.is_server() {
             let (json, _) = ask(node, &key, Consistency::STALE, None).await?;
             return match self.lookup(&key, |cached| Arc::ptr_eq(cached, &json) || *cached == json) {
-                Some(found) => Ok(found),
+                Some((rules, _)) => Ok((rules, Some(node.last_contact().unwrap_or_default()))),
                 None => self.add(node, key, json).await,
             };
         }
@@ -136,7 +136,8 @@ impl IntentionCache {
 
 /// Whether the servers have decided that this caller gets no rules.
 fn is_final(refusal: &Refusal) -> bool {
-    matches!(refusal, Refusal::Denied(_)) || *refusal == Refusal::connect_disabled()
+    (matches!(refusal, Refusal::Denied(_)) && !refusal.is_unconfirmed_token())
+        || *refusal == Refusal::connect_disabled()
 }
 
 fn evict(table: &mut HashMap<Key, Cached>) {

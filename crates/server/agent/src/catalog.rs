@@ -167,7 +167,9 @@ impl Catalog for NodeCatalog {
 
     fn defaults(&self, query: &DefaultsQuery, seen: Index) -> BoxFuture<Result<(Index, Arc<str>), Refusal>> {
         let (catalog, caller) = (self.clone(), self.owner(&query.token, query.source));
-        let query = ConfigQuery::ServiceDefaults(query.destination.clone()).into();
+        let query =
+            ConfigQuery::ProxyDefaults { service: query.destination.clone(), upstreams: query.upstreams.clone() }
+                .into();
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
             let found = catalog.answer(caller, query, wait).await?.answer;

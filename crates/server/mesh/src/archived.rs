@@ -3,6 +3,8 @@
 //! Unlike in JSON, all durations are numbers, times and bytes are binary, and `proxy-defaults` is wrapped in a string.
 //! Entries are not validated: Consul has accepted them, and a restore must not lose a denying intention.
 
+use std::collections::BTreeSet;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::acl::Time;
@@ -37,6 +39,9 @@ pub fn read(bytes: &[u8]) -> Result<Option<ConfigEntry>, String> {
     if let Some(Value::Array(sources)) = entry.tree.get_mut("Sources") {
         let mut originals = field(&packed, "Sources").items().iter();
         sources.retain(|_| originals.next().is_some_and(applies_here));
+        // `default/*` and `*/*` are the same here. The first has precedence.
+        let mut seen = BTreeSet::new();
+        sources.retain(|source| seen.insert(["Name", "Peer", "SamenessGroup"].map(|it| source.text(it).to_owned())));
     }
     if !applies_here(&packed) {
         return Ok(None);

@@ -33,19 +33,32 @@ const UPSTREAM_SETTINGS: [(&str, &str); 7] = [
 /// How much the upstreams of one proxy may inherit together. Beyond that, they inherit only their timeout.
 const INHERITED_BYTES_MAX: usize = 4 << 20;
 
-/// The entries that apply to the proxies of a service, and the protocols of their possible upstreams.
-pub(crate) fn collect(state: &State, context: &Context<'_>, service: &str) -> Value {
+/// The entries that apply to the proxies of a service, and the protocols of their upstreams, or else of all services.
+pub(crate) fn collect(state: &State, context: &Context<'_>, service: &str, upstreams: Option<&[String]>) -> Value {
+    let (kind, own) = (Kind::ServiceDefaults.word(), read(state, Kind::ServiceDefaults, service));
+    let central = own["UpstreamConfig"].items("Overrides").iter().map(|it| it.text("Name"));
+    let entries: Vec<_> = match upstreams {
+        Some(names) => {
+            names.iter().map(String::as_str).chain(central).filter_map(|it| state.config_entry(kind, it)).collect()
+        }
+        None => state.config_entries_of(kind).collect(),
+    };
     let mut protocols = Value::Null;
-    for entry in state.config_entries_of(Kind::ServiceDefaults.word()) {
+    for entry in entries {
         if (context.allows)(Resource::Service, Access::Read, &entry.name) {
             protocols.fill(&entry.name.to_lowercase(), protocol_in(&entry.body));
         }
     }
     let mut defaults = json!({});
     defaults.fill("Global", read(state, Kind::ProxyDefaults, GLOBAL));
-    defaults.fill("Service", read(state, Kind::ServiceDefaults, service));
+    defaults.fill("Service", own);
     defaults.fill("Protocols", protocols);
     defaults
+}
+
+/// The services in the `Upstreams` of a `Proxy` in the API's JSON.
+pub fn upstream_names(proxy: &str) -> Vec<String> {
+    tree::stored(proxy).items("Upstreams").iter().map(|upstream| upstream.text("DestinationName").into()).collect()
 }
 
 /// Only the kind and the name come before the protocol, so the rest needn't be parsed.

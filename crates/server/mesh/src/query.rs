@@ -64,6 +64,13 @@ pub enum ConfigQuery {
     },
     /// What [`merge_defaults`](crate::merge_defaults) needs for the proxies of a service.
     ServiceDefaults(String),
+    /// The same for one proxy. This is smaller, and changes less often.
+    ProxyDefaults {
+        /// The service behind the proxy.
+        service: String,
+        /// From [`upstream_names`](crate::upstream_names).
+        upstreams: Vec<String>,
+    },
 }
 
 /// The answer to a query.
@@ -94,6 +101,8 @@ const INTENTION_LIST: Shape = Shape::List(&Shape::Record(INTENTION));
 /// Limits on one match. Each name may bring all the intentions with a wildcard again.
 const MATCH_NAMES_MAX: usize = 256;
 const MATCHES_MAX: usize = 50_000;
+/// A proxy with more upstreams watches all `service-defaults`.
+const WATCHED_UPSTREAMS_MAX: usize = 64;
 
 impl<'a> Outcome<'a> {
     /// Interprets an answer.
@@ -116,14 +125,17 @@ impl ConfigQuery {
             Self::Entries { .. } | Self::Intentions { .. } | Self::Intention(_) => Vec::new(),
             Self::Match { names, .. } => names.iter().map(|name| intentions(unqualified(name))).collect(),
             Self::Rules(service) => vec![Need::new(Resource::Service, Access::Write, service), intentions(service)],
-            Self::Check { destination: service, .. } | Self::Chain { service, .. } | Self::ServiceDefaults(service) => {
+            Self::Check { destination: service, .. }
+            | Self::Chain { service, .. }
+            | Self::ServiceDefaults(service)
+            | Self::ProxyDefaults { service, .. } => {
                 vec![Need::new(Resource::Service, Access::Read, service)]
             }
         }
     }
 
     /// The entries that the answer depends on.
-    pub fn topics(&self) -> Vec<Topic> {
+    pub fn topics(&self, state: &State) -> Vec<Topic> {
         let all = |kind: Kind| Topic::config_kind(kind.word());
         let to = |name: &str| Topic::config_entry(Kind::Intentions.word(), name);
         let defaults = || vec![all(Kind::ServiceDefaults), Topic::config_entry(Kind::ProxyDefaults.word(), GLOBAL)];
@@ -138,6 +150,16 @@ impl ConfigQuery {
             Self::Check { destination, .. } | Self::Rules(destination) => vec![to(destination), to(WILDCARD)],
             Self::Chain { .. } => [defaults(), Kind::ROUTING.map(all).into()].concat(),
             Self::ServiceDefaults(_) => defaults(),
+            Self::ProxyDefaults { service, upstreams } => {
+                let kind = Kind::ServiceDefaults.word();
+                // Overrides name more upstreams, which only parsing would find.
+                let has_overrides = state.config_entry(kind, service).is_some_and(|it| it.body.contains("Overrides"));
+                if has_overrides || upstreams.len() > WATCHED_UPSTREAMS_MAX {
+                    return defaults();
+                }
+                let named = upstreams.iter().chain([service]).map(|name| Topic::config_entry(kind, name));
+                named.chain([Topic::config_entry(Kind::ProxyDefaults.word(), GLOBAL)]).collect()
+            }
         }
     }
 
@@ -153,7 +175,10 @@ impl ConfigQuery {
 
     /// Whether a server without `connect` refuses it.
     pub fn needs_connect(&self) -> bool {
-        !matches!(self, Self::Entry { .. } | Self::Entries { .. } | Self::ServiceDefaults(_))
+        !matches!(
+            self,
+            Self::Entry { .. } | Self::Entries { .. } | Self::ServiceDefaults(_) | Self::ProxyDefaults { .. }
+        )
     }
 
     /// The answer for a caller who has what it [`needs`](Self::needs).
@@ -185,6 +210,7 @@ impl Reader<'_> {
             Kind::parse(kind)?;
         }
         Ok(match query {
+            _ if !self.shows_spellings(query) => DENIED.into(),
             ConfigQuery::Entry { kind, name } => match state.config_entry(kind, name) {
                 Some(entry) if self.shows_entry(entry) => with_indexes(entry),
                 Some(_) => DENIED.into(),
@@ -205,8 +231,30 @@ impl Reader<'_> {
             }
             ConfigQuery::Rules(destination) => intentions::rules(state, context, destination).to_string(),
             ConfigQuery::Chain { service, options } => chain::compile(state, context, service, options)?,
-            ConfigQuery::ServiceDefaults(service) => defaults::collect(state, context, service).to_string(),
+            ConfigQuery::ServiceDefaults(service) => defaults::collect(state, context, service, None).to_string(),
+            ConfigQuery::ProxyDefaults { service, upstreams } => {
+                defaults::collect(state, context, service, Some(upstreams)).to_string()
+            }
         })
+    }
+
+    /// The permissions were checked for the names as the caller spelled them. Entries may have a different case.
+    fn shows_spellings(&mut self, query: &ConfigQuery) -> bool {
+        let state = self.state;
+        let mut shows =
+            |kind: Kind, name: &str| state.config_entry(kind.word(), name).is_none_or(|it| self.shows_entry(it));
+        match query {
+            ConfigQuery::Match { by_source: false, names } => {
+                names.iter().all(|name| shows(Kind::Intentions, unqualified(name)))
+            }
+            ConfigQuery::Chain { service, .. } => {
+                shows(Kind::ServiceDefaults, service) && Kind::ROUTING.iter().all(|kind| shows(*kind, service))
+            }
+            ConfigQuery::ServiceDefaults(service) | ConfigQuery::ProxyDefaults { service, .. } => {
+                shows(Kind::ServiceDefaults, service)
+            }
+            _ => true,
+        }
     }
 
     fn shows_entry(&mut self, entry: &ConfigEntry) -> bool {

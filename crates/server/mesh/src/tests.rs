@@ -161,6 +161,14 @@ fn a_permission_for_another_spelling_does_not_reach_an_entry() {
     assert_eq!(Outcome::of(&read.json), Outcome::Denied);
     let delete = plan(&cluster.state(), &ConfigRequest::Delete { kind, name, cas: None }, &context, 0, "");
     assert!(matches!(delete, Err(Error::Denied(need)) if need.name == "db"));
+    let chain = ConfigQuery::Chain { service: "DB".into(), options: "{}".into() };
+    assert_eq!(Outcome::of(&chain.evaluate(&cluster.state(), &context).json), Outcome::Denied);
+
+    cluster.put("service-intentions", r#"name = "*" sources { name = "*" action = "deny" }"#).unwrap();
+    cluster.put("service-intentions", r#"name = "DB" sources { name = "web" action = "allow" }"#).unwrap();
+    assert_eq!(["DB", "db"].map(|it| cluster.allows("own", "web", it)), [true, false]);
+    let intention = json!({"SourceName": "api", "DestinationName": "db", "Action": "allow"}).to_string();
+    assert_refused(cluster.write(ConfigRequest::UpsertIntention(intention)), "only in case");
 }
 
 #[test]
@@ -205,6 +213,11 @@ fn the_more_specific_default_wins() {
     assert_eq!(merged["Config"], json!({"protocol": "grpc", "bind_port": 1, "bind_address": "::"}));
     assert_eq!(merged["Upstreams"][0]["Config"], json!({"protocol": "tcp", "connect_timeout_ms": 4}));
     assert_eq!(merged["Upstreams"][1]["Config"], json!({"protocol": "http", "connect_timeout_ms": 3}));
+    cluster.put("service-defaults", r#"name = "unrelated" protocol = "grpc""#).unwrap();
+    let own =
+        cluster.read(ConfigQuery::ProxyDefaults { service: "web".into(), upstreams: crate::upstream_names(proxy) });
+    assert!(!own.contains("unrelated"), "{own}");
+    assert_eq!(stored(&merge_defaults(&own, proxy)), merged);
     let list = cluster.read(ConfigQuery::Entries { kind: "service-defaults".into(), filter: "Protocol == tcp".into() });
     assert!(list.contains(r#""Name":"db""#) && !list.contains("web"), "{list}");
 }

@@ -7,8 +7,14 @@ use crate::kinds::Kind;
 use crate::tree::{Tree, is_zero};
 
 /// The settings that the built-in proxy reads.
-const PROXY_SETTINGS: [&str; 5] =
-    ["bind_address", "bind_port", "local_service_address", "local_connect_timeout_ms", "handshake_timeout_ms"];
+const PROXY_SETTINGS: [&str; 6] = [
+    "bind_address",
+    "bind_port",
+    "local_service_address",
+    "local_connect_timeout_ms",
+    "handshake_timeout_ms",
+    "telemetry",
+];
 /// A warning must fit into a header. So it lists only this many names, and this much of each.
 const NAMES_MAX: usize = 8;
 const NAME_CHARS_MAX: usize = 64;

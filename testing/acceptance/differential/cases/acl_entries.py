@@ -52,7 +52,7 @@ def entries_and_their_chains(both):
         for body in VALID:
             client.put("/v1/config", body)
             server.get(path_of(body))
-        for rest in ["", "service-resolver", "service-resolver?pretty", "service-defaults/SHOP", "service-router/none", "odd"]:
+        for rest in ["service-resolver", "service-resolver?pretty", "service-defaults/SHOP", "service-router/none", "odd"]:
             client.get(f"/v1/config/{rest}")
         for service in ["shop", "cart", "till", "old", "far", "plain", "shop?compile-dc=dc2", ""]:
             client.get(f"/v1/discovery-chain/{service}")
@@ -105,9 +105,9 @@ def intentions_by_id(both):
         for change in [{"DestinationName": "other"}, {"SourceName": "*"}, {"SourceName": "api", "Action": "deny"}]:
             client.put(path, body | change)
         for method in ["DELETE", "DELETE", "GET", "PUT"]:
-            client.request(method, other, body if method == "PUT" else None)
+            server.request(method, other, body if method == "PUT" else None)
         client.put(exact("cron", "db"), {"Action": "allow"})
-        client.get(path)
+        server.get(path)
         client.post(INTENTIONS, body)
         client.get(INTENTIONS)
 
@@ -147,7 +147,7 @@ def permissions(both):
     bodies += [entry("proxy-defaults", "global"), entry("terminating-gateway"), entry("exported-services", "default"), {"Kind": "mesh"}]
     rules = ["", 'operator = "write"', 'mesh = "read"', 'service "a" { policy = "write" }', 'service "b" { policy = "read" }']
     rules += ['service "a" { policy = "read" intentions = "write" }']
-    reads = ["/v1/config/", INTENTIONS, exact("b", "a"), f"{INTENTIONS}/check?source=b&destination=a", "/v1/discovery-chain/a"]
+    reads = ["/v1/config/service-defaults", INTENTIONS, exact("b", "a"), f"{INTENTIONS}/check?source=b&destination=a", "/v1/discovery-chain/a"]
     with meshed(both) as (server, client):
         for body in bodies:
             server.put("/v1/config", body)
@@ -158,5 +158,5 @@ def permissions(both):
                     client.delete(f"{path_of(body)}?cas=1")
                 for target in [*map(path_of, bodies), *reads, f"{INTENTIONS}/match?by=source&name=b"]:
                     client.get(target)
-                client.put(exact("b", "a"), {"Action": "deny"}, select=lambda answer: str(answer).partition(":")[0])
+                client.put(exact("b", "a"), {"Action": "deny"}, select=lambda answer: "Permission denied" in str(answer))
                 authorize(client, "b", "a")

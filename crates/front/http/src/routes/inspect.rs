@@ -29,7 +29,7 @@ async fn keys(call: Call) -> Result<Outcome, Refused> {
 }
 
 async fn access(call: Call) -> Result<Outcome, Refused> {
-    // Without a mesh, nothing needs a permission for intentions.
+    // Permissions for intentions also follow from the rules for services, which an explanation can't show.
     let resources = || Resource::ALL.into_iter().filter(|it| *it != Resource::Intention);
     let Some(resource) = resources().find(|it| it.word() == call.parameters.first("resource")) else {
         let words = Vec::from_iter(resources().map(Resource::word)).join(", ");

@@ -18,6 +18,8 @@ pub struct ProxyState {
 pub struct DefaultsQuery {
     /// The service behind the proxy.
     pub destination: String,
+    /// The services that the proxy connects to.
+    pub upstreams: Vec<String>,
     /// The token that the proxy was registered with.
     pub token: Secret,
     /// Where it was registered.
@@ -29,7 +31,9 @@ pub(super) struct Proxy {
     state: ProxyState,
     /// The run that follows its defaults.
     following: Option<(u64, DefaultsQuery)>,
-    /// The last answer of that run.
+    /// Whether that run has had an answer.
+    is_answered: bool,
+    /// The last answer for its destination.
     defaults: Option<Arc<str>>,
 }
 
@@ -53,7 +57,7 @@ impl Machine {
 
     /// The run that follows the defaults of a proxy, while it has had no answer.
     pub fn awaited_defaults(&self, id: &str) -> Option<(u64, DefaultsQuery)> {
-        self.proxies.get(id).filter(|proxy| proxy.defaults.is_none())?.following.clone()
+        self.proxies.get(id).filter(|proxy| !proxy.is_answered)?.following.clone()
     }
 
     /// Takes the defaults that a run has found for a proxy.
@@ -65,6 +69,7 @@ impl Machine {
         let own = proxy.state.merge.as_ref().map_or(&entry.service.proxy, |(own, _)| own).clone();
         let state = ProxyState { merge: merge(&defaults, &own), ..proxy.state };
         proxy.defaults = Some(defaults);
+        proxy.is_answered = true;
         if state != proxy.state {
             entry.service.proxy = state.merge.as_ref().map_or(own, |(_, merged)| merged.clone());
             let id = Id::from(id);
@@ -83,7 +88,12 @@ impl Machine {
         }
         self.follow_defaults(
             id,
-            destination.map(|destination| DefaultsQuery { destination, token: token.clone(), source }),
+            destination.map(|destination| DefaultsQuery {
+                destination,
+                upstreams: quorate_mesh::upstream_names(&service.proxy),
+                token: token.clone(),
+                source,
+            }),
         );
         let proxy = self.proxies.entry(id.clone()).or_default();
         let merge = match &proxy.defaults {
@@ -109,7 +119,12 @@ impl Machine {
         if proxy.following.as_ref().map(|(_, query)| query) == query.as_ref() {
             return;
         }
-        proxy.defaults = None;
+        // With other upstreams, the old defaults are better than none until the servers answer.
+        let destination = proxy.following.as_ref().map(|(_, old)| &old.destination);
+        if destination != query.as_ref().map(|new| &new.destination) {
+            proxy.defaults = None;
+        }
+        proxy.is_answered = false;
         self.effects.extend(proxy.following.take().map(|(run, _)| Effect::Cancel { run }));
         if let Some(query) = query {
             self.runs_started += 1;

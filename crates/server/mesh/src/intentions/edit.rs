@@ -61,6 +61,12 @@ impl Intention {
     /// Refuses the restrictions that a source can't hold, because it would allow more without them.
     fn to_source(&self, entry: &Entry) -> Result<Value, String> {
         self.check_namespaces()?;
+        ensure!(
+            entry.name() == self.destination(),
+            "there are intentions for {:?}, which differs from {:?} only in case; rename that config entry first",
+            entry.name(),
+            self.destination()
+        );
         for field in ["SourcePeer", "SourceSamenessGroup", "JWT"] {
             ensure!(
                 !self.0.has(field) || self.0[field] == entry.tree[field],

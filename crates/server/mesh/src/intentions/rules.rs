@@ -80,7 +80,9 @@ pub(crate) fn rules(state: &State, context: &Context<'_>, destination: &str) -> 
         }
         tree.items_mut("Sources")
             .sort_by_key(|source| (Reverse(source.int("Precedence")), source.has("SamenessGroup")));
-        for source in tree.items("Sources") {
+        // Entries are found in any case, but ACLs tell `DB` from `db`. So one can't grant access to the other.
+        let may_allow = [destination, WILDCARD].contains(&entry.name.as_str());
+        for source in tree.items("Sources").iter().filter(|source| may_allow || source.text("Action") != "allow") {
             let table = if source.has("Peer") { &mut peers } else { &mut local };
             if !table.has(WILDCARD) {
                 table.fill(source.text("Name"), by_intention(source, &entry.name));

@@ -26,6 +26,7 @@ wire_enum!(ConfigQuery {
     7 = Rules(destination),
     8 = Chain { service, options },
     9 = ServiceDefaults(service),
+    10 = ProxyDefaults { service, upstreams },
 });
 wire_enum!(ServiceCaRequest {
     1 = Configuration(consistency),

@@ -321,9 +321,11 @@ impl Query {
             Self::Health(query) => vec![Topic::health(&query.service)],
             Self::MeshInstances { service, .. } => vec![Topic::mesh_service(service)],
             Self::MeshHealth(query) => vec![Topic::mesh_health(&query.service)],
-            Self::Config(query) => {
-                query.topics().into_iter().chain(query.uses_trust_domain().then_some(Topic::ServiceRoots)).collect()
-            }
+            Self::Config(query) => query
+                .topics(state)
+                .into_iter()
+                .chain(query.uses_trust_domain().then_some(Topic::ServiceRoots))
+                .collect(),
             Self::ServiceRoots => vec![Topic::ServiceRoots],
             Self::Summary(query) => query.topics(),
             Self::ChecksIn { status, meta, .. } => {
