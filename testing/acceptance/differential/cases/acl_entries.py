@@ -114,7 +114,7 @@ def intentions_by_id(both):
 
 @case
 def intentions_by_name(both):
-    ends = [("web", "pay", "allow"), ("*", "pay", "deny"), ("ops", "*", "allow"), ("web", "*", "deny"), ("web", "Mixed", "allow")]
+    ends = [("web", "pay", "allow"), ("*", "pay", "deny"), ("ops", "*/*", "allow"), ("web", "*", "deny"), ("web", "Mixed", "allow")]
     with meshed(both) as (server, client):
         client.get(f"{INTENTIONS}/match?by=source&name=web")
         for source, destination, action in ends:

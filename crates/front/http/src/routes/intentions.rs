@@ -122,6 +122,8 @@ fn end(call: &Call, parameter: &str) -> Result<String, Refused> {
 /// The name in `[[PARTITION/]NAMESPACE/]NAME`.
 fn service(parameter: &str, text: &str) -> Result<String, Refused> {
     let (places, name) = text.rsplit_once('/').unwrap_or(("", text));
+    // All services of all namespaces are those of the only one.
+    let places = if text == "*/*" { "" } else { places };
     let problem = if text.starts_with(PEER) {
         "cannot specify a peer here"
     } else if places.split('/').count() > 2 {
