@@ -12,10 +12,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from server import DIE_WITH_PARENT, IS_CONSUL, QUORATE_BIN, Server, free_port
-
 from lib.checks import SECONDS_MAX, call
 from lib.wire import WireError
+from server import DIE_WITH_PARENT, IS_CONSUL, QUORATE_BIN, Server, free_port
 
 LOOPBACK = "127.0.0.1"
 MANAGEMENT = "5ec2e700-0000-4000-8000-00000000000a"

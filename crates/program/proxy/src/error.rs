@@ -9,8 +9,8 @@ pub enum Error {
     /// The agent failed a request, or did not answer.
     #[error(transparent)]
     Agent(#[from] quorate_api::client::Error),
-    /// A socket or a TLS session failed.
-    #[error("{}", quorate_tls::explain_io(.0))]
+    /// A socket or a TLS session failed. The usual remedies, such as `ca_file`, don't apply to services.
+    #[error("{}", describe(.0))]
     Io(#[from] io::Error),
     /// The agent sent a certificate or key that can't be used.
     #[error(transparent)]
@@ -21,6 +21,10 @@ pub enum Error {
     /// Anything else.
     #[error("{0}")]
     Other(String),
+}
+
+fn describe(error: &io::Error) -> String {
+    quorate_tls::tls_error(error).map_or_else(|| error.to_string(), quorate_tls::describe)
 }
 
 impl Error {

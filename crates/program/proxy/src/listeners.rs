@@ -69,6 +69,7 @@ struct Route {
 
 impl Route {
     fn report(&self, from: Option<SocketAddr>, error: &Error) {
+        let from = from.map(|from| SocketAddr::new(from.ip().to_canonical(), from.port()));
         let (listener, from) = (self.role.name(), from.map(tracing::field::display));
         // Applications reset their connections all the time.
         if matches!(error, Error::Io(error) if error.kind() == ErrorKind::ConnectionReset) {
