@@ -15,6 +15,8 @@ variable "upstream" {
 job "native" {
   group "native" {
     network {
+      # Without an explicit mode, Nomad does not set CONSUL_HTTP_ADDR.
+      mode = "host"
       port "tls" {}
     }
 
