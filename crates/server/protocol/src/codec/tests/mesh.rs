@@ -113,6 +113,7 @@ fn queries() -> Vec<(&'static str, Query)> {
         ("rules", ConfigQuery::Rules("db".into()).into()),
         ("chain", ConfigQuery::Chain { service: "web".into(), options: "{}".into() }.into()),
         ("service-defaults", ConfigQuery::ServiceDefaults("web".into()).into()),
+        ("proxy-defaults", ConfigQuery::ProxyDefaults { service: "web".into(), upstreams: vec!["db".into()] }.into()),
     ]
 }
 
