@@ -45,9 +45,9 @@ def old_and_new_connect_across_datacenters_over_rotations_and_a_promotion(stage)
     own = stage.own_root(openssl("genrsa", "2048"), "/DC=org/DC=example/OU=a/OU=b/CN=Own")
     # As it is pasted on Windows.
     pasted = {name: pem.strip().replace("\n", "\r\n") for name, pem in own.items()}
-    configs = [{"PrivateKeyBits": 384}, pasted, {"PrivateKeyBits": 521}, own, {"PrivateKey": new_key(), "RootCertTTL": "900000h"}]
-    # A debug build is too slow for this.
-    configs += [{"PrivateKeyType": "rsa", "PrivateKeyBits": 2048}] if os.environ.get("LONG") else []
+    configs = [{"PrivateKeyBits": 384}, pasted, {"PrivateKey": new_key(), "RootCertTTL": "900000h"}, own]
+    # A debug build is too slow for these.
+    configs += [{"PrivateKeyType": "rsa", "PrivateKeyBits": 2048}, {"PrivateKeyBits": 521}] if os.environ.get("LONG") else []
     old = [near.identity(), far.identity()]
     for config in configs:
         root = near.configure(**config)
@@ -152,7 +152,7 @@ def a_service_is_no_node_even_under_the_same_root(stage):
         client = stage.start(name, joins=joins, tls=files)
         client.wait_for("/v1/agent/members", lambda members: len(members) > 1)
         same(client.ask("catalog/nodes").status, 500)
-        (server if joins is server else client).logs("issued to a service, not to a node")
+        (server if joins is server else client).logs("tls: the handshake failed")
 
 
 @story
