@@ -115,11 +115,12 @@ def tokens_decide_who_gets_a_certificate(stage):
 @story
 def an_unusable_ca_is_refused_and_changes_nothing(stage):
     server = stage.start("server", connect={"ca_provider": "vault"})
-    server.wait_for("/v1/status/leader", bool)
     server.logs("no CA is created")
+    server.logs("all servers can read this format")
+    server.wait_for("/v1/status/leader", bool)
     server.refuses(500, '"vault" is not supported', f"{LEAF}/web")
     own = stage.own_root(new_key(), "/CN=Own")
-    until("it is set up", lambda: server.ask(CONFIGURATION, {"Provider": "consul", "Config": own}).status == 200)
+    server.configure(**own)
     before = server.identity(), server.call(CONFIGURATION)
     for words, config in [
         ("not the key", own | {"PrivateKey": new_key()}),
