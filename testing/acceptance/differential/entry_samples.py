@@ -10,7 +10,9 @@ def sources(name: str, *listed: dict) -> dict:
 
 
 def splits(name: str, *listed: tuple) -> dict:
-    return entry("service-splitter", name, Splits=[dict(zip(("Weight", "Service", "ServiceSubset"), it, strict=False)) for it in listed])
+    return entry(
+        "service-splitter", name, Splits=[dict(zip(("Weight", "Service", "ServiceSubset"), it, strict=False)) for it in listed]
+    )
 
 
 def resolver(name: str = "a", **fields) -> dict:
@@ -23,16 +25,27 @@ def listener(protocol: str, *services: dict, **fields) -> dict:
 
 READING = [{"Action": "allow", "HTTP": {"PathPrefix": "/", "Header": [{"Name": "a", "Present": True}]}}]
 STICKY = {"policy": "maglev", "hash_policies": [{"field": "cookie", "field_value": "id", "cookie_config": {"ttl": "2s"}}]}
-UPSTREAMS = {"defaults": {"limits": {"max_connections": 0}, "passive_health_check": {"interval": "1s"}}, "overrides": {"name": "b"}}
+UPSTREAMS = {
+    "defaults": {"limits": {"max_connections": 0}, "passive_health_check": {"interval": "1s"}},
+    "overrides": {"name": "b"},
+}
 ROUTES = [
-    {"match": {"http": {"path_prefix": "/c", "methods": "get"}}, "destination": {"service": "cart", "request_timeout": 1500000000}},
+    {
+        "match": {"http": {"path_prefix": "/c", "methods": "get"}},
+        "destination": {"service": "cart", "request_timeout": 1500000000},
+    },
     {"Match": {}, "Destination": {"Service": "till", "ServiceSubset": "v2", "RetryOnStatusCodes": ["503"]}},
     {"Destination": {"Service": "old"}},
 ]
 
 # Each may depend on those before it.
 VALID = [
-    entry("proxy-defaults", "global", Config=[{"protocol": "http", "deep": [{"n": 1.5, "list": [1, 2]}]}], mesh_gateway={"mode": "local"}),
+    entry(
+        "proxy-defaults",
+        "global",
+        Config=[{"protocol": "http", "deep": [{"n": 1.5, "list": [1, 2]}]}],
+        mesh_gateway={"mode": "local"},
+    ),
     entry("service-defaults", "shop", protocol="HTTP", upstream_config=[UPSTREAMS], Meta={"n": 1}, ModifyIndex=3),
     entry("service-defaults", "far", external_sni="far.example", Expose={"checks": "true", "paths": [{"path": "/m"}]}),
     entry("service-defaults", "out", Destination={"Addresses": ["a.example", "::1"], "Port": 443}),
@@ -42,7 +55,12 @@ VALID = [
     splits("till", (33.333, "", "v1"), (66.666, "", "v2")),
     splits("cart", (12.5, "till"), (87.5,), (0, "shop")),
     entry("service-router", "shop", Routes=ROUTES),
-    sources("list", {"Name": "*", "Action": "deny"}, {"Name": "b", "Permissions": READING}, {"Name": "b", "Peer": "p", "Action": "allow"}),
+    sources(
+        "list",
+        {"Name": "*", "Action": "deny"},
+        {"Name": "b", "Permissions": READING},
+        {"Name": "b", "Peer": "p", "Action": "allow"},
+    ),
     listener("HTTP", {"Name": "home", "Hosts": ["*.example"]}, {"Name": "*"}),
     entry("terminating-gateway", "exit", Services=[{"name": "far", "ca_file": "/ca", "sni": "far.example"}]),
     {"Kind": "mesh", "tls": {"incoming": {"tls_min_version": "TLSv1_2"}}, "http": {}},
@@ -69,7 +87,13 @@ BAD_MATCHES = [
     {"Methods": ["odd"]},
     {"Methods": ["get", "GET"]},
 ]
-BAD_HASHES = [{"Field": "odd"}, {"Field": "header"}, {"FieldValue": "a"}, {"SourceIP": True, "Field": "header"}, {"CookieConfig": {}}]
+BAD_HASHES = [
+    {"Field": "odd"},
+    {"Field": "header"},
+    {"FieldValue": "a"},
+    {"SourceIP": True, "Field": "header"},
+    {"CookieConfig": {}},
+]
 BAD_TLS = [
     {"TLSMinVersion": "1.2"},
     {"TLSMinVersion": "TLSv1_2", "TLSMaxVersion": "TLSv1_1"},
@@ -85,7 +109,10 @@ INVALID = [
     entry("service-defaults", Meta={"k" * 129: ""}),
     entry("service-defaults", Destination={"Addresses": ["*.a", "b", "b"]}),
     entry("service-defaults", UpstreamConfig={"Overrides": [{"Name": "*"}], "Defaults": {"Limits": {"MaxConnections": -1}}}),
-    *(entry("service-router", Routes=[{"Match": {"HTTP": http}}]) for http in [*BAD_MATCHES, {"QueryParam": [{"Name": "a"}]}, {"Odd": 1}]),
+    *(
+        entry("service-router", Routes=[{"Match": {"HTTP": http}}])
+        for http in [*BAD_MATCHES, {"QueryParam": [{"Name": "a"}]}, {"Odd": 1}]
+    ),
     entry("service-router", Routes=[{"Destination": {"PrefixRewrite": "/"}}]),
     *[splits("a"), splits("a", (99.99,)), splits("a", (50,), (50, "a"))],
     *(resolver(Subsets=subsets) for subsets in ({"": {}}, {"V1": {}}, {"v1": {"Filter": "a =="}})),
@@ -94,7 +121,13 @@ INVALID = [
     *[resolver(DefaultSubset="v1"), resolver(ConnectTimeout="-1s")],
     *(resolver(LoadBalancer=it) for it in ({"Policy": "odd"}, {"RingHashConfig": {}}, {"HashPolicies": [{}]})),
     *(resolver(LoadBalancer={"Policy": "maglev", "HashPolicies": [it]}) for it in BAD_HASHES),
-    *[sources("a"), sources("a*", {}), sources("a", {}), sources("a", {"Name": "b"}), sources("*", {"Name": "b", "Permissions": READING})],
+    *[
+        sources("a"),
+        sources("a*", {}),
+        sources("a", {}),
+        sources("a", {"Name": "b"}),
+        sources("*", {"Name": "b", "Permissions": READING}),
+    ],
     *(sources("a", {"Name": "b", "Action": "deny", **it}) for it in ({"Peer": "*"}, {"Type": "x"}, {"Permissions": READING})),
     sources("a", *[{"Name": "b", "Action": "deny"}] * 2),
     *(sources("a", {"Name": "b", "Permissions": [{"Action": "deny", "HTTP": http}]}) for http in [*BAD_MATCHES, {}, None]),

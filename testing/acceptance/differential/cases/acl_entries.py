@@ -100,7 +100,14 @@ def intentions_by_id(both):
         for target in [path, exact("web", "db"), INTENTIONS, "/v1/config/service-intentions/db", f"{INTENTIONS}/short"]:
             server.get(target)
         authorize(server, "web", "db")
-        for change in [{}, {"Action": ""}, {"SourceName": "w*", "SourceType": "x"}, {"ID": "1"}, {"SourceNS": "n"}, {"SourcePeer": "p"}]:
+        for change in [
+            {},
+            {"Action": ""},
+            {"SourceName": "w*", "SourceType": "x"},
+            {"ID": "1"},
+            {"SourceNS": "n"},
+            {"SourcePeer": "p"},
+        ]:
             client.post(INTENTIONS, body | change)
         for change in [{"DestinationName": "other"}, {"SourceName": "*"}, {"SourceName": "api", "Action": "deny"}]:
             client.put(path, body | change)
@@ -114,7 +121,13 @@ def intentions_by_id(both):
 
 @case
 def intentions_by_name(both):
-    ends = [("web", "pay", "allow"), ("*", "pay", "deny"), ("ops", "*/*", "allow"), ("web", "*", "deny"), ("web", "Mixed", "allow")]
+    ends = [
+        ("web", "pay", "allow"),
+        ("*", "pay", "deny"),
+        ("ops", "*/*", "allow"),
+        ("web", "*", "deny"),
+        ("web", "Mixed", "allow"),
+    ]
     with meshed(both) as (server, client):
         client.get(f"{INTENTIONS}/match?by=source&name=web")
         for source, destination, action in ends:
@@ -123,10 +136,21 @@ def intentions_by_name(both):
         for source, destination in itertools.product(["web", "WEB", "ops", "new"], ["pay", "first", "Mixed", "new"]):
             client.get(f"{INTENTIONS}/check?source={source}&destination=default/{destination}")
             authorize(client, source, destination)
-        for uri in ["http://a", "spiffe://a.consul", "spiffe://a/agent/client/dc/d/id/n", "spiffe://a/ap/p/ns/default/dc/d/svc/web"]:
+        for uri in [
+            "http://a",
+            "spiffe://a.consul",
+            "spiffe://a/agent/client/dc/d/id/n",
+            "spiffe://a/ap/p/ns/default/dc/d/svc/web",
+        ]:
             authorize(client, uri, "pay")
         authorize(client, "web", "")
-        for rest in ["by=source&name=web&name=default/ops", "by=destination&name=pay", "by=destination&name=*", "by=x", "by=source"]:
+        for rest in [
+            "by=source&name=web&name=default/ops",
+            "by=destination&name=pay",
+            "by=destination&name=*",
+            "by=x",
+            "by=source",
+        ]:
             client.get(f"{INTENTIONS}/match?{rest}")
         for text in ["", "Action == deny", 'SourceName == "web" and Precedence == 9', "Odd == 1"]:
             client.get(f"{INTENTIONS}?filter={quote(text)}")
@@ -143,11 +167,26 @@ def intentions_by_name(both):
 
 @case
 def permissions(both):
-    bodies = [entry("service-defaults"), entry("service-resolver", Redirect={"Service": "b"}), sources("a", {"Name": "b", "Action": "deny"})]
-    bodies += [entry("proxy-defaults", "global"), entry("terminating-gateway"), entry("exported-services", "default"), {"Kind": "mesh"}]
+    bodies = [
+        entry("service-defaults"),
+        entry("service-resolver", Redirect={"Service": "b"}),
+        sources("a", {"Name": "b", "Action": "deny"}),
+    ]
+    bodies += [
+        entry("proxy-defaults", "global"),
+        entry("terminating-gateway"),
+        entry("exported-services", "default"),
+        {"Kind": "mesh"},
+    ]
     rules = ["", 'operator = "write"', 'mesh = "read"', 'service "a" { policy = "write" }', 'service "b" { policy = "read" }']
     rules += ['service "a" { policy = "read" intentions = "write" }']
-    reads = ["/v1/config/service-defaults", INTENTIONS, exact("b", "a"), f"{INTENTIONS}/check?source=b&destination=a", "/v1/discovery-chain/a"]
+    reads = [
+        "/v1/config/service-defaults",
+        INTENTIONS,
+        exact("b", "a"),
+        f"{INTENTIONS}/check?source=b&destination=a",
+        "/v1/discovery-chain/a",
+    ]
     with meshed(both) as (server, client):
         for body in bodies:
             server.put("/v1/config", body)
