@@ -80,6 +80,6 @@ func usage(t *tester) {
 	t.equal(after.Usage["dc1"].BillableServiceInstances, before.Usage["dc1"].BillableServiceInstances+1)
 	kinds := after.Usage["dc1"].ConnectServiceInstances
 	_, hasAPIGateways := kinds["api-gateway"]
-	t.equal(len(kinds), 6)
+	t.equal(len(kinds), 7)
 	t.equal(hasAPIGateways, true)
 }

@@ -1,11 +1,11 @@
-//! There is no service mesh and no peering. Their routes answer as Consul's do when both are switched off, because
-//! clients already cope with that.
+//! The routes of gateways, virtual addresses and peering, none of which is served.
 //!
-//! - What can't work without them gets a 500 that *ends* with Consul's words: the official web UI looks for both.
+//! - What can't work without them gets a 500. If Consul has words for a feature that is off, the message *ends* with
+//!   them: the official web UI looks for those.
 //! - What lists their parts is empty. The node is asked all the same, so that these reads have an index and wait like
-//!   any other. `catalog/connect` and `health/connect` are with their siblings, whose parameters they share.
+//!   any other.
 
-use quorate_protocol::FilterText;
+use quorate_protocol::{self as protocol, Body, Consistency, FilterText, Query};
 
 use super::{Action, HandlerFuture};
 use crate::ask::Ask;
@@ -13,18 +13,28 @@ use crate::call::Call;
 pub(super) use crate::older_servers::nothing;
 use crate::options::Options;
 use crate::render::Form;
-use crate::reply::Refused;
+use crate::reply::{Outcome, Refused};
 
-/// A route that needs the mesh.
-pub(super) const NO_MESH: Action = Action::Do(|_| {
-    refuse("Quorate does not serve the service mesh: Connect must be enabled in order to use this endpoint")
-});
+pub(super) const VIRTUAL_IP: Action = Action::Do(|call| Box::pin(virtual_ip(call)) as HandlerFuture);
 /// A route that needs peering.
 pub(super) const NO_PEERING: Action =
     Action::Do(|_| refuse("Quorate does not serve cluster peering: peering must be enabled to use this endpoint"));
 pub(super) const GATEWAY_SERVICES: Action = Action::Ask(ask_gateway_services);
 /// The services that are exported to peers, or imported from them.
 pub(super) const SHARED_SERVICES: Action = Action::Ask(|call| ask_for_nothing(call, call.options()?, Form::MeshList));
+
+/// Whether the servers of the requested datacenter are known to have `connect`.
+pub(super) async fn is_enabled(call: &Call) -> bool {
+    let ask = protocol::Ask { query: Query::ServiceRoots, consistency: Consistency::STALE, wait: None, near: None };
+    call.serve_now(Body::Ask(ask)).await.is_ok()
+}
+
+async fn virtual_ip(call: Call) -> Result<Outcome, Refused> {
+    Err(Refused::internal(match is_enabled(&call).await {
+        true => "Quorate does not serve virtual IPs: they need Envoy",
+        false => "Quorate does not serve the service mesh: Connect must be enabled in order to use this endpoint",
+    }))
+}
 
 fn refuse(text: &'static str) -> HandlerFuture {
     Box::pin(async move { Err(Refused::internal(text)) })

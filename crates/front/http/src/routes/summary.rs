@@ -1,17 +1,17 @@
 //! Summaries of the catalog: `/v1/internal/ui/`, `/v1/internal/federation-state*` and `/v1/operator/usage`.
 //!
-//! What only the mesh or peering could fill is empty, as in [`mesh`], and needs the same permissions as in Consul.
+//! What only gateways or peering could fill is empty, as in [`mesh`], and needs the same permissions as in Consul.
 
 use quorate_protocol::{FilterText, Query, SummaryQuery};
 
 use super::narrowing::{self, Instances};
 use super::{Action, HandlerFuture, mesh};
-use crate::ask::Ask;
+use crate::ask::{Ask, answer};
 use crate::call::Call;
 use crate::go::go_quoted;
 use crate::options::Options;
 use crate::render::{Form, SummaryForm};
-use crate::reply::Refused;
+use crate::reply::{Outcome, Refused};
 
 pub(super) const NODES: Action = Action::Ask(ask_nodes);
 pub(super) const NODE: Action = Action::Ask(ask_node);
@@ -20,7 +20,7 @@ pub(super) const OVERVIEW: Action =
     Action::Ask(|call| Ok(ask(SummaryQuery::Overview, call.options()?, SummaryForm::Overview)));
 /// The services behind a gateway, or their intentions.
 pub(super) const OF_GATEWAY: Action = Action::Ask(ask_of_gateway);
-pub(super) const TOPOLOGY: Action = Action::Ask(ask_topology);
+pub(super) const TOPOLOGY: Action = Action::Do(|call| Box::pin(topology(call)) as HandlerFuture);
 pub(super) const EXPORTED_SERVICES: Action = Action::Ask(ask_exported_services);
 /// Only Consul's view of the mesh uses this proxy.
 pub(super) const METRICS_PROXY: Action = Action::Do(|call| {
@@ -74,6 +74,17 @@ fn ask_services(call: &Call) -> Result<Ask, Refused> {
 fn ask_of_gateway(call: &Call) -> Result<Ask, Refused> {
     let options = options(call)?;
     Ok(ask(SummaryQuery::Links(call.named("Missing gateway name")?.into()), options, SummaryForm::List))
+}
+
+/// Empty without a mesh. With one that would be wrong, so it is refused.
+async fn topology(call: Call) -> Result<Outcome, Refused> {
+    let query = ask_topology(&call)?.query;
+    if !mesh::is_enabled(&call).await {
+        return Ok(answer(call, ask_topology, false).await);
+    }
+    // A missing permission is reported first.
+    call.read(query).await?;
+    Err(Refused::internal("Quorate does not serve the topology of services"))
 }
 
 fn ask_topology(call: &Call) -> Result<Ask, Refused> {

@@ -9,7 +9,7 @@ use quorate_protocol::Resource::{
 
 use super::Needs::{self, Cluster, Nothing, Own, Sees, To};
 use super::acl::{login, own, read, write};
-use super::mesh::{self, NO_MESH, NO_PEERING};
+use super::mesh::{self, NO_PEERING};
 use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
     datacenters, explain_dns, grid, inspect,
@@ -279,7 +279,7 @@ const MESH: &[Entry] = &[
     // Newer than 1.13.
     ("/v1/exported-services", &[get(Cluster(Mesh, Read), mesh::SHARED_SERVICES)]),
     ("/v1/imported-services", &[get(Cluster(Mesh, Read), mesh::SHARED_SERVICES)]),
-    ("/v1/internal/service-virtual-ip", &[put(Nothing, NO_MESH)]),
+    ("/v1/internal/service-virtual-ip", &[put(Nothing, mesh::VIRTUAL_IP)]),
 ];
 
 const INTERNAL: &[Entry] = &[
