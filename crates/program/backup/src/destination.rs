@@ -2,6 +2,7 @@
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use futures_util::future::BoxFuture;
@@ -36,7 +37,12 @@ impl Destination {
 
     /// Deletes old snapshots, so that `retain` are left, including `saved`. One that can't be deleted does not keep
     /// the others; the error is the first one.
-    pub fn prune<'a>(&'a self, saved: &Snapshot, retain: NonZeroUsize) -> BoxFuture<'a, Result<()>> {
+    pub fn prune<'a>(
+        &'a self,
+        saved: &Snapshot,
+        retain: NonZeroUsize,
+        interval: Duration,
+    ) -> BoxFuture<'a, Result<()>> {
         let (saved, bytes) = (saved.id, saved.bytes);
         Box::pin(in_time(async move {
             let mut outcome = Ok(());
@@ -44,7 +50,7 @@ impl Destination {
                 Self::Directory(path) => {
                     let path = path.clone();
                     let prune = move || {
-                        for id in expired(&directory::list(&path, saved)?, saved, bytes, retain)? {
+                        for id in expired(&directory::list(&path, saved)?, saved, bytes, retain, interval)? {
                             outcome = outcome.and(directory::delete(&path, id).context(id.name()));
                         }
                         outcome
@@ -55,7 +61,7 @@ impl Destination {
                 Self::Bucket(bucket) => {
                     let objects = Objects::of(bucket).await?;
                     let listing = objects.list(saved).await.context("can't list the bucket")?;
-                    for id in expired(&listing, saved, bytes, retain)? {
+                    for id in expired(&listing, saved, bytes, retain, interval)? {
                         outcome = outcome.and(objects.delete(id).await.context(id.name()));
                     }
                     outcome

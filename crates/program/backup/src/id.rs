@@ -1,8 +1,8 @@
 //! The ids and names of snapshots.
 //!
 //! As in Consul Enterprise, a snapshot is named `consul-ID.snap`, and the id reads as Unix time in nanoseconds. Its last
-//! six digits are a *mark*, though: a hash of the datacenter's name. That tells our snapshots from those of other
-//! datacenters and other programs, without the permission to read them.
+//! six digits are a *mark*, though: a hash of the datacenter's name and the cluster's id. That tells our snapshots from
+//! those of other clusters and other programs, without the permission to read them.
 
 use std::time::Duration;
 
@@ -16,9 +16,10 @@ const NS_PER_MS: u64 = 1_000_000;
 pub struct Id(u64);
 
 impl Id {
-    pub(crate) fn new(now_ms: u64, datacenter: &str) -> Self {
+    pub(crate) fn new(now_ms: u64, datacenter: &str, cluster: &str) -> Self {
+        let origin = datacenter.to_ascii_lowercase() + cluster;
         // The mark is odd, because the times of a coarse clock end in zeros.
-        let mark = (u64::from(crc32c::crc32c(datacenter.to_ascii_lowercase().as_bytes())) % NS_PER_MS) | 1;
+        let mark = (u64::from(crc32c::crc32c(origin.as_bytes())) % NS_PER_MS) | 1;
         Self(now_ms * NS_PER_MS + mark)
     }
 
@@ -51,14 +52,15 @@ mod tests {
     #[test]
     fn the_mark_never_changes() {
         // The published check value of CRC-32C is 3,808,858,755.
-        assert_eq!(Id::new(1_700_000_000_123, "123456789").name(), "consul-1700000000123858755.snap");
+        assert_eq!(Id::new(1_700_000_000_123, "1234", "56789").name(), "consul-1700000000123858755.snap");
     }
 
     #[test]
-    fn only_exact_names_of_the_same_datacenter_are_siblings() {
-        let (new, old) = (Id::new(2, "dc1"), Id::new(1, "DC1"));
+    fn only_exact_names_of_the_same_cluster_are_siblings() {
+        let (new, old) = (Id::new(2, "dc1", "a"), Id::new(1, "DC1", "a"));
         assert_eq!(new.sibling(&old.name()), Some(old));
-        assert_eq!(new.sibling(&Id::new(1, "dc2").name()), None);
+        assert_eq!(new.sibling(&Id::new(1, "dc2", "a").name()), None);
+        assert_eq!(new.sibling(&Id::new(1, "dc1", "b").name()), None);
         for name in ["consul-+#.snap", "consul-0#.snap", "consul-#.snap.keep", "a/consul-#.snap", "consul-.snap"] {
             assert_eq!(new.sibling(&name.replace('#', &old.to_string())), None, "{name}");
         }

@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** a [`Snapshot`] has been read back to its end, and its checksums match. Nothing else can be stored.
 //!
-//! **Invariant:** a snapshot is deleted only if it has our mark for the same datacenter, and a newer one is in the same
+//! **Invariant:** a snapshot is deleted only if it has our mark for the same cluster, and a newer one is in the same
 //! listing.
 //!
 //! Errors only go to an operator, so they are plain text with their context.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
@@ -10,14 +11,28 @@ use crate::id::Id;
 /// Our snapshots at a destination, with their sizes in bytes.
 pub(crate) type Listing = BTreeMap<Id, u64>;
 
-/// The snapshots that are no longer needed now that `saved` is stored, oldest first.
+/// The snapshots that are no longer needed now that `saved` is stored.
+///
+/// Each start saves one. So that a restart loop does not shorten the history, those that came well before their
+/// `interval` was over go first. Then the oldest do.
 ///
 /// Later ones neither count nor expire. They come from a wrong clock, and would push out the recent ones; or from an
 /// agent that runs at the same time, which relies on its own.
-pub(crate) fn expired(listing: &Listing, saved: Id, bytes: u64, retain: NonZeroUsize) -> Result<Vec<Id>> {
+pub(crate) fn expired(
+    listing: &Listing,
+    saved: Id,
+    bytes: u64,
+    retain: NonZeroUsize,
+    interval: Duration,
+) -> Result<Vec<Id>> {
     ensure!(listing.get(&saved) == Some(&bytes), "{} is not listed with its {bytes} bytes", saved.name());
-    let mut expired: Vec<Id> = listing.range(..=saved).map(|(id, _)| *id).collect();
-    expired.truncate(expired.len().saturating_sub(retain.get()));
+    let (mut early, mut regular) = (Vec::new(), Vec::new());
+    for (&id, _) in listing.range(..saved) {
+        let is_early = regular.last().is_some_and(|&last| id.since(last) < interval * 9 / 10);
+        if is_early { &mut early } else { &mut regular }.push(id);
+    }
+    let mut expired = [early, regular].concat();
+    expired.truncate((expired.len() + 1).saturating_sub(retain.get()));
     Ok(expired)
 }
 
@@ -26,11 +41,12 @@ mod tests {
     use super::*;
 
     fn id(time: u64) -> Id {
-        Id::new(time, "dc1")
+        Id::new(time, "dc1", "")
     }
 
     fn of_five(saved: u64, bytes: u64, retain: usize) -> Option<Vec<Id>> {
-        expired(&(1..=5).map(|time| (id(time), 10)).collect(), id(saved), bytes, retain.try_into().unwrap()).ok()
+        let listing = (1..=5).map(|time| (id(time), 10)).collect();
+        expired(&listing, id(saved), bytes, retain.try_into().unwrap(), Duration::from_millis(1)).ok()
     }
 
     #[test]

@@ -45,11 +45,12 @@ impl Snapshot {
         Box::pin(in_time(async move {
             let directory = scratch.to_owned();
             let file = offload(move || Ok(scratch_file(&directory)?)).await.with_context(|| unwritable(scratch))?;
-            let id = Id::new(Host::real().wall.now_ms(), datacenter);
+            let (now_ms, datacenter) = (Host::real().wall.now_ms(), datacenter.to_owned());
+            let id = Id::new(now_ms, &datacenter, "");
             let answer = client.snapshot_save(query).await.map_err(plain)?;
             let mut snapshot = Self { id, index: answer.index, bytes: 0, file: Arc::new(file) };
             snapshot.download(answer.value, scratch).await?;
-            offload(move || snapshot.verify().map(|()| snapshot)).await
+            offload(move || Ok(Self { id: Id::new(now_ms, &datacenter, &snapshot.verify()?), ..snapshot })).await
         }))
     }
 
@@ -64,17 +65,19 @@ impl Snapshot {
         }
     }
 
-    /// Reads every entry, as a restore does.
-    fn verify(&self) -> Result<()> {
+    /// Reads every entry, as a restore does. Returns the cluster's id, which is empty in Consul's snapshots.
+    fn verify(&self) -> Result<String> {
+        let mut cluster = String::new();
         let (mut archive, mut chunks) = (ArchiveReader::default(), self.chunks());
         loop {
             match archive.next(&mut Vec::new())? {
-                Next::End => return Ok(()),
+                Next::End => return Ok(cluster),
                 Next::Starved => match chunks.next() {
                     Some(chunk) => archive.feed(&chunk?),
                     None => archive.end_input(),
                 },
-                Next::Meta(_) | Next::Entry { .. } | Next::Assembled(_) => {}
+                Next::Meta(meta) => cluster = meta.cluster,
+                Next::Entry { .. } | Next::Assembled(_) => {}
             }
         }
     }

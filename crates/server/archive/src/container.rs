@@ -35,6 +35,8 @@ pub struct Meta {
     pub term: u64,
     /// The size of `state.bin`.
     pub size: u64,
+    /// The id of the cluster that saved it, or nothing. Consul neither writes nor reads this.
+    pub cluster: String,
 }
 
 /// What can be wrong with the gzip, the tar and the checksums.

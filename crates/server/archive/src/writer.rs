@@ -19,6 +19,7 @@ use crate::json;
 #[derive(Debug)]
 pub struct Contents {
     datacenter: String,
+    cluster: Option<uuid::Uuid>,
     index: Index,
     size: u64,
     /// The extended header.
@@ -32,7 +33,13 @@ impl Contents {
         let mut scratch = Vec::new();
         put_head(&mut scratch, index);
         let size = scratch.len() as u64;
-        Self { datacenter: datacenter.to_owned(), index, size, extras: Vec::new(), scratch }
+        Self { datacenter: datacenter.to_owned(), cluster: None, index, size, extras: Vec::new(), scratch }
+    }
+
+    /// Names the cluster that the state is from.
+    #[must_use]
+    pub fn of_cluster(self, cluster: Option<uuid::Uuid>) -> Self {
+        Self { cluster, ..self }
     }
 
     /// Counts records of the state.
@@ -67,7 +74,7 @@ impl ArchiveWriter {
     /// Begins an archive of the given term and time.
     pub fn begin(contents: Contents, term: u64, created_ms: u64) -> io::Result<Self> {
         let Contents { index, size, .. } = contents;
-        let meta = json!({
+        let mut meta = json!({
             "Version": 1,
             "ID": format!("{term}-{index}-{created_ms}"),
             "Index": index,
@@ -78,6 +85,9 @@ impl ArchiveWriter {
             "Configuration": {"Servers": []},
             "ConfigurationIndex": 0,
         });
+        if let (Some(fields), Some(cluster)) = (meta.as_object_mut(), contents.cluster) {
+            fields.insert("Cluster".to_owned(), cluster.to_string().into());
+        }
         let meta = serde_json::to_vec(&meta)?;
         let mut writer = Self {
             contents,

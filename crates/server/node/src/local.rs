@@ -1,16 +1,22 @@
 //! Who this node is.
 
+use std::sync::OnceLock;
+
 use quorate_base::Host;
 use quorate_consensus::{NodeId, Progress, Role};
 use quorate_protocol::{Site, Status};
 use quorate_state::{Format, State};
+use tokio::sync::watch;
+use uuid::Uuid;
 
-/// This node's identity and machine. None of it changes while the node runs.
+/// This node's identity and machine. None of it changes once it is known.
 pub(crate) struct Local {
     pub(crate) host: Host,
     pub(crate) id: NodeId,
     pub(crate) name: String,
     pub(crate) datacenter: String,
+    /// Follows the id of the cluster that this server belongs to.
+    pub(crate) cluster: OnceLock<watch::Receiver<Option<Uuid>>>,
     /// The primary datacenter, if the configuration names one.
     pub(crate) configured_primary: Option<String>,
     /// The newest format that this node claims to read.

@@ -79,6 +79,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         id,
         name,
         datacenter,
+        cluster: std::sync::OnceLock::new(),
         configured_primary: config.primary_datacenter,
         format_newest,
         connect: config.connect,

@@ -115,7 +115,7 @@ impl<'a> Tally<'a> {
     }
 
     fn contents(self) -> Contents {
-        let ArchiveMeta { version, id, index, term, size } = self.meta;
+        let ArchiveMeta { version, id, index, term, size, .. } = self.meta;
         let stats = shares(self.kinds);
         let keys = shares(self.keys);
         Contents {

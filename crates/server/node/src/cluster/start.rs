@@ -151,6 +151,7 @@ async fn start_member(
     config.wan.clone_from(&wan);
     let bootstrap = Arc::new(Bootstrap::new(&config, &own, id.clone()));
     let node = Handle::start(config, duties, host.clone(), connections.clone()).await?;
+    node.0.local.cluster.get_or_init(|| id.watch());
 
     host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
 

@@ -108,7 +108,11 @@ impl Server {
 
     /// The state as an archive, in pieces. It is a point-in-time copy; writes continue meanwhile.
     pub(crate) fn save_archive(&self) -> mpsc::Receiver<Bytes> {
-        let origin = Origin { datacenter: self.local.datacenter.clone(), term: self.consensus.status().borrow().term };
+        let origin = Origin {
+            datacenter: self.local.datacenter.clone(),
+            cluster: self.local.cluster.get().and_then(|id| *id.borrow()),
+            term: self.consensus.status().borrow().term,
+        };
         let (pieces, receiver) = mpsc::channel(ARCHIVE_PIECES_WAITING);
         let saving = save::save(self.local.host.clone(), self.store.snapshot(), origin, pieces);
         self.local.host.spawn(async move {

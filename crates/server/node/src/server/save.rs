@@ -15,6 +15,7 @@ const BATCH_BYTES: usize = 256 << 10;
 /// Where an archive comes from.
 pub(crate) struct Origin {
     pub(crate) datacenter: String,
+    pub(crate) cluster: Option<uuid::Uuid>,
     pub(crate) term: u64,
 }
 
@@ -22,7 +23,7 @@ pub(crate) struct Origin {
 /// which readers notice.
 pub(crate) async fn save(host: Host, state: Arc<State>, origin: Origin, pieces: mpsc::Sender<Bytes>) -> Option<()> {
     let created_ms = host.wall.now_ms();
-    let mut contents = Contents::new(&origin.datacenter, state.index());
+    let mut contents = Contents::new(&origin.datacenter, state.index()).of_cluster(origin.cluster);
     let mut records = state.records();
     let mut records_bytes = 0;
     while let Some(batch) = next_batch(&mut records).filter(|_| !pieces.is_closed()) {

@@ -170,5 +170,5 @@ fn read_header(bytes: &[u8]) -> Option<Meta> {
     let (index, rest) = bytes.split_first_chunk()?;
     let (created_ms, _) = rest.split_first_chunk()?;
     let (index, created_ms) = (u64::from_le_bytes(*index), u64::from_le_bytes(*created_ms));
-    Some(Meta { version: 0, id: format!("{index}-{created_ms}"), index, term: 0, size: 0 })
+    Some(Meta { id: format!("{index}-{created_ms}"), index, ..Meta::default() })
 }

@@ -68,7 +68,7 @@ async fn save(snapshot: &Snapshot, destination: &Destination, settings: &Setting
     tracing::info!(id = %snapshot.id, index = snapshot.index, bytes = snapshot.bytes, %destination, "Saved snapshot");
     let saved = format!("Saved snapshot {} to {destination}", snapshot.id);
     if let Some(retain) = settings.retain
-        && let Err(error) = destination.prune(snapshot, retain).await
+        && let Err(error) = destination.prune(snapshot, retain, settings.interval).await
     {
         let output = format!("{saved}, but can't delete old ones: {error:#}");
         tracing::warn!("{output}");
