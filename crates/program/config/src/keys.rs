@@ -50,7 +50,7 @@ pub enum Treatment {
 /// Reasons that several keys have in common for having no effect.
 const ENTERPRISE: &str = "only Consul Enterprise has it";
 const GRPC: &str = "there is no gRPC interface yet";
-const MESH: &str = "the mesh and its certificate authority are not served yet";
+const MESH: &str = "Quorate does not serve Envoy, gateways or managed proxies";
 const CACHE_RATE: &str = "cached answers follow each change, without a rate limit";
 const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
 const PEERING: &str = "clusters are not peered yet";

@@ -38,7 +38,7 @@ impl Misuse {
 /// The exit code for an unknown command, in shells and in Consul.
 const UNKNOWN_COMMAND: u8 = 127;
 
-/// Commands of Consul that are not available yet.
+/// Commands of Consul that Quorate leaves out.
 const MISSING_COMMANDS: &[&str] = &["peering"];
 
 /// Commands of Consul that work only with Envoy.
@@ -154,7 +154,7 @@ impl<'a> Rewriter<'a> {
                 )));
             }
             return Err(match MISSING_COMMANDS.contains(&line.as_str()) {
-                true => Misuse::RuleError(format!("\"quorate {line}\" is not available yet")),
+                true => Misuse::RuleError(format!("\"quorate {line}\" is not supported")),
                 false => self.unknown_command(&word),
             });
         };

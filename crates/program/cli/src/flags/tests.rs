@@ -75,7 +75,7 @@ fn errors_are_one_line() {
         ("kv get -modify-index=3 k", "flag provided but not defined: -modify-index"),
         ("agent -http-port=x", "invalid value \"x\" for flag -http-port: parse error"),
         ("agent -http-prot=1", "flag provided but not defined: -http-prot; did you mean -http-port?"),
-        ("peering", "\"quorate peering\" is not available yet"),
+        ("peering", "\"quorate peering\" is not supported"),
     ] {
         assert_eq!(error(text), message, "{text}");
     }
@@ -152,7 +152,7 @@ fn help_is_asked_for_anywhere_before_two_dashes() {
     }
     assert_eq!(help("-h kv"), help("kv -h"));
     assert_eq!(help("kv nope -h"), help("kv -h"));
-    assert_eq!(error("-h peering"), "\"quorate peering\" is not available yet");
+    assert_eq!(error("-h peering"), "\"quorate peering\" is not supported");
     assert_eq!(put("k -- -h").arguments.len(), 3);
     assert!(help("agent -h").contains(" -primary-gateway "), "{}", help("agent -h"));
 }
