@@ -1,6 +1,6 @@
 //! Intentions in a running cluster: from the configuration to a client agent, and through an outage of the servers.
 
-use rustix::process::Signal;
+use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::running::{Agent, Scratch, free_port, wait_until};
@@ -37,7 +37,7 @@ fn a_client_agent_follows_intentions_and_keeps_them_without_servers() {
     assert_eq!(allows(&server, "api"), Some(true));
     wait_until("the client agent has the change", || allows(&client, "api") == Some(true));
 
-    server.signal(Signal::KILL);
+    server.signal(Signal::SIGKILL);
     drop(server);
     assert_eq!(["api", "cron"].map(|source| allows(&client, source)), [Some(true), Some(false)]);
 }

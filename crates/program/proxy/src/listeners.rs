@@ -54,8 +54,8 @@ impl Role {
 }
 
 enum Handler {
-    Inbound(Acceptor),
-    Upstream(Dialer),
+    Inbound(Box<Acceptor>),
+    Upstream(Box<Dialer>),
 }
 
 /// What the connections of one listener share.
@@ -153,13 +153,13 @@ impl Listeners {
                 let (meter, handshakes_max) =
                     (Meter::inbound(&self.metrics, service), self.connections_max.div_ceil(2));
                 (
-                    Handler::Inbound(Acceptor::new(config.clone(), self.client.clone(), meter, handshakes_max)),
+                    Handler::Inbound(Acceptor::new(config.clone(), self.client.clone(), meter, handshakes_max).into()),
                     &self.inbound_permits,
                 )
             }
             Role::Upstream(config) => {
                 let meter = Meter::upstream(&self.metrics, service, &config.destination);
-                (Handler::Upstream(Dialer::new(config.clone(), &self.client, meter)), &self.upstream_permits)
+                (Handler::Upstream(Dialer::new(config.clone(), &self.client, meter).into()), &self.upstream_permits)
             }
         };
         Route { role, handler, permits: permits.clone(), log: LogThrottle::new(LOG_INTERVAL), since: Instant::now() }

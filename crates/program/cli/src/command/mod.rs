@@ -77,7 +77,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
         Command::Completion(flags) => completion::completion(&flags),
         Command::Config(command) => config::run(command).await,
-        Command::Connect(ConnectCommand::Ca(command)) => connect_ca::run(command).await,
+        Command::Connect(ConnectCommand::Ca(command)) => connect_ca::run(*command).await,
         Command::Connect(ConnectCommand::Proxy(flags)) => Box::pin(proxy::run(*flags, agent)).await,
         Command::Debug(flags) => debug::debug(flags).await,
         Command::Demo(flags) => demo::demo(flags).await,

@@ -9,7 +9,7 @@ use super::{ConnectCaCommand, ProxyFlags};
 pub(crate) enum ConnectCommand {
     /// Shows and changes the CA that issues certificates to services.
     #[command(subcommand, after_help = "Example: quorate connect ca get-config")]
-    Ca(ConnectCaCommand),
+    Ca(Box<ConnectCaCommand>),
     /// Runs a proxy that gives a TCP service mutual TLS. Its token needs service:write on that service.
     #[command(after_help = "Examples: quorate connect proxy -sidecar-for=web\n          \
         quorate connect proxy -service=web -upstream=db:9191\n          \
