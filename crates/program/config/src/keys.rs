@@ -49,11 +49,11 @@ pub enum Treatment {
 
 /// Reasons that several keys have in common for having no effect.
 const ENTERPRISE: &str = "only Consul Enterprise has it";
-const GRPC: &str = "there is no gRPC interface yet";
+const GRPC: &str = "there is no gRPC interface";
 const MESH: &str = "Quorate does not serve Envoy, gateways or managed proxies";
 const CACHE_RATE: &str = "cached answers follow each change, without a rate limit";
 const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
-const PEERING: &str = "clusters are not peered yet";
+const PEERING: &str = "Quorate does not peer clusters";
 
 /// The one key with a dot in its name. Elsewhere a dot separates group and key.
 pub(super) const WITH_DOT: &str = "disable_compat_1.9";
