@@ -153,7 +153,7 @@ def a_service_is_no_node_even_under_the_same_root(stage):
         client = stage.start(name, joins=joins, tls=files)
         client.wait_for("/v1/agent/members", lambda members: len(members) > 1)
         same(client.ask("catalog/nodes").status, 500)
-        (server if joins is server else client).logs("tls: the handshake failed")
+        (server if joins is server else client).logs("issued to a service, not to a node")
 
 
 @story

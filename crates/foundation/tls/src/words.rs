@@ -35,6 +35,7 @@ pub fn describe(error: &Error) -> String {
         }
         Error::DecryptError => "tls: a message could not be decrypted".to_owned(),
         Error::NoApplicationProtocol => "tls: no application protocol that both sides support".to_owned(),
+        Error::General(reason) => format!("tls: the handshake failed: {reason}"),
         _ => "tls: the handshake failed".to_owned(),
     }
 }
