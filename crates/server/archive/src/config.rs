@@ -27,8 +27,8 @@ pub(crate) fn write_intention_format(out: &mut Vec<u8>) {
 }
 
 /// Reads the content of an entry.
-pub(crate) fn read(bytes: &[u8]) -> Result<Record, Unfit> {
-    match archived::read(bytes) {
+pub(crate) fn read(reader: &mut archived::Reader, bytes: &[u8]) -> Result<Record, Unfit> {
+    match reader.read(bytes) {
         Ok(Some(entry)) => Ok(Record::Config(Arc::new(entry))),
         Ok(None) => Err(Unfit::LeftOut("config entries that only newer or Enterprise releases of Consul write")),
         Err(_) => Err(Unfit::LeftOut("config entries that can't be read")),
@@ -38,8 +38,8 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Record, Unfit> {
 /// Intentions from before Consul 1.9. They arrive in no useful order, and all of one destination become one entry.
 #[derive(Default)]
 pub(crate) struct OldIntentions {
-    /// By folded name.
-    destinations: BTreeMap<String, Destination>,
+    /// By folded name, and by whether it is the wildcard of all namespaces.
+    destinations: BTreeMap<(String, bool), Destination>,
     bytes: usize,
 }
 
@@ -72,11 +72,11 @@ impl OldIntentions {
         if self.bytes > CONFIG_BYTES_MAX {
             return Err(Unfit::LeftOut("intentions beyond the size limit of config entries"));
         }
-        let destination =
-            self.destinations.entry(fold(&name).into_owned()).or_insert(Destination { name, sources: BTreeMap::new() });
+        let place = (fold(&name).into_owned(), name == "*" && text("DestinationNS") == "*");
+        let destination = self.destinations.entry(place).or_insert(Destination { name, sources: BTreeMap::new() });
         let key = (text("SourceName") == "*", text("SourceName").to_lowercase());
         // One for all namespaces holds here too, unless there is one for exactly this one.
-        if !destination.sources.contains_key(&key) || namespaces.iter().all(|name| name != "*") {
+        if !destination.sources.contains_key(&key) || text("SourceNS") != "*" {
             destination.sources.insert(key, source);
         }
         Ok(())
@@ -84,10 +84,11 @@ impl OldIntentions {
 
     /// Takes the next destination as the content of a config entry, which gets this index.
     pub(crate) fn take(&mut self, index: Index) -> Option<Vec<u8>> {
-        let (_, Destination { name, sources }) = self.destinations.pop_first()?;
+        let ((_, is_everywhere), Destination { name, sources }) = self.destinations.pop_first()?;
         let fields = [
             ("Kind", json!(INTENTIONS)),
             ("Name", json!(name)),
+            ("Namespace", json!(is_everywhere.then_some("*"))),
             ("CreateIndex", json!(index)),
             ("ModifyIndex", json!(index)),
         ];

@@ -258,6 +258,7 @@ pub(crate) struct EntryReader {
     /// The node of the last registration. Consul repeats a node with each of its services and checks.
     last_node: String,
     ca: CaReader,
+    pub(crate) config: quorate_mesh::archived::Reader,
     pub(crate) old_intentions: OldIntentions,
 }
 
@@ -293,7 +294,7 @@ impl EntryReader {
             }
             Kind::AUTOPILOT => records.push(Record::Autopilot(Arc::new(read_autopilot(entry)))),
             Kind::QUERY => records.extend(prepared::read(entry).map(|query| Record::Query(Arc::new(query)))),
-            Kind::CONFIG_ENTRY => records.push(config::read(entry.bytes())?),
+            Kind::CONFIG_ENTRY => records.push(config::read(&mut self.config, entry.bytes())?),
             Kind::OLD_INTENTION => self.old_intentions.add(entry)?,
             Kind::CA_ROOT => self.ca.add_root(entry, bytes)?,
             Kind::CA_KEY => self.ca.add_key(entry),

@@ -126,7 +126,8 @@ impl ArchiveReader {
             }
         }
         let Some(entry) = self.entries.old_intentions.take(self.entries.last_index) else { return Ok(Next::End) };
-        records.push(config::read(&entry).map_err(|_| ArchiveError::Damaged("an intention can't be read".to_owned()))?);
+        let record = config::read(&mut self.entries.config, &entry);
+        records.push(record.map_err(|_| ArchiveError::Damaged("an intention can't be read".to_owned()))?);
         Ok(Next::Assembled(entry.len()))
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_archive::{ArchiveError, ArchiveReader, ArchiveWriter, Contents, Next};
 use quorate_base::Coordinate;
-use quorate_base::msgpack::{put_map, put_text};
+use quorate_base::msgpack::{put_list, put_map, put_text};
 use quorate_state::{
     ANONYMOUS_TOKEN, AclEntry, AuthMethod, Autopilot, BindingRule, Check, CheckStatus, Failover, FailoverTarget,
     Grants, Header, Key, KeyEntry, Link, MANAGEMENT_POLICY, Node, NodeCoordinate, NodeIdentity, Policy, PreparedQuery,
@@ -410,6 +410,50 @@ fn intentions_from_before_config_entries_are_joined_by_destination() {
     let body: serde_json::Value = serde_json::from_str(&db.body).expect("it is JSON");
     let sources = [0, 1].map(|at| ["LegacyID", "Name", "Action"].map(|name| body["Sources"][at][name].clone()));
     assert_eq!(sources, [["3", "web", "allow"], ["1", "*", "deny"]]);
+}
+
+/// Appends the intentions for all services of a namespace, as a config entry or as Consul 1.8 has them.
+fn put_wildcard(state: &mut Vec<u8>, is_old: bool, namespace: &str, sources: &[(&str, &str)]) {
+    if is_old {
+        let to = [("DestinationNS", namespace), ("DestinationName", "*")];
+        for &(name, action) in sources {
+            put_entry(state, 12, &[to, [("SourceName", name), ("Action", action)]].concat());
+        }
+        return;
+    }
+    let texts = |out: &mut Vec<u8>, texts: &[&str]| texts.iter().for_each(|text| put_text(out, text.as_bytes()));
+    let mut entry = b"\xb2service-intentions\x81\xa5Entry\x83".to_vec();
+    texts(&mut entry, &["Name", "*", "Namespace", namespace, "Sources"]);
+    put_list(&mut entry, sources.len());
+    for (name, action) in sources {
+        put_map(&mut entry, 2);
+        texts(&mut entry, &["Name", name, "Action", action]);
+    }
+    state.push(22);
+    put_text(state, &entry);
+}
+
+#[test]
+fn intentions_for_all_namespaces_hold_where_the_default_one_is_silent() {
+    let everywhere = [("web", "allow"), ("api", "allow"), ("*", "deny")];
+    for (here, expected) in [("web", "web deny, api allow, * deny"), ("*", "* deny")] {
+        for (is_old, first) in [(false, 0), (false, 1), (true, 0), (true, 1)] {
+            let (both, mut state) = ([("*", &everywhere[..]), ("default", &[(here, "deny")])], b"\x80".to_vec());
+            for (namespace, sources) in [both[first], both[1 - first]] {
+                put_wildcard(&mut state, is_old, namespace, sources);
+            }
+            let records = read(&pack(&[("meta.json", b"{}"), ("state.bin", &state)]), 100).unwrap();
+            let mut builder = State::from_records();
+            records.into_iter().for_each(|record| builder.push(record));
+            let entry = builder.finish().config_entry("service-intentions", "*").unwrap().clone();
+            let body: serde_json::Value = serde_json::from_str(&entry.body).unwrap();
+            assert!(body.get("Namespace").is_none(), "{body}");
+            let sources = body["Sources"].as_array().unwrap().iter();
+            let shown: Vec<_> =
+                sources.map(|it| ["Name", "Action"].map(|at| it[at].as_str().unwrap()).join(" ")).collect();
+            assert_eq!(shown.join(", "), expected, "old: {is_old}, first: {first}");
+        }
+    }
 }
 
 #[test]

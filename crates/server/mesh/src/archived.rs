@@ -27,28 +27,69 @@ const EPOCH_SECONDS: i64 = 62_135_596_800;
 
 /// Reads an entry; `None` if it is in a different namespace, or of a kind that clients can't write.
 pub fn read(bytes: &[u8]) -> Result<Option<ConfigEntry>, String> {
-    let (word, rest) = first(bytes)?;
-    let Ok(kind) = Kind::parse(&word.text()) else { return Ok(None) };
-    let packed = match field(&first(rest)?.0, "Entry") {
-        Packed::Bytes(wrapped) => first(wrapped)?.0,
-        packed => packed.clone(),
-    };
-    let mut entry = Entry { kind, tree: unpack(&packed, Shape::Record(kind.fields())) };
-    entry.tree.set("Kind", kind.word().into());
-    ensure!(!entry.name().is_empty(), "a {} entry has no name", kind.word());
-    if let Some(Value::Array(sources)) = entry.tree.get_mut("Sources") {
-        let mut originals = field(&packed, "Sources").items().iter();
-        sources.retain(|_| originals.next().is_some_and(applies_here));
-        // `default/*` and `*/*` are the same here. The first has precedence.
-        let mut seen = BTreeSet::new();
-        sources.retain(|source| seen.insert(["Name", "Peer", "SamenessGroup"].map(|it| source.text(it).to_owned())));
+    Reader::default().read(bytes)
+}
+
+/// Reads the entries of one snapshot.
+///
+/// Consul Enterprise has intentions for the destinations `default/*` and `*/*`, which are one entry here. Whichever comes
+/// second is returned with the sources of both, and replaces the first.
+#[derive(Default)]
+pub struct Reader {
+    in_default: Vec<Value>,
+    in_all: Vec<Value>,
+}
+
+impl Reader {
+    /// Reads the next entry, like [`read`].
+    pub fn read(&mut self, bytes: &[u8]) -> Result<Option<ConfigEntry>, String> {
+        let (word, rest) = first(bytes)?;
+        let Ok(kind) = Kind::parse(&word.text()) else { return Ok(None) };
+        let packed = match field(&first(rest)?.0, "Entry") {
+            Packed::Bytes(wrapped) => first(wrapped)?.0,
+            packed => packed.clone(),
+        };
+        let mut entry = Entry { kind, tree: unpack(&packed, Shape::Record(kind.fields())) };
+        entry.tree.set("Kind", kind.word().into());
+        ensure!(!entry.name().is_empty(), "a {} entry has no name", kind.word());
+        if let Some(Value::Array(sources)) = entry.tree.get_mut("Sources") {
+            let mut originals = field(&packed, "Sources").items().iter();
+            sources.retain(|_| originals.next().is_some_and(applies_here));
+            // `default/*` and `*/*` are the same here. The first has precedence.
+            let mut seen = BTreeSet::new();
+            sources.retain(|source| seen.insert(caller(source).map(str::to_owned)));
+        }
+        if !applies_here(&packed) {
+            return Ok(None);
+        }
+        if entry.name() == "*"
+            && let Some(Value::Array(sources)) = entry.tree.get_mut("Sources")
+        {
+            let kept = if field(&packed, "Namespace").text() == "*" { &mut self.in_all } else { &mut self.in_default };
+            *kept = std::mem::take(sources);
+            *sources = self.joined();
+        }
+        let stamp = Stamp {
+            created: field(&packed, "CreateIndex").unsigned(),
+            modified: field(&packed, "ModifyIndex").unsigned(),
+        };
+        Ok(Some(ConfigEntry { kind: kind.word().into(), name: entry.name().into(), body: entry.to_json(), stamp }))
     }
-    if !applies_here(&packed) {
-        return Ok(None);
+
+    /// Every source of `default/*`, even its wildcard, has precedence over those of `*/*`.
+    fn joined(&self) -> Vec<Value> {
+        let decided: BTreeSet<_> = self.in_default.iter().map(caller).collect();
+        let undecided = self.in_all.iter().filter(|source| {
+            let [name, peer, group] = caller(source);
+            !decided.contains(&[name, peer, group]) && !decided.contains(&["*", peer, group])
+        });
+        self.in_default.iter().chain(undecided).cloned().collect()
     }
-    let stamp =
-        Stamp { created: field(&packed, "CreateIndex").unsigned(), modified: field(&packed, "ModifyIndex").unsigned() };
-    Ok(Some(ConfigEntry { kind: kind.word().into(), name: entry.name().into(), body: entry.to_json(), stamp }))
+}
+
+/// Who a source of intentions is about.
+fn caller(source: &Value) -> [&str; 3] {
+    ["Name", "Peer", "SamenessGroup"].map(|name| source.text(name))
 }
 
 /// What Consul Enterprise keeps in other namespaces and partitions is about other services with the same names.
