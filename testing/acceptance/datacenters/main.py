@@ -2,6 +2,7 @@
 
 import argparse
 import concurrent.futures
+import faulthandler
 import importlib
 import os
 import pathlib
@@ -35,11 +36,15 @@ MODULES = [
 ]
 # Scenarios mostly wait.
 TOGETHER = 4
+# A scenario that takes this long hangs. Its process prints the stack of each thread, and exits.
+SCENARIO_SECONDS_MAX = 400
 LOG_LINES_SHOWN = 15
 
 
 def play(name: str, directory: pathlib.Path) -> int:
     """Plays a scenario in this process, and returns the exit code."""
+    if name not in LONG_SCENARIOS:
+        faulthandler.dump_traceback_later(SCENARIO_SECONDS_MAX, exit=True)
     wan = Wan(directory)
     try:
         SCENARIOS[name](wan)

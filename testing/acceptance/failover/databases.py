@@ -24,6 +24,8 @@ CONDA_PACKAGES["mysql-9"] = "mysql-server=9.6"
 CONDA = pathlib.Path(os.environ.get("ACCEPTANCE_CACHE", ACCEPTANCE.parents[1] / "target/acceptance")) / FLAVOR
 # Nothing here takes a third of this, even on a busy machine.
 SECONDS_MAX = 30
+# Initialising and shutting down wait for a disk that other programs keep busy.
+DISK_SECONDS_MAX = 120
 READ_RETRIES = 3
 
 SCHEMA = [
@@ -84,14 +86,14 @@ def make_template(work: pathlib.Path) -> pathlib.Path:
     else:
         subprocess.run([ACCEPTANCE / "lib/conda", CONDA, CONDA_PACKAGES[FLAVOR]], check=True)
         command = [CONDA / "bin/mysqld", "--no-defaults", "--initialize-insecure", f"--basedir={CONDA}"]
-    subprocess.run([*command, "--user=root", f"--datadir={data}", SMALL_LOG], check=True, capture_output=True)
+    command += ["--user=root", f"--datadir={data}", SMALL_LOG]
+    subprocess.run(command, check=True, capture_output=True, timeout=DISK_SECONDS_MAX)
     first = Database(data.parent, None, "--skip-log-bin" if FLAVOR != "mysql-5.7" else "--log-bin=bin")
     first.start()
     with first.connect() as session:
         for statement in SCHEMA:
             session.query(statement)
-    first.process.terminate()
-    first.process.wait()
+    first.stop()
     # The first has the server's UUID.
     for file in [*data.glob("auto.cnf"), *data.glob("bin.*"), *data.glob("relay*")]:
         file.unlink()
@@ -149,10 +151,19 @@ class Database:
             self.process.wait()
         self.is_frozen = False
 
+    def stop(self) -> None:
+        """SIGTERM, and the end of the process."""
+        self.process.terminate()
+        try:
+            self.process.wait(DISK_SECONDS_MAX)
+        except subprocess.TimeoutExpired:
+            self.kill()
+            log = (self.directory / "log").read_text(errors="replace")[-3000:]
+            raise ServerError(f"{self} has not shut down within {DISK_SECONDS_MAX} s\n{log}") from None
+
     def restart(self, *options: str) -> None:
         """Shuts it down, and starts it with these further options."""
-        self.process.terminate()
-        self.process.wait()
+        self.stop()
         self.options += options
         self.start()
 

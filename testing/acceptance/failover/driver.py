@@ -2,13 +2,16 @@
 
 import json
 import os
+import select
 import subprocess
 
 from databases import Database, wait
-from server import ACCEPTANCE
+from server import ACCEPTANCE, ServerError
 
 TARGET = ACCEPTANCE.parents[1] / os.environ.get("CARGO_TARGET_DIR", "target")
 DRIVE = os.environ.get("DRIVE", TARGET / "debug/examples/drive")
+# Only an action that hangs takes so long.
+ANSWER_SECONDS_MAX = 120
 STORIES = {}
 
 
@@ -22,6 +25,9 @@ class Driver:
     def ask(self, database, *words) -> dict:
         """The result, with the key `Ok` or `Err`."""
         print(database, *words, file=self.process.stdin, flush=True)
+        if not select.select([self.process.stdout], [], [], ANSWER_SECONDS_MAX)[0]:
+            self.process.kill()
+            raise ServerError(f"no answer within {ANSWER_SECONDS_MAX} s to {words} on {database}")
         return json.loads(self.process.stdout.readline())
 
     def __call__(self, database, *words):

@@ -5,6 +5,7 @@ Times are printed. Only those beyond `SECONDS_MAX` fail, since machines are shar
 
 import argparse
 import concurrent.futures
+import faulthandler
 import json
 import os
 import pathlib
@@ -31,6 +32,8 @@ from stage import SCENARIOS, Stage
 ROUNDS = int(os.environ.get("ROUNDS", "1"))
 # Scenarios mostly wait, but MySQL takes long to start. For medians they run alone.
 TOGETHER = 1 if ROUNDS > 1 else 4 if IS_MARIADB else 2
+# A scenario that takes this long hangs. Its process prints the stack of each thread, and exits.
+SCENARIO_SECONDS_MAX = 400
 LOG_LINES_SHOWN = 40
 
 
@@ -41,6 +44,8 @@ def play(name: str, directory: pathlib.Path, template: pathlib.Path) -> tuple[bo
         # So no server waits for a disk that the others keep busy.
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", directory], check=True)
     function, options, servers = SCENARIOS[name]
+    if function.__module__ != "random_faults":
+        faulthandler.dump_traceback_later(SCENARIO_SECONDS_MAX, exit=True)
     stage = Stage(directory, template, options, servers)
     with topology(stage.databases):
         try:

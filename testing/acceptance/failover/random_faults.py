@@ -105,8 +105,7 @@ class Trial:
     def rebuild(self, database: Database, donor: Database) -> None:
         """Replaces its data by a copy of a replica's, as an operator would."""
         database.kill()
-        donor.process.terminate()
-        donor.process.wait()
+        donor.stop()
         shutil.rmtree(database.directory / "data")
         shutil.copytree(donor.directory / "data", database.directory / "data", ignore=shutil.ignore_patterns("auto.cnf"))
         donor.start()

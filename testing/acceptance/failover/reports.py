@@ -191,7 +191,7 @@ def shutdown_with_delayed_replica(stage: Stage, old: Database, delayed: Database
     delayed.follow(old, "MASTER_DELAY = 3600")
     wait(lambda: len(new.ids()) > len(delayed.ids()) + 20, "it falls behind")
     before = delayed.ids()
-    assert stage.successor(old, stage.strike(old, lambda: (old.process.terminate(), old.process.wait()))) is new
+    assert stage.successor(old, stage.strike(old, old.stop)) is new
     wait(lambda: delayed.follows(new), "the delayed replica follows")
     last_recovery(stage)
     assert delayed.channel()["SQL_Delay"] == 3600 and delayed.ids() == before

@@ -97,5 +97,5 @@ def proxy(directory, agent):
           server {{ listen 127.0.0.1:{port}; location /ops/quorate/ {{ proxy_pass http://{agent.address}/; }} }} }}""")
     with process("/usr/sbin/nginx", "-e", f"{directory}/nginx.log", "-c", file):
         address = f"http://127.0.0.1:{port}/ops/quorate"
-        eventually(lambda: urllib.request.urlopen(f"{address}/v1/status/leader").read())
+        eventually(lambda: urllib.request.urlopen(f"{address}/v1/status/leader", timeout=SECONDS_MAX).read())
         yield address

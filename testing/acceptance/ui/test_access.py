@@ -21,9 +21,8 @@ def test_reader_sees_only_what_it_may_and_loses_it_with_the_token(visitor, shop)
     visitor.click("Log in")
     visitor.sees("ACL not found")
     visitor.fill("Token", token["SecretID"])
-    with visitor.page.expect_response("**/authorize*") as permissions:
+    with visitor.page.expect_request_finished(lambda request: "/acl/authorize" in request.url):
         visitor.click("Log in")
-    permissions.value.finished()
     visitor.sees("gift_cards")
     expect(visitor.main.get_by_role("button")).to_have_text(["Copy", "Download"])
     assert token["SecretID"] not in json.dumps([visitor.page.context.storage_state(), visitor.requests])

@@ -8,8 +8,9 @@ import http.client
 import json
 import re
 import threading
+import time
 
-from story import case
+from story import UNTIL_SECONDS_MAX, case
 
 REGISTER = "/v1/agent/service/register"
 CHECK = "/v1/agent/check/register"
@@ -659,8 +660,10 @@ def followed(side, query, wanted):
     try:
         stream.request("GET", f"/v1/agent/monitor?{query}")
         answer = stream.getresponse()
-        lines = iter(answer.readline, b"")
-        return answer.status, answer.getheader("Content-Type"), next(wanted(line) for line in lines if b"followed" in line)
+        give_up = time.monotonic() + UNTIL_SECONDS_MAX
+        while b"followed" not in (line := answer.readline()):
+            assert line and time.monotonic() < give_up, f"the log of the {side.name} does not show the request"
+        return answer.status, answer.getheader("Content-Type"), wanted(line)
     finally:
         is_over.set()
         asker.join()
