@@ -12,8 +12,6 @@ import subprocess
 from typing import Any, NamedTuple
 
 UNKNOWN = object()
-# The checker limits its steps, but with many unanswered calls each step takes longer than the last.
-CHECK_SECONDS_MAX = 180
 
 
 class Contradiction(Exception):
@@ -62,8 +60,7 @@ def check(model: str, calls: list[Call]) -> None:
         return " ".join([*head, call.what[0], *map(word, call.what[1:])])
 
     history = "\n".join(map(line, calls))
-    command = [checker(), model]
-    checked = subprocess.run(command, input=history, capture_output=True, text=True, timeout=CHECK_SECONDS_MAX, check=False)
+    checked = subprocess.run([checker(), model], input=history, capture_output=True, text=True, check=False)
     if checked.returncode != 0:
         blamed = [f"> {it}" for it in calls if f"\n{ranks[it.called]}..{ranks[it.answered]} " in checked.stderr]
         raise Contradiction("\n".join([checked.stderr.partition("\n")[0], *blamed]))

@@ -5,18 +5,20 @@
 //! answers are dropped, many at a time and later one by one, as long as it remains inexplicable. What is left is the
 //! contradiction.
 
+use std::time::{Duration, Instant};
+
 use super::search::{Outcome, Seen, search};
 use super::{Model, Operation, Violation};
 
-/// The maximum number of steps for one search along the way; about a second.
-const STEPS_MAX: u64 = 500_000;
+/// The limit for one search along the way.
+const TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The maximum number of steps in total; about a minute. After that, whatever is left is reported as it is.
-const STEPS_MAX_OVERALL: u64 = 30_000_000;
+/// The limit in total. After that, whatever is left is reported as it is.
+const TIME_MAX_OVERALL: Duration = Duration::from_mins(1);
 
 /// Finds which answers of an inexplicable history contradict each other.
 pub(super) fn find<M: Model>(model: &M, history: &[Operation<M::Call, M::Answer>]) -> Violation {
-    let mut blame = Blame { model, steps_left: STEPS_MAX_OVERALL };
+    let blame = Blame { model, started: Instant::now() };
     let mut calls: Vec<&Operation<_, _>> = history.iter().collect();
     calls.sort_by_key(|operation| operation.called);
     let answered = |operation: &Operation<_, _>| operation.answer.as_ref().map(|(answered, _)| *answered);
@@ -48,12 +50,12 @@ type Known<'a, M> = (&'a Operation<<M as Model>::Call, <M as Model>::Answer>, bo
 
 struct Blame<'a, M> {
     model: &'a M,
-    steps_left: u64,
+    started: Instant,
 }
 
 impl<M: Model> Blame<'_, M> {
     /// Whether it is certain that no order explains the known answers.
-    fn is_unexplained(&mut self, known: &[Known<'_, M>]) -> bool {
+    fn is_unexplained(&self, known: &[Known<'_, M>]) -> bool {
         let seen: Vec<Seen<'_, M>> = known
             .iter()
             .map(|(operation, counts)| {
@@ -61,13 +63,12 @@ impl<M: Model> Blame<'_, M> {
                 if *counts { seen } else { Seen { answer: None, ..seen } }
             })
             .collect();
-        let (outcome, steps) = search(self.model, &seen, STEPS_MAX.min(self.steps_left));
-        self.steps_left = self.steps_left.saturating_sub(steps);
-        outcome == Outcome::Unexplained
+        let left = TIME_MAX_OVERALL.saturating_sub(self.started.elapsed());
+        !left.is_zero() && search(self.model, &seen, TIME_MAX.min(left)).0 == Outcome::Unexplained
     }
 
     /// Drops the answers of some calls, if the others still can't be explained.
-    fn forget(&mut self, known: &mut [Known<'_, M>], start: usize, count: usize) {
+    fn forget(&self, known: &mut [Known<'_, M>], start: usize, count: usize) {
         let end = known.len().min(start + count);
         let before: Vec<bool> = known[start..end].iter().map(|(_, counts)| *counts).collect();
         if !before.contains(&true) {

@@ -8,6 +8,8 @@
 //! A call whose outcome is unknown may take effect at any time after it was made, or never. It has no answer to
 //! contradict, and no end for others to wait for.
 
+#![allow(clippy::disallowed_methods, reason = "searches are limited in real time, also in a simulator")]
+
 mod contradiction;
 mod holder;
 mod lock;
@@ -18,6 +20,7 @@ mod tests;
 
 use std::fmt::{self, Debug};
 use std::hash::Hash;
+use std::time::Duration;
 
 pub use holder::{Holder, HolderCall};
 pub use lock::{Entry, Lock, LockAnswer, LockCall};
@@ -93,19 +96,18 @@ pub enum Violation {
         /// How many other calls were made before the last of these answers came.
         others: usize,
     },
-    /// The search took too many steps.
+    /// The search took too long.
     #[error("the search was given up after {0} steps")]
     TooLong(u64),
 }
 
-/// The maximum number of steps of one search; about half a minute. Histories of a few clients need a few steps per
-/// call.
-const STEPS_MAX: u64 = 20_000_000;
+/// The limit for one search. Histories of a few clients need a few steps per call, and so milliseconds.
+const TIME_MAX: Duration = Duration::from_mins(2);
 
 /// Looks for an order that explains a history.
 pub fn check<M: Model>(model: &M, history: &[Operation<M::Call, M::Answer>]) -> Result<(), Violation> {
     let seen: Vec<_> = history.iter().map(Seen::new).collect();
-    match search::search::<M>(model, &seen, STEPS_MAX) {
+    match search::search::<M>(model, &seen, TIME_MAX) {
         (Outcome::Explained, _) => Ok(()),
         (Outcome::Unexplained, _) => Err(contradiction::find(model, history)),
         (Outcome::TooLong, steps) => Err(Violation::TooLong(steps)),

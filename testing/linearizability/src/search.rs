@@ -14,6 +14,7 @@
 //! - A position is no better than one that was reached with only some of the same such calls.
 
 use std::collections::HashMap;
+use std::time::{Duration, Instant};
 
 use super::{Effect, Model, Operation};
 
@@ -38,18 +39,20 @@ pub(super) enum Outcome {
     Explained,
     /// There is none.
     Unexplained,
-    /// The search took more steps than allowed.
+    /// The search took longer than allowed.
     TooLong,
 }
 
-/// Looks for an order. Also returns how many steps that took.
-pub(super) fn search<M: Model>(model: &M, calls: &[Seen<'_, M>], steps_max: u64) -> (Outcome, u64) {
+/// Looks for an order, for at most this long. Also returns how many steps that took. Those would make no limit,
+/// because each takes longer with more calls that have no answer.
+pub(super) fn search<M: Model>(model: &M, calls: &[Seen<'_, M>], time_max: Duration) -> (Outcome, u64) {
+    let started = Instant::now();
     let mut search = Search::new(model, calls);
     let mut candidate = search.first_candidate();
     let mut steps = 0;
     while search.answers_left > 0 {
         steps += 1;
-        if steps > steps_max {
+        if started.elapsed() >= time_max {
             return (Outcome::TooLong, steps);
         }
         candidate = match search.call(&mut candidate) {

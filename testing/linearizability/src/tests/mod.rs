@@ -103,7 +103,7 @@ fn long_history(calls: u64) -> Vec<Op> {
 fn long_histories_take_a_few_steps_per_call() {
     let history = long_history(5_000);
     let seen: Vec<_> = history.iter().map(Seen::<Register>::new).collect();
-    let (outcome, steps) = search::search(&Register, &seen, STEPS_MAX);
+    let (outcome, steps) = search::search(&Register, &seen, TIME_MAX);
     assert_eq!(outcome, Outcome::Explained);
     assert!(steps < 5 * 5_000, "{steps}");
 }
