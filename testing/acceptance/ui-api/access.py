@@ -11,6 +11,10 @@ CASES = [
     ("key", "a/secret/b", "read", "limits", "limits"),
     ("key", "b", "list", "limits", "only-dc2"),
     ("service", "web", "write", 'service identity "web"', 'service identity "web"'),
+    ("intention", "web", "read", 'service identity "web"', 'service identity "web"'),
+    ("intention", "web", "write", 'service identity "web"', 'service identity "web"'),
+    ("intention", "db", "write", "app", "app"),
+    ("intention", "*", "write", "", ""),
     ("node", "n", "write", 'node identity "n"', 'builtin/dns ""|service identity "web"'),
     ("query", "q", "read", 'builtin/dns ""', 'builtin/dns ""'),
     ("mesh", "", "write", "app", "app"),
@@ -19,6 +23,7 @@ CASES = [
     ("acl", "", "read", "", ""),
 ]
 APP = """key_prefix "a/" { policy = "write" }  key "a/exact" { policy = "read" }
+service "db" { policy = "deny"  intentions = "write" }
 key_prefix "a/secret/" { policy = "write" }  operator = "write" """
 LIMITS = 'key_prefix "" { policy = "read" }  key_prefix "a/secret/" { policy = "deny" }  peering = "read"'
 

@@ -17,6 +17,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use crate::encode;
+use crate::labelled::{Named, Naming};
 
 /// The one variable of templated policies.
 const VARIABLE: &str = "name";
@@ -46,7 +47,9 @@ impl AclForm {
             (Self::List, _) => Ok(encode::list(entries.iter().map(listed), pretty)),
             (Self::One, []) => Err((StatusCode::NOT_FOUND, "")),
             (_, []) => Err((StatusCode::FORBIDDEN, "ACL not found")),
-            (Self::Expanded, [AclEntry::Token(own), ..]) => Ok(encode::json(&expanded(own, entries, node), pretty)),
+            (Self::Expanded, [AclEntry::Token(own), ..]) => {
+                Ok(encode::json(&Named { name: own.name.clone(), token: expanded(own, entries, node) }, pretty))
+            }
             (_, [entry, ..]) => Ok(encode::json(&whole(entry), pretty)),
         }
     }
@@ -56,12 +59,12 @@ impl AclForm {
 #[derive(Serialize)]
 #[serde(untagged)]
 pub(crate) enum Shown {
-    Token(api::Token),
-    TokenStub(api::TokenStub),
+    Token(Named<api::Token>),
+    TokenStub(Named<api::TokenStub>),
     Policy(api::Policy),
     PolicyStub(api::PolicyStub),
     Role(api::Role),
-    AuthMethod(api::AuthMethod),
+    AuthMethod(Naming),
     AuthMethodStub(api::AuthMethodStub),
     BindingRule(api::BindingRule),
 }
@@ -72,7 +75,9 @@ pub(crate) fn whole(entry: &AclEntry) -> Shown {
         AclEntry::Token(it) => Shown::Token(token(it)),
         AclEntry::Policy(it) => Shown::Policy(policy(it)),
         AclEntry::Role(it) => Shown::Role(role(it)),
-        AclEntry::AuthMethod(it) => Shown::AuthMethod(auth_method(it)),
+        AclEntry::AuthMethod(it) => {
+            Shown::AuthMethod(Naming { method: auth_method(it), format: it.token_name_format.clone() })
+        }
         AclEntry::BindingRule(it) => Shown::BindingRule(binding_rule(it)),
     }
 }
@@ -80,23 +85,26 @@ pub(crate) fn whole(entry: &AclEntry) -> Shown {
 /// An entry as it appears in a list.
 fn listed(entry: &AclEntry) -> Shown {
     match whole(entry) {
-        Shown::Token(it) => Shown::TokenStub(api::TokenStub {
-            accessor_id: it.accessor_id,
-            secret_id: it.secret_id,
-            description: it.description,
-            policies: it.policies,
-            roles: it.roles,
-            service_identities: it.service_identities,
-            node_identities: it.node_identities,
-            templated_policies: it.templated_policies,
-            local: it.local,
-            auth_method: it.auth_method,
-            expiration_time: it.expiration_time,
-            create_time: it.create_time,
-            hash: it.hash,
-            create_index: it.create_index,
-            modify_index: it.modify_index,
-            legacy: false,
+        Shown::Token(Named { name, token: it }) => Shown::TokenStub(Named {
+            name,
+            token: api::TokenStub {
+                accessor_id: it.accessor_id,
+                secret_id: it.secret_id,
+                description: it.description,
+                policies: it.policies,
+                roles: it.roles,
+                service_identities: it.service_identities,
+                node_identities: it.node_identities,
+                templated_policies: it.templated_policies,
+                local: it.local,
+                auth_method: it.auth_method,
+                expiration_time: it.expiration_time,
+                create_time: it.create_time,
+                hash: it.hash,
+                create_index: it.create_index,
+                modify_index: it.modify_index,
+                legacy: false,
+            },
         }),
         Shown::Policy(api::Policy {
             id,
@@ -111,7 +119,7 @@ fn listed(entry: &AclEntry) -> Shown {
             let datacenters = Some(datacenters).filter(|names| !names.is_empty());
             Shown::PolicyStub(api::PolicyStub { id, name, description, datacenters, hash, create_index, modify_index })
         }
-        Shown::AuthMethod(it) => Shown::AuthMethodStub(api::AuthMethodStub {
+        Shown::AuthMethod(Naming { method: it, .. }) => Shown::AuthMethodStub(api::AuthMethodStub {
             max_token_ttl: it.max_token_ttl,
             name: it.name,
             kind: it.kind,
@@ -131,7 +139,7 @@ fn hash(content: &impl Serialize) -> String {
 }
 
 /// A token as clients see it.
-pub(crate) fn token(token: &Token) -> api::Token {
+pub(crate) fn token(token: &Token) -> Named<api::Token> {
     let api::Role { policies, service_identities, node_identities, templated_policies, .. } = grants(&token.grants);
     let content = api::Token {
         description: token.description.clone(),
@@ -143,8 +151,8 @@ pub(crate) fn token(token: &Token) -> api::Token {
         local: token.is_local,
         ..api::Token::default()
     };
-    api::Token {
-        hash: hash(&content),
+    let shown = api::Token {
+        hash: hash(&Named { name: token.name.clone(), token: &content }),
         accessor_id: token.accessor.to_string(),
         secret_id: token.secret.exposed.clone(),
         auth_method: token.auth_method.clone(),
@@ -153,7 +161,8 @@ pub(crate) fn token(token: &Token) -> api::Token {
         create_index: token.stamp.created,
         modify_index: token.stamp.modified,
         ..content
-    }
+    };
+    Named { name: token.name.clone(), token: shown }
 }
 
 /// A policy as clients see it. One that stands for an identity or a template gets an id from its rules.
@@ -252,7 +261,7 @@ fn expanded(own: &Token, entries: &[AclEntry], node: &Handle) -> api::ExpandedTo
     let of_identities = entries.iter().filter_map(AclEntry::grants).flat_map(rules_of_identities);
     policies.extend(of_identities.filter(|it| seen.insert(it.rules.clone())).map(|it| policy(&it)));
     api::ExpandedToken {
-        token: token(own),
+        token: token(own).token,
         expanded_policies: Some(policies).filter(|list| !list.is_empty()),
         expanded_roles: Some(roles).filter(|list| !list.is_empty()),
         agent_default_policy: default_policy(node).to_owned(),
@@ -279,7 +288,7 @@ fn id_or_nil(text: &str, invalid: &str) -> Result<Uuid, String> {
 }
 
 /// The token that a client sent. `invalid` is the error for its accessor.
-pub(crate) fn stored_token(sent: api::Token, invalid: &str) -> Result<Token, String> {
+pub(crate) fn stored_token(sent: api::Token, name: String, invalid: &str) -> Result<Token, String> {
     let accessor = id_or_nil(&sent.accessor_id, invalid)?;
     if !sent.rules.is_empty() {
         return Err("Rules cannot be specified for this token".to_owned());
@@ -296,6 +305,7 @@ pub(crate) fn stored_token(sent: api::Token, invalid: &str) -> Result<Token, Str
     Ok(Token {
         accessor,
         secret: (&*sent.secret_id).into(),
+        name,
         description: sent.description,
         grants: Grants { roles: stored_links(sent.roles, "role")?, ..stored_grants(shared)? },
         is_local: sent.local,
@@ -349,7 +359,7 @@ fn stored_config(mut config: serde_json::Map<String, serde_json::Value>) -> Stri
 }
 
 /// The auth method that a client sent.
-pub(crate) fn stored_auth_method(sent: api::AuthMethod) -> Result<AclEntry, String> {
+pub(crate) fn stored_auth_method(sent: api::AuthMethod, token_name_format: String) -> Result<AclEntry, String> {
     let config = sent.config.map(stored_config).unwrap_or_default();
     let method = AuthMethod {
         name: sent.name,
@@ -358,6 +368,7 @@ pub(crate) fn stored_auth_method(sent: api::AuthMethod) -> Result<AclEntry, Stri
         description: sent.description,
         token_ttl_ns: sent.max_token_ttl.0,
         token_locality: sent.token_locality,
+        token_name_format,
         config: (&*config).into(),
         ..AuthMethod::default()
     };

@@ -31,6 +31,7 @@ mod everywhere;
 mod go;
 mod gzip;
 mod intention_cache;
+mod labelled;
 mod large;
 mod local;
 mod measure;

@@ -16,9 +16,13 @@ pub struct Match {
 }
 
 impl Rules {
-    /// The rules that are about a name. This is not for intentions, which also follow from the rules for services.
+    /// The rules that are about a name. They include those that the resource inherits.
     pub fn matching(&self, resource: Resource, name: &[u8]) -> Vec<Match> {
-        let inherited = matches!(resource, Resource::Mesh | Resource::Peering).then_some(Resource::Operator);
+        let inherited = match resource {
+            Resource::Mesh | Resource::Peering => Some(Resource::Operator),
+            Resource::Intention => Some(Resource::Service),
+            _ => None,
+        };
         let of_resource = |resource| {
             let rules = self.table(resource).iter().filter(|(scope, own, _)| match scope {
                 Scope::Exact => name == *own,
@@ -31,6 +35,11 @@ impl Rules {
 }
 
 impl Match {
+    /// What it was written for.
+    pub fn resource(&self) -> Resource {
+        self.resource
+    }
+
     /// Whether it is for just that name.
     pub fn is_exact(&self) -> bool {
         self.scope == Scope::Exact
@@ -38,7 +47,7 @@ impl Match {
 
     /// Of the rules about one name, only the most specific ones count.
     pub fn specificity(&self) -> impl Ord + use<> {
-        (self.is_exact(), self.name.len(), self.resource != Resource::Operator)
+        (self.is_exact(), self.name.len(), !matches!(self.resource, Resource::Operator | Resource::Service))
     }
 
     /// Of the rules about one name, those with the highest precedence decide.
@@ -49,7 +58,11 @@ impl Match {
 
 impl fmt::Display for Match {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (resource, name) = (self.resource.word(), String::from_utf8_lossy(&self.name));
+        let (resource, field) = match self.resource {
+            Resource::Intention => ("service", "intentions"),
+            other => (other.word(), "policy"),
+        };
+        let name = String::from_utf8_lossy(&self.name);
         let level = match self.level {
             Level::Grant(access) => access.word().to_owned(),
             Level::Capitalized(access) => access.word().to_uppercase(),
@@ -57,8 +70,8 @@ impl fmt::Display for Match {
         };
         match self.scope {
             _ if !self.resource.has_names() => write!(f, "{resource} = {level:?}"),
-            Scope::Exact => write!(f, "{resource} {name:?} {{ policy = {level:?} }}"),
-            Scope::Prefix => write!(f, "{resource}_prefix {name:?} {{ policy = {level:?} }}"),
+            Scope::Exact => write!(f, "{resource} {name:?} {{ {field} = {level:?} }}"),
+            Scope::Prefix => write!(f, "{resource}_prefix {name:?} {{ {field} = {level:?} }}"),
         }
     }
 }

@@ -79,6 +79,9 @@ fn token_fields(token: &Token) -> Json {
     fields["Description"] = token.description.as_str().into();
     fields["Local"] = token.is_local.into();
     fields["AuthMethod"] = token.auth_method.as_str().into();
+    if !token.name.is_empty() {
+        fields["Name"] = token.name.as_str().into();
+    }
     fields
 }
 
@@ -119,7 +122,7 @@ fn policy_fields(policy: &Policy) -> Json {
 }
 
 fn method_fields(method: &AuthMethod) -> Json {
-    json!({
+    let mut fields = json!({
         "Name": method.name,
         "Type": method.kind,
         "DisplayName": method.display_name,
@@ -127,7 +130,11 @@ fn method_fields(method: &AuthMethod) -> Json {
         "MaxTokenTTL": method.token_ttl_ns,
         "TokenLocality": method.token_locality,
         "Config": serde_json::from_str::<Json>(&method.config.exposed).unwrap_or_default(),
-    })
+    });
+    if !method.token_name_format.is_empty() {
+        fields["TokenNameFormat"] = method.token_name_format.as_str().into();
+    }
+    fields
 }
 
 fn rule_fields(rule: &BindingRule) -> Json {
@@ -172,6 +179,7 @@ fn read_token(entry: &Value<'_>) -> Result<Token, Unfit> {
     let time = |name| time::read(field(entry, name).bytes()).map_err(|time::NoTime| UNREADABLE);
     Ok(Token {
         accessor: id(entry, "AccessorID")?,
+        name: text(entry, "Name"),
         secret: Secret {
             exposed: Some(text(entry, "SecretID")).filter(|secret| !secret.is_empty()).ok_or(UNREADABLE)?,
         },
@@ -234,6 +242,7 @@ fn read_method(entry: &Value<'_>) -> AuthMethod {
         description: text(entry, "Description"),
         token_ttl_ns: field(entry, "MaxTokenTTL").signed(),
         token_locality: text(entry, "TokenLocality"),
+        token_name_format: text(entry, "TokenNameFormat"),
         config: Secret {
             exposed: given(entry, "Config").map(|config| to_json(config).to_string()).unwrap_or_default(),
         },

@@ -280,6 +280,7 @@ fn acl_records() -> Vec<Record> {
     let token = Token {
         accessor,
         secret: "not a UUID".into(),
+        name: String::new(),
         description: text("a token"),
         grants: Grants { roles: vec![Link::to(role)], ..grants.clone() },
         is_local: true,
@@ -295,6 +296,7 @@ fn acl_records() -> Vec<Record> {
         description: text("a method"),
         token_ttl_ns: 60_000_000_000,
         token_locality: text("global"),
+        token_name_format: String::new(),
         config: r#"{"BoundAudiences":["a"],"ClockSkewLeeway":-1}"#.into(),
         stamp: STAMP,
     };

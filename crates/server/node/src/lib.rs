@@ -62,7 +62,7 @@ pub use quorate_consensus::{
     TransportError, recovery,
 };
 
-pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template, proxy_destination};
+pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
 pub use self::ca::{Introducer, Issuing, Newcomer};
 pub use self::client::{RequestRate, Subject};
 pub use self::cluster::{Cluster, ClusterConfig, ClusterError, KeepCluster, WanConfig, start as start_cluster};

@@ -139,7 +139,10 @@ impl Reading {
         }
         let mut scratch = Vec::new();
         let before = self.step.len();
-        self.step.retain(|record| {
+        self.step.retain_mut(|record| {
+            if let Record::Acl(entry) = record {
+                entry.fit_into(active);
+            }
             scratch.clear();
             codec::encode_record(record, active, &mut scratch).is_ok()
         });

@@ -82,10 +82,16 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 9;
+pub const FORMAT_NEWEST: Format = 10;
 
 /// The first format that can express config entries, the CA of services, and queries about the mesh.
 pub const FORMAT_OF_MESH: Format = 9;
+
+/// The first format in which sessions set the status of the checks that follow them.
+pub const FORMAT_OF_SESSION_CHECKS: Format = 10;
+
+/// The first format that can express the names of tokens.
+pub const FORMAT_OF_TOKEN_NAMES: Format = 10;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -30,9 +30,8 @@ async fn keys(call: Call) -> Result<Outcome, Refused> {
 
 async fn access(call: Call) -> Result<Outcome, Refused> {
     // Permissions for intentions also follow from the rules for services, which an explanation can't show.
-    let resources = || Resource::ALL.into_iter().filter(|it| *it != Resource::Intention);
-    let Some(resource) = resources().find(|it| it.word() == call.parameters.first("resource")) else {
-        let words = Vec::from_iter(resources().map(Resource::word)).join(", ");
+    let Some(resource) = Resource::ALL.into_iter().find(|it| it.word() == call.parameters.first("resource")) else {
+        let words = Resource::ALL.map(Resource::word).join(", ");
         return Err(Refused::bad_request(format!("The resource must be one of {words}")));
     };
     let access = match (&*call.parameters.first("access"), resource) {

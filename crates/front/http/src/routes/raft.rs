@@ -1,7 +1,10 @@
 //! The servers of the cluster, for operators: `/v1/operator/raft/`.
 
+use std::time::Duration;
+
 use quorate_api as api;
-use quorate_protocol::{Access, Body, Consistency, Govern, Resource, Server};
+use quorate_protocol::{Access, Body, Consistency, Govern, Reply, Resource, Server, ServerHealth};
+use serde::Serialize;
 
 use super::agent_services::done;
 use super::status::cluster_status;
@@ -18,6 +21,37 @@ pub(super) const TRANSFER: Action = Action::Do(|call| Box::pin(transfer(call)) a
 /// The version of Consul's Raft protocol that this corresponds to: servers are identified by id.
 const PROTOCOL_VERSION: &str = "3";
 
+/// How long the configuration waits for the leader's view of the logs. It is useful without that.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// [`api::RaftConfiguration`] with what newer releases add.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Configuration<'a> {
+    servers: Vec<Peer<'a>>,
+    index: u64,
+}
+
+#[derive(Serialize)]
+struct Peer<'a> {
+    #[serde(flatten)]
+    server: api::RaftServer<'a>,
+    /// 0 if it is not known.
+    #[serde(rename = "LastIndex")]
+    last_index: u64,
+}
+
+/// What the leader knows about the servers. A stale read is for outages, so it doesn't ask.
+async fn health(call: &Call, consistency: Consistency) -> Vec<ServerHealth> {
+    if matches!(consistency, Consistency::Stale(_)) {
+        return Vec::new();
+    }
+    match tokio::time::timeout(HEALTH_TIMEOUT, call.serve_now(Body::Servers)).await {
+        Ok(Ok(Reply::Servers(servers))) => servers,
+        _ => Vec::new(),
+    }
+}
+
 async fn configuration(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
     match call.remote_permissions().await? {
@@ -25,15 +59,19 @@ async fn configuration(call: Call) -> Result<Outcome, Refused> {
         None => call.server.node.require_operator_read(&call.caller(), options.consistency).await?,
     }
     let status = cluster_status(&call, options.consistency).await?;
-    let servers = status.servers.iter().map(|server| api::RaftServer {
-        id: server.id.to_string().into(),
-        node: (&*server.name).into(),
-        address: (&*server.address).into(),
-        leader: server.leader,
-        protocol_version: PROTOCOL_VERSION.into(),
-        voter: server.voter,
+    let health = health(&call, options.consistency).await;
+    let servers = status.servers.iter().map(|server| Peer {
+        server: api::RaftServer {
+            id: server.id.to_string().into(),
+            node: (&*server.name).into(),
+            address: (&*server.address).into(),
+            leader: server.leader,
+            protocol_version: PROTOCOL_VERSION.into(),
+            voter: server.voter,
+        },
+        last_index: health.iter().find(|it| it.id == server.id).and_then(|it| it.last_log).map_or(0, |last| last.index),
     });
-    let configuration = api::RaftConfiguration { servers: servers.collect(), index: 0 };
+    let configuration = Configuration { servers: servers.collect(), index: 0 };
     Ok(Outcome::Ready(call.json(&configuration)))
 }
 

@@ -83,6 +83,9 @@ pub(crate) struct AuthMethodFlags {
     /// local, or global for tokens that are valid in all datacenters; default local.
     #[arg(long, default_value = "", hide_default_value = true, value_name = "LOCALITY")]
     pub(crate) token_locality: String,
+    /// A template for the names of its tokens, such as `${auth_method_name}-${value.user}`.
+    #[arg(long, default_value = "", hide_default_value = true, value_name = "TEMPLATE")]
+    pub(crate) token_name_format: String,
     /// All its settings: JSON, @FILE, or - for standard input.
     #[arg(long, default_value = "", hide_default_value = true, value_name = "JSON")]
     pub(crate) config: String,

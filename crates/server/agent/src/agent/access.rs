@@ -4,7 +4,6 @@
 //! an entry also needs the right to the old one.
 
 use imbl::OrdMap;
-use quorate_node::proxy_destination;
 use quorate_protocol::{Access, Resource};
 use quorate_state::fold;
 
@@ -93,7 +92,7 @@ impl Agent {
     pub(super) fn may_register_service(&self, machine: &Machine, definition: &ServiceDefinition) -> Decision {
         self.may_write(Resource::Service, &definition.service.name)?;
         self.may_change_service(machine, &definition.service.id)?;
-        if let Some(destination) = proxy_destination(&definition.service) {
+        if let Some(destination) = definition.service.proxy_destination() {
             self.may_write(Resource::Service, &destination)?;
         }
         definition.checks.iter().try_for_each(|check| self.may_change_check(machine, &check.id))

@@ -38,9 +38,11 @@ impl AclWriter {
                 (identity, description("token created via OIDC login", &meta))
             }
         };
+        let name = super::token_name::of(&stored, &identity);
         let grants = self.grants(&stored, identity).await?;
         let fresh = self.acl.new_token();
         let token = Token {
+            name,
             description,
             grants,
             is_local: stored.token_locality != "global",

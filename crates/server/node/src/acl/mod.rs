@@ -19,6 +19,7 @@ mod lookup;
 mod needs;
 mod resolve;
 mod secondary;
+mod token_name;
 mod tokens;
 mod validate;
 mod write;
@@ -30,7 +31,6 @@ use quorate_gossip::Gossip;
 
 use self::cache::Cache;
 pub use self::config::{AclConfig, DownPolicy};
-pub use self::needs::proxy_destination;
 pub use self::tokens::{AgentToken, AgentTokens};
 pub use self::validate::template as checked_template;
 pub(crate) use self::write::commit;

@@ -259,11 +259,6 @@ fn reads_all_config(permissions: &Permissions) -> Decision {
     lacking.map_or(Ok(()), |resource| Err(permissions.lacks(resource, Read, b"")))
 }
 
-/// The service that a sidecar proxy stands for. Registering the proxy needs permission for that one, too.
-pub fn proxy_destination(service: &Service) -> Option<String> {
-    service.proxy_destination()
-}
-
 /// Decides about writes, whose needs may depend on what they replace.
 pub(super) struct Needs<'a> {
     pub(super) permissions: &'a Permissions,
@@ -363,7 +358,7 @@ impl Needs<'_> {
 
     fn service(&self, node: &str, service: &Service) -> Decision {
         self.permissions.require(Resource::Service, Write, &service.name)?;
-        if let Some(destination) = proxy_destination(service) {
+        if let Some(destination) = service.proxy_destination() {
             self.permissions.require(Resource::Service, Write, destination)?;
         }
         // As in Consul, the refusal doesn't give away the other service's name.

@@ -33,13 +33,14 @@ impl Acl {
         self.local.remote_primary(&self.store.published()).is_some()
     }
 
-    /// Whether the primary has config entries, of which this secondary has none yet. Any of them may deny a connection.
+    /// Whether the primary may have config entries, of which this secondary has none. Any of them may deny a connection.
     pub(super) fn lacks_intentions(&self) -> bool {
         let state = self.store.published();
-        let heartbeat = || self.wan.as_ref()?.link(self.local.remote_primary(&state)?).ok()?.heartbeat();
+        let Some(primary) = self.local.remote_primary(&state) else { return false };
+        let has_config = || self.wan.as_ref()?.link(primary).ok()?.has_config();
         state.config_bytes() == 0
             && state.cursor(&Feed::Config).is_none()
-            && heartbeat().is_some_and(|it| it.has_config)
+            && has_config().unwrap_or_else(|| state.empty_primary() != Some(primary))
     }
 
     /// Whether this datacenter copies tokens while it is a secondary. The original primary always does.

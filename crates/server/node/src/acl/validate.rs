@@ -71,6 +71,7 @@ fn policy(policy: &Policy) -> Checked {
 
 fn auth_method(method: &AuthMethod) -> Checked {
     name("Auth Method", &method.name, names::is_auth_method)?;
+    super::token_name::check(method)?;
     let ttl = GoDuration(method.token_ttl_ns);
     match beyond(method.token_ttl_ns).filter(|_| method.token_ttl_ns != 0) {
         Some((word, limit)) => Err(format!("MaxTokenTTL {ttl} cannot be {word} than {limit}")),

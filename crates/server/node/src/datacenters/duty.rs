@@ -113,13 +113,37 @@ impl Datacenters {
                 continue;
             };
             let work = async {
-                self.copy_all(leader).await;
+                futures_util::future::join(self.copy_all(leader), self.note_empty_primary(leader)).await;
                 std::future::pending().await
             };
             tokio::select! {
                 biased;
                 _ = watch.changed() => {}
                 () = work => {}
+            }
+        }
+    }
+
+    /// Stores whether the primary has no config entries, for servers that start while it can't be reached.
+    async fn note_empty_primary(&self, leader: &Leader) {
+        let primary = {
+            let state = self.store.published();
+            state.federation().and(self.local.remote_primary(&state)).map(str::to_owned)
+        };
+        let (Ok(wan), Some(primary)) = (self.wan(), primary) else { return };
+        let mut news = wan.news();
+        loop {
+            news.mark_unchanged();
+            let heard = wan.link(&primary).ok().and_then(|link| link.has_config());
+            let note = heard.map(|has_config| (self.local.connect && !has_config).then(|| primary.clone()));
+            if let Some(note) = note.filter(|note| note.as_deref() != self.store.published().empty_primary()) {
+                let operation = Operation::Federation(FederationOperation::NoteEmptyPrimary(note).into());
+                // While some servers are of an older release, this is refused before it reaches the log.
+                if leader.propose(&operation).await != Ok(Response::Flag(true)) {
+                    sleep(RETRY).await;
+                }
+            } else if news.changed().await.is_err() {
+                return;
             }
         }
     }

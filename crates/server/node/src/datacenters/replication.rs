@@ -177,7 +177,7 @@ impl Replicator<'_> {
         }
         let link = self.node.wan()?.link(&self.source)?;
         self.node.store.published().federation().ok_or(Refusal::NotPrimary)?;
-        let delta = self.fetch(&link, self.pull.clone()).await?;
+        let mut delta = self.fetch(&link, self.pull.clone()).await?;
         let cursor = delta.cursor.clone();
         if delta.is_empty() {
             return Ok(cursor);
@@ -190,6 +190,12 @@ impl Replicator<'_> {
         let (feed, state) = (self.pull.feed.clone(), self.node.store.snapshot());
         if state.last_change(&Topic::Federation) != self.federation_changed {
             return Err(Refusal::NotPrimary);
+        }
+        // A token's name must not stop replication while this datacenter has older servers.
+        for change in &mut delta.changes {
+            if let Change::Acl(entry) = change {
+                entry.fit_into(state.format());
+            }
         }
         let update = self
             .node

@@ -190,6 +190,11 @@ impl Link {
         self.heard().last.clone()
     }
 
+    /// Whether the datacenter has config entries, if that is known. A server without a leader may not have read its log.
+    pub(crate) fn has_config(&self) -> Option<bool> {
+        self.heard().last.as_ref().filter(|it| it.has_config || it.has_leader).map(|it| it.has_config)
+    }
+
     pub(super) fn federation(&self) -> Option<Arc<Federation>> {
         self.heard().last.as_ref()?.federation.clone()
     }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_protocol::{
-    Amendment, Answer, Ask, ConfigQuery, ConfigRequest, Consistency, FederationReply, FederationRequest, Refusal, Reply,
+    Amendment, Answer, Ask, Caller, ConfigQuery, ConfigRequest, Consistency, FederationReply, FederationRequest,
+    Refusal, Reply,
 };
 use serde_json::{Value, json};
 
@@ -135,4 +136,34 @@ async fn a_secondary_that_cannot_store_entries_neither_authorizes_nor_takes_over
     let refusal =
         world.serve(FAR, FederationRequest::Amend(Amendment::HandOver("dc1".into())).into()).await.unwrap_err();
     assert!(refusal.to_string().ends_with("upgrade its servers first"), "{refusal}");
+}
+
+async fn intentions(world: &World) -> Result<(), Refusal> {
+    world.ask(1, now(ConfigQuery::Rules("db".into()).into(), Consistency::Default)).await.map(drop)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secondary_that_never_heard_from_its_primary_does_not_authorize() {
+    let world =
+        World::start_with(|config, _| (config.connect, config.primary_datacenter) = (true, Some("far".into()))).await;
+    let refusal = intentions(&world).await.unwrap_err();
+    assert!(refusal.to_string().contains("have not arrived"), "{refusal}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secondary_remembers_that_its_primary_has_no_entries_until_it_has_some() {
+    let is_noted = |world: &World| {
+        let view = world.node(1).view_now(&Caller::anonymous(), Consistency::STALE);
+        view.expect("a view").empty_primary() == Some("far")
+    };
+    let mut world = federation().await;
+    until("it is stored", async || is_noted(&world)).await;
+    // Without a WAN, it never gets a heartbeat.
+    world.restart(1, |config, _| (config.connect, config.primary_datacenter) = (true, Some("far".into()))).await;
+    until("it authorizes", async || intentions(&world).await.is_ok()).await;
+
+    let world = federation().await;
+    until("it is stored", async || is_noted(&world)).await;
+    assert_eq!(change(&world, FAR, put("web", "http", None)).await, Ok(true));
+    until("it is forgotten", async || !is_noted(&world)).await;
 }

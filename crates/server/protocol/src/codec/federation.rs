@@ -12,6 +12,7 @@ wire_enum!(FederationOperation {
     2 = Copy { feed, step, changes, end },
     3 = Revoke(revocations),
     4 = OwnAcls(lineage),
+    5 = NoteEmptyPrimary(primary) since 10,
 });
 wire_enum!(FederationRecord {
     1 = Member(member),
@@ -33,7 +34,9 @@ wire_struct!(Federation {
     merges_into
 });
 wire_struct!(OwnedPrefix { prefix, owner });
-wire_struct!(FederationMember { datacenter, incarnation, federation, restores, revocations_floor });
+wire_struct!(FederationMember {
+    datacenter, incarnation, federation, restores, revocations_floor, empty_primary since 10 else None::<String>
+});
 wire_enum!(Feed { 1 = Acls, 2 = Keys(prefix), 3 = Config since 9 });
 wire_struct!(Cursor { source, incarnation, index, has_tokens });
 wire_struct!(Replica { lineage, cursor, copied_ms });

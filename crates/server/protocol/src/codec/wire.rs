@@ -67,12 +67,14 @@ pub(crate) struct Writer<'a> {
     bytes: &'a mut Vec<u8>,
     /// The oldest format that can express everything written so far, if this one can't.
     needed: Option<Format>,
+    /// Whether labels that the format lacks may be left out.
+    pub(crate) is_reply: bool,
 }
 
 impl<'a> Writer<'a> {
     /// Appends to `bytes`.
     pub(crate) fn new(bytes: &'a mut Vec<u8>, format: Format) -> Self {
-        Self { format, bytes, needed: None }
+        Self { format, bytes, needed: None, is_reply: false }
     }
 
     pub(crate) fn push(&mut self, byte: u8) {
@@ -427,17 +429,26 @@ impl<T: Wire> Wire for Arc<T> {
 
 /// A struct whose fields are encoded in the order given. A field that was added later says in which format, and its
 /// value in older ones: `name since 2 else String::new()`.
+///
+/// A `label` is an added text that nothing depends on. A reply to an older node leaves it out instead of failing.
 macro_rules! wire_struct {
-    ($type:ident { $($field:ident $(since $since:literal else $absent:expr)?),+ $(,)? }) => {
+    (
+        $type:ident { $($field:ident $(since $since:literal else $absent:expr)?),+ $(,)? }
+        $(label $label:ident since $added:literal)?
+    ) => {
         impl Wire for $type {
             fn put(&self, out: &mut Writer<'_>) {
-                let Self { $($field),+ } = self;
+                let Self { $($field,)+ $($label)? } = self;
                 $(wire_field!(put $field out $(since $since else $absent)?);)+
+                $(if out.knows($added) || !out.is_reply {
+                    wire_field!(put $label out since $added else "");
+                })?
             }
 
             fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
                 $(let $field = wire_field!(take from $(since $since else $absent)?);)+
-                Ok(Self { $($field),+ })
+                $(let $label = wire_field!(take from since $added else String::new());)?
+                Ok(Self { $($field,)+ $($label)? })
             }
         }
     };

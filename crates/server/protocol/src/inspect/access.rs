@@ -72,6 +72,11 @@ struct Candidate<'a> {
 impl AccessQuery {
     /// Explains what was decided about a token with these grants. This parses all its policies.
     pub fn explain(&self, is_allowed: bool, grants: &Grants, state: &State, datacenter: &str) -> Explanation {
+        if self.resource == Resource::Intention && *self.name == *b"*" {
+            let needed = if self.access == Access::Read { "at least one service" } else { "every service" };
+            let reason = format!("Intentions for * need this access to the intentions of {needed}.");
+            return Explanation { is_allowed, reason, rules: Vec::new() };
+        }
         let (mut here, elsewhere): (Vec<_>, Vec<_>) =
             self.candidates(grants, state).into_iter().partition(|it| applies_in(&it.policy, datacenter));
         here.sort_by_key(|it| Reverse(it.rule.precedence()));
@@ -128,7 +133,11 @@ impl AccessQuery {
             true => " Among equally specific rules, deny comes first, then write, list and read.",
             false => "",
         };
-        format!("{rule} {} it.{order}", if is_allowed { "allows" } else { "does not allow" })
+        let inherited = match (self.resource, first.resource()) {
+            (Resource::Intention, Resource::Service) => " A rule without intentions allows at most reading them.",
+            _ => "",
+        };
+        format!("{rule} {} it.{order}{inherited}", if is_allowed { "allows" } else { "does not allow" })
     }
 }
 

@@ -77,8 +77,12 @@ pub fn decode_request(bytes: &[u8]) -> Result<(Request, Format), Malformed> {
 
 /// Encodes a reply, leaving out an archive's bytes. If the reply is too long, it becomes an error that says so.
 pub fn encode_reply(reply: &Result<Reply, Refusal>, format: Format) -> Bytes {
+    let put = |reply: &Reply, out: &mut Writer<'_>| {
+        out.is_reply = true;
+        tagged(REPLY, reply, out);
+    };
     let refusal = match reply {
-        Ok(reply) => match encode(format, |out| tagged(REPLY, reply, out)) {
+        Ok(reply) => match encode(format, |out| put(reply, out)) {
             Ok(bytes) => return bytes,
             Err(error) => {
                 Refusal::Other(format!("the leader's answer can't be sent to the server that asked: {error}"))

@@ -256,7 +256,7 @@ fn carry_over_token(token: &mut Token, old: &Token) -> Outcome {
         return Err(format!("Cannot change expiration time of {accessor}"));
     }
     let (description, grants) = (std::mem::take(&mut token.description), std::mem::take(&mut token.grants));
-    *token = Token { description, grants, ..old.clone() };
+    *token = Token { name: std::mem::take(&mut token.name), description, grants, ..old.clone() };
     Ok(())
 }
 

@@ -40,6 +40,16 @@ impl State {
         Ok(())
     }
 
+    /// Changes only the status of a stored check. It ends no session.
+    pub(super) fn set_check_status(&mut self, old: &Check, status: CheckStatus, effects: &mut Effects) {
+        if old.status != status {
+            let check = Check { status, stamp: Stamp { modified: effects.index, ..old.stamp }, ..old.clone() };
+            self.touch_check(old, effects);
+            self.touch_check(&check, effects);
+            self.catalog.put_check(Arc::new(check));
+        }
+    }
+
     /// Removes a check if it exists. The sessions that depend on it end.
     pub(super) fn remove_check(&mut self, node: &str, id: &str, effects: &mut Effects) {
         let Some(check) = self.catalog.check(node, id).cloned() else { return };

@@ -25,6 +25,13 @@ impl State {
                 true
             }
             FederationOperation::OwnAcls(lineage) => self.own_copies(Some(lineage), effects),
+            FederationOperation::NoteEmptyPrimary(primary) => {
+                if let Some(member) = &mut Arc::make_mut(&mut self.federated).member {
+                    member.empty_primary = primary;
+                }
+                effects.touch(Topic::Replicas);
+                true
+            }
         }
     }
 
@@ -55,10 +62,18 @@ impl State {
         federated.member = Some(match federated.member.take() {
             // What it writes from now on is its own, and is not overwritten without consent.
             Some(old) if is_removed => FederationMember { incarnation, federation, ..old },
-            Some(old) => FederationMember { federation, ..old },
-            None => {
-                FederationMember { datacenter, incarnation, federation, restores: 0, revocations_floor: effects.index }
+            Some(old) if old.federation.epoch != federation.epoch => {
+                FederationMember { federation, empty_primary: None, ..old }
             }
+            Some(old) => FederationMember { federation, ..old },
+            None => FederationMember {
+                datacenter,
+                incarnation,
+                federation,
+                restores: 0,
+                revocations_floor: effects.index,
+                empty_primary: None,
+            },
         });
         effects.touch(Topic::Federation);
         true

@@ -1,9 +1,13 @@
 //! Creates and ends sessions.
 
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::effects::Effects;
-use crate::{CheckStatus, Key, Refusal, Response, Session, SessionBehavior, SessionId, Stamp, State, Topic};
+use crate::{
+    Check, CheckStatus, FORMAT_OF_SESSION_CHECKS, Key, Refusal, Response, Session, SessionBehavior, SessionId, Stamp,
+    State, Topic,
+};
 
 /// The longest lock delay, whatever a session or an archive asks for: one minute, as in Consul.
 pub(super) const LOCK_DELAY_MS_MAX: u64 = 60_000;
@@ -11,7 +15,8 @@ pub(super) const LOCK_DELAY_MS_MAX: u64 = 60_000;
 const NS_PER_MS: u64 = 1_000_000;
 
 impl State {
-    /// Creates a session if its node and all its checks exist and no check is critical.
+    /// Creates a session if its node and all its checks exist and no check is critical. Checks that follow it may be
+    /// critical, since it makes them pass.
     pub(super) fn create_session(&mut self, mut session: Session, effects: &mut Effects) -> Response {
         let id = session.id;
         if let Some(old) = self.sessions.get(id) {
@@ -24,21 +29,32 @@ impl State {
         }
         session.stamp = Stamp { created: effects.index, modified: effects.index };
         touch(&session, effects);
+        for check in self.checks_following(&session).cloned().collect::<Vec<_>>() {
+            self.set_check_status(&check, CheckStatus::Passing, effects);
+        }
         self.sessions.put(Arc::new(session));
         Response::Session(id)
+    }
+
+    /// The checks whose status a session sets.
+    pub(crate) fn checks_following<'a>(&'a self, session: &'a Session) -> impl Iterator<Item = &'a Arc<Check>> {
+        let ids = self.catalog.session_checks.ids(&session.node, &session.name);
+        ids.take_while(|_| self.header.format >= FORMAT_OF_SESSION_CHECKS)
+            .filter_map(|id| self.catalog.check(&session.node, id))
     }
 
     fn can_live(&self, session: &Session) -> Result<(), String> {
         if self.catalog.node(&session.node).is_none() {
             return Err("Missing node registration".to_owned());
         }
+        let following: BTreeSet<_> = self.checks_following(session).map(|check| &check.id).collect();
         for id in session.all_checks() {
             if id.is_empty() {
                 return Err("failed check lookup: index error: object is missing a value for this index".to_owned());
             }
             match self.catalog.check(&session.node, id) {
                 None => return Err(format!("Missing check '{id}' registration")),
-                Some(check) if check.status == CheckStatus::Critical => {
+                Some(check) if check.status == CheckStatus::Critical && !following.contains(&check.id) => {
                     return Err(format!("Check '{id}' is in {} state", check.status.as_str()));
                 }
                 Some(_) => {}
@@ -47,11 +63,33 @@ impl State {
         Ok(())
     }
 
-    /// Ends a session if it exists. Its keys are released or deleted, and can't be locked until its lock delay is over.
-    /// Its prepared queries are deleted.
+    /// Ends a session if it exists.
     pub(super) fn end_session(&mut self, id: SessionId, effects: &mut Effects) {
-        let Some(session) = self.sessions.remove(id) else { return };
-        touch(&session, effects);
+        self.end_sessions([id].into(), effects);
+    }
+
+    /// Ends sessions of one node. The checks that follow them turn critical, which may end more sessions. Clients decide
+    /// how long that chain is, so this doesn't recurse.
+    fn end_sessions(&mut self, mut ids: VecDeque<SessionId>, effects: &mut Effects) {
+        let mut names = BTreeSet::new();
+        while let Some(id) = ids.pop_front() {
+            let Some(session) = self.sessions.remove(id) else { continue };
+            self.clean_up_after(&session, effects);
+            if self.checks_following(&session).next().is_none() || !names.insert(session.name.clone()) {
+                continue;
+            }
+            for check in self.checks_following(&session).cloned().collect::<Vec<_>>() {
+                self.set_check_status(&check, CheckStatus::Critical, effects);
+                ids.extend(self.sessions.depending_on(&check.node, &check.id).map(|session| session.id));
+            }
+        }
+    }
+
+    /// The keys of an ended session are released or deleted, and can't be locked until its lock delay is over. Its
+    /// prepared queries are deleted.
+    fn clean_up_after(&mut self, session: &Session, effects: &mut Effects) {
+        let id = session.id;
+        touch(session, effects);
         self.delete_queries_of(id, effects);
         let delay_ms = session.lock_delay_ns.max(0).unsigned_abs().div_ceil(NS_PER_MS).min(LOCK_DELAY_MS_MAX);
         let keys: Vec<Key> = self.keys.held_by(id).cloned().collect();
@@ -68,18 +106,14 @@ impl State {
 
     /// Ends the sessions that depend on a check.
     pub(super) fn end_sessions_depending_on(&mut self, node: &str, check: &str, effects: &mut Effects) {
-        let ids: Vec<SessionId> = self.sessions.depending_on(node, check).map(|session| session.id).collect();
-        for id in ids {
-            self.end_session(id, effects);
-        }
+        let ids = self.sessions.depending_on(node, check).map(|session| session.id).collect();
+        self.end_sessions(ids, effects);
     }
 
     /// Ends all sessions of a node.
     pub(super) fn end_sessions_on(&mut self, node: &str, effects: &mut Effects) {
-        let ids: Vec<SessionId> = self.sessions.on(node).map(|session| session.id).collect();
-        for id in ids {
-            self.end_session(id, effects);
-        }
+        let ids = self.sessions.on(node).map(|session| session.id).collect();
+        self.end_sessions(ids, effects);
     }
 }
 

@@ -39,10 +39,15 @@ impl State {
                     changes.iter().any(|change| matches!(change, Change::AclGone(_)) || takes(CATALOG_ENTRIES, left))
                 }
                 FederationOperation::Revoke(tokens) => takes(CATALOG_ENTRIES * tokens.len(), left),
-                FederationOperation::Adopt { .. } | FederationOperation::OwnAcls(_) => takes(1, left),
+                FederationOperation::Adopt { .. }
+                | FederationOperation::OwnAcls(_)
+                | FederationOperation::NoteEmptyPrimary(_) => takes(1, left),
             },
             Operation::Config(change) => takes(CATALOG_ENTRIES * change.edits.len(), left),
-            Operation::SessionCreate(session) => takes(SESSION_ENTRIES + session.all_checks().count(), left),
+            Operation::SessionCreate(session) => {
+                takes(SESSION_ENTRIES + session.all_checks().count(), left)
+                    || self.checks_following(session).next().is_some()
+            }
             Operation::SessionDestroy(id) => self.session_exceeds(*id, left),
             Operation::Register(registration) => {
                 let name = &registration.node.name;
@@ -132,6 +137,8 @@ impl State {
 
     fn session_exceeds(&self, id: SessionId, left: &mut usize) -> bool {
         takes(SESSION_ENTRIES, left)
+            // Such a check may end any number of other sessions.
+            || self.sessions.get(id).is_some_and(|session| self.checks_following(session).next().is_some())
             || exceeds(self.keys.held_by(id), left)
             || self.queries.owned_by(id).any(|_| takes(CATALOG_ENTRIES, left))
     }

@@ -36,6 +36,11 @@ impl State {
         })
     }
 
+    /// The primary, if it last reported that it has no config entries.
+    pub fn empty_primary(&self) -> Option<&str> {
+        self.federation_member()?.empty_primary.as_deref()
+    }
+
     /// The copy of a feed.
     pub fn replica(&self, feed: &Feed) -> Option<&Replica> {
         self.federated.replicas.get(feed)

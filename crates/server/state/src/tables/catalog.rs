@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use crate::tables::session_checks::SessionChecks;
 use crate::tables::{Addresses, Lookup, Name, Names, Set, Table, fold};
 use crate::{Check, CheckStatus, Node, Reach, Service};
 
@@ -39,6 +40,7 @@ pub(crate) struct Catalog {
     /// By service name, node and id.
     checks_by_service: Set<Names<3>>,
     checks_by_status: Set<(CheckStatus, Names<2>)>,
+    pub(crate) session_checks: SessionChecks,
 }
 
 impl Catalog {
@@ -269,6 +271,7 @@ impl Catalog {
         if !check.service_name.is_empty() {
             self.checks_by_service.insert(Names::new([&fold(&check.service_name), node, id]), ());
         }
+        self.session_checks.add(&check);
         self.checks_by_status.insert((check.status, key), ());
     }
 
@@ -284,6 +287,7 @@ impl Catalog {
         let (node, id) = (key.name(0), key.name(1));
         self.checks_by_instance.remove(&Lookup([node, &fold(&old.service_id), id]));
         self.checks_by_service.remove(&Lookup([&fold(&old.service_name), node, id]));
+        self.session_checks.remove(old);
         self.checks_by_status.remove(&(old.status, key.clone()));
     }
 

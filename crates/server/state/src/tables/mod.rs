@@ -14,6 +14,7 @@ mod federation;
 mod keys;
 mod names;
 mod prepared;
+mod session_checks;
 mod sessions;
 mod spans;
 mod table;

@@ -35,6 +35,8 @@ pub struct Token {
     pub accessor: Uuid,
     /// What its holder sends. Unique, and never changes.
     pub secret: Secret,
+    /// A label, which need not be unique; empty for none.
+    pub name: String,
     /// For people to read.
     pub description: String,
     /// What it may do.
@@ -170,6 +172,8 @@ pub struct AuthMethod {
     pub token_ttl_ns: i64,
     /// `global` if its tokens are valid in all datacenters; otherwise `local` or empty.
     pub token_locality: String,
+    /// The template for the names of its tokens; empty for none.
+    pub token_name_format: String,
     /// Its settings as a JSON object; empty for none. They may contain credentials.
     pub config: Secret,
     /// When it was created and last changed.
@@ -230,6 +234,16 @@ impl AclEntry {
             Self::Token(token) => !token.is_local,
             Self::Policy(_) | Self::Role(_) => true,
             Self::AuthMethod(_) | Self::BindingRule(_) => false,
+        }
+    }
+
+    /// Drops the name of a token, or the template for it, if this format has no place for it.
+    pub fn fit_into(&mut self, format: crate::Format) {
+        match self {
+            _ if format >= crate::FORMAT_OF_TOKEN_NAMES => {}
+            Self::Token(token) => Arc::make_mut(token).name.clear(),
+            Self::AuthMethod(method) => Arc::make_mut(method).token_name_format.clear(),
+            Self::Policy(_) | Self::Role(_) | Self::BindingRule(_) => {}
         }
     }
 

@@ -195,6 +195,14 @@ pub struct Check {
 }
 
 impl Check {
+    /// The name of the sessions that it follows, if it is of that type.
+    pub(crate) fn session_name(&self) -> Option<String> {
+        let definition = Some(&self.definition).filter(|_| self.kind == "session")?;
+        json_field(definition, "SessionName")?.as_str().filter(|name| !name.is_empty()).map(str::to_owned)
+    }
+}
+
+impl Check {
     /// Whether it puts a node or an instance into maintenance from outside. The node's agent leaves such a check alone.
     pub fn is_operator_maintenance(&self) -> bool {
         self.id.strip_prefix("_operator_maintenance").is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))

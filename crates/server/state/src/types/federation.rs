@@ -130,6 +130,8 @@ pub struct FederationMember {
     pub restores: u64,
     /// Up to this index, global tokens may have gone without a revocation that says so.
     pub revocations_floor: Index,
+    /// The primary, if it last reported that it has no config entries. Exists since format 10.
+    pub empty_primary: Option<String>,
 }
 
 /// Something that is replicated from one datacenter to others.
@@ -254,6 +256,8 @@ pub enum FederationOperation {
     /// Make the copies of the primary's ACLs and config entries this datacenter's own, because its configuration says
     /// so. They get this lineage.
     OwnAcls(Uuid),
+    /// Set [`FederationMember::empty_primary`]. Exists since format 10.
+    NoteEmptyPrimary(Option<String>),
 }
 
 /// What completes the update of a copy.

@@ -170,6 +170,8 @@ impl<'a> Arguments<'a> {
             output: self.text("output"),
             service_id: self.text("service"),
             interval: self.text("interval"),
+            kind: self.text("type"),
+            definition: self.get("follows").map(|name| format!(r#"{{"SessionName":"{name}"}}"#)).unwrap_or_default(),
             ..Check::default()
         }
     }

@@ -56,6 +56,7 @@ impl Machine {
             "query-update" => Some(Operation::QueryUpdate(arguments.query().into())),
             "query-delete" => Some(Operation::QueryDelete(arguments.query().id)),
             "change-documents" => Some(document_change(arguments.number("since"), more)),
+            "activate" => Some(Operation::ActivateFormat(arguments.word().parse().expect("a format"))),
             "reap" => Some(Operation::Reap(arguments.number("up_to"))),
             "restore" => Some(Operation::Restore(self.restore_step(&mut arguments))),
             "get-alone" => Some(Operation::Key(KeyOperation { key: arguments.key(), verb: KeyVerb::Get })),

@@ -27,6 +27,7 @@ quorate_transcript::transcripts!(
     nodes,
     queries,
     restore,
+    session_checks,
     sessions,
     tombstones,
     txn,

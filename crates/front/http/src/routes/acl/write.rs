@@ -6,6 +6,7 @@ use quorate_state::{AclEntry, AclId, parse_id};
 
 use super::read::id;
 use crate::call::{Call, DECODE_FAILED};
+use crate::labelled::{Named, Naming};
 use crate::reply::{Outcome, Refused};
 use crate::routes::{Action, HandlerFuture};
 use crate::{acl, ask};
@@ -68,7 +69,7 @@ async fn bootstrap(mut call: Call) -> Result<Outcome, Refused> {
     };
     match change(&call, Ok(AclRequest::Bootstrap((&*sent.bootstrap_secret).into()))).await? {
         Some(AclEntry::Token(token)) => {
-            let answer = api::Bootstrapped { id: token.secret.exposed.clone(), token: acl::token(&token) };
+            let answer = api::Bootstrapped { id: token.secret.exposed.clone(), token: acl::token(&token).token };
             Ok(Outcome::Ready(call.json(&answer)))
         }
         other => Err(ask::unexpected(&Reply::Acl(other))),
@@ -92,8 +93,11 @@ fn take_id(call: &Call, in_body: &mut String, what: &str) -> Result<(), Refused>
 
 async fn token(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let mut sent: api::Token = call.take_without_namespace("Token decoding failed").await?;
+    let Named::<api::Token> { name, token: mut sent } = call.take_without_namespace("Token decoding failed").await?;
     if let Some(original) = call.rest_text().strip_suffix("/clone") {
+        if !name.is_empty() {
+            return Err(Refused::bad_request("A clone has the Name of its original; update the clone to change it"));
+        }
         let accessor = id(original, "token").map_err(|refused| refused.text.into_owned());
         return write(&call, accessor.map(|accessor| AclRequest::CloneToken(accessor, sent.description))).await;
     }
@@ -102,10 +106,10 @@ async fn token(mut call: Call) -> Result<Outcome, Refused> {
     }
     let ttl_ns = sent.expiration_ttl.0;
     let request = if creates(&call) || sent.accessor_id.is_empty() {
-        let token = acl::stored_token(sent, "Invalid Token: AccessorID - not a valid UUID");
+        let token = acl::stored_token(sent, name, "Invalid Token: AccessorID - not a valid UUID");
         token.map(|token| AclRequest::CreateToken(token.into(), ttl_ns))
     } else {
-        acl::stored_token(sent, "AccessorID is not a valid UUID").and_then(|token| match ttl_ns {
+        acl::stored_token(sent, name, "AccessorID is not a valid UUID").and_then(|token| match ttl_ns {
             0 => Ok(AclRequest::Write(AclEntry::Token(token.into()))),
             _ => Err(format!("Cannot change expiration time of {}", token.accessor)),
         })
@@ -132,11 +136,11 @@ async fn role(mut call: Call) -> Result<Outcome, Refused> {
 
 async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let mut sent: api::AuthMethod = call.take_without_namespace("AuthMethod decoding failed").await?;
+    let Naming { method: mut sent, format } = call.take_without_namespace("AuthMethod decoding failed").await?;
     if !call.rest().is_empty() {
         take_id(&call, &mut sent.name, "AuthMethod Name")?;
     }
-    write(&call, acl::stored_auth_method(sent).map(AclRequest::Write)).await
+    write(&call, acl::stored_auth_method(sent, format).map(AclRequest::Write)).await
 }
 
 async fn binding_rule(mut call: Call) -> Result<Outcome, Refused> {

@@ -9,7 +9,7 @@ import { Copyable, Notice, code } from "../../parts/layout.js";
 import { loaded } from "../../parts/states.js";
 import { table } from "../../parts/table.js";
 
-const NAMED = ["key", "service", "node", "session", "agent", "event", "query"];
+const NAMED = ["key", "service", "intention", "node", "session", "agent", "event", "query"];
 const UNNAMED = ["operator", "acl", "keyring", "mesh"];
 
 /** @param {AclExplanation} explanation */

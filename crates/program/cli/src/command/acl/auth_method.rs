@@ -1,7 +1,7 @@
 //! `acl auth-method`.
 
 use quorate_api::acl::{AuthMethod, AuthMethodStub};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::routes::Routes;
 use super::show::{Page, Printer, Show};
@@ -12,6 +12,15 @@ use crate::flags::{
 };
 
 const NO_NAME: &str = "Must specify the -name parameter";
+
+/// An auth method, with the template for the names of its tokens.
+#[derive(Serialize, Deserialize)]
+struct Naming {
+    #[serde(flatten)]
+    method: AuthMethod,
+    #[serde(rename = "TokenNameFormat", default, skip_serializing_if = "String::is_empty")]
+    format: String,
+}
 
 pub(super) async fn run(command: AuthMethodCommand) -> Result<(), Failure> {
     match command {
@@ -29,8 +38,8 @@ async fn create(flags: AuthMethodCreateFlags) -> Result<(), Failure> {
     require(&given.which.name, "Missing required '-name' flag")?;
     let (printer, routes) = (Printer::new(&given.show)?, Routes::of(&given.which.agent).await?);
     let method = AuthMethod { name: given.which.name.clone(), kind: flags.r#type, ..AuthMethod::default() };
-    let created = routes.put("acl/auth-method", &merged(method, given)?).await;
-    printer.one::<AuthMethod>(&created.map_err(Failure::of("Failed to create new auth method"))?)
+    let created = routes.put("acl/auth-method", &merged(method, String::new(), given)?).await;
+    printer.one::<Naming>(&created.map_err(Failure::of("Failed to create new auth method"))?)
 }
 
 async fn read(flags: AuthMethodReadFlags) -> Result<(), Failure> {
@@ -44,12 +53,14 @@ async fn update(flags: AuthMethodUpdateFlags) -> Result<(), Failure> {
     let (given, name) = (&flags.method, &flags.method.which.name);
     require(name, "Cannot update an auth method without specifying the -name parameter")?;
     let (printer, routes) = (Printer::new(&given.show)?, Routes::of(&given.which.agent).await?);
-    let mut old = named(&routes, name, "Error when retrieving current auth method").await?;
+    let Naming { method: mut old, mut format } =
+        named(&routes, name, "Error when retrieving current auth method").await?;
     if flags.no_merge == Some(true) {
+        format.clear();
         old = AuthMethod { name: old.name, kind: old.kind, ..AuthMethod::default() };
     }
-    let updated = routes.put(&format!("acl/auth-method/{}", old.name), &merged(old, given)?).await;
-    printer.one::<AuthMethod>(&updated.map_err(Failure::of(&format!("Error updating auth method {name:?}")))?)
+    let updated = routes.put(&format!("acl/auth-method/{}", old.name), &merged(old, format, given)?).await;
+    printer.one::<Naming>(&updated.map_err(Failure::of(&format!("Error updating auth method {name:?}")))?)
 }
 
 async fn delete(flags: AuthMethodNameFlags) -> Result<(), Failure> {
@@ -63,16 +74,17 @@ async fn list(flags: ListFlags) -> Result<(), Failure> {
     printer.list(&methods.map_err(Failure::of("Failed to retrieve the auth method list"))?)
 }
 
-async fn named(routes: &Routes, name: &str, failed: &str) -> Result<AuthMethod, Failure> {
+async fn named(routes: &Routes, name: &str, failed: &str) -> Result<Naming, Failure> {
     let method = routes.find(&format!("acl/auth-method/{name}")).await.map_err(Failure::of(failed))?;
     method.ok_or_else(|| Failure::new(format!("Auth method not found with name {name:?}")))
 }
 
 /// An auth method with what the flags change in it.
-fn merged(mut method: AuthMethod, flags: &AuthMethodFlags) -> Result<AuthMethod, Failure> {
+fn merged(mut method: AuthMethod, mut format: String, flags: &AuthMethodFlags) -> Result<Naming, Failure> {
     replace_if_given(&mut method.display_name, &flags.display_name);
     replace_if_given(&mut method.description, &flags.description);
     replace_if_given(&mut method.token_locality, &flags.token_locality);
+    replace_if_given(&mut format, &flags.token_name_format);
     method.max_token_ttl = flags.max_token_ttl.unwrap_or(method.max_token_ttl);
     let certificate =
         load_text(&flags.kubernetes_ca_cert).map_err(Failure::of("Invalid '-kubernetes-ca-cert' value"))?;
@@ -100,23 +112,25 @@ fn merged(mut method: AuthMethod, flags: &AuthMethodFlags) -> Result<AuthMethod,
     } else if has_kubernetes {
         return Err(Failure::new("The -kubernetes flags are only for auth methods of type kubernetes"));
     }
-    Ok(method)
+    Ok(Naming { method, format })
 }
 
-impl Show for AuthMethod {
+impl Show for Naming {
     fn pretty(&self, page: &mut Page) {
-        page.label_width = "TokenLocality: ".len();
-        page.field("Name", &self.name);
-        page.field("Type", &self.kind);
-        page.filled("DisplayName", &self.display_name);
-        page.field("Description", &self.description);
-        if self.max_token_ttl.0 > 0 {
-            page.field("MaxTokenTTL", self.max_token_ttl);
+        let Self { method, format } = self;
+        page.label_width = if format.is_empty() { "TokenLocality: " } else { "TokenNameFormat: " }.len();
+        page.field("Name", &method.name);
+        page.field("Type", &method.kind);
+        page.filled("DisplayName", &method.display_name);
+        page.field("Description", &method.description);
+        if method.max_token_ttl.0 > 0 {
+            page.field("MaxTokenTTL", method.max_token_ttl);
         }
-        page.filled("TokenLocality", &self.token_locality);
-        page.indexes(self.create_index, self.modify_index);
+        page.filled("TokenLocality", &method.token_locality);
+        page.filled("TokenNameFormat", format);
+        page.indexes(method.create_index, method.modify_index);
         // What was read from JSON can be written as JSON.
-        page.block("Config", &go_json(&self.config, "  ").unwrap_or_default());
+        page.block("Config", &go_json(&method.config, "  ").unwrap_or_default());
     }
 
     fn json(&self) -> impl Serialize {

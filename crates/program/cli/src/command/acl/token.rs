@@ -6,7 +6,7 @@ use serde_json::json;
 use super::grants::{self, Grant, Grants, merge};
 use super::routes::{POLICY, ROLE, Routes, TOKEN};
 use super::show::Printer;
-use super::token_text::Listed;
+use super::token_text::{Listed, Named};
 use crate::command::output::{Failure, replace_if_given, require};
 use crate::flags::{
     AppendFlags, ListFlags, TokenCloneFlags, TokenCommand, TokenCreateFlags, TokenDeleteFlags, TokenReadFlags,
@@ -49,7 +49,8 @@ async fn create(flags: TokenCreateFlags) -> Result<(), Failure> {
         expiration_ttl: flags.expires_ttl.unwrap_or_default(),
         ..Token::default()
     };
-    printer.one::<Token>(&routes.put("acl/token", &token).await.map_err(Failure::of("Failed to create new token"))?)
+    printer
+        .one::<Named<Token>>(&routes.put("acl/token", &token).await.map_err(Failure::of("Failed to create new token"))?)
 }
 
 async fn read(flags: TokenReadFlags) -> Result<(), Failure> {
@@ -61,16 +62,19 @@ async fn read(flags: TokenReadFlags) -> Result<(), Failure> {
                 "Cannot use both -expanded and -self. Instead, use -expanded and -id=<accessor id>.",
             ));
         }
-        return printer
-            .one::<Token>(&routes.get("acl/token/self", &[]).await.map_err(Failure::of("Error reading token"))?);
+        return printer.one::<Named<Token>>(
+            &routes.get("acl/token/self", &[]).await.map_err(Failure::of("Error reading token"))?,
+        );
     }
     require(&flags.which.id, NO_ID)?;
     let id = routes.id(&TOKEN, &flags.which.id).await?;
     let (route, failed) = (format!("acl/token/{id}"), format!("Error reading token {id:?}"));
     if is_expanded {
-        printer.one::<ExpandedToken>(&routes.get(&route, &[("expanded", "true")]).await.map_err(Failure::of(&failed))?)
+        printer.one::<Named<ExpandedToken>>(
+            &routes.get(&route, &[("expanded", "true")]).await.map_err(Failure::of(&failed))?,
+        )
     } else {
-        printer.one::<Token>(&routes.get(&route, &[]).await.map_err(Failure::of(&failed))?)
+        printer.one::<Named<Token>>(&routes.get(&route, &[]).await.map_err(Failure::of(&failed))?)
     }
 }
 
@@ -79,14 +83,16 @@ async fn update(flags: TokenUpdateFlags) -> Result<(), Failure> {
     let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
     let id = routes.id(&TOKEN, &flags.which.id).await?;
     let route = format!("acl/token/{id}");
-    let mut token: Token = routes.get(&route, &[]).await.map_err(Failure::of("Error when retrieving current token"))?;
+    let mut named: Named<Token> =
+        routes.get(&route, &[]).await.map_err(Failure::of("Error when retrieving current token"))?;
+    let token = &mut named.token;
     if flags.upgrade_legacy == Some(true) {
         require(&std::mem::take(&mut token.rules), "Can't use -upgrade-legacy on a non-legacy token")?;
     }
     replace_if_given(&mut token.description, &flags.description);
-    regrant(&mut token, &flags, &routes).await?;
-    let updated = routes.put(&route, &token).await;
-    printer.one::<Token>(&updated.map_err(Failure::of(&format!("Failed to update token {id}")))?)
+    regrant(token, &flags, &routes).await?;
+    let updated = routes.put(&route, &named).await;
+    printer.one::<Named<Token>>(&updated.map_err(Failure::of(&format!("Failed to update token {id}")))?)
 }
 
 /// In Consul 1.13, an update drops each list that it does not merge. In the releases that have the `-append` flags, a
@@ -149,7 +155,7 @@ async fn clone(flags: TokenCloneFlags) -> Result<(), Failure> {
     let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
     let id = routes.id(&TOKEN, &flags.which.id).await?;
     let cloned = routes.put(&format!("acl/token/{id}/clone"), &json!({"Description": flags.description})).await;
-    printer.one::<Token>(&cloned.map_err(Failure::of("Error cloning token"))?)
+    printer.one::<Named<Token>>(&cloned.map_err(Failure::of("Error cloning token"))?)
 }
 
 async fn delete(flags: TokenDeleteFlags) -> Result<(), Failure> {
@@ -160,6 +166,6 @@ async fn delete(flags: TokenDeleteFlags) -> Result<(), Failure> {
 
 async fn list(flags: ListFlags) -> Result<(), Failure> {
     let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
-    let tokens = routes.get::<Vec<Listed>>(TOKEN.list, &[]).await;
+    let tokens = routes.get::<Vec<Named<Listed>>>(TOKEN.list, &[]).await;
     printer.list(&tokens.map_err(Failure::of("Failed to retrieve the token list"))?)
 }

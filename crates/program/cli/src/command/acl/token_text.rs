@@ -18,6 +18,32 @@ const DEFAULT_POLICY: &str = "Backstop rule used if no preceding layer has a mat
 const DOWN_POLICY: &str = "Defines what to do if this Token's information cannot be read from the primary_datacenter \
     (refer to down_policy option in agent configuration)";
 
+/// Where the values of a token's fields start.
+const LABEL_WIDTH: usize = "Expiration Time:  ".len();
+
+/// Any form of a token, with its name.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Named<T> {
+    #[serde(rename = "Name", default, skip_serializing_if = "String::is_empty")]
+    name: String,
+    #[serde(flatten)]
+    pub(super) token: T,
+}
+
+impl<T: Show> Show for Named<T> {
+    const SEPARATOR: &'static str = T::SEPARATOR;
+
+    fn pretty(&self, page: &mut Page) {
+        page.label_width = LABEL_WIDTH;
+        page.filled("Name", &self.name);
+        self.token.pretty(page);
+    }
+
+    fn json(&self) -> impl Serialize {
+        Named { name: self.name.clone(), token: self.token.json() }
+    }
+}
+
 /// A token in a list.
 #[derive(Deserialize)]
 pub(super) struct Listed {
@@ -56,7 +82,7 @@ impl Show for Listed {
 
 /// The fields of a token. Only a list says whether it is a legacy token.
 fn head(token: &Token, is_legacy: Option<bool>, page: &mut Page) {
-    page.label_width = "Expiration Time:  ".len();
+    page.label_width = LABEL_WIDTH;
     page.field("AccessorID", &token.accessor_id);
     page.field("SecretID", &token.secret_id);
     page.field("Description", &token.description);

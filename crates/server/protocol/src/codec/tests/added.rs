@@ -79,6 +79,7 @@ pub(crate) fn token() -> Arc<Token> {
     };
     Arc::new(Token {
         accessor: Uuid::from_u128(10),
+        name: String::new(),
         secret: "sesame".into(),
         description: "for tests".into(),
         grants,
@@ -103,6 +104,7 @@ pub(crate) fn acl_entries() -> [(&'static str, AclEntry); 5] {
         description: text("signs on"),
         token_ttl_ns: 60_000_000_000,
         token_locality: text("global"),
+        token_name_format: String::new(),
         config: r#"{"Key":"sesame"}"#.into(),
         stamp,
     };
@@ -176,6 +178,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("query-delete", Operation::QueryDelete(query().id)),
         ],
         5 => [acl_operations(), vec![("set-authority", Operation::SetCa(ca().into()))]].concat(),
+        10 => super::token_names::operations(),
         9 => super::mesh::operations(),
         7 => super::federation::operations(),
         6 => vec![("documents", Operation::Documents(document_change().into()))],
@@ -196,6 +199,7 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
         ],
         4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
         5 => [acl_records(), vec![("authority", Record::Ca(ca().into()))]].concat(),
+        10 => super::token_names::records(),
         9 => super::mesh::records(),
         7 => super::federation::records(),
         6 => vec![

@@ -16,7 +16,7 @@ use crate::{
     Heartbeat, Holder, KeyRequest, LinkState, LinkStatus, Pull, ReplicationStatus, Reply,
 };
 
-fn federation() -> Arc<Federation> {
+pub(super) fn federation() -> Arc<Federation> {
     Arc::new(Federation {
         id: Uuid::from_u128(1),
         founded_ms: 2,
@@ -79,6 +79,7 @@ pub(crate) fn records() -> Vec<(&'static str, Record)> {
         federation: federation(),
         restores: 1,
         revocations_floor: 2,
+        empty_primary: None,
     };
     let records = [
         ("federation-member", FederationRecord::Member(member)),

@@ -17,6 +17,7 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
         3 => bodies_of_format_3(),
         4 => bodies_of_format_4(),
         5 => [bodies_of_format_5(), summary_queries()].concat(),
+        10 => Vec::new(),
         9 => crate::codec::tests::mesh::requests(),
         8 => super::inspect::requests(),
         7 => crate::codec::tests::federation::requests(),
@@ -199,6 +200,9 @@ pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
             has_new_permissions: false,
         })
     };
+    if since == 10 {
+        return crate::codec::tests::token_names::replies();
+    }
     if since == 9 {
         return crate::codec::tests::mesh::replies();
     }
