@@ -13,6 +13,7 @@
 //! - No claim is read before the signature is verified.
 //! - Anybody can try to log in. So each attempt does bounded work, and no error repeats a credential.
 
+mod assertion;
 mod binding;
 mod claims;
 mod identity;
@@ -22,6 +23,7 @@ mod kubernetes;
 mod method;
 mod methods;
 mod oidc;
+mod pkce;
 mod provider;
 mod remote;
 mod settings;

@@ -9,14 +9,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use base64::Engine as _;
+use bytes::Bytes;
+use hyper::Response;
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 
+use crate::assertion::ASSERTION_TYPE;
 use crate::claims::Claims;
 use crate::identity::Identity;
 use crate::jwt::Verifier;
+use crate::pkce::CodeVerifier;
 use crate::provider::{Discovery, Provider};
 use crate::remote::Call;
 use crate::settings::OidcClient;
@@ -47,6 +51,8 @@ struct Attempt {
     client_nonce: Fingerprint,
     /// What the ID token must repeat.
     nonce: String,
+    /// `None` without PKCE.
+    code_verifier: Option<CodeVerifier>,
     redirect_uri: String,
     meta: Meta,
     started: Instant,
@@ -94,7 +100,8 @@ impl Oidc {
         }
         let endpoint = self.discovery().await?.authorization_endpoint;
         let (state, nonce) = (self.random_text(), self.random_text());
-        let query = self.query(redirect_uri, &state, &nonce);
+        let code_verifier = self.client.uses_pkce.then(|| CodeVerifier::new(self.random_bytes()));
+        let query = self.query(redirect_uri, &state, &nonce, code_verifier.as_ref());
         let mut attempts = self.attempts();
         if attempts.len() >= ATTEMPTS_MAX {
             attempts.pop_front();
@@ -103,6 +110,7 @@ impl Oidc {
             state: Fingerprint::of(&state),
             client_nonce: Fingerprint::of(client_nonce),
             nonce,
+            code_verifier,
             redirect_uri: redirect_uri.to_owned(),
             meta: meta.clone(),
             started: Instant::now(),
@@ -121,7 +129,7 @@ impl Oidc {
             return Err(failed("ClientNonce is not the one that this login was started with"));
         }
         let discovery = self.discovery().await?;
-        let tokens = self.exchange(&discovery, code, &attempt.redirect_uri).await;
+        let tokens = self.exchange(&discovery, code, &attempt).await;
         let tokens = tokens.map_err(|problem| failed(&format!("Error exchanging oidc code: {problem}")))?;
         let identity = self.identity(&discovery, tokens, &attempt.nonce).await;
         Ok((identity.map_err(|problem| format!("Token verification failed: {problem}"))?, attempt.meta))
@@ -141,14 +149,19 @@ impl Oidc {
         attempts.remove(position)
     }
 
-    /// 160 random bits.
-    fn random_text(&self) -> String {
-        let mut bytes = [0; 20];
+    fn random_bytes<const N: usize>(&self) -> [u8; N] {
+        let mut bytes = [0; N];
         self.provider.remote.host.random.fill(&mut bytes);
-        bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+        bytes
     }
 
-    fn query(&self, redirect_uri: &str, state: &str, nonce: &str) -> String {
+    /// 160 random bits.
+    fn random_text(&self) -> String {
+        self.random_bytes::<20>().iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    fn query(&self, redirect_uri: &str, state: &str, nonce: &str, code_verifier: Option<&CodeVerifier>) -> String {
+        let challenge = code_verifier.map(CodeVerifier::challenge);
         let scopes = [&["openid".to_owned()], &self.client.scopes[..]].concat().join(" ");
         let acr_values = self.client.acr_values.join(" ");
         let mut fields = vec![
@@ -160,6 +173,9 @@ impl Oidc {
             ("scope", &scopes),
             ("state", state),
         ];
+        if let Some(challenge) = &challenge {
+            fields.extend([("code_challenge", &challenge[..]), ("code_challenge_method", "S256")]);
+        }
         fields.retain(|(_, value)| !value.is_empty());
         form(&fields)
     }
@@ -173,21 +189,34 @@ impl Oidc {
         published.discovery.clone().ok_or_else(|| format!("error creating provider: {failure}"))
     }
 
-    /// Exchanges a code for tokens. Providers want our secret either in a header or in the form (RFC 6749, section
+    /// Posts a form with our credential. Providers want a secret either in a header or in the form (RFC 6749, section
     /// 2.3.1), and what they publish about that is unreliable. So both are tried.
-    async fn exchange(&self, discovery: &Discovery, code: &str, redirect_uri: &str) -> Result<Tokens, String> {
-        let (OidcClient { id, secret, .. }, url) = (&self.client, &discovery.token_endpoint);
-        let post = |authorization, fields: &[(&str, &str)]| {
-            let body = Some(("application/x-www-form-urlencoded", form(fields)));
+    async fn post_as_client(&self, url: &str, fields: &[(&str, &str)]) -> Result<Response<Bytes>, String> {
+        let OidcClient { id, secret, signer, .. } = &self.client;
+        let post = |authorization, credential: &[(&str, &str)]| {
+            let body = Some(("application/x-www-form-urlencoded", form(&[fields, credential].concat())));
             self.provider.remote.call(Call { url, authorization, body })
         };
-        let basic = base64::engine::general_purpose::STANDARD.encode([id, secret].map(|it| form_escaped(it)).join(":"));
-        let mut fields = vec![("code", code), ("grant_type", "authorization_code"), ("redirect_uri", redirect_uri)];
-        let mut answer = post(Some(format!("Basic {basic}")), &fields).await?;
-        if answer.status().is_client_error() {
-            fields.extend([("client_id", &id[..]), ("client_secret", secret)]);
-            answer = post(None, &fields).await?;
+        if let Some(signer) = signer {
+            let jwt = signer.sign(id, &self.random_text(), &self.provider.remote.host).await?;
+            let credential =
+                [("client_id", &id[..]), ("client_assertion_type", ASSERTION_TYPE), ("client_assertion", &jwt)];
+            return post(None, &credential).await;
         }
+        let basic = base64::engine::general_purpose::STANDARD.encode([id, secret].map(|it| form_escaped(it)).join(":"));
+        let answer = post(Some(format!("Basic {basic}")), &[]).await?;
+        if answer.status().is_client_error() {
+            return post(None, &[("client_id", &id[..]), ("client_secret", &secret[..])]).await;
+        }
+        Ok(answer)
+    }
+
+    /// Exchanges a code for tokens.
+    async fn exchange(&self, discovery: &Discovery, code: &str, attempt: &Attempt) -> Result<Tokens, String> {
+        let (url, redirect_uri) = (&discovery.token_endpoint, &attempt.redirect_uri[..]);
+        let mut fields = vec![("code", code), ("grant_type", "authorization_code"), ("redirect_uri", redirect_uri)];
+        fields.extend(attempt.code_verifier.as_ref().map(|verifier| ("code_verifier", verifier.exposed())));
+        let answer = self.post_as_client(url, &fields).await?;
         if !answer.status().is_success() {
             // Only the code of the error: its description might repeat our secret.
             let body: Value = serde_json::from_slice(answer.body()).unwrap_or_default();

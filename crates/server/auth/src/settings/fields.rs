@@ -56,6 +56,24 @@ impl Fields {
         joined
     }
 
+    /// Makes the fields of a nested object readable as `name.field`, and says whether there is such an object.
+    pub(super) fn flatten(&mut self, name: &str) -> bool {
+        let value = match self.take(name) {
+            // A block of HCL.
+            Value::Array(mut blocks) if blocks.len() <= 1 => blocks.pop().unwrap_or_default(),
+            value => value,
+        };
+        let is_object = value.is_object();
+        match value {
+            Value::Null => {}
+            Value::Object(map) => {
+                self.left.extend(map.into_iter().map(|(key, value)| (format!("{name}.{key}"), value)))
+            }
+            other => self.problems.push(format!("'{name}' expected a map, got '{}'", go_type(&other))),
+        }
+        is_object
+    }
+
     pub(super) fn number(&mut self, name: &str) -> i64 {
         let number = match self.take(name) {
             Value::Null => Ok(0),

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_api::client::Authorities;
 
 use self::fields::Fields;
+use crate::assertion::AssertionSigner;
 use crate::key::{ALGORITHMS, KEYS_MAX, Key};
 use crate::token::Token;
 
@@ -50,7 +51,10 @@ pub(crate) enum KeySource {
 /// How we appear to an OIDC provider.
 pub(crate) struct OidcClient {
     pub(crate) id: String,
+    /// Empty if there is a `signer`.
     pub(crate) secret: String,
+    pub(crate) signer: Option<AssertionSigner>,
+    pub(crate) uses_pkce: bool,
     /// In addition to `openid`.
     pub(crate) scopes: Vec<String>,
     pub(crate) acr_values: Vec<String>,
@@ -89,12 +93,17 @@ pub(crate) fn jwt(config: &str) -> Result<(JwtSettings, KeySource), String> {
 pub(crate) fn oidc(config: &str) -> Result<(JwtSettings, Endpoint, OidcClient), String> {
     let mut fields = Fields::parse(config)?;
     let (settings, sources) = (JwtSettings::read(&mut fields), Sources::read(&mut fields));
-    let client = OidcClient::read(&mut fields);
+    let client = OidcClient::read(&mut fields, &sources.issuer_url);
     fields.finish()?;
+    let client = client?;
     let errors = [
         (sources.issuer_url.is_empty(), "'OIDCDiscoveryURL' must"),
         (client.id.is_empty(), "'OIDCClientID' must"),
-        (client.secret.is_empty(), "'OIDCClientSecret' must"),
+        (client.secret.is_empty() && client.signer.is_none(), "'OIDCClientSecret' must"),
+        (
+            !client.secret.is_empty() && client.signer.is_some(),
+            "only one of 'OIDCClientSecret' and 'OIDCClientAssertion' may",
+        ),
         (client.redirects.is_empty(), "'AllowedRedirectURIs' must"),
         (!sources.set_url.is_empty(), "'JWKSURL' must not"),
         (!sources.set_authorities.is_empty(), "'JWKSCACert' must not"),
@@ -162,15 +171,24 @@ impl JwtSettings {
 }
 
 impl OidcClient {
-    fn read(fields: &mut Fields) -> Self {
-        Self {
+    /// Reads all its fields, even if it fails.
+    fn read(fields: &mut Fields, issuer: &str) -> Result<Self, String> {
+        let signer = fields.flatten("OIDCClientAssertion").then(|| {
+            fields.flatten("OIDCClientAssertion.PrivateKey");
+            let pem = fields.text("OIDCClientAssertion.PrivateKey.PemKey");
+            let algorithm = fields.text("OIDCClientAssertion.KeyAlgorithm");
+            AssertionSigner::new(&pem, &algorithm, &fields.texts("OIDCClientAssertion.Audience"), issuer)
+        });
+        Ok(Self {
             id: fields.text("OIDCClientID"),
             secret: fields.text("OIDCClientSecret"),
             scopes: fields.texts("OIDCScopes"),
             acr_values: fields.texts("OIDCACRValues"),
             redirects: fields.texts("AllowedRedirectURIs"),
             is_verbose: fields.flag("VerboseOIDCLogging"),
-        }
+            uses_pkce: fields.flag("OIDCClientUsePKCE"),
+            signer: signer.transpose()?,
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod claims;
 mod oidc;
+mod proofs;
 mod published;
 mod signatures;
 mod world;

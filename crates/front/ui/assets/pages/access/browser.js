@@ -15,7 +15,7 @@ import { KINDS, create, edit, erase, nameOf, nounOf } from "./kinds.js";
 /** @import {Grants, Kind} from "./kinds.js" */
 
 /** The fields of an auth method's configuration that are shown only in its editor. */
-const SECRETS = /^(OIDCClientSecret|ServiceAccountJWT)$/i;
+const SECRETS = /^(OIDCClientSecret|OIDCClientAssertion.*|ServiceAccountJWT)$/i;
 
 export function Access() {
   const [list, id] = route.value.rest;
