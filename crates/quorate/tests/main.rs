@@ -22,6 +22,7 @@ mod releases;
 mod reload;
 mod running;
 mod services;
+mod snapshot_decode;
 mod stalled_log;
 mod start;
 mod stopping;

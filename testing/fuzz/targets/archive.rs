@@ -6,6 +6,7 @@
 use std::io::Write as _;
 
 use libfuzzer_sys::fuzz_target;
+use quorate_archive::{ArchiveDecoder, Decoded};
 use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next};
 use quorate_state::Record;
 
@@ -15,7 +16,23 @@ fuzz_target!(|bytes: &[u8]| {
     assert_eq!(read(bytes, bytes.len().max(1)), read(bytes, 1));
     let packed = packed(bytes);
     assert_eq!(read(&packed, packed.len()), read(&packed, 7));
+    assert_eq!(decode(&packed, packed.len()), decode(&packed, 7));
 });
+
+/// What `snapshot decode` prints of an archive that arrives in chunks.
+fn decode(bytes: &[u8], piece: usize) -> (Vec<u8>, Option<ArchiveError>) {
+    let (mut decoder, mut pieces, mut lines) = (ArchiveDecoder::default(), bytes.chunks(piece), Vec::new());
+    loop {
+        match decoder.next(&mut lines) {
+            Ok(Decoded::Line) => {}
+            Ok(Decoded::Starved) => match pieces.next() {
+                Some(piece) => decoder.feed(piece),
+                None => decoder.end_input(),
+            },
+            end => return (lines, end.err()),
+        }
+    }
+}
 
 /// Reads an archive that arrives in chunks.
 fn read(bytes: &[u8], piece: usize) -> Read {

@@ -50,7 +50,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("ca", &["base", "state", "tls"]),
     ("mysql", &["base", "tls", "topology"]),
     ("archive", &["api", "base", "mesh", "state"]),
-    ("auth", &["acl", "api", "base", "filter", "state"]),
+    ("auth", &["acl", "api", "base", "filter", "state", "tls"]),
     ("protocol", &["acl", "archive", "base", "consensus", "filter", "gossip", "mesh", "state"]),
     (
         "node",
@@ -126,8 +126,8 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "acl", "agent", "api", "backup", "base", "config", "grid", "hcl", "mesh", "node", "protocol", "proxy",
-            "scripts", "state", "tls",
+            "acl", "agent", "api", "archive", "backup", "base", "config", "grid", "hcl", "mesh", "node", "protocol",
+            "proxy", "scripts", "state", "tls",
         ],
     ),
     (

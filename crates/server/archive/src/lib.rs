@@ -12,7 +12,7 @@
 //! ([`extras`]), which other programs ignore.
 //!
 //! Both directions work piece by piece, without tasks, threads, files or clocks. [`ArchiveReader`] turns bytes into records of
-//! the state as they arrive, and [`ArchiveWriter`] turns records into bytes.
+//! the state as they arrive, and [`ArchiveWriter`] turns records into bytes. [`ArchiveDecoder`] turns bytes into JSON.
 //!
 //! **Invariant:** nothing from an archive takes effect before [`ArchiveReader::next`] has returned [`Next::End`], because the
 //! checksums are compared last.
@@ -20,6 +20,7 @@
 mod acl;
 mod config;
 mod container;
+mod decoder;
 mod documents;
 mod entry;
 mod extras;
@@ -33,6 +34,7 @@ mod time;
 mod writer;
 
 pub use container::Meta;
+pub use decoder::{ArchiveDecoder, Decoded};
 pub use kind::Kind;
 pub use reader::{ArchiveError, ArchiveReader, Next};
 pub use writer::{ArchiveWriter, Contents};

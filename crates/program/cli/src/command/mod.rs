@@ -35,6 +35,7 @@ mod services;
 mod session;
 mod snapshot;
 mod snapshot_agent;
+mod snapshot_decode;
 mod snapshot_inspect;
 mod tls;
 mod usage;
@@ -62,6 +63,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Snapshot(SnapshotCommand::Restore(flags)) => snapshot::restore(flags).await,
         Command::Snapshot(SnapshotCommand::Agent(flags)) => Box::pin(snapshot_agent::run(*flags, agent)).await,
         Command::Snapshot(SnapshotCommand::Inspect(flags)) => snapshot_inspect::inspect(&flags),
+        Command::Snapshot(SnapshotCommand::Decode(flags)) => snapshot_decode::decode(flags),
         Command::Operator(OperatorCommand::Raft(RaftCommand::ListPeers(flags))) => operator::list_peers(&flags).await,
         Command::Operator(OperatorCommand::Autopilot(command)) => autopilot::run(command).await,
         Command::Operator(OperatorCommand::Datacenters(command)) => datacenters::run(command).await,

@@ -16,7 +16,7 @@ use super::output::{Failure, at_most_one, print};
 use crate::flags::SnapshotFlags;
 
 /// The chunk size for reading a file.
-const CHUNK_BYTES: usize = 64 * 1024;
+pub(super) const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Saves the state to a file, which gets its final name only after it is complete and verified.
 pub(super) async fn save(flags: SnapshotFlags) -> Result<(), Failure> {

@@ -262,6 +262,10 @@ pub(crate) enum SnapshotCommand {
     #[command(after_help = "Example: quorate snapshot inspect -kvdetails backup.snap")]
     #[command(override_usage = "quorate snapshot inspect [OPTIONS] FILE")]
     Inspect(SnapshotInspectFlags),
+    /// Prints each entry of a snapshot as a line of JSON, including secrets.
+    #[command(after_help = "Example: quorate snapshot decode backup.snap")]
+    #[command(override_usage = "quorate snapshot decode FILE")]
+    Decode(SnapshotDecodeFlags),
     /// Saves snapshots on a schedule, to a directory or to S3-compatible storage, and deletes old ones.
     #[command(after_help = "Example: quorate snapshot agent -interval=1h -retain=48 -local-path=/var/backups/quorate")]
     Agent(Box<SnapshotAgentFlags>),
@@ -428,6 +432,13 @@ pub(crate) struct KvImportFlags {
 pub(crate) struct SnapshotFlags {
     #[command(flatten)]
     pub(crate) http: HttpFlags,
+    /// The file.
+    #[arg(value_name = "FILE")]
+    pub(crate) arguments: Vec<OsString>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SnapshotDecodeFlags {
     /// The file.
     #[arg(value_name = "FILE")]
     pub(crate) arguments: Vec<OsString>,
