@@ -352,7 +352,7 @@ pub(crate) fn stored_role(sent: api::Role) -> Result<AclEntry, String> {
     Ok(AclEntry::Role(Role { id, name, description, grants: stored_grants(sent)?, ..Role::default() }.into()))
 }
 
-/// The settings of an auth method. Newer Go clients always send two that are not served, as `null` unless they are set.
+/// The settings of an auth method. Newer Go clients send two as `null` when unset, which `jwt` and earlier releases refuse.
 fn stored_config(mut config: serde_json::Map<String, serde_json::Value>) -> String {
     config.retain(|name, value| !(value.is_null() && matches!(&**name, "OIDCClientAssertion" | "OIDCClientUsePKCE")));
     serde_json::Value::Object(config).to_string()
