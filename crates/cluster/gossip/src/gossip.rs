@@ -15,6 +15,7 @@ mod events;
 mod joining;
 mod keys;
 mod metrics;
+mod owner;
 mod queries;
 mod saving;
 mod settings;
@@ -41,11 +42,12 @@ use shared::Shared;
 
 pub use capacity::HELD_BYTES_MAX;
 pub use events::Events;
-pub use joining::{JoinError, JoinProblem};
+pub use joining::JoinError;
 pub use keys::KeyReport;
+pub use owner::{JoinProblem, Owner, Preview, Previewed};
 pub use queries::{Response, Responses};
 pub use saving::FILE as MEMBERS_FILE;
-pub use settings::{Limits, Owner, Settings, StartError};
+pub use settings::{Limits, Settings, StartError};
 
 /// After this long without a new answer, a key query is repeated. Five rounds of gossip have passed by then.
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
@@ -84,7 +86,13 @@ impl Gossip {
     ///
     /// A member that was never in a pool does not receive earlier events.
     pub async fn join(&self, address: SocketAddr) -> Result<(), JoinError> {
-        self.shared.join(address).await
+        self.join_in_turn(address, std::future::ready(())).await
+    }
+
+    /// The same for one of several joins. After [`Owner::prepare_join`] it waits for `turn`, and holds the result
+    /// until it is done.
+    pub async fn join_in_turn(&self, address: SocketAddr, turn: impl Future) -> Result<(), JoinError> {
+        self.shared.join(address, turn).await
     }
 
     /// Joins a pool, and also receives earlier events, as far as the others remember them.
@@ -155,6 +163,11 @@ impl Gossip {
     /// Changes this member's tags and broadcasts them.
     pub fn set_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {
         self.shared.with_pool(|pool, now| pool.set_tags(now, tags))
+    }
+
+    /// The same, unless it has these tags already.
+    pub fn ensure_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {
+        self.shared.ensure_tags(tags)
     }
 
     /// Broadcasts an event to all members, including this one. Returns its Lamport time, which is the same on all

@@ -189,7 +189,10 @@ impl ServerGauges {
 
     async fn refresh(&self, node: &Handle) {
         let ask = |body| async { node.serve(Request::by(Caller::itself(), body)).await.reply().await };
-        if let Ok(Reply::Counts(counts)) = ask(Body::Counts).await {
+        // Consul's servers report these themselves, and counting through them would mean listing everything.
+        if !node.uses_foreign_servers()
+            && let Ok(Reply::Counts(counts)) = ask(Body::Counts).await
+        {
             self.kv_entries.set(counts.keys as f64);
             self.nodes.set(counts.nodes as f64);
             self.services.set(counts.services as f64);

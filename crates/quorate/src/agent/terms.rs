@@ -69,6 +69,7 @@ pub(super) fn node_config(
         name: settings.node.name.clone(),
         datacenter: settings.datacenter.clone(),
         peers: None,
+        foreign: None,
         primary_datacenter: settings.federation.primary.clone(),
         wan: None,
         issuing: None,

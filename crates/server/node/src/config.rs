@@ -8,6 +8,7 @@ use quorate_base::Account;
 use quorate_base::metrics::Registry;
 use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
+use quorate_protocol::ForeignServers;
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration, ServiceCaConfig};
 
 use crate::Wan;
@@ -39,6 +40,8 @@ pub struct Config {
     pub wan: Option<Arc<Wan>>,
     /// How requests get to other servers. Without it, anything that only the leader may answer is refused.
     pub peers: Option<Arc<dyn Peers>>,
+    /// How requests get to Consul's servers. Without it, a client agent joins no pool of Consul. Servers never do.
+    pub foreign: Option<Arc<dyn ForeignServers>>,
     /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
     pub gossip: Option<Gossip>,
     /// How this server issues certificates to client agents. Without it, it issues none and trusts none that were
@@ -119,6 +122,7 @@ impl Config {
             consensus: None,
             datacenter: "dc1".to_owned(),
             peers: None,
+            foreign: None,
             primary_datacenter: None,
             wan: None,
             gossip: None,

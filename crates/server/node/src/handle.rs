@@ -12,8 +12,8 @@ use bytes::Bytes;
 use quorate_base::{Account, Host};
 use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
 use quorate_protocol::{
-    Access, Ask, Body, Caller, ClusterHealth, Consistency, Execute, Execution, Permissions, Proposal, ProposeError,
-    Refusal, Reply, Request, Resource, Served, Status, Waiting, unexpected_reply,
+    Access, Ask, Body, Caller, ClusterHealth, Consistency, Execute, Execution, ForeignServer, Permissions, Presence,
+    Proposal, ProposeError, Refusal, Reply, Request, Resource, Served, Status, Waiting, unexpected_reply,
 };
 use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response, Token};
 
@@ -305,6 +305,17 @@ impl Handle {
     /// Whether this node is a server, and not a client agent.
     pub fn is_server(&self) -> bool {
         self.0.role.is_server()
+    }
+
+    /// Whether this is a client agent that uses Consul's servers.
+    pub fn uses_foreign_servers(&self) -> bool {
+        self.0.role.router().is_foreign()
+    }
+
+    /// Those of Consul's servers that are alive, if this agent uses them.
+    pub fn foreign_servers(&self) -> Vec<ForeignServer> {
+        let servers = self.0.role.router().foreign().map(|foreign| foreign.servers()).unwrap_or_default();
+        servers.iter().filter(|(_, presence)| *presence == Presence::Alive).map(|(server, _)| server.clone()).collect()
     }
 
     /// Whether this server leads and holds its lease. If so, its state includes everything that was ever acknowledged.

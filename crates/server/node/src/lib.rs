@@ -78,7 +78,7 @@ pub use self::node::Asker;
 pub use self::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};
 pub use self::reads::{Templates, View, WaitPermit};
 pub use self::restore::{Restore, Restored, unusable};
-pub use self::route::{Fault, Peers};
+pub use self::route::{Fault, Foreign, Peers};
 #[cfg(feature = "sabotage")]
 pub use self::sabotage::Sabotage;
 #[cfg(feature = "sabotage")]

@@ -1,6 +1,7 @@
 //! The servers that gossip knows, picked out of a pool that may have ten thousand members.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use quorate_gossip::Gossip;
 use quorate_gossip::wire::serf::Status;
 pub(crate) use quorate_protocol::tags::{Member, Own, OwnServer, Presence, Server, Tags};
 use quorate_protocol::tags::{ROLE, SERVER};
+use quorate_protocol::{ForeignServer, NodeId};
 use tokio::sync::watch;
 
 /// How long to batch changes, per pool member. A large pool changes constantly, and scanning all members takes time.
@@ -19,12 +21,17 @@ pub(crate) type Servers = watch::Receiver<Arc<[Server]>>;
 /// The members that claim to be servers, by id. An id appears twice after its server was renamed, or if a claim is
 /// false. The most likely claim comes first: one that is alive, and then the latest.
 pub(crate) fn claims(gossip: &Gossip) -> Arc<[Server]> {
+    let mut servers: Vec<Server> = claimants(gossip).filter_map(|member| member.server()).collect();
+    servers.sort_by_key(|server| server.id);
+    servers.into()
+}
+
+/// The members with the role of a server, the most likely ones first.
+fn claimants(gossip: &Gossip) -> impl Iterator<Item = Member> {
     let mut members = gossip.members();
     members.retain(|member| member.has_tag(ROLE, SERVER));
     members.sort_by_key(|member| (member.status != Status::Alive, Reverse(member.since)));
-    let mut servers: Vec<Server> = members.iter().filter_map(|member| Member::from(member).server()).collect();
-    servers.sort_by_key(|server| server.id);
-    servers.into()
+    members.into_iter().map(|member| Member::from(&member))
 }
 
 /// The most likely claim to each id.
@@ -35,6 +42,27 @@ pub(crate) fn distinct(claims: &[Server]) -> impl Iterator<Item = &Server> {
 /// The servers among the members, by id.
 pub(crate) fn servers(gossip: &Gossip) -> Arc<[Server]> {
     distinct(&claims(gossip)).cloned().collect()
+}
+
+/// Consul's servers among the members, by id.
+pub(crate) fn foreign_servers(gossip: &Gossip) -> Vec<(ForeignServer, Presence)> {
+    let mut servers = BTreeMap::new();
+    for (server, presence) in claimants(gossip).filter_map(|member| Some((member.foreign_server()?, member.presence))) {
+        servers.entry(server.id).or_insert((server, presence));
+    }
+    servers.into_values().collect()
+}
+
+/// The ids of the live servers, of either kind.
+pub(crate) fn live_servers(gossip: &Gossip) -> BTreeSet<NodeId> {
+    let living = claimants(gossip).filter(|member| member.presence == Presence::Alive);
+    living.filter(|it| it.server().is_some() || it.foreign_server().is_some()).filter_map(|it| it.id()).collect()
+}
+
+/// Lets changes accumulate before the members are scanned again.
+pub(crate) async fn collect_changes(gossip: &Gossip) {
+    let members = u32::try_from(gossip.members().len()).unwrap_or(u32::MAX);
+    tokio::time::sleep(COLLECT_PER_MEMBER * members).await;
 }
 
 /// Keeps the list of servers in sync with the pool. Ends with the pool.
@@ -49,7 +77,6 @@ pub(crate) async fn follow_servers(gossip: Gossip, servers: watch::Sender<Arc<[S
             }
             is_new
         });
-        let members = u32::try_from(gossip.members().len()).unwrap_or(u32::MAX);
-        tokio::time::sleep(COLLECT_PER_MEMBER * members).await;
+        collect_changes(&gossip).await;
     }
 }

@@ -122,6 +122,11 @@ impl Refusal {
         matches!(self, Self::Other(reason) if reason.starts_with("this needs format "))
     }
 
+    /// The error for something that Consul's servers can't do.
+    pub fn needs_own_servers(what: impl std::fmt::Display) -> Self {
+        Self::Other(format!("{what} needs Quorate's servers, and this agent uses Consul's"))
+    }
+
     /// The error of a node that runs without gossip.
     pub fn no_pool() -> Self {
         Self::Other("this agent has no gossip pool".to_owned())

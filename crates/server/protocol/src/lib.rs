@@ -16,9 +16,10 @@ mod certificates;
 pub mod codec;
 mod config;
 mod error;
-mod events;
+pub mod events;
 mod execute;
 mod federation;
+mod foreign;
 mod freshness;
 pub mod inspect;
 pub mod message;
@@ -46,19 +47,20 @@ pub use execute::Execute;
 pub use federation::{
     Amendment, FederationReply, FederationRequest, Heartbeat, LinkState, LinkStatus, ReplicationStatus,
 };
+pub use foreign::{ForeignError, ForeignServer, ForeignServers};
 pub use freshness::{Consistency, Freshness};
 pub use permissions::{
     ACLS_TAG, Access, AclFilter, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Permissions, Resource,
     rules_of_identities,
 };
 pub use placement::{FORMAT_OF_ZONES, Placement};
-pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
+pub use pool::{KeyRequest, PoolKeys, PoolReply, PoolRequest, PoolStatistics};
 pub use query::{
     AclQuery, Answer, Evaluator, Execution, FilterText, HealthQuery, Indexed, Instance, LONG_BYTES, NodeEntries,
     NodeMeta, NodeServices, Overview, Query, ServiceSummary, Summary, SummaryQuery, TAGS_MAX, Tags, Tally, TokenFilter,
     TooCostly, Usage, Wanted, bytes_of, is_health_long,
 };
-pub use quorate_consensus::{BoxFuture, Member, NodeId, Progress, Role};
+pub use quorate_consensus::{BoxFuture, LogId, Member, NodeId, Progress, Role};
 pub use quorate_gossip::KeyReport;
 pub use quorate_mesh::{ConfigQuery, ConfigRequest, IntentionId};
 pub use replication::{Delta, Pull, Update};

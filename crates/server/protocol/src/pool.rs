@@ -61,6 +61,19 @@ pub enum PoolReply {
     Done,
     /// What the members said about their keys.
     Keys(KeyReport),
+    /// The same from a foreign server. Asked about the WAN pool, it includes the pools of all datacenters.
+    KeysByPool(Vec<PoolKeys>),
+}
+
+/// What the members of one pool said about their keys.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PoolKeys {
+    /// The datacenter of the server that asked them.
+    pub datacenter: String,
+    /// Whether it is the WAN pool.
+    pub is_wan: bool,
+    /// Their answers, or why they can't be given.
+    pub report: Result<KeyReport, String>,
 }
 
 /// The agent's gossip statistics.

@@ -66,7 +66,8 @@ impl Request {
 /// What is asked.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Body {
-    /// Commits an operation. Answered by [`Reply::Written`].
+    /// Commits an operation. Answered by [`Reply::Written`]. Foreign servers choose the id of a new prepared query
+    /// themselves, and answer with that query in [`Reply::Answered`].
     Propose(Proposal),
     /// Carries out a transaction, or only reads it. Answered by [`Reply::Txn`].
     Txn(Txn),
@@ -100,7 +101,8 @@ pub enum Body {
     Explain(Box<str>, Consistency),
     /// Runs a prepared query. Answered by [`Reply::Answered`] with [`Answer::Execution`](crate::Answer::Execution).
     Execute(Box<Execute>, Consistency),
-    /// A request to the agent's own gossip pool. It is never forwarded. Answered by [`Reply::Pool`].
+    /// A request to the agent's own gossip pool. Only foreign servers are ever asked instead, about keys.
+    /// Answered by [`Reply::Pool`].
     Pool(PoolRequest),
     /// A request to the built-in CA.
     Ca(CaRequest),

@@ -1,7 +1,7 @@
 //! The roles of the gossip pool's members, according to their tags.
 //!
-//! The tags have Consul's names, so that people and tools can read them as usual. A member without our own tag
-//! [`PROGRAM`] runs something else, and does not belong here.
+//! The tags have Consul's names, so that people and tools can read them as usual. They also say which
+//! [kind of pool](PoolKind) a member belongs in.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -11,11 +11,17 @@ use quorate_gossip::wire::serf::Status;
 use quorate_state::Format;
 use uuid::Uuid;
 
+use crate::foreign::ForeignServer;
+
 /// Names and values.
 pub type Tags = BTreeMap<String, String>;
 
 /// The tag that only Quorate has: its version.
 pub(crate) const PROGRAM: &str = "quorate";
+/// Replaces [`PROGRAM`] in a pool of Consul. So all releases take the agent for one of Consul's, and keep it out of
+/// Quorate's pools.
+const PROGRAM_AMONG_CONSUL: &str = "quorate_agent";
+const BUILD: &str = "build";
 /// Consul's tag for a server that forms a cluster alone.
 const ALONE: &str = "bootstrap";
 const EXPECTED: &str = "expect";
@@ -65,6 +71,35 @@ pub fn is_datacenter_name(name: &str) -> bool {
 pub const SERVER: &str = "consul";
 /// The role of client agents.
 const CLIENT: &str = "node";
+
+/// Whose servers are in a LAN pool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PoolKind {
+    /// Quorate's.
+    Quorate,
+    /// Consul's. Its client agents may be of either program.
+    Consul,
+}
+
+impl PoolKind {
+    /// Where a member belongs, by its tags on the wire. `None` for those that fit both kinds: plain serf agents, and
+    /// client agents that have not decided yet.
+    pub fn of(tags: &Tags) -> Option<Self> {
+        let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
+        if tag(PROGRAM).is_empty() {
+            ([SERVER, CLIENT].contains(&tag(ROLE)) && !tag(BUILD).is_empty()).then_some(Self::Consul)
+        } else {
+            (tag(ROLE) != CLIENT || tag(DATACENTER).ends_with(NOT_CONSUL)).then_some(Self::Quorate)
+        }
+    }
+}
+
+/// Whether a member looks like one of Consul's WAN pool. No tag says so, but there a server's name ends with its
+/// datacenter, and it announces no WAN port.
+pub fn is_in_consuls_wan(name: &str, tags: &Tags) -> bool {
+    let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
+    tag(ROLE) == SERVER && tag(WAN_PORT).is_empty() && name.ends_with(&format!(".{}", tag(DATACENTER)))
+}
 
 /// The liveness of a pool member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,7 +159,7 @@ impl From<Status> for Presence {
 }
 
 impl Member {
-    /// Whether it is a Quorate agent, rather than a plain serf agent.
+    /// Whether it is an agent for a pool of Quorate, rather than a plain serf agent or one for a pool of Consul.
     pub fn is_agent(&self) -> bool {
         self.tags.contains_key(PROGRAM)
     }
@@ -136,7 +171,7 @@ impl Member {
 
     /// The version of Consul whose API it serves.
     pub fn consul_version(&self) -> Option<&str> {
-        self.tags.get("build")?.split(':').next()
+        self.tags.get(BUILD)?.split(':').next()
     }
 
     /// Its id, if it has a valid one.
@@ -162,6 +197,23 @@ impl Member {
             },
             format_newest: tag(FORMAT)?.parse().ok()?,
             is_read_replica: READ_REPLICA.into_iter().any(|name| tag(name).is_some()),
+        })
+    }
+
+    /// Its details if it is a server of Consul.
+    pub fn foreign_server(&self) -> Option<ForeignServer> {
+        if self.is_agent() || self.tags.get(ROLE)? != SERVER {
+            return None;
+        }
+        // A version may go on with "+ent" or "dev".
+        let mut numbers =
+            self.consul_version()?.split(|it: char| !it.is_ascii_digit()).filter_map(|it| it.parse().ok());
+        Some(ForeignServer {
+            id: self.id()?,
+            name: self.name.clone(),
+            address: SocketAddr::new(self.address.ip(), self.tags.get(PORT)?.parse().ok()?),
+            version: [numbers.next()?, numbers.next()?, numbers.next()?],
+            uses_tls: self.tags.contains_key("use_tls"),
         })
     }
 }
@@ -227,14 +279,14 @@ pub struct OwnServer {
 }
 
 impl Own {
-    /// The tags of this node.
+    /// The tags of this node in a pool of Quorate.
     pub fn tags(&self) -> Tags {
         let role = if self.server.is_some() { SERVER } else { CLIENT };
         let mut tags: Tags = [
             (ROLE, role),
             (DATACENTER, &format!("{}{NOT_CONSUL}", self.datacenter)),
             (PROGRAM, &self.version),
-            ("build", &format!("{}:", self.consul_version)),
+            (BUILD, &format!("{}:", self.consul_version)),
             ("segment", ""),
             ("vsn", "2"),
             ("vsn_max", "3"),
@@ -261,6 +313,21 @@ impl Own {
         tags
     }
 
+    /// The tags of this node in a pool of this kind, or before it has decided. A server never gets tags that Consul
+    /// accepts, because Consul's leader would add it to its Raft.
+    pub fn tags_in(&self, kind: Option<PoolKind>) -> Tags {
+        let mut tags = self.tags();
+        if self.server.is_some() || kind == Some(PoolKind::Quorate) {
+            return tags;
+        }
+        tags.insert(DATACENTER.to_owned(), self.datacenter.clone());
+        if kind == Some(PoolKind::Consul) {
+            tags.remove(PROGRAM);
+            tags.insert(PROGRAM_AMONG_CONSUL.to_owned(), self.version.clone());
+        }
+        tags
+    }
+
     /// The tags of this server in the WAN pool.
     pub fn wan_tags(&self, federation: Option<Uuid>) -> Tags {
         let mut tags = self.tags();
@@ -270,16 +337,30 @@ impl Own {
         tags
     }
 
-    /// Whether a member with these tags may be in the pool of this node, which belongs to cluster `own`. The error is a
-    /// sentence for both logs. `address` is the member's advertised address.
-    pub fn admit(&self, name: &str, address: IpAddr, tags: &Tags, own: Option<Uuid>) -> Result<(), String> {
+    /// Whether a member with these tags may be in the pool of this node, which is of this kind and belongs to cluster
+    /// `own`. The error is a sentence for both logs. `address` is the member's advertised address.
+    pub fn admit(
+        &self,
+        kind: PoolKind,
+        name: &str,
+        address: IpAddr,
+        tags: &Tags,
+        own: Option<Uuid>,
+    ) -> Result<(), String> {
         let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
-        if tag(PROGRAM).is_empty() {
-            if [SERVER, CLIENT].contains(&tag(ROLE)) && !tag("build").is_empty() {
-                return Err(format!("{name:?} at {address} is an agent of Consul; each needs a pool of its own"));
+        match (kind, PoolKind::of(tags)) {
+            (PoolKind::Quorate, Some(PoolKind::Consul)) => {
+                let what = if tag(PROGRAM_AMONG_CONSUL).is_empty() { "is an agent" } else { "uses the servers" };
+                return Err(format!("{name:?} at {address} {what} of Consul; each needs a pool of its own"));
+            }
+            (PoolKind::Consul, Some(PoolKind::Quorate)) => {
+                return Err(format!(
+                    "{name:?} at {address} is in a pool of Quorate, and this pool has Consul's servers"
+                ));
             }
             // A plain serf agent takes part in gossip only.
-            return Ok(());
+            (_, None) if tag(PROGRAM).is_empty() => return Ok(()),
+            _ => {}
         }
         if tag(ROLE).ends_with(IN_WAN) {
             return Err(format!("{name:?} at {address} is in a WAN pool, and this is a LAN pool; check the port"));
@@ -333,11 +414,26 @@ mod tests {
     }
 
     #[test]
+    fn only_client_agents_can_look_like_consuls() {
+        let server = own(Some(OwnServer { port: 8300, expected: 3, cluster: None, is_read_replica: false }));
+        for kind in [None, Some(PoolKind::Quorate), Some(PoolKind::Consul)] {
+            let tags = own(None).tags_in(kind);
+            assert_eq!(PoolKind::of(&tags), kind);
+            assert_eq!(tags[DATACENTER] == "dc1", kind != Some(PoolKind::Quorate), "Consul goes by this");
+            assert_eq!(tags.contains_key(PROGRAM), kind != Some(PoolKind::Consul), "earlier releases go by this");
+            assert_eq!(server.tags_in(kind), server.tags());
+        }
+        assert_eq!(member(&server).foreign_server(), None);
+    }
+
+    #[test]
     fn strangers_are_refused_with_the_reason() {
         let cluster = |id| {
             own(Some(OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(id)), is_read_replica: false }))
         };
-        let admit = |tags: &Tags| cluster(1).admit("n2", [10, 0, 0, 2].into(), tags, Some(Uuid::from_u128(1)));
+        let admit = |tags: &Tags| {
+            cluster(1).admit(PoolKind::Quorate, "n2", [10, 0, 0, 2].into(), tags, Some(Uuid::from_u128(1)))
+        };
         let refusal = |tags: &Tags| admit(tags).unwrap_err();
         assert_eq!((admit(&own(None).tags()), admit(&cluster(1).tags())), (Ok(()), Ok(())));
         assert!(refusal(&cluster(2).tags()).contains("belongs to a different cluster"));

@@ -1,14 +1,21 @@
 //! Joining a pool, and exchanging full state with its members.
 
+use std::future::ready;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tokio::time::Instant;
 
+use super::owner::{JoinProblem, Previewed};
 use super::shared::Shared;
-use crate::swim::Refused;
-use crate::wire::message::{Exchange, Name};
+use crate::swim::InvalidConfig;
+use crate::wire::message::{Condition, Exchange, Name};
+use crate::wire::serf::{Tags, decode_tags};
 use crate::wire::stream::Frame;
+
+/// The most members in a preview. A sample says what kind of pool it is, and decoding all tags would take long.
+const PREVIEWED_MAX: usize = 256;
 
 /// Why a pool was not joined.
 #[derive(Debug, thiserror::Error)]
@@ -20,35 +27,45 @@ pub struct JoinError {
     pub reason: JoinProblem,
 }
 
-/// What went wrong with joining.
-#[derive(Debug, thiserror::Error)]
-pub enum JoinProblem {
-    /// The address does not respond, or its response is unreadable.
-    #[error("{0}")]
-    Unreachable(String),
-    /// That member refuses this one.
-    #[error("it refused: {0}")]
-    RefusesUs(String),
-    /// This member refuses one of theirs.
-    #[error(transparent)]
-    Refused(#[from] Refused),
-    /// A list of addresses may include this member's own.
-    #[error("that is this member itself")]
-    Itself,
-    /// A member that has left must be restarted first.
-    #[error("this member has left its pool; start it again")]
-    HasLeft,
-}
-
 impl Shared {
-    pub(super) async fn join(&self, address: SocketAddr) -> Result<(), JoinError> {
-        let result = self.exchange(address, true).await;
-        result.map_err(|reason| JoinError { address, reason })
+    /// See [`Gossip::join_in_turn`](super::Gossip::join_in_turn).
+    pub(super) async fn join(&self, address: SocketAddr, turn: impl Future) -> Result<(), JoinError> {
+        let failed = |reason| JoinError { address, reason };
+        self.prepare_join(address).await.map_err(failed)?;
+        let _turn = turn.await;
+        self.exchange(address, true).await.map_err(failed)
+    }
+
+    async fn prepare_join(&self, address: SocketAddr) -> Result<(), JoinProblem> {
+        if let Some(tags) = self.owner.prepare_join(Box::pin(self.preview(address))).await? {
+            self.ensure_tags(tags)?;
+        }
+        Ok(())
+    }
+
+    /// An exchange in which this side lists no members, so the other side learns nothing.
+    async fn preview(&self, with: SocketAddr) -> Result<Vec<Previewed>, JoinProblem> {
+        let nothing = Exchange { is_join: false, nodes: Vec::new(), user_state: Bytes::new() };
+        let states = self.send_exchange(with, nothing).await?.nodes.into_iter();
+        let living = states.filter(|state| state.condition == Condition::Alive).map(|state| state.node);
+        let members = living.take(PREVIEWED_MAX).map(|alive| Previewed {
+            tags: decode_tags(&alive.meta).unwrap_or_default(),
+            name: alive.node,
+            address: alive.address,
+        });
+        Ok(members.collect())
+    }
+
+    pub(super) fn ensure_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {
+        self.with_pool(|pool, now| {
+            let is_same = pool.member(&self.name).is_some_and(|me| me.tags() == tags);
+            if is_same { Ok(()) } else { pool.set_tags(now, tags) }
+        })
     }
 
     /// Looks for the pool that this member was in before it was restarted.
     pub(super) async fn rejoin(self: Arc<Self>, address: SocketAddr) {
-        match self.join(address).await {
+        match self.join(address, ready(())).await {
             Ok(()) => tracing::info!("found the pool again through {address}"),
             Err(error) => tracing::info!("still looking for the pool: {error}"),
         }
@@ -66,20 +83,24 @@ impl Shared {
     async fn exchange(&self, with: SocketAddr, is_join: bool) -> Result<(), JoinProblem> {
         let begun = Instant::now();
         let request = self.with_pool(|pool, _| (!pool.is_leaving()).then(|| pool.exchange(is_join)));
-        let request = Frame::Exchange(request.ok_or(JoinProblem::HasLeft)?);
+        let request = request.ok_or(JoinProblem::HasLeft)?;
         self.metrics.exchanges_begun.increment();
-        let answer = self.request(with, request).await;
-        let answer = match answer.map_err(|error| JoinProblem::Unreachable(error.to_string()))? {
-            Frame::Exchange(answer) => answer,
-            Frame::Error(reason) => return Err(JoinProblem::RefusesUs(reason)),
-            _ => return Err(JoinProblem::Unreachable("it answers something else".to_owned())),
-        };
+        let answer = self.send_exchange(with, request).await?;
         if self.is_from_itself(&answer) {
             return Err(JoinProblem::Itself);
         }
         self.with_pool(|pool, now| if is_join { pool.join(now, &answer) } else { pool.merge(now, &answer) })?;
         self.metrics.exchange_time.record_duration(begun.elapsed());
         Ok(())
+    }
+
+    async fn send_exchange(&self, with: SocketAddr, request: Exchange) -> Result<Exchange, JoinProblem> {
+        match self.request(with, Frame::Exchange(request)).await {
+            Ok(Frame::Exchange(answer)) => Ok(answer),
+            Ok(Frame::Error(reason)) => Err(JoinProblem::RefusesUs(reason)),
+            Ok(_) => Err(JoinProblem::Unreachable("it answers something else".to_owned())),
+            Err(error) => Err(JoinProblem::Unreachable(error.to_string())),
+        }
     }
 
     /// Any other member would know itself, too.

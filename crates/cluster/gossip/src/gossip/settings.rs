@@ -4,12 +4,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use bytes::Bytes;
-use futures_util::future::{BoxFuture, ready};
 use quorate_base::metrics::Registry;
 
 use crate::keyring::Key;
-use crate::pool::{Asked, Candidate, Config};
+use crate::pool::Config;
 use crate::swim::InvalidConfig;
 use crate::wire::Options;
 use crate::wire::serf::Tags;
@@ -78,30 +76,6 @@ impl Default for Limits {
         Self { streams_max: 512, streams_per_address_max: 128 }
     }
 }
-
-/// What the owner of a member decides.
-pub trait Owner: Send + Sync + 'static {
-    /// Admits a candidate, or returns the reason for refusing it. The reason follows "member … is not accepted:", and
-    /// both sides see it.
-    ///
-    /// It is called while the members are locked, so it must not ask for them, and should be quick.
-    fn admit(&self, _candidate: Candidate<'_>) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Answers a user query, or ignores it. After [`Asked::until`] nobody is waiting any more, and the future is
-    /// dropped.
-    fn answer(&self, _asked: &Asked) -> BoxFuture<'static, Option<Bytes>> {
-        Box::pin(ready(None))
-    }
-
-    /// Others say that this member's name belongs to another member. They ignore this member, so it needs a different
-    /// name. As long as that lasts, this is called repeatedly.
-    fn name_lost(&self) {}
-}
-
-/// Admits everyone, and answers nothing.
-impl Owner for () {}
 
 /// Why a member did not start.
 #[derive(Debug, thiserror::Error)]

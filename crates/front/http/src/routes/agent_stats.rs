@@ -112,7 +112,11 @@ fn server(call: &Call, status: &Status, is_first: bool, datacenters: usize) -> T
 }
 
 fn client(call: &Call, pool: &PoolStatistics) -> Texts {
-    part([("acl", acl(call)), ("known_servers", pool.servers.to_string()), ("server", "false".into())])
+    let mut texts = part([("acl", acl(call)), ("known_servers", pool.servers.to_string()), ("server", "false".into())]);
+    if call.server.node.uses_foreign_servers() {
+        texts.insert("server_kind".into(), "consul".into());
+    }
+    texts
 }
 
 fn serf(pool: &PoolStatistics) -> Texts {

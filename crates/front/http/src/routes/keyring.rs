@@ -5,7 +5,9 @@
 
 use futures_util::future::join_all;
 use quorate_api as api;
-use quorate_protocol::{FederationReply, FederationRequest, KeyReport, KeyRequest, PoolReply, PoolRequest, Refusal};
+use quorate_protocol::{
+    FederationReply, FederationRequest, KeyReport, KeyRequest, PoolKeys, PoolReply, PoolRequest, Refusal,
+};
 
 use super::agent_services::done;
 use super::pool::{ask_pool, unexpected};
@@ -90,6 +92,34 @@ async fn ask(
     relay_factor: u8,
     is_local_only: bool,
 ) -> Result<Vec<(Pool, KeyReport)>, Refused> {
+    let outcomes = match call.server.node.uses_foreign_servers() {
+        true => ask_foreign_server(call, PoolRequest::Keys { request, relay_factor }, is_local_only).await?,
+        false => ask_each_pool(call, request, relay_factor, is_local_only).await?,
+    };
+    let failures: Vec<String> = outcomes.iter().flat_map(|(pool, outcome)| failures(pool, outcome)).collect();
+    if !failures.is_empty() {
+        return Err(errors(&failures));
+    }
+    Ok(outcomes.into_iter().filter_map(|(pool, outcome)| Some((pool, outcome.ok()?))).collect())
+}
+
+type Outcomes = Vec<(Pool, Result<KeyReport, String>)>;
+
+/// One of Consul's servers asks all pools itself.
+async fn ask_foreign_server(call: &Call, request: PoolRequest, is_local_only: bool) -> Result<Outcomes, Refused> {
+    let outcome = |PoolKeys { datacenter, is_wan, report }| (Pool { datacenter: datacenter.into(), is_wan }, report);
+    match ask_pool(call, if is_local_only { request } else { PoolRequest::Wan(request.into()) }).await? {
+        PoolReply::KeysByPool(pools) => Ok(pools.into_iter().map(outcome).collect()),
+        other => Err(unexpected(&other)),
+    }
+}
+
+async fn ask_each_pool(
+    call: &Call,
+    request: KeyRequest,
+    relay_factor: u8,
+    is_local_only: bool,
+) -> Result<Outcomes, Refused> {
     let own = |is_wan| Pool { datacenter: call.server.node.datacenter().into(), is_wan };
     let local = match ask_pool(call, PoolRequest::Keys { request: request.clone(), relay_factor }).await {
         Ok(PoolReply::Keys(report)) => Ok(report),
@@ -107,11 +137,7 @@ async fn ask(
         outcomes.extend(join_all(asked).await.into_iter().flatten());
         outcomes.sort_by_key(|(pool, _)| !pool.is_wan);
     }
-    let failures: Vec<String> = outcomes.iter().flat_map(|(pool, outcome)| failures(pool, outcome)).collect();
-    if !failures.is_empty() {
-        return Err(errors(&failures));
-    }
-    Ok(outcomes.into_iter().filter_map(|(pool, outcome)| Some((pool, outcome.ok()?))).collect())
+    Ok(outcomes)
 }
 
 /// `None` if there is no such pool.

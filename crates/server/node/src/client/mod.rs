@@ -72,7 +72,7 @@ impl Client {
         let router = Arc::new(Router::new(local.clone(), route.clone(), links));
         local.host.spawn(route::reconnect(Arc::downgrade(&route), Arc::downgrade(&router), outages));
         let sender = router.clone();
-        let queries = SharedQueries::new(move |request| sender.ask(request));
+        let queries = SharedQueries::new(router.clone(), move |request| sender.ask(request));
         let (views, lookups) = Default::default();
         Arc::new(Self { store, workers, route, router, queries, views, lookups, tasks })
     }

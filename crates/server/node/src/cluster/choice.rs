@@ -1,10 +1,11 @@
 //! Which server a client agent asks.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_consensus::NodeId;
+use quorate_protocol::ForeignServer;
 use tokio::time::Instant;
 
 use crate::members::{Presence, Server};
@@ -13,6 +14,9 @@ use crate::route::Fault;
 /// How long a failed server is deprioritized.
 const AVOIDED_FOR: Duration = Duration::from_secs(5);
 
+/// The same for a foreign server. Trying one that has no leader costs a request seven seconds.
+const FOREIGN_AVOIDED_FOR: Duration = Duration::from_mins(5);
+
 /// Remembers which servers have failed, how, and when to forget that.
 #[derive(Default)]
 pub(super) struct Choice(Mutex<BTreeMap<NodeId, (Fault, Instant)>>);
@@ -20,9 +24,7 @@ pub(super) struct Choice(Mutex<BTreeMap<NodeId, (Fault, Instant)>>);
 impl Choice {
     /// The server to ask next. The choice is sticky as long as that server responds.
     pub(super) fn best<'a>(&self, client: NodeId, servers: &'a [Server]) -> Option<&'a Server> {
-        let mut avoided = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = Instant::now();
-        avoided.retain(|_, (_, until)| *until > now);
+        let avoided = self.avoided();
         let there = servers.iter().filter(|server| server.presence != Presence::Left);
         // Each client prefers the servers in an order of its own. That spreads the load, and only a few clients move
         // when a server comes or goes. Servers that gossip considers down are tried last: gossip may be wrong, or slow
@@ -35,10 +37,38 @@ impl Choice {
         })
     }
 
+    /// The same among foreign servers.
+    pub(super) fn best_foreign<'a>(
+        &self,
+        client: NodeId,
+        servers: &'a [(ForeignServer, Presence)],
+    ) -> Option<&'a ForeignServer> {
+        let avoided = self.avoided();
+        let there = servers.iter().filter(|(_, presence)| *presence != Presence::Left);
+        let best = there.min_by_key(|(server, presence)| {
+            // Those that have failed take strict turns: how they failed may be minutes out of date.
+            let until = avoided.get(&server.id).map(|(_, until)| *until);
+            (*presence != Presence::Alive, until, preference(client, server.id))
+        });
+        best.map(|(server, _)| server)
+    }
+
     /// Notes that a server has failed.
     pub(super) fn avoid(&self, server: NodeId, fault: Fault) {
-        let until = Instant::now() + AVOIDED_FOR;
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(server, (fault, until));
+        self.avoided().insert(server, (fault, Instant::now() + AVOIDED_FOR));
+    }
+
+    /// The same for a foreign server.
+    pub(super) fn avoid_foreign(&self, server: NodeId, fault: Fault) {
+        self.avoided().insert(server, (fault, Instant::now() + FOREIGN_AVOIDED_FOR));
+    }
+
+    /// The servers that are still avoided.
+    fn avoided(&self) -> MutexGuard<'_, BTreeMap<NodeId, (Fault, Instant)>> {
+        let mut avoided = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = Instant::now();
+        avoided.retain(|_, (_, until)| *until > now);
+        avoided
     }
 }
 

@@ -3,21 +3,24 @@
 //! A server is called at its address in the Raft configuration, unless it has proved to be elsewhere
 //! ([`moves`](super::moves)).
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::Host;
 use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError, wire};
 use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
-use quorate_state::{FORMAT_FIRST, Format};
+use quorate_protocol::tags::PoolKind;
+use quorate_state::{FORMAT_FIRST, FORMAT_NEWEST, Format};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::addresses::Addresses;
+use super::admission::Admission;
 use super::choice::Choice;
 use crate::calls::{CONSENSUS, REQUEST, fetch_archive};
 use crate::members::{Presence, Servers, distinct};
-use crate::route::{Fault, Peers};
+use crate::route::{Fault, Foreign, Peers};
 
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
 const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
@@ -34,11 +37,23 @@ pub(super) struct Connections {
     /// How long a consensus message may take.
     pub(super) rpc_timeout: Duration,
     choice: Choice,
+    admission: Arc<Admission>,
+    /// `None` if this node can't use Consul's servers.
+    foreign: Option<Arc<Foreign>>,
 }
 
 impl Connections {
-    pub(super) fn new(host: Host, endpoint: Endpoint, servers: Servers, own: NodeId, rpc_timeout: Duration) -> Self {
-        Self { host, endpoint, servers, addresses: Addresses::default(), own, rpc_timeout, choice: Choice::default() }
+    pub(super) fn new(
+        host: Host,
+        endpoint: Endpoint,
+        servers: Servers,
+        own: NodeId,
+        rpc_timeout: Duration,
+        admission: Arc<Admission>,
+        foreign: Option<Arc<Foreign>>,
+    ) -> Self {
+        let (addresses, choice) = Default::default();
+        Self { host, endpoint, servers, addresses, own, rpc_timeout, choice, admission, foreign }
     }
 
     /// Where to find a server. `known` is its address in the membership.
@@ -117,9 +132,18 @@ impl Peers for Connections {
     }
 
     fn server(&self) -> Option<(NodeId, Member)> {
+        if let Some(foreign) = self.foreign() {
+            let servers = foreign.servers();
+            let best = self.choice.best_foreign(self.own, &servers)?;
+            return Some((best.id, Member { name: best.name.clone(), address: best.address.to_string() }));
+        }
         let servers = self.servers.borrow();
         let best = self.choice.best(self.own, &servers)?;
         Some((best.id, self.addresses.get(best.id).unwrap_or_else(|| best.raft_member())))
+    }
+
+    fn foreign(&self) -> Option<&Foreign> {
+        self.foreign.as_deref().filter(|_| self.admission.kind() == Some(PoolKind::Consul))
     }
 
     fn moved(&self) -> Vec<(NodeId, Member)> {
@@ -127,13 +151,20 @@ impl Peers for Connections {
     }
 
     fn format(&self) -> Format {
+        if self.foreign().is_some() {
+            // Nothing is encoded for them.
+            return FORMAT_NEWEST;
+        }
         let servers = self.servers.borrow();
         let present = distinct(&servers).filter(|server| server.presence != Presence::Left);
         present.map(|server| server.format_newest).min().unwrap_or(FORMAT_FIRST)
     }
 
     fn avoid(&self, server: NodeId, fault: Fault) {
-        self.choice.avoid(server, fault);
+        match self.foreign() {
+            Some(_) => self.choice.avoid_foreign(server, fault),
+            None => self.choice.avoid(server, fault),
+        }
     }
 
     fn doubt(&self, server: NodeId, member: &Member) -> Option<Box<dyn Send>> {

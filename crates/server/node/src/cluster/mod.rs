@@ -1,6 +1,7 @@
 //! This node's place in the cluster: the gossip pool, the connections to servers, and the cluster that the servers
 //! form.
 //!
+//! - `admission`: who may be in the pool; `foreign`: follows Consul's servers, if it is their pool;
 //! - `connections`: calls to servers; `choice`: which one a client agent asks; `incoming`: calls from other nodes;
 //! - `addresses`: where the servers are; `moves`: follows those that move;
 //! - `wan`: the pool of the servers of all datacenters;
@@ -9,11 +10,13 @@
 //! - `identity`: the cluster that a server belongs to; `formation` and `bootstrap`: how new servers form one.
 
 mod addresses;
+mod admission;
 mod bootstrap;
 mod choice;
 mod connections;
 mod coordinates;
 mod elections;
+mod foreign;
 mod formation;
 mod identity;
 mod incoming;

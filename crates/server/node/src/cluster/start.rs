@@ -10,26 +10,27 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use quorate_base::Host;
 use quorate_consensus::{BoxFuture, NodeId, StartError};
-use quorate_gossip::pool::Candidate;
-use quorate_gossip::{Gossip, Owner};
+use quorate_gossip::Gossip;
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
-use quorate_protocol::tags::WAN_PORT;
+use quorate_protocol::tags::{PoolKind, WAN_PORT};
 use quorate_protocol::{Body, Caller, Govern, Refusal, Request};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::admission::Admission;
 use super::bootstrap::Bootstrap;
 use super::connections::Connections;
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
 use super::wan::{WanConfig, WanMember};
-use super::{coordinates, elections, moves};
+use super::{coordinates, elections, foreign, moves};
 use crate::config::Config;
 use crate::handle::Handle;
 use crate::leader::Duty;
-use crate::members::{Own, OwnServer, Presence, Tags, claims, follow_servers, servers};
+use crate::members::{Own, OwnServer, Tags, claims, follow_servers, live_servers};
 use crate::pool::{CoordinateConfig, Joining, NotJoined, join, join_once};
+use crate::route::Foreign;
 use crate::server::Server;
 use crate::wan::{Context, Wan};
 
@@ -124,25 +125,12 @@ async fn start_member(
     let is_server = config.consensus.is_some();
     let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
     let mut own = own(&config, &cluster);
-    let gossip = quorate_gossip::Settings { tags: own.tags(), ..cluster.gossip };
-    let gossip = Gossip::start(
-        host,
-        gossip,
-        Arc::new(Rules { own: own.clone(), cluster: id.clone(), is_allowed: cluster.is_allowed.clone() }),
-    )?;
-    let (sender, known) = watch::channel(claims(&gossip));
-    host.spawn(follow_servers(gossip.clone(), sender));
-
-    let identity = Identity {
-        id: config.id,
-        name: config.name.clone(),
-        datacenter: config.datacenter.clone(),
-        role: if is_server { Role::Server } else { Role::Client },
-        cluster: cluster.cluster,
-    };
-    let endpoint = Endpoint::new(host.clone(), identity, cluster.tls.clone(), &config.metrics);
-    let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
-    let connections = Arc::new(Connections::new(host.clone(), endpoint.clone(), known.clone(), config.id, rpc_timeout));
+    let kind = (is_server || config.foreign.is_none()).then_some(PoolKind::Quorate);
+    let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), kind));
+    let endpoint = Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
+    let gossip = quorate_gossip::Settings { tags: admission.tags(), ..cluster.gossip };
+    let gossip = Gossip::start(host, gossip, admission.clone())?;
+    let connections = connect(&config, host, &gossip, endpoint.clone(), admission.clone());
     config.peers = Some(connections.clone());
     config.gossip = Some(gossip.clone());
     let wan_member =
@@ -166,6 +154,7 @@ async fn start_member(
         let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
         listener = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
         if let Some(member) = wan_member {
+            let known = connections.servers.clone();
             host.spawn(member.run(server.clone(), node.0.store.clone(), id.clone(), gossip.clone(), known));
         }
         host.spawn(announce(own, id, gossip.clone(), endpoint));
@@ -179,8 +168,41 @@ async fn start_member(
     if cluster.coordinates.is_enabled {
         host.spawn(coordinates::report(Arc::downgrade(&node.0), cluster.coordinates));
     }
+    let keeps_looking = !cluster.retry_join.is_empty();
     let not_joined = look_for_others(host, &gossip, node.id(), cluster.join, cluster.retry_join).await?;
+    if !keeps_looking {
+        admission.become_passive();
+    }
     Ok((node, Cluster { gossip, wan, listener, not_joined }))
+}
+
+fn identity(config: &Config, cluster: &ClusterConfig) -> Identity {
+    Identity {
+        id: config.id,
+        name: config.name.clone(),
+        datacenter: config.datacenter.clone(),
+        role: if config.consensus.is_some() { Role::Server } else { Role::Client },
+        cluster: cluster.cluster,
+    }
+}
+
+/// The routes to the servers, which follow the pool from now on.
+fn connect(
+    config: &Config,
+    host: &Host,
+    gossip: &Gossip,
+    endpoint: Endpoint,
+    admission: Arc<Admission>,
+) -> Arc<Connections> {
+    let (sender, known) = watch::channel(claims(gossip));
+    host.spawn(follow_servers(gossip.clone(), sender));
+    let foreign = config.foreign.clone().filter(|_| config.consensus.is_none());
+    let foreign = foreign.map(|transport| Arc::new(Foreign::new(transport, &config.metrics)));
+    if let Some(foreign) = &foreign {
+        host.spawn(foreign::follow(gossip.clone(), admission.clone(), foreign.clone()));
+    }
+    let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
+    Arc::new(Connections::new(host.clone(), endpoint, known, config.id, rpc_timeout, admission, foreign))
 }
 
 /// Opens the port of the WAN pool, and announces it in the LAN pool.
@@ -286,7 +308,7 @@ async fn look_for_others(
 }
 
 fn has_other_server(gossip: &Gossip, own: NodeId) -> bool {
-    servers(gossip).iter().any(|server| server.id != own && server.presence == Presence::Alive)
+    live_servers(gossip).iter().any(|server| *server != own)
 }
 
 /// Announces this server's cluster to the other nodes once it has joined one.
@@ -299,31 +321,6 @@ async fn announce(mut own: Own, id: Arc<ClusterId>, gossip: Gossip, endpoint: En
         if let Err(error) = gossip.set_tags(own.tags()) {
             tracing::error!(%error, "announcing this server's cluster to the other nodes failed");
         }
-    }
-}
-
-/// Who may be in this node's pool.
-struct Rules {
-    own: Own,
-    cluster: Arc<ClusterId>,
-    is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-}
-
-impl Owner for Rules {
-    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
-        let address = candidate.address.ip();
-        if !(self.is_allowed)(address) {
-            return Err(format!(
-                "{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"
-            ));
-        }
-        self.own.admit(candidate.name, address, candidate.tags, self.cluster.get())
-    }
-
-    fn name_lost(&self) {
-        tracing::error!(
-            "another node has this node's name, and the cluster accepted that node; give each node a unique name"
-        );
     }
 }
 

@@ -74,7 +74,7 @@ impl Datacenters {
         metrics: Registry,
     ) -> Self {
         let (sender, wan) = (role.clone(), pool.wan.clone());
-        let queries = SharedQueries::new(move |request| send(&sender, wan.as_deref(), request));
+        let queries = SharedQueries::new(role.router().clone(), move |request| send(&sender, wan.as_deref(), request));
         Self {
             local,
             store,

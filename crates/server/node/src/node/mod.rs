@@ -20,7 +20,7 @@ use crate::datacenters::{Datacenters, may_need_primary};
 use crate::leader::LeaderState;
 use crate::limits::Limiter;
 use crate::local::Local;
-use crate::pool::Pool;
+use crate::pool::{Pool, acts_on_all_members};
 use crate::reads::{Parked, Reads};
 use crate::role::Role;
 use crate::route::{LeaderWait, next_try};
@@ -55,13 +55,23 @@ impl Node {
     /// Answers a request, here or by forwarding it.
     #[inline(never)]
     pub(crate) fn serve<'a>(self: &'a Arc<Self>, request: Request, wait: LeaderWait) -> BoxFuture<'a, Served> {
-        if self.local.is_remote(&request.datacenter) {
+        if acts_on_all_members(&request.body) && self.role.router().is_foreign() {
+            Box::pin(async move { Served::Now(self.serve_through_foreign(request).await) })
+        } else if self.local.is_remote(&request.datacenter) {
             Box::pin(self.datacenters.forward(request))
         } else if self.role.is_server() && may_need_primary(&request.body) {
             Box::pin(self.serve_global(request, wait))
         } else {
             self.serve_locally(request, wait)
         }
+    }
+
+    /// Has a foreign server act on the pool. Only that server knows by which default policy the caller is judged.
+    async fn serve_through_foreign(&self, request: Request) -> Result<Reply, Refusal> {
+        if let Body::Fire(event) = &request.body {
+            self.pool.check_filters(event).await?;
+        }
+        self.role.router().ask(request).await
     }
 
     /// Answers a remote server. Its request names this datacenter, or none if it is meant for the primary.

@@ -138,8 +138,7 @@ async fn attempt(host: &Host, gossip: &Gossip, addresses: &[String], discovery: 
         if address == gossip.address() {
             return Err(JoinError { address, reason: JoinProblem::Itself });
         }
-        let _turn = timeout(TURN_WAIT, turn.lock()).await;
-        gossip.join(address).await
+        gossip.join_in_turn(address, async { timeout(TURN_WAIT, turn.lock()).await }).await
     };
     let (join, mut joins) = (&join, Vec::new());
     for (text, lookup) in lookups {

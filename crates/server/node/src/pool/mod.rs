@@ -9,6 +9,7 @@ mod requests;
 use std::sync::Arc;
 
 use quorate_gossip::Gossip;
+use quorate_protocol::{Body, PoolRequest};
 
 pub use self::coordinates::CoordinateConfig;
 use self::coordinates::Reports;
@@ -49,5 +50,13 @@ impl Pool {
     ) -> Self {
         let events = Events::new(gossip.as_ref().map(Gossip::events));
         Self { local, store, workers, acl, parked, gossip, wan, events, reports: Reports::default() }
+    }
+}
+
+/// Whether a request fires an event or is about the gossip keys.
+pub(crate) fn acts_on_all_members(body: &Body) -> bool {
+    match body {
+        Body::Pool(PoolRequest::Wan(request)) => matches!(**request, PoolRequest::Keys { .. }),
+        body => matches!(body, Body::Fire(_) | Body::Pool(PoolRequest::Keys { .. })),
     }
 }

@@ -4,11 +4,11 @@ use quorate_gossip::Gossip;
 use quorate_gossip::keyring::Key;
 use quorate_gossip::pool::UnknownMember;
 use quorate_protocol::tags::Member;
-use quorate_protocol::{AclFilter, KeyRequest, Permissions, PoolReply, PoolRequest, PoolStatistics, Presence, Refusal};
+use quorate_protocol::{AclFilter, KeyRequest, Permissions, PoolReply, PoolRequest, PoolStatistics, Refusal};
 
 use super::Pool;
 use super::joining::{join_once, list as list_problems};
-use crate::members::servers;
+use crate::members::live_servers;
 
 /// Up to this many members are read in place. Decoding the tags of one takes some microseconds.
 const MEMBERS_AT_ONCE: usize = 500;
@@ -110,7 +110,7 @@ async fn ask_about_keys(gossip: &Gossip, request: &KeyRequest, relay_factor: u8)
 
 fn statistics(gossip: &Gossip) -> PoolStatistics {
     let statistics = gossip.statistics();
-    let servers = servers(gossip).iter().filter(|server| server.presence == Presence::Alive).count();
+    let servers = live_servers(gossip).len();
     let present = statistics.members - statistics.failed - statistics.left;
     PoolStatistics {
         gossip: statistics,

@@ -12,15 +12,12 @@ use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
-    Archive, Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, ServiceCaRequest,
-    Wait, Waiting, is_write, message, unexpected_reply,
+    Archive, Ask, Body, Consistency, Effect, ForeignError, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry,
+    ServiceCaRequest, Wait, Waiting, is_write, message, unexpected_reply,
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{Fault, LeaderWait, Peers, Router, Target, is_from_lost_server, next_try};
-
-/// A server that has not replied after this long is probed for liveness.
-const LATE: Duration = Duration::from_millis(250);
+use super::{Fault, Foreign, LATE, LeaderWait, Peers, Router, Target, is_from_lost_server, next_try};
 
 /// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
 /// receiver's may be older still.
@@ -104,12 +101,12 @@ impl Forwarded {
                 self.router.route.lost_since().is_some() && !is_write(&self.request.body) && !self.is_remote();
             let give_up = (is_lost && until.is_none()).then(|| match Effect::of(&self.request.body) {
                 Effect::Query if was_lost => {
-                    self.router.deadline(started, self.leader_wait).min(started + self.router.timeouts.read_wait)
+                    self.router.deadline(started, self.leader_wait).min(started + self.router.read_wait())
                 }
                 Effect::Query | Effect::Idempotent | Effect::Write => self.router.deadline(started, self.leader_wait),
             });
             let sent = match give_up {
-                Some(give_up) => timeout_at(give_up, self.send()).await.unwrap_or_else(|_| Err(unreachable(false))),
+                Some(give_up) => self.send_until(give_up).await,
                 None => self.send().await,
             };
             let Failure { refusal, fault } = match sent {
@@ -154,7 +151,18 @@ impl Forwarded {
         Effect::of(&self.request.body) == Effect::Query
             && !waits
             && failures > MINORITY_MAX
-            && started.elapsed() + LeaderWait::FOR_OTHERS >= self.router.timeouts.read_wait
+            && started.elapsed() + LeaderWait::FOR_OTHERS >= self.router.read_wait()
+    }
+
+    /// Sends a read once, and gives up at the deadline.
+    async fn send_until(&mut self, deadline: Instant) -> Result<Reply, Failure> {
+        // Without a leader, a foreign server holds a request for longer than that, so it would never be seen to fail.
+        let foreign = self.router.foreign().and_then(|_| self.server.clone().or_else(|| self.router.route.target()));
+        let sent = timeout_at(deadline, self.send()).await;
+        if let (Err(_), Some((server, _)), Some(peers)) = (&sent, foreign, self.router.peers()) {
+            peers.avoid(server, Fault::Silent);
+        }
+        sent.unwrap_or_else(|_| Err(unreachable(false)))
     }
 
     /// Sends the request once.
@@ -203,6 +211,10 @@ impl Forwarded {
     }
 
     async fn send_to(&mut self, server: &Target) -> Result<Reply, Failure> {
+        if let Some(foreign) = self.router.foreign() {
+            // Boxed, so that requests to our own servers don't pay for its size.
+            return Box::pin(self.send_to_foreign(foreign, server)).await;
+        }
         if let Body::Save(_) = &self.request.body {
             return self.router.fetch(server, &self.request).await;
         }
@@ -215,6 +227,19 @@ impl Forwarded {
         }
         let _doubt = self.router.peers().and_then(|peers| peers.doubt(server.0, &server.1));
         answer.await
+    }
+
+    async fn send_to_foreign(&self, foreign: &Foreign, server: &Target) -> Result<Reply, Failure> {
+        let (started, is_write) = (Instant::now(), is_write(&self.request.body));
+        foreign.send(server.0, &self.request, self.router.timeouts.request).await.map_err(|error| match error {
+            ForeignError::NotSent(_) => unreachable(is_write),
+            ForeignError::Lost(reason) => Failure::of(&TransportError::Failed(reason), is_write, started),
+            // It is the other datacenter that has no leader.
+            ForeignError::Refused(refusal) if self.is_remote() && Retry::after(&refusal) == Retry::Elsewhere => {
+                Failure::answered(Refusal::Remote(refusal.to_string()))
+            }
+            ForeignError::Refused(refusal) => Failure::answered(refusal),
+        })
     }
 
     /// Whether a different datacenter answers. Its reply says nothing about the servers here.

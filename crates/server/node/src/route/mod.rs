@@ -2,8 +2,10 @@
 //!
 //! Every request is first tried here. A part that may not answer it refuses, and names the node that may. The
 //! [`Router`] then forwards it, and asks its [`Route`] whenever it must choose again. A server's route leads to the
-//! leader, and a client agent's to any server. From a server, `wan` leads on to other datacenters.
+//! leader, and a client agent's to any server. From a server, `wan` leads on to other datacenters. In a pool of
+//! Consul, a client agent's requests go to `foreign` servers by the same rules.
 
+mod foreign;
 mod forward;
 mod marks;
 mod peers;
@@ -18,11 +20,15 @@ use quorate_protocol::{Body, Freshness, ReadError, Refusal, Reply, Request, Retr
 use quorate_state::Format;
 use tokio::time::Instant;
 
+pub use self::foreign::Foreign;
 pub(crate) use self::forward::{Forwarded, decode, demand_newest};
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
 pub(crate) use self::sharing::SharedQueries;
 use crate::local::Local;
+
+/// A server that has not replied after this long is probed for liveness.
+const LATE: Duration = Duration::from_millis(250);
 
 /// After this much silence, a leader counts as lost. An election takes less, though a follower's state may
 /// count as this old for a moment after one.
@@ -114,6 +120,21 @@ impl Router {
 
     pub(crate) fn peers(&self) -> Option<&Arc<dyn Peers>> {
         self.peers.as_ref()
+    }
+
+    /// See [`Peers::foreign`].
+    pub(crate) fn foreign(&self) -> Option<&Foreign> {
+        self.peers.as_ref()?.foreign()
+    }
+
+    /// Whether requests go to Consul's servers.
+    pub(crate) fn is_foreign(&self) -> bool {
+        self.foreign().is_some()
+    }
+
+    /// How long a read waits for a leader. Consul's elections take seconds, so there it waits as long as a write.
+    fn read_wait(&self) -> Duration {
+        if self.is_foreign() { self.timeouts.leader_wait.0 } else { self.timeouts.read_wait }
     }
 
     pub(crate) fn timeouts(&self) -> Timeouts {

@@ -7,6 +7,8 @@ use quorate_consensus::{BoxFuture, Member, NodeId, TransportError};
 use quorate_state::Format;
 use tokio::sync::mpsc;
 
+use super::foreign::Foreign;
+
 /// How a request to a server failed. Servers with an earlier variant are retried first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -45,6 +47,12 @@ pub trait Peers: Send + Sync + 'static {
 
     /// A server for a client agent to ask. The choice is sticky as long as that server responds.
     fn server(&self) -> Option<(NodeId, Member)>;
+
+    /// The way to Consul's servers, while this client agent uses them. [`server`](Self::server) then names one of
+    /// those. It is looked up for each attempt.
+    fn foreign(&self) -> Option<&Foreign> {
+        None
+    }
 
     /// The servers that have proved to have a different name or address than the Raft configuration says.
     fn moved(&self) -> Vec<(NodeId, Member)> {

@@ -1,5 +1,6 @@
 //! Identical queries share a single request to a server: see [`Waits`].
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_protocol::{
@@ -7,20 +8,25 @@ use quorate_protocol::{
 };
 use tokio::time::{Instant, sleep_until};
 
+use super::Router;
 use super::waits::{Answer, Key, Waits};
 
 /// How long a query waits at a server before it is asked again. Matches the longest wait allowed to clients.
 const WAIT_THERE: Duration = Duration::from_mins(10);
 
+/// How long a query at a foreign server outlasts the caller that sent it, so that it is not sent again for a moment.
+const FOREIGN_WAIT_MARGIN: Duration = Duration::from_secs(1);
+
 /// Sends queries, and each only once at a time.
 pub(crate) struct SharedQueries {
+    router: Arc<Router>,
     waits: Waits,
     send: Box<dyn Fn(Request) -> Waiting + Send + Sync>,
 }
 
 impl SharedQueries {
-    pub(crate) fn new(send: impl Fn(Request) -> Waiting + Send + Sync + 'static) -> Self {
-        Self { waits: Waits::default(), send: Box::new(send) }
+    pub(crate) fn new(router: Arc<Router>, send: impl Fn(Request) -> Waiting + Send + Sync + 'static) -> Self {
+        Self { router, waits: Waits::default(), send: Box::new(send) }
     }
 
     /// Ends all waits. Each is answered with the current state.
@@ -28,9 +34,16 @@ impl SharedQueries {
         self.waits.end();
     }
 
-    fn join(&self, key: &Key) -> (u64, Answer) {
+    /// `deadline` is when this caller's wait ends, if it has one.
+    fn join(&self, key: &Key, deadline: Option<Instant>) -> (u64, Answer) {
         self.waits.join(key, || {
-            let (datacenter, caller, ask) = key.clone();
+            let (datacenter, caller, mut ask) = key.clone();
+            // A foreign server can't be told that nobody waits any more, so long waits would pile up there.
+            if let (Some(wait), Some(deadline)) = (&mut ask.wait, deadline)
+                && self.router.is_foreign()
+            {
+                wait.at_most = WAIT_THERE.min(deadline.saturating_duration_since(Instant::now()) + FOREIGN_WAIT_MARGIN);
+            }
             let reply = (self.send)(Request { datacenter, ..Request::by(caller, Body::Ask(ask)) });
             Box::pin(async move {
                 match reply.await? {
@@ -55,7 +68,7 @@ impl SharedQueries {
         let key = (datacenter, caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
         let mut has_new_permissions = false;
         let news = loop {
-            let (sent, answer) = self.join(&key);
+            let (sent, answer) = self.join(&key, Some(deadline));
             let answered = tokio::select! {
                 answered = answer => answered?,
                 () = sleep_until(deadline) => break None,
@@ -89,7 +102,7 @@ impl SharedQueries {
     /// An answer that is valid for a caller that arrived at sequence number `came`.
     async fn latest(&self, key: Key, came: u64) -> Result<Answered, Refusal> {
         loop {
-            let (sent, answer) = self.join(&key);
+            let (sent, answer) = self.join(&key, None);
             let answered = answer.await?;
             if counts(&key, sent, came) {
                 return Ok(answered);

@@ -5,6 +5,7 @@ mod certificates;
 mod config_entries;
 mod controller;
 mod datacenters;
+mod foreign;
 mod forming;
 mod identities;
 mod members;

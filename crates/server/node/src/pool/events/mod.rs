@@ -1,16 +1,16 @@
 //! User events: the latest ones that targeted this agent, in memory, oldest first. They are notifications, not state,
 //! so a restart may forget them without breaking any promise of the log.
 //!
-//! They travel through the gossip pool (`wire`). Each agent decides for itself whether it is a target (`audience`).
+//! They travel through the gossip pool. Each agent decides for itself whether it is a target (`audience`).
 
 mod audience;
 mod list;
-mod wire;
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_gossip::wire::serf;
+use quorate_protocol::events::{Unreadable, from_gossip, to_gossip};
 use quorate_protocol::{AskEvents, Caller, Event, EventList, Refusal, Reply, Request, Served, Wait};
 use quorate_state::{Key, Topic};
 use tokio::time::Instant;
@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use self::audience::Audience;
 pub(super) use self::list::Events;
 pub use self::list::{EventReceiver, OwnService};
-use self::wire::{Unreadable, from_gossip, to_gossip};
 use super::Pool;
 use crate::route::LeaderWait;
 use crate::store::watch::Woken;
@@ -51,6 +50,14 @@ impl Pool {
         let lamport_time = gossip.fire(sent).map_err(|error| Refusal::Other(error.to_string()))?;
         if is_meant {
             self.events.take(Event { lamport_time, ..event.clone() });
+        }
+        Ok(())
+    }
+
+    /// Refuses an event with invalid filters.
+    pub(crate) async fn check_filters(self: &Arc<Self>, event: &Event) -> Result<(), Refusal> {
+        if event.has_filters() {
+            self.workers.run(self.targets_this_agent(event)).await??;
         }
         Ok(())
     }

@@ -3,8 +3,9 @@
 
 use quorate_base::msgpack::{Malformed, Value, put_map, put_text, put_unsigned};
 use quorate_gossip::wire::serf;
-use quorate_protocol::Event;
 use uuid::Uuid;
+
+use super::Event;
 
 /// The name prefix that distinguishes user events from the pool's other events.
 const PREFIX: &str = "consul:event:";
@@ -17,7 +18,7 @@ const BYTES_MAX: usize = 512;
 
 /// Why an event of the pool is not a user event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unreadable {
+pub enum Unreadable {
     /// It is a different kind of event.
     #[error("its name does not begin with {PREFIX:?}")]
     OtherKind,
@@ -30,7 +31,7 @@ pub(crate) enum Unreadable {
 }
 
 /// An event for the pool; an error, in Consul's wording, if it is too large.
-pub(crate) fn to_gossip(event: &Event) -> Result<serf::Event, String> {
+pub fn to_gossip(event: &Event) -> Result<serf::Event, String> {
     let id = event.id.to_string();
     let optional = [
         ("p", &event.payload[..]),
@@ -57,7 +58,7 @@ pub(crate) fn to_gossip(event: &Event) -> Result<serf::Event, String> {
 }
 
 /// The event that the pool reports, with its Lamport time.
-pub(crate) fn from_gossip(lamport_time: u64, event: &serf::Event) -> Result<Event, Unreadable> {
+pub fn from_gossip(lamport_time: u64, event: &serf::Event) -> Result<Event, Unreadable> {
     let name = event.name.strip_prefix(PREFIX).ok_or(Unreadable::OtherKind)?;
     let value = Value::read(&event.payload)?;
     let field = |wanted: &str| value.fields().find_map(|(name, value)| (name == wanted.as_bytes()).then_some(value));

@@ -1,6 +1,10 @@
 //! User events: notifications that travel by gossip, outside the log.
 
+mod wire;
+
 use uuid::Uuid;
+
+pub use self::wire::{Unreadable, from_gossip, to_gossip};
 
 /// A user event.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Restores an archive that arrives in pieces. It becomes a series of proposals and takes effect with the last one.
+//! Turns an archive into a series of proposals. It takes effect with the last one.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -21,9 +21,8 @@ const STEP_INTERVAL_MAX: Duration = Duration::from_secs(20);
 /// How many unusable entries a restore names. The others are only counted.
 const NAMED_UNUSABLE_MAX: usize = 20;
 
-/// A restore in progress. None of it is visible before [`Restore::finish`]. If it is dropped before that, it is
-/// abandoned.
-pub struct Restore {
+/// A restore through the log. If it is dropped before it has finished, what was staged is discarded.
+pub(super) struct Staged {
     handle: Handle,
     datacenter: Box<str>,
     caller: Caller,
@@ -153,14 +152,10 @@ impl Reading {
     }
 }
 
-impl Restore {
-    /// Starts replacing the state of a datacenter with an archive that arrives in pieces.
-    pub fn begin(node: &Handle, datacenter: &str, caller: Caller, client: Option<IpAddr>) -> Result<Self, Refusal> {
-        if node.is_remote(datacenter) && node.lacks_datacenter(datacenter) {
-            return Err(Refusal::NoPath);
-        }
+impl Staged {
+    pub(super) fn begin(node: &Handle, datacenter: &str, caller: Caller, client: Option<IpAddr>) -> Self {
         let id = node.host().random.uuid();
-        Ok(Self {
+        Self {
             client,
             handle: node.clone(),
             datacenter: datacenter.into(),
@@ -172,11 +167,11 @@ impl Restore {
             started: Instant::now(),
             stepped: Instant::now(),
             is_begun: false,
-        })
+        }
     }
 
     /// Takes the next bytes of the archive.
-    pub async fn feed(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
+    pub(super) async fn feed(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
         self.reading.archive.feed(bytes);
         self.read_on().await?;
         // The restore of a slow client must not look abandoned.
@@ -187,7 +182,7 @@ impl Restore {
     }
 
     /// Ends the archive, and replaces the state with it.
-    pub async fn finish(&mut self) -> Result<Restored, RestoreError> {
+    pub(super) async fn finish(&mut self) -> Result<Restored, RestoreError> {
         self.reading.archive.end_input();
         self.read_on().await?;
         self.take_step().await?;
@@ -241,7 +236,7 @@ impl Restore {
     }
 }
 
-impl Drop for Restore {
+impl Drop for Staged {
     fn drop(&mut self) {
         if !self.is_begun {
             return;

@@ -1,0 +1,84 @@
+//! What the owner of a member decides.
+
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, ready};
+
+use crate::pool::{Asked, Candidate};
+use crate::swim::{InvalidConfig, Refused};
+use crate::wire::message::Name;
+use crate::wire::serf::Tags;
+
+/// What the owner of a member decides.
+pub trait Owner: Send + Sync + 'static {
+    /// Admits a candidate, or returns the reason for refusing it. The reason follows "member … is not accepted:", and
+    /// both sides see it.
+    ///
+    /// It is called while the members are locked, so it must not ask for them, and should be quick.
+    fn admit(&self, _candidate: Candidate<'_>) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Looks at a pool before this member joins it. Returns the tags to join with, or `None` to keep them.
+    fn prepare_join<'a>(&'a self, _preview: Preview<'a>) -> BoxFuture<'a, Result<Option<Tags>, JoinProblem>> {
+        Box::pin(ready(Ok(None)))
+    }
+
+    /// Answers a user query, or ignores it. After [`Asked::until`] nobody is waiting any more, and the future is
+    /// dropped.
+    fn answer(&self, _asked: &Asked) -> BoxFuture<'static, Option<Bytes>> {
+        Box::pin(ready(None))
+    }
+
+    /// Others say that this member's name belongs to another member. They ignore this member, so it needs a different
+    /// name. As long as that lasts, this is called repeatedly.
+    fn name_lost(&self) {}
+}
+
+/// Admits everyone, and answers nothing.
+impl Owner for () {}
+
+/// Asks a pool for some of its live members, without joining it. Nothing is sent unless this is awaited.
+pub type Preview<'a> = BoxFuture<'a, Result<Vec<Previewed>, JoinProblem>>;
+
+/// A member of a pool that was not joined yet.
+#[derive(Clone, Debug)]
+pub struct Previewed {
+    /// Its name.
+    pub name: Name,
+    /// Its address.
+    pub address: SocketAddr,
+    /// Its tags.
+    pub tags: Tags,
+}
+
+impl Previewed {
+    /// The same as a candidate for admission.
+    pub fn candidate(&self) -> Candidate<'_> {
+        Candidate { name: &self.name, address: self.address, tags: &self.tags }
+    }
+}
+
+/// What went wrong with joining.
+#[derive(Debug, thiserror::Error)]
+pub enum JoinProblem {
+    /// The address does not respond, or its response is unreadable.
+    #[error("{0}")]
+    Unreachable(String),
+    /// That member refuses this one.
+    #[error("it refused: {0}")]
+    RefusesUs(String),
+    /// This member refuses one of theirs.
+    #[error(transparent)]
+    Refused(#[from] Refused),
+    /// A list of addresses may include this member's own.
+    #[error("that is this member itself")]
+    Itself,
+    /// A member that has left must be restarted first.
+    #[error("this member has left its pool; start it again")]
+    HasLeft,
+    /// The owner's tags for that pool can't be used.
+    #[error(transparent)]
+    Tags(#[from] InvalidConfig),
+}

@@ -1,0 +1,27 @@
+//! Follows the pool of a client agent that can use Consul's servers.
+
+use std::sync::Arc;
+
+use quorate_gossip::Gossip;
+use quorate_protocol::tags::PoolKind;
+
+use super::admission::Admission;
+use crate::members::{collect_changes, foreign_servers};
+use crate::route::Foreign;
+
+/// Announces the agent's decision, and then keeps the list of foreign servers current. Ends with the pool, or as soon
+/// as that turns out to be Quorate's.
+pub(super) async fn follow(gossip: Gossip, admission: Arc<Admission>, foreign: Arc<Foreign>) {
+    let mut changes = gossip.changes();
+    if changes.wait_for(|_| admission.kind().is_some()).await.is_err() {
+        return;
+    }
+    if let Err(error) = gossip.ensure_tags(admission.tags()) {
+        tracing::error!(%error, "announcing this agent's kind of pool failed");
+    }
+    changes.mark_changed();
+    while admission.kind() == Some(PoolKind::Consul) && changes.changed().await.is_ok() {
+        foreign.set_servers(foreign_servers(&gossip));
+        collect_changes(&gossip).await;
+    }
+}

@@ -1,0 +1,87 @@
+//! A client agent's way to Consul's servers: which ones there are, and one attempt at one of them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use quorate_base::metrics::{Counter, Registry};
+use quorate_base::throttle::LogThrottle;
+use quorate_consensus::NodeId;
+use quorate_protocol::{Ask, Body, ForeignError, ForeignServer, ForeignServers, Presence, Reply, Request};
+use tokio::time::{Instant, timeout};
+
+use super::LATE;
+
+/// Consul extends a wait by a random part of it, up to one in this many.
+const JITTER_FRACTION: u32 = 16;
+
+/// The minimum interval between two warnings about one server.
+const WARNING_INTERVAL: Duration = Duration::from_secs(30);
+
+/// See the module's description.
+pub struct Foreign {
+    pub(crate) transport: Arc<dyn ForeignServers>,
+    servers: ArcSwap<Vec<(ForeignServer, Presence)>>,
+    sent: Counter,
+    failed: Counter,
+    warnings: LogThrottle<NodeId>,
+    started: Instant,
+}
+
+impl Foreign {
+    pub(crate) fn new(transport: Arc<dyn ForeignServers>, metrics: &Registry) -> Self {
+        let [sent, failed] = ["consul.client.rpc", "consul.client.rpc.failed"].map(|name| metrics.counter(name));
+        let warnings = LogThrottle::new(WARNING_INTERVAL);
+        Self { transport, servers: ArcSwap::default(), sent, failed, warnings, started: Instant::now() }
+    }
+
+    pub(crate) fn servers(&self) -> Arc<Vec<(ForeignServer, Presence)>> {
+        self.servers.load_full()
+    }
+
+    pub(crate) fn server(&self, id: NodeId) -> Option<ForeignServer> {
+        self.servers.load().iter().find(|(server, _)| server.id == id).map(|(server, _)| server.clone())
+    }
+
+    /// Replaces the list. Servers that have changed are probed, so that no query stays parked on a dead one.
+    pub(crate) fn set_servers(&self, servers: Vec<(ForeignServer, Presence)>) {
+        let servers = Arc::new(servers);
+        let before = self.servers.swap(servers.clone());
+        for (server, _) in before.iter().filter(|entry| !servers.contains(entry)) {
+            self.transport.probe(server);
+        }
+    }
+
+    /// Sends a request once. The reply may take `limit`, in addition to the wait of a blocking query.
+    pub(super) async fn send(&self, to: NodeId, request: &Request, limit: Duration) -> Result<Reply, ForeignError> {
+        let server = self.server(to).ok_or_else(|| ForeignError::NotSent("it has left the pool".to_owned()))?;
+        self.sent.increment();
+        let mut reply = self.transport.ask(&server, request.clone());
+        let reply = match &request.body {
+            Body::Ask(Ask { wait: Some(wait), .. }) => {
+                timeout(wait.at_most + wait.at_most / JITTER_FRACTION + limit, reply).await
+            }
+            // Consul writes the whole archive to its disk before it answers.
+            Body::Save(_) => Ok(reply.await),
+            _ => match timeout(LATE.min(limit), &mut reply).await {
+                Ok(reply) => Ok(reply),
+                Err(_) => {
+                    self.transport.probe(&server);
+                    timeout(limit.saturating_sub(LATE), reply).await
+                }
+            },
+        };
+        let reply = reply.unwrap_or_else(|_| Err(ForeignError::Lost("it did not answer in time".to_owned())));
+        if let Err(ForeignError::NotSent(reason) | ForeignError::Lost(reason)) = &reply {
+            self.failed.increment();
+            self.warn(&server, reason);
+        }
+        reply
+    }
+
+    fn warn(&self, ForeignServer { id, name, address, .. }: &ForeignServer, reason: &str) {
+        self.warnings.write(self.started.elapsed(), *id, |suppressed| {
+            tracing::warn!(server = name, %address, reason, "a request to a server of Consul failed{suppressed}");
+        });
+    }
+}

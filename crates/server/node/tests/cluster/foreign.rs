@@ -1,0 +1,244 @@
+//! Client agents in a pool of Consul, on the same network as a cluster of Quorate.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_base::metrics::Registry;
+use quorate_gossip::pool::Candidate;
+use quorate_gossip::{Gossip, Owner};
+use quorate_node::{Cluster, Config, Handle, Restore, start_cluster};
+use quorate_protocol::*;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use super::world::*;
+
+const CONSUL: [u8; 3] = [21, 22, 23];
+
+/// The far side of the seam.
+#[derive(Default)]
+struct Script {
+    /// The outcomes of the next attempts. After these, all succeed.
+    failures: Mutex<VecDeque<ForeignError>>,
+    /// The server of each attempt.
+    asked: Mutex<Vec<String>>,
+    waits: Mutex<Vec<Duration>>,
+    probed: Mutex<Vec<String>>,
+    restored: Arc<Mutex<Vec<Bytes>>>,
+}
+
+impl ForeignServers for Script {
+    fn ask(&self, server: &ForeignServer, request: Request) -> BoxFuture<'static, Result<Reply, ForeignError>> {
+        if let Body::Ask(Ask { wait: Some(wait), .. }) = request.body {
+            self.waits.lock().unwrap().push(wait.at_most);
+            return Box::pin(std::future::pending());
+        }
+        let mut failure = None;
+        // The agent sends these by itself.
+        if !matches!(request.body, Body::Status(_) | Body::ReportCoordinate(_)) {
+            assert_eq!((server.version, server.address.port()), ([1, 13, 9], 8300));
+            self.asked.lock().unwrap().push(server.name.clone());
+            failure = self.failures.lock().unwrap().pop_front();
+        }
+        Box::pin(async { failure.map_or(Ok(Reply::Done), Err) })
+    }
+
+    fn restore(
+        &self,
+        _: &ForeignServer,
+        _: &str,
+        _: &Caller,
+        mut archive: mpsc::Receiver<Bytes>,
+    ) -> BoxFuture<'static, Result<(), ForeignError>> {
+        let restored = self.restored.clone();
+        Box::pin(async move {
+            let mut pieces = Vec::new();
+            while let Some(piece) = archive.recv().await {
+                pieces.push(piece);
+            }
+            restored.lock().unwrap().extend(pieces);
+            Ok(())
+        })
+    }
+
+    fn probe(&self, server: &ForeignServer) {
+        self.probed.lock().unwrap().push(server.name.clone());
+    }
+}
+
+/// Consul's rule for its pool.
+struct SameDatacenter;
+
+impl Owner for SameDatacenter {
+    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
+        if candidate.tags["dc"] == "dc1" { Ok(()) } else { Err("wrong datacenter".to_owned()) }
+    }
+}
+
+/// A member with the tags of a server of Consul. It only gossips.
+fn consul_server(world: &World, number: u8, name: String) -> Gossip {
+    let id = NodeId::from_u128(number.into()).to_string();
+    let tags = [("role", "consul"), ("dc", "dc1"), ("id", id.as_str()), ("port", "8300"), ("build", "1.13.9+ent:0a")];
+    let settings = quorate_gossip::Settings {
+        tags: tags.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+        ..quorate_gossip::Settings::new(name, (ip(number), 8301).into())
+    };
+    Gossip::start(&world.bare_host(number), settings, Arc::new(SameDatacenter)).unwrap()
+}
+
+async fn consul_pool(world: &World) -> [Gossip; 3] {
+    let servers = CONSUL.map(|number| consul_server(world, number, format!("n{number}")));
+    for server in &servers[1..] {
+        server.join(servers[0].address()).await.unwrap();
+    }
+    servers
+}
+
+struct Agent {
+    node: Handle,
+    script: Arc<Script>,
+    _cluster: Cluster,
+}
+
+impl Agent {
+    async fn start(world: &World, number: u8, retry_join: &[u8]) -> Self {
+        let (host, script) = (world.bare_host(number), Arc::new(Script::default()));
+        let config = Config { foreign: Some(script.clone()), ..config(number, Registry::default()) };
+        let mut cluster = cluster(&host, number);
+        cluster.retry_join.addresses = retry_join.iter().map(|number| ip(*number).to_string()).collect();
+        let (node, _cluster) = start_cluster(config, cluster, Vec::new(), &host).await.unwrap();
+        Self { node, script, _cluster }
+    }
+
+    async fn finds_consul(&self) {
+        until("it knows Consul's servers", async || self.node.foreign_servers().len() == CONSUL.len()).await;
+    }
+
+    async fn join(&self, number: u8) -> Result<Reply, Refusal> {
+        self.node.serve(Request::local(join(number))).await.reply().await
+    }
+
+    /// The outcome of a request whose first attempts fail, and the servers that were asked.
+    async fn attempts(&self, request: Request, failures: &[ForeignError]) -> (Result<(), Refusal>, Vec<String>) {
+        *self.script.failures.lock().unwrap() = failures.to_vec().into();
+        let outcome = self.node.serve(request).await.reply().await.map(drop);
+        (outcome, std::mem::take(&mut *self.script.asked.lock().unwrap()))
+    }
+}
+
+fn join(number: u8) -> Body {
+    Body::Pool(PoolRequest::Join(vec![ip(number).to_string()]))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_goes_to_the_next_foreign_server_only_if_it_was_not_applied() {
+    let world = World::start().await;
+    let _consul = consul_pool(&world).await;
+    let agent = Agent::start(&world, 30, &CONSUL).await;
+    agent.finds_consul().await;
+    let write = || Request::local(Body::Govern(Govern::TransferLeadership(None)));
+    let read = || Request::local(Body::Servers);
+    let lost = || ForeignError::Lost("reset".into());
+    let leaderless = || ForeignError::Refused(ReadError::NoLeader.into());
+
+    let (outcome, asked) = agent.attempts(write(), &[ForeignError::NotSent("refused".into()), leaderless()]).await;
+    assert_eq!((outcome, std::collections::BTreeSet::from_iter(&asked).len()), (Ok(()), 3));
+    sleep(Duration::from_secs(60)).await;
+    let (outcome, again) = agent.attempts(write(), &[lost()]).await;
+    assert!(matches!(outcome, Err(Refusal::NotWritten(ProposeError::Timeout { .. }))), "{outcome:?}");
+    assert_eq!(again, asked[2..], "it stays with the server that worked");
+    assert_eq!(agent.attempts(read(), &[lost()]).await, (Ok(()), asked[..2].to_vec()));
+    let (outcome, asked) = agent.attempts(read().to("dc2"), &[leaderless()]).await;
+    assert_eq!((outcome, asked.len()), (Err(Refusal::Remote("No cluster leader".into())), 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_wait_leaves_no_long_one_at_a_foreign_server() {
+    let world = World::start().await;
+    let _consul = consul_pool(&world).await;
+    let agent = Agent::start(&world, 30, &CONSUL).await;
+    agent.finds_consul().await;
+    let ask = newer(now(Query::Key("a".into()), Consistency::Default), 1, Duration::from_secs(5));
+    let (_, waited) = timed(agent.attempts(Request::local(Body::Ask(ask)), &[])).await;
+    assert_eq!(waited.as_secs(), 5);
+    assert_eq!(*agent.script.waits.lock().unwrap(), [Duration::from_secs(6)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_foreign_server_that_gossip_misses_is_probed() {
+    let world = World::start().await;
+    let consul = consul_pool(&world).await;
+    let agent = Agent::start(&world, 30, &CONSUL).await;
+    agent.finds_consul().await;
+    consul[1].stop().await;
+    until("it is missed", async || agent.node.foreign_servers().len() == 2).await;
+    assert_eq!(*agent.script.probed.lock().unwrap(), ["n22"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_finished_restore_is_complete_for_a_foreign_server() {
+    let world = World::start().await;
+    let _consul = consul_pool(&world).await;
+    let agent = Agent::start(&world, 30, &CONSUL).await;
+    agent.finds_consul().await;
+    let begin = || Restore::begin(&agent.node, "", Caller::anonymous(), None).unwrap();
+    begin().feed(b"abandoned").await.unwrap();
+    let mut restore = begin();
+    for piece in [b"a", b"b", b"c"] {
+        restore.feed(piece).await.unwrap();
+    }
+    restore.finish().await.unwrap();
+    assert_eq!(agent.script.restored.lock().unwrap().concat(), b"abc");
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_agent_connects_the_two_kinds_of_pool() {
+    let world = World::start().await;
+    let consul = consul_pool(&world).await;
+    let (theirs, ours) = (Agent::start(&world, 30, &[21]).await, Agent::start(&world, 31, &[21, 22, 1]).await);
+    theirs.finds_consul().await;
+    until("Quorate's pool comes first", async || world.node(1).members_alive() == 6).await;
+    for refused in [theirs.join(1).await, theirs.join(31).await] {
+        assert!(refused.unwrap_err().to_string().contains("of Consul; each needs a pool of its own"));
+    }
+    for refused in [ours.join(30).await, world.serve(1, join(30)).await] {
+        assert!(refused.unwrap_err().to_string().contains("this pool has Consul's servers"));
+    }
+    sleep(Duration::from_secs(90)).await;
+    assert_eq!([ours.node.members_alive(), world.node(1).members_alive()], [6, 6]);
+    assert_eq!([theirs.node.members_alive(), consul[0].members().len()], [4, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn consul_takes_in_only_an_agent_that_looks_for_no_pool_itself() {
+    let world = World::start().await;
+    let consul = consul_pool(&world).await;
+    let (looking, passive) = (Agent::start(&world, 30, &[99]).await, Agent::start(&world, 31, &[]).await);
+    let refused = consul[0].join((ip(30), 8301).into()).await.unwrap_err().to_string();
+    assert!(refused.contains("own join addresses") && !looking.node.uses_foreign_servers(), "{refused}");
+    consul[0].join((ip(31), 8301).into()).await.unwrap();
+    passive.finds_consul().await;
+    until("it says so", async || consul[0].member("n31").unwrap().has_tag("quorate_agent", "0.0.0")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn agents_that_found_each_other_first_still_join_consul() {
+    let world = World::start().await;
+    let agents = [Agent::start(&world, 30, &[31, 21]).await, Agent::start(&world, 31, &[30]).await];
+    until("they have met", async || agents[0].node.members_alive() == 2).await;
+    let _consul = consul_pool(&world).await;
+    for agent in &agents {
+        agent.finds_consul().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn consuls_wan_pool_is_not_joined() {
+    let world = World::start().await;
+    let (wan, agent) = (consul_server(&world, 21, "n21.dc1".into()), Agent::start(&world, 30, &[]).await);
+    assert!(agent.join(21).await.unwrap_err().to_string().contains("check the port"));
+    assert_eq!(wan.members().len(), 1);
+    agent.join(1).await.expect("it is still undecided");
+}

@@ -1,0 +1,62 @@
+//! The seam to foreign servers: those of Consul, which a client agent uses while it is in their pool.
+//!
+//! The node chooses the server and decides about retries. The far side of the seam translates one attempt.
+
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use quorate_consensus::BoxFuture;
+use tokio::sync::mpsc;
+use uuid::Uuid;
+
+use crate::caller::Caller;
+use crate::error::Refusal;
+use crate::request::{Reply, Request};
+
+/// A foreign server, as gossip knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignServer {
+    /// Its id.
+    pub id: Uuid,
+    /// Its name.
+    pub name: String,
+    /// Where it listens for calls.
+    pub address: SocketAddr,
+    /// Its release: major, minor and patch.
+    pub version: [u32; 3],
+    /// Whether it announces that it accepts TLS.
+    pub uses_tls: bool,
+}
+
+/// Why a foreign server gave no reply.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ForeignError {
+    /// The server certainly did not get the request, so even a write may go to the next one.
+    #[error("{0}")]
+    NotSent(String),
+    /// The server may have carried out the request.
+    #[error("{0}")]
+    Lost(String),
+    /// The server refused. [`Retry::after`](crate::Retry::after) says whether the request is sent again.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+}
+
+/// Carries requests to foreign servers. Dropping a future abandons its request.
+pub trait ForeignServers: Send + Sync + 'static {
+    /// Sends a request once. If any part of it may have been applied, the error must not allow a retry.
+    fn ask(&self, server: &ForeignServer, request: Request) -> BoxFuture<'static, Result<Reply, ForeignError>>;
+
+    /// Replaces the state of a datacenter with an archive, which ends when the channel closes. An empty name stands
+    /// for this agent's datacenter.
+    fn restore(
+        &self,
+        server: &ForeignServer,
+        datacenter: &str,
+        caller: &Caller,
+        archive: mpsc::Receiver<Bytes>,
+    ) -> BoxFuture<'static, Result<(), ForeignError>>;
+
+    /// Checks that a server still responds. If it doesn't, the requests in flight to it fail.
+    fn probe(&self, server: &ForeignServer);
+}
