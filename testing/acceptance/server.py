@@ -14,6 +14,7 @@ The environment says what is started:
     CONSUL_BIN      its binary; built from its Go module by default (see lib/reference.py)
     PLACE=…         leader, follower or client: the agent under test has this place in a cluster of three servers and a
                     client agent. By default it is a server of its own.
+    CONSUL_SERVERS  a release, such as 1.13.9: the agent under test is a client agent, and its server is that Consul
 """
 
 import http.client
@@ -32,9 +33,10 @@ from lib import reference
 
 ACCEPTANCE = pathlib.Path(__file__).resolve().parent
 IS_CONSUL = os.environ.get("SERVER") == "consul"
-PLACE = os.environ.get("PLACE")
+CONSUL_SERVERS = os.environ.get("CONSUL_SERVERS")
+PLACE = "client" if CONSUL_SERVERS else os.environ.get("PLACE")
 # The agents of a cluster in the order of their start. The first one leads, because the others join it.
-PLACES = ["leader", "follower", "second-follower", "client"]
+PLACES = ["leader", "client"] if CONSUL_SERVERS else ["leader", "follower", "second-follower", "client"]
 QUORATE_BIN = os.environ.get("QUORATE_BIN", str(ACCEPTANCE.parents[1] / "target/release/quorate"))
 
 # Ports are taken from below Linux's range for outgoing connections (32768 and up), so that none of a test's own
@@ -102,6 +104,9 @@ class Agent:
         command = [str(reference.binary(version)), "agent", "-log-level=warn", "-grpc-port=-1", "-serf-wan-port=-1"]
         # The multiplier of 1 is the one Consul advises for production; its default of 5 elects in 9 s instead of 3.
         command += ["-hcl=performance { raft_multiplier = 1 }", "-hcl=disable_update_check = true"]
+        if CONSUL_SERVERS and version == reference.VERSION:
+            # Quorate's agent sends blocking queries, and Consul 1.8 serves nothing else.
+            command += ["-hcl=use_streaming_backend = false"]
         return command
 
     def launch(self) -> None:
@@ -172,6 +177,8 @@ class Server(Agent):
         leader_port = free_port()
         super().__init__(directory, node, is_consul, [*role(place, leader_port), *arguments], consul_version)
         self.others: list[Agent] = []
+        if CONSUL_SERVERS:
+            is_consul, consul_version = True, CONSUL_SERVERS
         for other in PLACES if place else []:
             if other != place:
                 below = pathlib.Path(directory, other)

@@ -11,6 +11,8 @@
 told to hold another.
 
 Client agents cache tokens. So no accessor or secret is used twice in a run, but each is the same on both sides.
+
+With CONSUL_SERVERS, `server` is a client agent too, so that every request goes through the program under test.
 """
 
 import itertools
@@ -25,7 +27,7 @@ from compare import ACCESSOR_PREFIX, SECRET_PREFIX, Normalizer
 from laws import IndexLaws
 from lib import reference
 from lib.wire import Connection
-from server import Agent, ServerError, free_port, role
+from server import CONSUL_SERVERS, Agent, ServerError, free_port, role
 from sides import clear, done
 from story import Both, Side
 
@@ -35,6 +37,10 @@ ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 # Agents are named after their places. With more servers, Consul's would sometimes not know a token that was just made.
 SERVER, CLIENT = "leader", "client"
 PLACES = [SERVER, CLIENT]
+# The agent that has the state.
+BACKEND = "backend" if CONSUL_SERVERS else SERVER
+# With this, a client agent sees changed permissions at once, as a server does.
+UNCACHED = '-hcl=acl { token_ttl = "1ns", policy_ttl = "1ns", role_ttl = "1ns" }'
 
 
 @dataclass(frozen=True)
@@ -76,24 +82,42 @@ def token(server: Both, *rules: str, **more) -> Token:
     return ids
 
 
+def with_older_names(settings: str) -> str:
+    """Names the tokens as Consul did before 1.11. Later releases accept that too."""
+    return settings.replace('"initial_management"', '"master"').replace('"agent_recovery"', '"agent_master"')
+
+
 class Cluster:
     """The agents of one program. All have the same configuration file."""
 
     def __init__(self, directory: pathlib.Path, is_consul: bool, settings: dict, places: list[str]):
         self.is_consul, self.directory = is_consul, directory
-        if is_consul:
+        if is_consul or CONSUL_SERVERS:
             settings = settings | {"telemetry": {"prometheus_retention_time": "1h", "disable_hostname": True}}
         directory.mkdir()
         (directory / "acl.json").write_text(json.dumps(settings))
+        if CONSUL_SERVERS:
+            places = [BACKEND, *places]
+            (directory / "backend.json").write_text(with_older_names(json.dumps(settings)))
         self.agents: dict[str, Agent] = {}
         self.ports: set[int] = set()
         leader_port = free_port()
         for number, place in enumerate(places):
             (directory / place).mkdir()
-            arguments = [*role(place, leader_port), f"-config-file={directory}/acl.json"]
+            arguments = self._arguments(place, leader_port)
             self.ports |= {int(argument.partition("=")[2]) for argument in arguments if "-port=" in argument}
             arguments.append(f"-node-id=5d8c6f2e-0d6b-4a51-9d0e-{number:012}")
-            self.agents[place] = Agent(str(directory / place), place, is_consul, arguments, reference.VERSION)
+            version = CONSUL_SERVERS if place == BACKEND else None
+            runs_consul = is_consul or bool(version)
+            self.agents[place] = Agent(str(directory / place), place, runs_consul, arguments, version or reference.VERSION)
+
+    def _arguments(self, place: str, leader_port: int) -> list[str]:
+        file = f"-config-file={self.directory}/acl.json"
+        if not CONSUL_SERVERS:
+            return [*role(place, leader_port), file]
+        if place == BACKEND:
+            return [*role(SERVER, leader_port), f"-config-file={self.directory}/backend.json"]
+        return [*role(CLIENT, leader_port), file, *([UNCACHED] if place == SERVER else [])]
 
     def wait_until_ready(self, secret: str | None) -> None:
         """Waits until the built-in token exists. With a secret, also until every agent has registered itself."""
@@ -198,7 +222,7 @@ def shared(both: Both, default_policy: str):
 
 def leader_of(default_policy: str) -> Side:
     """The subject's leader in a shared cluster."""
-    return _shared[default_policy].sides[1]["leader"]
+    return _shared[default_policy].sides[1][BACKEND]
 
 
 def start_expiring(pair: Pair) -> None:

@@ -38,14 +38,14 @@ class Difference:
 class OnPurpose:
     """All entries, counting their uses."""
 
-    def __init__(self, path: str):
-        with open(path, "rb") as file:
-            entries = tomllib.load(file).get("difference", [])
-        self.entries = [read_entry(entry) for entry in entries if os.environ.get("LONG") or not entry.get("long")]
+    def __init__(self, path: str, inherited=()):
+        self.entries = read_list(path)
+        # These may be unused: the runs for which they were written check that.
+        self.inherited = [entry for other in inherited for entry in read_list(other)]
 
     def covers(self, case: str, request: str, found: Disagreement) -> bool:
         """Whether a disagreement is on the list; every matching entry counts as used."""
-        matching = [entry for entry in self.entries if entry.covers(case, request, found)]
+        matching = [entry for entry in self.entries + self.inherited if entry.covers(case, request, found)]
         for entry in matching:
             entry.uses += 1
         return bool(matching)
@@ -53,6 +53,12 @@ class OnPurpose:
     def unused(self) -> list[str]:
         """The entries that matched nothing, although they should on a server that is alone."""
         return [entry.title for entry in self.entries if entry.uses == 0 and not entry.in_a_cluster]
+
+
+def read_list(path) -> list[Difference]:
+    with open(path, "rb") as file:
+        entries = tomllib.load(file).get("difference", [])
+    return [read_entry(entry) for entry in entries if os.environ.get("LONG") or not entry.get("long")]
 
 
 def read_entry(entry: dict) -> Difference:

@@ -29,7 +29,7 @@ from compare import Disagreement, Normalizer
 from laws import IndexLaws
 from lib import reference
 from lib.wire import Answer, Connection
-from server import DIE_WITH_PARENT, QUORATE_BIN, Agent, ServerError, free_port
+from server import CONSUL_SERVERS, DIE_WITH_PARENT, QUORATE_BIN, Agent, ServerError, free_port
 from sides import clear
 from story import UNTIL_SECONDS_MAX, Both, Outcome, Side, case, exchange
 
@@ -98,7 +98,10 @@ class Federation:
         below.mkdir(parents=True)
         (below / "agent.json").write_text(json.dumps(settings))
         arguments = [f"-{kind}-port={port}" for kind, port in self.ports[name].items()]
-        return Agent(str(below), name, self.is_consul, [*arguments, f"-config-file={below}/agent.json"], reference.VERSION)
+        arguments.append(f"-config-file={below}/agent.json")
+        if CONSUL_SERVERS and is_server(name):
+            return Agent(str(below), name, True, arguments, CONSUL_SERVERS)
+        return Agent(str(below), name, self.is_consul, arguments, reference.VERSION)
 
     def _role(self, name: str) -> Json:
         """The first server of a datacenter leads it and joins s1. Other servers depend on flood-join."""

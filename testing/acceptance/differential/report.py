@@ -11,9 +11,10 @@ SHOWN_MAX = 100
 class Report:
     """The outcomes of a run."""
 
-    def __init__(self, list_path, both_consul: bool, full: bool, verbose: bool, transcript=None):
+    def __init__(self, list_path, both_consul: bool, full: bool, verbose: bool, transcript=None, inherited=()):
         # With Consul on both sides nothing may differ, on purpose or not.
-        self.on_purpose = None if both_consul else OnPurpose(str(list_path))
+        self.on_purpose = None if both_consul else OnPurpose(str(list_path), inherited)
+        self.list_path = list_path
         self.full, self.verbose, self.transcript = full, verbose, transcript
         self.areas: dict[str, Counter] = {}
         self.shown: list[str] = []
@@ -49,7 +50,7 @@ class Report:
             print(f"\n… and {len(self.shown) - SHOWN_MAX} more")
         unused = self.on_purpose.unused() if self.on_purpose and self.full else []
         for title in unused:
-            print(f"\ndifferences.toml lists what no longer differs: {title}")
+            print(f"\n{self.list_path} lists what no longer differs: {title}")
         passed = sum(counts["agree"] + counts["on purpose"] for counts in self.areas.values())
         failed = sum(counts["failed"] for counts in self.areas.values()) + len(unused)
         print(f"\n{passed} passed, {failed} failed")

@@ -23,6 +23,8 @@ import sys
 import tempfile
 
 VERSION = "1.13.9"
+# This release is downloaded as Debian built it.
+DEBIAN_VERSION = "1.8.7"
 MODULE = "github.com/hashicorp/consul"
 # These releases need a newer `api` module than their go.mod names.
 API_VERSIONS = {"1.8.19": "1.9.1"}
@@ -45,7 +47,9 @@ def binary(version: str = VERSION) -> pathlib.Path:
     with open(f"{kept}.lock", "w") as lock:
         # Two acceptance programs may start at once: one builds, the other waits for it here.
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not kept.exists():
+        if not kept.exists() and version == DEBIAN_VERSION:
+            subprocess.run([pathlib.Path(__file__).with_name("debian-consul"), kept], check=True)
+        elif not kept.exists():
             _build(kept, version)
     return _checked(kept, version)
 

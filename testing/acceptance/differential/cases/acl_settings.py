@@ -4,7 +4,7 @@ import re
 
 from cases.acl_matrix import READ_ONLY, error_only, fill_keys
 from cases.txn import kv
-from closed import CLIENT, MANAGEMENT, RECOVERY, TOKENS, UNKNOWN, Pair, token
+from closed import BACKEND, CLIENT, MANAGEMENT, RECOVERY, TOKENS, UNKNOWN, Pair, token
 from story import case
 
 DENYING = {"enabled": True, "default_policy": "deny"}
@@ -19,7 +19,7 @@ def without_numbers(body):
 @case
 def bootstrap_and_its_reset(both):
     pair = Pair(both, {"acl": DENYING}, ["leader"], secret=None)
-    files = [cluster.directory / "leader/data/acl-bootstrap-reset" for cluster in pair.clusters]
+    files = [cluster.directory / BACKEND / "data/acl-bootstrap-reset" for cluster in pair.clusters]
     with pair.at(both, "leader") as (server,):
         server.get("/v1/acl/tokens")
         first = server.put("/v1/acl/bootstrap").take("SecretID")
@@ -83,7 +83,7 @@ def without_servers(both, down_policy: str) -> None:
         with client.holding("cached", secrets["cached"]):
             client.get("/v1/agent/self", select=error_only)
         for cluster in pair.clusters:
-            cluster.agents["leader"].kill()
+            cluster.agents[BACKEND].kill()
         for name, secret in (secrets | {"recovery": RECOVERY}).items():
             with client.holding(name, secret):
                 client.get("/v1/agent/self", select=error_only)
