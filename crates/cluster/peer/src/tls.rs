@@ -16,6 +16,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use std::{fmt, io};
 
+use futures_util::future::BoxFuture;
 use quorate_base::network::Stream;
 use quorate_base::{Host, WallClock};
 use quorate_tls::{CipherSuite, OwnCertificate, Purpose, Refusal, Roots, Setup, TlsVersion, Trust};
@@ -125,6 +126,29 @@ impl Tls {
     /// Waits for the next time that a server refuses this node's certificate.
     pub async fn refused(&self) {
         self.refusals.notified().await;
+    }
+
+    /// Whether TLS is to be used to reach other nodes.
+    pub fn is_used(&self) -> bool {
+        self.current().is_used()
+    }
+
+    /// Does the handshake with a server of this datacenter, for a different protocol. Fails unless TLS is used.
+    pub fn connect(&self, stream: Box<dyn Stream>) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        Box::pin(async move {
+            let current = self.current();
+            if !current.is_used() {
+                return Err(io::Error::other("this needs TLS; set verify_outgoing, and ca_file or ca_path"));
+            }
+            current.connect(stream, self.issued(), None).await
+        })
+    }
+
+    /// Reports an error of such a connection. An alert counts as a [refusal](Tls::refused).
+    pub fn note_error(&self, error: &io::Error) {
+        if let Some(rustls::Error::AlertReceived(_)) = quorate_tls::tls_error(error) {
+            self.note_refusal();
+        }
     }
 
     pub(crate) fn note_refusal(&self) {

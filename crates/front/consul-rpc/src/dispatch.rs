@@ -1,0 +1,77 @@
+//! Which module translates which request. A new kind of request doesn't compile until it has an arm here.
+
+use quorate_protocol::inspect::Inspect;
+use quorate_protocol::{Ask, Body, BoxFuture, Consistency, FederationRequest, Query, Reply, StatusFreshness};
+
+use crate::call::Call;
+use crate::error::Error;
+use crate::{access, data, pool, snapshot};
+
+/// Each is boxed separately, so that a parked query doesn't take the memory of the largest.
+type Serving<'a> = BoxFuture<'a, Result<Reply, Error>>;
+
+pub(crate) fn serve<'a>(call: &'a Call, body: &'a Body) -> Serving<'a> {
+    match body {
+        Body::Ask(ask @ Ask { query: Query::Acl(query), .. }) => Box::pin(access::ask_acl(call, query, ask)),
+        Body::Ask(ask @ Ask { query: Query::Config(query), .. }) => Box::pin(access::ask_config(call, query, ask)),
+        Body::Ask(ask @ Ask { query: Query::ServiceRoots, .. }) => Box::pin(access::ask_roots(call, ask)),
+        Body::Ask(ask) => Box::pin(data::ask(call, ask)),
+        Body::Propose(proposal) => Box::pin(data::propose(call, &proposal.operation)),
+        Body::Txn(txn) => Box::pin(data::transact(call, txn)),
+        Body::RenewSession(id) => Box::pin(data::renew_session(call, *id)),
+        Body::Status(StatusFreshness::Local) => Box::pin(data::status(call, Consistency::STALE)),
+        Body::Status(StatusFreshness::After(consistency)) => Box::pin(data::status(call, *consistency)),
+        Body::Datacenters => Box::pin(data::datacenters(call)),
+        Body::Govern(change) => Box::pin(data::govern(call, change)),
+        Body::Servers => Box::pin(data::servers(call)),
+        Body::ReportCoordinate(report) => Box::pin(data::report_coordinate(call, report)),
+        Body::Explain(name, consistency) => Box::pin(data::explain(call, name, *consistency)),
+        Body::Execute(execute, consistency) => Box::pin(data::execute(call, execute, *consistency)),
+        Body::Resolve => Box::pin(access::resolve(call)),
+        Body::Acl(request) => Box::pin(access::change_acl(call, request)),
+        Body::Login(login) => Box::pin(access::log_in(call, login)),
+        Body::Logout => Box::pin(access::log_out(call)),
+        Body::Config(request) => Box::pin(access::configure(call, request)),
+        Body::Ca(request) => Box::pin(access::agent_ca(call, request)),
+        Body::ServiceCa(request) => Box::pin(access::service_ca(call, request)),
+        Body::Fire(event) => Box::pin(pool::fire(call, event)),
+        Body::Pool(request) => Box::pin(pool::ask(call, request)),
+        Body::Save(consistency) => Box::pin(snapshot::save(call, *consistency)),
+        Body::Federation(request) => federation(call, request),
+        Body::Inspect(inspect, _) => refuse(match **inspect {
+            Inspect::Keys(_) => "searching keys",
+            Inspect::Locks => "listing locks",
+            Inspect::Access(_) => "explaining permissions",
+            Inspect::LoginMethods => "logging in with a browser",
+        }),
+        Body::Counts => refuse("counting entries"),
+        Body::Control(_) | Body::Failover(..) => refuse("database failover"),
+        // A client agent never sends these.
+        Body::Events(_) | Body::ReadIndex(_) => refuse("this request"),
+    }
+}
+
+fn federation<'a>(call: &'a Call, request: &FederationRequest) -> Serving<'a> {
+    use FederationRequest as Request;
+    match request {
+        Request::Coordinates => Box::pin(data::wan_coordinates(call)),
+        Request::Replication => Box::pin(access::replication(call)),
+        Request::Overview => refuse("the overview of datacenters"),
+        Request::Amend(_) | Request::Promote | Request::ForcePromote | Request::Accept(_) => {
+            refuse("changing the federation")
+        }
+        // An agent in Consul's pool never sends these.
+        Request::Heartbeat(_)
+        | Request::Keys { .. }
+        | Request::Execute(..)
+        | Request::Resolve(_)
+        | Request::Pull(_)
+        | Request::LastDeletion
+        | Request::Revoke(_)
+        | Request::IsRevoked(_) => refuse("this request"),
+    }
+}
+
+fn refuse(what: &str) -> Serving<'static> {
+    Box::pin(std::future::ready(Err(Error::needs_quorate(what))))
+}

@@ -1,0 +1,42 @@
+//! This agent's end of all calls: who it is, and its connection to each server that it uses.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use quorate_base::Host;
+use quorate_peer::Tls;
+
+use crate::connection::Connection;
+
+pub(crate) struct Endpoint {
+    pub(crate) host: Host,
+    pub(crate) tls: Arc<Tls>,
+    pub(crate) datacenter: Arc<str>,
+    pub(crate) node_name: Box<str>,
+    connections: Mutex<BTreeMap<SocketAddr, Arc<Connection>>>,
+}
+
+impl Endpoint {
+    pub(crate) fn new(host: Host, tls: Arc<Tls>, datacenter: &str, node_name: &str) -> Self {
+        Self { host, tls, datacenter: datacenter.into(), node_name: node_name.into(), connections: Mutex::default() }
+    }
+
+    /// The connection to a server, which is opened if necessary.
+    pub(crate) fn connection(&self, server: SocketAddr) -> Arc<Connection> {
+        let mut connections = self.connections();
+        connections.retain(|_, connection| !connection.is_spent());
+        connections.entry(server).or_insert_with(|| Connection::open(&self.host, &self.tls, server)).clone()
+    }
+
+    /// Checks that a server is alive, if there is a connection to it.
+    pub(crate) fn probe(&self, server: SocketAddr) {
+        if let Some(connection) = self.connections().get(&server) {
+            connection.probe();
+        }
+    }
+
+    fn connections(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Arc<Connection>>> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,35 @@
+//! Consul's RPC protocol, through which a client agent uses Consul's servers. No other crate knows it.
+//!
+//! ```text
+//! servers                        one attempt of a request at one server
+//! dispatch                       which module translates it
+//! data  access  pool  snapshot   requests to calls, and results to replies
+//! call                           the caller, the datacenter and the options of queries
+//! endpoint  connection  dial     sockets, TLS, and a task for each server in use
+//! message  fields  error  yamux  the bytes, and what errors mean; pure
+//! ```
+//!
+//! docs/internals/consul-rpc.md describes the wire.
+//!
+//! **Invariants**
+//! - An error allows a retry only if nothing of the request can have been applied.
+//! - What Consul's servers can't do is refused, never ignored.
+//! - All sockets and tasks come from [`Host`](quorate_base::Host).
+
+mod access;
+mod call;
+mod connection;
+mod data;
+mod dial;
+mod dispatch;
+mod endpoint;
+mod error;
+mod fields;
+mod message;
+mod pool;
+mod servers;
+mod snapshot;
+pub mod yamux;
+
+pub use self::access::{Registrar, saved_auto_config};
+pub use self::servers::ConsulServers;

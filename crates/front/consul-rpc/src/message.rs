@@ -1,0 +1,80 @@
+//! The messages of a call. Each is two MessagePack values, without a length.
+//!
+//! ```text
+//! request   {ServiceMethod, Seq}          arguments
+//! answer    {ServiceMethod, Seq, Error}   result, or {} after an error
+//! ```
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::{Malformed, Scan, Value};
+use quorate_protocol::Freshness;
+
+use crate::error::Error;
+use crate::fields::{Encode, Fields};
+
+/// The number of every call, because each is alone on its stream.
+const SEQUENCE: u64 = 1;
+const NS_PER_MS: u64 = 1_000_000;
+
+/// The bytes of a request.
+pub(crate) fn request(method: &str, arguments: &dyn Encode) -> Vec<u8> {
+    let mut bytes = Fields::new().with("ServiceMethod", method).with("Seq", SEQUENCE).to_bytes();
+    arguments.encode(&mut bytes);
+    bytes
+}
+
+/// The result of a call, not yet decoded. It may hold secrets, so it can't be printed.
+pub(crate) struct Returned {
+    answer: Vec<u8>,
+    header_bytes: usize,
+}
+
+impl Returned {
+    /// Reads the header of an answer, which may report an error.
+    pub(crate) fn from_answer(answer: Vec<u8>) -> Result<Self, Error> {
+        let header_bytes = Scan::default().end(&answer)?.ok_or(Malformed::Short)?;
+        let header = Value::read(&answer[..header_bytes])?;
+        if field(&header, "Seq").unsigned() != SEQUENCE {
+            return Err(Error::malformed("it does not belong to the call"));
+        }
+        check(&header)?;
+        Ok(Self { answer, header_bytes })
+    }
+
+    pub(crate) fn value(&self) -> Result<Value<'_>, Error> {
+        Ok(Value::read(&self.answer[self.header_bytes..])?)
+    }
+
+    /// Its length in bytes.
+    pub(crate) fn len(&self) -> usize {
+        self.answer.len() - self.header_bytes
+    }
+}
+
+/// Fails with the error in a header, if it has one.
+pub(crate) fn check(header: &Value<'_>) -> Result<(), Error> {
+    let text = field(header, "Error").text();
+    if text.is_empty() { Ok(()) } else { Err(Error::from_server(&text)) }
+}
+
+/// What the result of every query says about itself.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct QueryMeta {
+    /// At least 1, because a client can't wait on 0.
+    pub(crate) index: u64,
+    pub(crate) freshness: Freshness,
+    pub(crate) is_filtered_by_acls: bool,
+}
+
+impl QueryMeta {
+    pub(crate) fn of(result: &Value<'_>) -> Self {
+        Self {
+            index: field(result, "Index").unsigned().max(1),
+            freshness: Freshness {
+                known_leader: field(result, "KnownLeader").is_true(),
+                last_contact_ms: field(result, "LastContact").unsigned() / NS_PER_MS,
+            },
+            is_filtered_by_acls: field(result, "ResultsFilteredByACLs").is_true(),
+        }
+    }
+}

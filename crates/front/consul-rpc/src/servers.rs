@@ -1,0 +1,45 @@
+//! The far side of the node's seam for servers of a different kind.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_base::Host;
+use quorate_peer::Tls;
+use quorate_protocol::{BoxFuture, Caller, ForeignError, ForeignServer, ForeignServers, Reply, Request};
+use tokio::sync::mpsc;
+
+use crate::call::Call;
+use crate::endpoint::Endpoint;
+use crate::{dispatch, snapshot};
+
+/// Consul's servers, as a client agent reaches them. It has no task and no connection until it is asked something.
+pub struct ConsulServers(Arc<Endpoint>);
+
+impl ConsulServers {
+    /// For the agent with this datacenter and name.
+    pub fn new(host: Host, tls: Arc<Tls>, datacenter: &str, node_name: &str) -> Self {
+        Self(Arc::new(Endpoint::new(host, tls, datacenter, node_name)))
+    }
+}
+
+impl ForeignServers for ConsulServers {
+    fn ask(&self, server: &ForeignServer, request: Request) -> BoxFuture<'static, Result<Reply, ForeignError>> {
+        let call = Call::new(&self.0, server, &request.datacenter, request.caller);
+        Box::pin(async move { dispatch::serve(&call, &request.body).await.map_err(|error| call.conclude(error)) })
+    }
+
+    fn restore(
+        &self,
+        server: &ForeignServer,
+        datacenter: &str,
+        caller: &Caller,
+        archive: mpsc::Receiver<Bytes>,
+    ) -> BoxFuture<'static, Result<(), ForeignError>> {
+        let call = Call::new(&self.0, server, datacenter, caller.clone());
+        Box::pin(async move { snapshot::restore(&call, archive).await.map_err(|error| call.conclude(error)) })
+    }
+
+    fn probe(&self, server: &ForeignServer) {
+        self.0.probe(server.address);
+    }
+}

@@ -1,0 +1,14 @@
+//! HashiCorp's yamux, which carries many streams over one connection.
+//!
+//! [`Header`] and [`FrameReader`] know the bytes, which are the same in both directions. [`Session`] is the side that
+//! makes calls.
+//!
+//! **Invariant:** there is no task, socket, clock or randomness here. Time is an argument.
+
+mod frame;
+mod session;
+#[cfg(test)]
+mod tests;
+
+pub use self::frame::{ACK, Chunk, FIN, FrameReader, Header, Kind, RST, SYN, StreamId};
+pub use self::session::{Failure, Limits, Outcome, Session};
