@@ -47,6 +47,7 @@ targets! {
     cloud in "../../fuzz/targets/cloud.rs",
     commands in "../../fuzz/targets/commands.rs",
     config_entry in "../../fuzz/targets/config_entry.rs",
+    consul_calls in "../../fuzz/targets/consul_calls.rs",
     database_answers in "../../fuzz/targets/database_answers.rs",
     definitions in "../../fuzz/targets/definitions.rs",
     dns in "../../fuzz/targets/dns.rs",
@@ -73,6 +74,7 @@ targets! {
     service_ca in "../../fuzz/targets/service_ca.rs",
     snapshot in "../../fuzz/targets/snapshot.rs",
     target in "../../fuzz/targets/target.rs",
+    yamux in "../../fuzz/targets/yamux.rs",
 }
 
 #[test]
