@@ -21,7 +21,7 @@ use uuid::Uuid;
 
 use crate::acl::Unfit;
 use crate::config::{self, OldIntentions};
-use crate::json::{put, text_map, to_json};
+use crate::json::{given, put, text_map, to_json};
 use crate::kind::Kind;
 use crate::service_ca::{self, CaReader};
 use crate::{acl, documents, prepared};
@@ -120,7 +120,17 @@ fn write_key_fields(out: &mut Vec<u8>, key: &Key, entry: &KeyEntry) {
 
 /// Writes a node, alone or with one of its services or checks.
 fn write_registration(out: &mut Vec<u8>, node: &Node, datacenter: &str, part: Option<(&str, Json)>) {
-    let mut fields = json!({
+    let mut fields = node_fields(node, datacenter);
+    if let Some((name, part)) = part {
+        fields[name] = part;
+    }
+    out.push(Kind::REGISTRATION.number());
+    put(out, &fields);
+}
+
+/// The fields of a node, as in a registration.
+pub fn node_fields(node: &Node, datacenter: &str) -> Json {
+    json!({
         "Datacenter": datacenter,
         "ID": node.id,
         "Node": node.name,
@@ -130,15 +140,11 @@ fn write_registration(out: &mut Vec<u8>, node: &Node, datacenter: &str, part: Op
         "Locality": kept(&node.locality),
         "CreateIndex": node.stamp.created,
         "ModifyIndex": node.stamp.modified,
-    });
-    if let Some((name, part)) = part {
-        fields[name] = part;
-    }
-    out.push(Kind::REGISTRATION.number());
-    put(out, &fields);
+    })
 }
 
-fn service_fields(service: &Service) -> Json {
+/// The fields of an instance, without its node.
+pub fn service_fields(service: &Service) -> Json {
     let address =
         |(purpose, at): (&String, &ServiceAddress)| (purpose.clone(), json!({"Address": at.address, "Port": at.port}));
     json!({
@@ -163,7 +169,8 @@ fn service_fields(service: &Service) -> Json {
     })
 }
 
-fn check_fields(check: &Check) -> Json {
+/// The fields of a check.
+pub fn check_fields(check: &Check) -> Json {
     json!({
         "Node": check.node,
         "CheckID": check.id,
@@ -184,7 +191,8 @@ fn check_fields(check: &Check) -> Json {
     })
 }
 
-fn session_fields(session: &Session) -> Json {
+/// The fields of a session.
+pub fn session_fields(session: &Session) -> Json {
     let service_check = |check: &ServiceCheckReference| json!({"ID": check.id, "Namespace": check.namespace});
     json!({
         "ID": session.id.to_string(),
@@ -204,7 +212,8 @@ fn session_fields(session: &Session) -> Json {
     })
 }
 
-fn coordinate_fields(of_node: &NodeCoordinate) -> Json {
+/// The fields of a node's coordinate.
+pub fn coordinate_fields(of_node: &NodeCoordinate) -> Json {
     let Coordinate { position, error, adjustment, height } = of_node.coordinate;
     json!({
         "Node": of_node.node,
@@ -213,7 +222,8 @@ fn coordinate_fields(of_node: &NodeCoordinate) -> Json {
     })
 }
 
-fn autopilot_fields(autopilot: &Autopilot) -> Json {
+/// The fields of autopilot's configuration.
+pub fn autopilot_fields(autopilot: &Autopilot) -> Json {
     json!({
         "CleanupDeadServers": autopilot.cleanup_dead_servers,
         "LastContactThreshold": autopilot.last_contact_threshold_ns,
@@ -307,21 +317,8 @@ impl EntryReader {
     }
 
     fn read_registration(&mut self, entry: &Value<'_>, records: &mut Vec<Record>) {
-        let mut node = Node::default();
-        let (mut service, mut check) = (None, None);
-        for (name, value) in entry.fields() {
-            match name {
-                b"ID" => node.id = value.text(),
-                b"Node" => node.name = value.text(),
-                b"Address" => node.address = value.text(),
-                b"TaggedAddresses" => node.tagged_addresses = text_map(value),
-                b"NodeMeta" => node.meta = text_map(value),
-                b"Locality" => node.locality = part_text::<Option<Locality>>(value),
-                b"Service" if *value != Value::Nil => service = Some(read_service(value)),
-                b"Check" if *value != Value::Nil => check = Some(read_check(value)),
-                _ => read_stamp(name, value, &mut node.stamp),
-            }
-        }
+        let mut node = read_node(entry);
+        let (service, check) = (given(entry, "Service").map(read_service), given(entry, "Check").map(read_check));
         let name = node.name.clone();
         if name != self.last_node {
             self.last_node.clone_from(&name);
@@ -349,7 +346,8 @@ fn foreign(entry: &Value<'_>) -> Option<&'static str> {
     })
 }
 
-fn read_key(entry: &Value<'_>) -> (Key, KeyEntry) {
+/// Reads a key with its entry.
+pub fn read_key(entry: &Value<'_>) -> (Key, KeyEntry) {
     let mut key = Key::from("");
     let mut read = KeyEntry { value: [].into(), flags: 0, session: None, lock_index: 0, stamp: Stamp::default() };
     for (name, value) in entry.fields() {
@@ -365,7 +363,8 @@ fn read_key(entry: &Value<'_>) -> (Key, KeyEntry) {
     (key, read)
 }
 
-fn session_id(value: &Value<'_>) -> Option<SessionId> {
+/// Reads a session's id.
+pub fn session_id(value: &Value<'_>) -> Option<SessionId> {
     SessionId::new(Uuid::try_parse_ascii(value.bytes()).ok()?)
 }
 
@@ -378,7 +377,8 @@ fn read_stamp(name: &[u8], value: &Value<'_>, stamp: &mut Stamp) {
     }
 }
 
-fn read_session(entry: &Value<'_>) -> Option<Session> {
+/// Reads a session; `None` if it has no id.
+pub fn read_session(entry: &Value<'_>) -> Option<Session> {
     let mut session = Session {
         id: session_id(entry.fields().find(|(name, _)| *name == b"ID")?.1)?,
         name: String::new(),
@@ -414,7 +414,7 @@ fn read_session(entry: &Value<'_>) -> Option<Session> {
 }
 
 /// Reads the coordinate of a node; `None` if its space is a different one. Archives don't say when it last changed.
-fn read_coordinate(item: &Value<'_>, modified: Index) -> Option<NodeCoordinate> {
+pub fn read_coordinate(item: &Value<'_>, modified: Index) -> Option<NodeCoordinate> {
     let mut of_node = NodeCoordinate { modified, ..NodeCoordinate::default() };
     let mut position = Vec::new();
     for (name, value) in item.fields() {
@@ -439,7 +439,8 @@ fn read_coordinate(item: &Value<'_>, modified: Index) -> Option<NodeCoordinate> 
     Some(of_node)
 }
 
-fn read_autopilot(entry: &Value<'_>) -> Autopilot {
+/// Reads autopilot's configuration.
+pub fn read_autopilot(entry: &Value<'_>) -> Autopilot {
     let mut autopilot = Autopilot::default();
     for (name, value) in entry.fields() {
         match name {
@@ -469,9 +470,32 @@ fn read_service_check(value: &Value<'_>) -> ServiceCheckReference {
     check
 }
 
-fn read_service(entry: &Value<'_>) -> Service {
-    let mut service = Service::default();
+/// Reads a node, alone or from a struct that starts with its fields.
+pub fn read_node(entry: &Value<'_>) -> Node {
+    let mut node = Node::default();
     for (name, value) in entry.fields() {
+        match name {
+            b"ID" => node.id = value.text(),
+            b"Node" => node.name = value.text(),
+            b"Address" => node.address = value.text(),
+            b"TaggedAddresses" => node.tagged_addresses = text_map(value),
+            b"Meta" | b"NodeMeta" => node.meta = text_map(value),
+            b"Locality" => node.locality = part_text::<Option<Locality>>(value),
+            _ => read_stamp(name, value, &mut node.stamp),
+        }
+    }
+    node
+}
+
+/// Reads an instance. It doesn't name its node.
+pub fn read_service(entry: &Value<'_>) -> Service {
+    read_service_fields(&mut entry.fields())
+}
+
+/// The same from the names and values of its fields.
+pub fn read_service_fields(fields: &mut dyn Iterator<Item = (&[u8], &Value<'_>)>) -> Service {
+    let mut service = Service::default();
+    for (name, value) in fields {
         match name {
             b"Kind" => service.kind = value.text(),
             b"ID" => service.id = value.text(),
@@ -484,8 +508,8 @@ fn read_service(entry: &Value<'_>) -> Service {
             b"SocketPath" => service.socket_path = value.text(),
             b"Weights" if *value != Value::Nil => service.weights = read_weights(value),
             b"EnableTagOverride" => service.enable_tag_override = value.is_true(),
-            b"Proxy" => service.proxy = proxy_text(value),
-            b"Connect" => service.connect = part_text::<ServiceConnect>(value),
+            b"Proxy" if !is_unset(value) => service.proxy = proxy_text(value),
+            b"Connect" if !is_unset(value) => service.connect = part_text::<ServiceConnect>(value),
             b"Ports" => service.ports = part_text::<Vec<ServicePort>>(value),
             b"Locality" => service.locality = part_text::<Option<Locality>>(value),
             b"AI" => service.ai = part_text::<Option<Json>>(value),
@@ -519,7 +543,8 @@ fn read_weights(value: &Value<'_>) -> Weights {
     weights
 }
 
-fn read_check(entry: &Value<'_>) -> Check {
+/// Reads a check.
+pub fn read_check(entry: &Value<'_>) -> Check {
     let mut check = Check::default();
     for (name, value) in entry.fields() {
         match name {
@@ -536,11 +561,19 @@ fn read_check(entry: &Value<'_>) -> Check {
             b"Interval" => check.interval = value.text(),
             b"Timeout" => check.timeout = value.text(),
             b"ExposedPort" => check.exposed_port = value.signed(),
-            b"Definition" => check.definition = part_text::<CheckDefinition>(value),
+            b"Definition" if !is_unset(value) => check.definition = part_text::<CheckDefinition>(value),
             _ => read_stamp(name, value, &mut check.stamp),
         }
     }
     check
+}
+
+/// Whether a struct has only zero values. Most parts do, and need no detour through JSON.
+fn is_unset(part: &Value<'_>) -> bool {
+    part.fields().all(|(name, value)| match name {
+        b"MeshGateway" | b"Expose" | b"TransparentProxy" | b"AccessLogs" => is_unset(value),
+        _ => matches!(value, Value::Nil | Value::Bool(false) | Value::Unsigned(0) | Value::Bytes(b"")),
+    })
 }
 
 /// A part as the state keeps it, which is the same text as after a registration; empty for the default.

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 const FLOAT_INTEGER_MAX: f64 = (1_u64 << 53) as f64;
 
 /// The same as JSON, without fields that are nil: to Go, nil and absent are the same.
-pub(crate) fn to_json(value: &Value<'_>) -> Json {
+pub fn to_json(value: &Value<'_>) -> Json {
     match value {
         Value::Nil => Json::Null,
         Value::Bool(flag) => (*flag).into(),
@@ -33,17 +33,17 @@ pub(crate) fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
 }
 
 /// A field of a struct, unless it is absent or nil.
-pub(crate) fn given<'v, 'a>(of: &'v Value<'a>, name: &str) -> Option<&'v Value<'a>> {
+pub fn given<'v, 'a>(of: &'v Value<'a>, name: &str) -> Option<&'v Value<'a>> {
     of.fields().find(|(key, value)| *key == name.as_bytes() && **value != Value::Nil).map(|(_, value)| value)
 }
 
 /// A field of a struct; nil if it is absent.
-pub(crate) fn field<'v, 'a>(of: &'v Value<'a>, name: &str) -> &'v Value<'a> {
+pub fn field<'v, 'a>(of: &'v Value<'a>, name: &str) -> &'v Value<'a> {
     given(of, name).unwrap_or(&Value::Nil)
 }
 
 /// Writes a value at the end of `out`.
-pub(crate) fn put(out: &mut Vec<u8>, value: &Json) {
+pub fn put(out: &mut Vec<u8>, value: &Json) {
     match value {
         Json::Null => out.push(0xc0),
         Json::Bool(flag) => put_bool(out, *flag),

@@ -30,6 +30,7 @@ mod kind;
 mod prepared;
 mod reader;
 mod service_ca;
+pub mod structs;
 mod time;
 mod writer;
 

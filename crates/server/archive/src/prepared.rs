@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use crate::json::{field, given, text_map};
 
 /// The fields of a query's entry.
-pub(crate) fn fields(query: &PreparedQuery) -> Json {
+pub fn fields(query: &PreparedQuery) -> Json {
     let PreparedQuery { template, selector, .. } = query;
     let Failover { nearest, datacenters, targets } = &selector.failover;
     let targets = targets.as_ref().map(|targets| targets.iter().map(target_fields).collect::<Vec<_>>());
@@ -44,7 +44,7 @@ fn target_fields(target: &FailoverTarget) -> Json {
 }
 
 /// Reads a query; `None` if it has no id.
-pub(crate) fn read(entry: &Value<'_>) -> Option<PreparedQuery> {
+pub fn read(entry: &Value<'_>) -> Option<PreparedQuery> {
     let template = field(entry, "Template");
     Some(PreparedQuery {
         id: parse_id(&field(entry, "ID").text())?,

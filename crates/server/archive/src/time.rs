@@ -18,17 +18,17 @@ const SECONDS_BITS: u32 = 34;
 
 /// Bytes that are not a time.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct NoTime;
+pub struct NoTime;
 
 /// The bytes of a time, in UTC.
-pub(crate) fn bytes(ns: i64) -> Vec<u8> {
+pub fn bytes(ns: i64) -> Vec<u8> {
     let seconds = ns.div_euclid(NS_PER_SECOND) + EPOCH_SECONDS;
     let fraction = ns.rem_euclid(NS_PER_SECOND) as u32;
     [&[1][..], &seconds.to_be_bytes(), &fraction.to_be_bytes(), &(-1_i16).to_be_bytes()].concat()
 }
 
 /// Reads a time; `None` for no bytes and for Go's zero time. Years outside 1678 to 2262 saturate.
-pub(crate) fn read(bytes: &[u8]) -> Result<Option<i64>, NoTime> {
+pub fn read(bytes: &[u8]) -> Result<Option<i64>, NoTime> {
     let number = |bytes: &[u8]| bytes.iter().fold(0_u64, |number, byte| number << 8 | u64::from(*byte));
     let (seconds, fraction) = match (bytes.first(), bytes.len()) {
         (None, _) => return Ok(None),
