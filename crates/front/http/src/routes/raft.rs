@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_api as api;
-use quorate_protocol::{Access, Body, Consistency, Govern, Reply, Resource, Server, ServerHealth};
+use quorate_protocol::{Access, Body, Consistency, Govern, Refusal, Reply, Resource, Server, ServerHealth};
 use serde::Serialize;
 
 use super::agent_services::done;
@@ -82,6 +82,10 @@ async fn server(call: &Call, name: &str, wanted: &str) -> Result<Server, Refused
         "id" => server.id.to_string() == wanted,
         _ => server.address == wanted,
     };
+    // Consul's servers show their ids only to operators.
+    if status.servers.iter().any(|server| server.id.is_nil()) && call.server.node.uses_foreign_servers() {
+        return Err(Refusal::denied_without_reason().into());
+    }
     status.servers.into_iter().find(is_it).ok_or_else(|| {
         Refused::internal(format!("{name} {} was not found in the Raft configuration", go::go_quoted(wanted)))
     })

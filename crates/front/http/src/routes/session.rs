@@ -65,7 +65,8 @@ async fn create(mut call: Call) -> Result<Outcome, Refused> {
             break id;
         }
     };
-    let ttl_min = call.server.in_force().terms.session_ttl_min;
+    // Consul's servers enforce their own bounds, which the configuration of their agents doesn't repeat.
+    let ttl_min = (!call.server.node.uses_foreign_servers()).then(|| call.server.in_force().terms.session_ttl_min);
     let session = session_of(wanted, id, &call.server.settings, ttl_min)?;
     let _timer = call.server.timers.session_apply.start();
     match super::propose(&call, Operation::SessionCreate(session)).await? {
@@ -80,7 +81,7 @@ fn session_of(
     wanted: SessionCreate,
     id: SessionId,
     settings: &Settings,
-    ttl_min: GoDuration,
+    ttl_min: Option<GoDuration>,
 ) -> Result<Session, Refused> {
     let node = wanted.node.unwrap_or_else(|| settings.node_name.clone());
     if node.is_empty() {
@@ -91,7 +92,7 @@ fn session_of(
         Some("delete") => SessionBehavior::Delete,
         Some(other) => return Err(Refused::internal(format!("Invalid Behavior setting '{other}'"))),
     };
-    let ttl = time_to_live(&wanted.ttl, ttl_min, settings.session_ttl_max)?;
+    let ttl = time_to_live(&wanted.ttl, ttl_min.map(|min| (min, settings.session_ttl_max)))?;
     let LockDelay(lock_delay) = wanted.lock_delay.unwrap_or(LockDelay(DEFAULT_LOCK_DELAY));
     let reference = |check: ServiceCheck| ServiceCheckReference { id: check.id, namespace: check.namespace };
     let (node_checks, checks) = node_checks(wanted.node_checks, wanted.checks);
@@ -127,13 +128,16 @@ fn node_checks(
     (node_checks, if is_none || is_default { Vec::new() } else { checks })
 }
 
-fn time_to_live(text: &str, min: GoDuration, max: GoDuration) -> Result<GoDuration, Refused> {
+fn time_to_live(text: &str, bounds: Option<(GoDuration, GoDuration)>) -> Result<GoDuration, Refused> {
     if text.is_empty() {
         return Ok(GoDuration(0));
     }
     let ttl =
         GoDuration::parse(text).map_err(|error| Refused::internal(format!("Session TTL '{text}' invalid: {error}")))?;
-    if ttl != GoDuration(0) && !(min..=max).contains(&ttl) {
+    if let Some((min, max)) = bounds
+        && ttl != GoDuration(0)
+        && !(min..=max).contains(&ttl)
+    {
         let text = format!("Invalid Session TTL '{}', must be between [{min}={max}]", ttl.0);
         return Err(Refused::internal(text));
     }
@@ -190,7 +194,7 @@ mod tests {
         let settings = Settings { node_name: "n1".into(), ..Settings::default() };
         let wanted = go_json::from_slice(body.as_bytes()).unwrap();
         let id = SessionId::new(uuid::Uuid::from_u128(1)).unwrap();
-        session_of(wanted, id, &settings, GoDuration(10 * GoDuration::SECOND.0))
+        session_of(wanted, id, &settings, Some(GoDuration(10 * GoDuration::SECOND.0)))
             .map_err(|refused| refused.text.into_owned())
     }
 

@@ -52,7 +52,9 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
 /// Makes sure that this agent can answer a query itself, and returns how fresh the answer will be. `None` if it
 /// can't.
 async fn view_of(node: &Reads, client: &Arc<Client>, caller: &Caller, ask: &Ask) -> Option<(Asked, Freshness)> {
-    if ask.near.is_some() || !matches!(ask.query, Query::Health(_) | Query::MeshHealth(_)) {
+    let (Query::Health(query) | Query::MeshHealth(query)) = &ask.query else { return None };
+    // Foreign servers may have imported instances, which no view has.
+    if ask.near.is_some() || query.is_imported && client.router.is_foreign() {
         return None;
     }
     let freshness = client.contact().freshness_within(ask.consistency)?;
