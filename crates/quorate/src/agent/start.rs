@@ -14,6 +14,7 @@ use anyhow::Context as _;
 use quorate_agent::Agent;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
+use quorate_consul_rpc::ConsulServers;
 use quorate_http::{Local, Server};
 use quorate_node::{Cluster, Config, Handle};
 use quorate_protocol::{Body, Consistency, NodeId, Reply, Request, StatusFreshness};
@@ -245,7 +246,8 @@ async fn start_node(
 ) -> anyhow::Result<(Handle, Cluster)> {
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
-    let config = Config { issuing: certificates::issuing(settings, host)?, ..config };
+    let consul = Arc::new(ConsulServers::new(host.clone(), tls.clone(), &settings.datacenter, &settings.node.name));
+    let config = Config { issuing: certificates::issuing(settings, host)?, foreign: Some(consul), ..config };
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }

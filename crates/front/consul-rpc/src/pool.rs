@@ -1,0 +1,65 @@
+//! What a server does in the gossip pools on an agent's behalf: it fires user events, and changes or lists the keys.
+
+use std::collections::BTreeMap;
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_protocol::events::to_gossip;
+use quorate_protocol::{Event, KeyReport, KeyRequest, PoolKeys, PoolReply, PoolRequest, Refusal, Reply};
+
+use crate::call::Call;
+use crate::error::Error;
+use crate::fields::{Binary, Fields};
+
+pub(crate) async fn fire(call: &Call, event: &Event) -> Result<Reply, Error> {
+    let payload = to_gossip(event).map_err(Refusal::Other)?.payload;
+    // Any server can gossip, so this works without a leader.
+    let arguments = Fields::new().with("Name", &event.name).with("Payload", Binary(&payload)).with("AllowStale", true);
+    call.write("Internal.EventFire", arguments).await.map(|_| Reply::Done)
+}
+
+/// Asks about the keys of this datacenter's pool. A request to the WAN pool reaches all pools.
+pub(crate) async fn ask(call: &Call, request: &PoolRequest) -> Result<Reply, Error> {
+    let (request, is_local) =
+        if let PoolRequest::Wan(request) = request { (&**request, false) } else { (request, true) };
+    let PoolRequest::Keys { request, relay_factor } = request else { return Err(Refusal::no_pool().into()) };
+    let (operation, key) = match request {
+        KeyRequest::List => ("list", ""),
+        KeyRequest::Install(key) => ("install", key.as_str()),
+        KeyRequest::Use(key) => ("use", key.as_str()),
+        KeyRequest::Remove(key) => ("remove", key.as_str()),
+    };
+    let arguments = Fields::new()
+        .with("Operation", operation)
+        .with("Key", key)
+        .with("RelayFactor", u64::from(*relay_factor))
+        .with("LocalOnly", is_local);
+    let returned = call.write("Internal.KeyringOperation", arguments).await?;
+    let pools = field(&returned.value()?, "Responses").items().iter().map(pool_keys).collect();
+    Ok(Reply::Pool(PoolReply::KeysByPool(pools)))
+}
+
+fn pool_keys(response: &Value<'_>) -> PoolKeys {
+    let (datacenter, is_wan) = (field(response, "Datacenter").text(), field(response, "WAN").is_true());
+    PoolKeys { datacenter, is_wan, report: report(response) }
+}
+
+/// Consul has one list for the members' errors and remarks, and doesn't name those that were silent.
+fn report(response: &Value<'_>) -> Result<KeyReport, String> {
+    let messages = field(response, "Messages").fields();
+    let messages: BTreeMap<_, _> =
+        messages.map(|(name, text)| (String::from_utf8_lossy(name).into(), text.text())).collect();
+    let members = field(response, "NumNodes").unsigned() as usize;
+    let (keys, primary_keys) = (counts(field(response, "Keys")), counts(field(response, "PrimaryKeys")));
+    let report = KeyReport { members, answers: members, keys, primary_keys, ..KeyReport::default() };
+    match field(response, "Error").text() {
+        error if error.is_empty() => Ok(KeyReport { remarks: messages, ..report }),
+        error if messages.is_empty() => Err(error),
+        _ => Ok(KeyReport { failures: messages, ..report }),
+    }
+}
+
+/// How many members have each key.
+fn counts(keys: &Value<'_>) -> BTreeMap<String, usize> {
+    keys.fields().map(|(key, count)| (String::from_utf8_lossy(key).into_owned(), count.unsigned() as usize)).collect()
+}
