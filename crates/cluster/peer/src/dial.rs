@@ -105,7 +105,8 @@ impl Dialler {
     }
 }
 
-pub(crate) async fn resolve(host: &Host, address: &str) -> Result<Vec<SocketAddr>, DialProblem> {
+/// The addresses that `host:port` stands for.
+pub async fn resolve(host: &Host, address: &str) -> Result<Vec<SocketAddr>, DialProblem> {
     if let Ok(address) = address.parse() {
         return Ok(vec![address]);
     }

@@ -47,7 +47,7 @@ mod tls;
 mod turns;
 pub mod wire;
 
-pub use dial::Target;
+pub use dial::{Target, resolve};
 pub use endpoint::Endpoint;
 pub use enrol::{Registrar, enrol};
 pub use error::{CallError, DialError, DialProblem, Outcome, Refusal};

@@ -42,13 +42,7 @@ const UNREADABLE: Unfit = Unfit::LeftOut("ACL entries that can't be read");
 
 /// Appends an entry.
 pub(crate) fn write(out: &mut Vec<u8>, entry: &AclEntry) {
-    let (kind, mut fields) = match entry {
-        AclEntry::Token(token) => (Kind::TOKEN, token_fields(token)),
-        AclEntry::Policy(policy) => (Kind::POLICY, policy_fields(policy)),
-        AclEntry::Role(role) => (Kind::ROLE, role_fields(role)),
-        AclEntry::AuthMethod(method) => (Kind::AUTH_METHOD, method_fields(method)),
-        AclEntry::BindingRule(rule) => (Kind::BINDING_RULE, rule_fields(rule)),
-    };
+    let (kind, mut fields) = kind_and_fields(entry);
     // The fields that are bytes, which JSON can't hold.
     let binary = match entry {
         AclEntry::Token(token) => {
@@ -70,6 +64,21 @@ pub(crate) fn write(out: &mut Vec<u8>, entry: &AclEntry) {
 pub(crate) fn write_bootstrap(out: &mut Vec<u8>, index: Index) {
     out.push(Kind::INDEX.number());
     put(out, &json!({"Key": BOOTSTRAP_INDEX, "Value": index}));
+}
+
+/// The fields of an entry, except for its times, its hash and its indexes.
+pub fn acl_fields(entry: &AclEntry) -> Json {
+    kind_and_fields(entry).1
+}
+
+fn kind_and_fields(entry: &AclEntry) -> (Kind, Json) {
+    match entry {
+        AclEntry::Token(token) => (Kind::TOKEN, token_fields(token)),
+        AclEntry::Policy(policy) => (Kind::POLICY, policy_fields(policy)),
+        AclEntry::Role(role) => (Kind::ROLE, role_fields(role)),
+        AclEntry::AuthMethod(method) => (Kind::AUTH_METHOD, method_fields(method)),
+        AclEntry::BindingRule(rule) => (Kind::BINDING_RULE, rule_fields(rule)),
+    }
 }
 
 fn token_fields(token: &Token) -> Json {
@@ -153,19 +162,19 @@ fn rule_fields(rule: &BindingRule) -> Json {
 /// The record for an entry, if it is about ACLs; or why it is not restored.
 pub(crate) fn read(kind: Kind, entry: &Value<'_>) -> Result<Option<Record>, Unfit> {
     Ok(Some(match kind {
-        Kind::TOKEN => Record::Acl(AclEntry::Token(Arc::new(read_token(entry)?))),
-        Kind::POLICY => Record::Acl(AclEntry::Policy(Arc::new(read_policy(entry)?))),
-        Kind::ROLE => Record::Acl(AclEntry::Role(Arc::new(read_role(entry)?))),
+        Kind::TOKEN => Record::Acl(AclEntry::Token(Arc::new(restorable_token(entry)?))),
+        Kind::POLICY => Record::Acl(AclEntry::Policy(Arc::new(read_policy(entry).ok_or(UNREADABLE)?))),
+        Kind::ROLE => Record::Acl(AclEntry::Role(Arc::new(read_role(entry).ok_or(UNREADABLE)?))),
         Kind::AUTH_METHOD => Record::Acl(AclEntry::AuthMethod(Arc::new(read_method(entry)))),
-        Kind::BINDING_RULE => Record::Acl(AclEntry::BindingRule(Arc::new(read_rule(entry)?))),
+        Kind::BINDING_RULE => Record::Acl(AclEntry::BindingRule(Arc::new(read_rule(entry).ok_or(UNREADABLE)?))),
         Kind::INDEX if text(entry, "Key") == BOOTSTRAP_INDEX => Record::AclBootstrap(field(entry, "Value").unsigned()),
         Kind::OLD_BOOTSTRAP => Record::AclBootstrap(stamp(entry).modified),
         _ => return Ok(None),
     }))
 }
 
-fn read_token(entry: &Value<'_>) -> Result<Token, Unfit> {
-    let grants = read_grants(entry)?;
+fn restorable_token(entry: &Value<'_>) -> Result<Token, Unfit> {
+    let grants = read_grants(entry).ok_or(UNREADABLE)?;
     // Such a token has rights that come from its type or its own rules, not from links.
     let is_manager_by_type =
         text(entry, "Type") == "management" && !grants.policies.contains(&Link::to(MANAGEMENT_POLICY));
@@ -176,15 +185,18 @@ fn read_token(entry: &Value<'_>) -> Result<Token, Unfit> {
     if has_own_permissions || text(entry, "AccessorID").is_empty() {
         return Err(LEGACY_TOKENS);
     }
-    let time = |name| time::read(field(entry, name).bytes()).map_err(|time::NoTime| UNREADABLE);
-    Ok(Token {
+    read_token(entry).filter(|token| !token.secret.exposed.is_empty()).ok_or(UNREADABLE)
+}
+
+/// Reads a token, without the rules of a legacy one; `None` if an id or a time is invalid.
+pub fn read_token(entry: &Value<'_>) -> Option<Token> {
+    let time = |name| time::read(field(entry, name).bytes()).ok();
+    Some(Token {
         accessor: id(entry, "AccessorID")?,
         name: text(entry, "Name"),
-        secret: Secret {
-            exposed: Some(text(entry, "SecretID")).filter(|secret| !secret.is_empty()).ok_or(UNREADABLE)?,
-        },
+        secret: Secret { exposed: text(entry, "SecretID") },
         description: text(entry, "Description"),
-        grants,
+        grants: read_grants(entry)?,
         is_local: field(entry, "Local").is_true(),
         auth_method: text(entry, "AuthMethod"),
         created_ns: time("CreateTime")?.unwrap_or(0),
@@ -193,9 +205,9 @@ fn read_token(entry: &Value<'_>) -> Result<Token, Unfit> {
     })
 }
 
-fn read_grants(entry: &Value<'_>) -> Result<Grants, Unfit> {
+fn read_grants(entry: &Value<'_>) -> Option<Grants> {
     let items = |name| field(entry, name).items().iter();
-    let links = |name| items(name).map(|link| id(link, "ID").map(Link::to)).collect::<Result<_, _>>();
+    let links = |name| items(name).map(|link| id(link, "ID").map(Link::to)).collect::<Option<_>>();
     let datacenters = |of: &Value<'_>| field(of, "Datacenters").texts();
     let service = |of| ServiceIdentity { service: text(of, "ServiceName"), datacenters: datacenters(of) };
     let node = |of| NodeIdentity { node: text(of, "NodeName"), datacenter: text(of, "Datacenter") };
@@ -204,7 +216,7 @@ fn read_grants(entry: &Value<'_>) -> Result<Grants, Unfit> {
         name: text(field(of, "TemplateVariables"), "Name"),
         datacenters: datacenters(of),
     };
-    Ok(Grants {
+    Some(Grants {
         policies: links("Policies")?,
         roles: links("Roles")?,
         services: items("ServiceIdentities").map(service).collect(),
@@ -213,8 +225,9 @@ fn read_grants(entry: &Value<'_>) -> Result<Grants, Unfit> {
     })
 }
 
-fn read_policy(entry: &Value<'_>) -> Result<Policy, Unfit> {
-    Ok(Policy {
+/// Reads a policy; `None` if an id is invalid.
+pub fn read_policy(entry: &Value<'_>) -> Option<Policy> {
+    Some(Policy {
         id: id(entry, "ID")?,
         name: text(entry, "Name"),
         description: text(entry, "Description"),
@@ -224,8 +237,9 @@ fn read_policy(entry: &Value<'_>) -> Result<Policy, Unfit> {
     })
 }
 
-fn read_role(entry: &Value<'_>) -> Result<Role, Unfit> {
-    Ok(Role {
+/// Reads a role; `None` if an id is invalid.
+pub fn read_role(entry: &Value<'_>) -> Option<Role> {
+    Some(Role {
         id: id(entry, "ID")?,
         name: text(entry, "Name"),
         description: text(entry, "Description"),
@@ -234,7 +248,8 @@ fn read_role(entry: &Value<'_>) -> Result<Role, Unfit> {
     })
 }
 
-fn read_method(entry: &Value<'_>) -> AuthMethod {
+/// Reads an auth method.
+pub fn read_method(entry: &Value<'_>) -> AuthMethod {
     AuthMethod {
         name: text(entry, "Name"),
         kind: text(entry, "Type"),
@@ -250,9 +265,10 @@ fn read_method(entry: &Value<'_>) -> AuthMethod {
     }
 }
 
-fn read_rule(entry: &Value<'_>) -> Result<BindingRule, Unfit> {
+/// Reads a binding rule; `None` if an id is invalid.
+pub fn read_rule(entry: &Value<'_>) -> Option<BindingRule> {
     let variable = given(entry, "BindVars").map(|variables| ("name".to_owned(), text(variables, "Name")));
-    Ok(BindingRule {
+    Some(BindingRule {
         id: id(entry, "ID")?,
         description: text(entry, "Description"),
         auth_method: text(entry, "AuthMethod"),
@@ -268,8 +284,8 @@ fn text(of: &Value<'_>, name: &str) -> String {
     field(of, name).text()
 }
 
-fn id(of: &Value<'_>, name: &str) -> Result<Uuid, Unfit> {
-    parse_id(&text(of, name)).ok_or(UNREADABLE)
+fn id(of: &Value<'_>, name: &str) -> Option<Uuid> {
+    parse_id(&text(of, name))
 }
 
 fn stamp(of: &Value<'_>) -> Stamp {

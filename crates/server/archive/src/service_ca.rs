@@ -124,21 +124,27 @@ impl CaReader {
 
     /// Takes the configuration, and returns the CA. Consul 1.2 wrote an empty one if it had none.
     pub(crate) fn finish(self, entry: &Value<'_>) -> Option<ServiceCa> {
-        let settings = Some(to_json(field(entry, "Config"))).filter(Json::is_object).unwrap_or_else(|| json!({}));
-        let config = ServiceCaConfig {
-            provider: Some(field(entry, "Provider").text()).filter(|provider| !provider.is_empty())?,
-            settings: Secret { exposed: settings.to_string() },
-            force_without_cross_signing: field(entry, "ForceWithoutCrossSigning").is_true(),
-            create_index: field(entry, "CreateIndex").unsigned(),
-            modify_index: field(entry, "ModifyIndex").unsigned(),
-        };
+        let config = read_ca_config(entry)?;
         let index = self.ca.roots.iter().map(|root| root.modify_index).fold(config.modify_index, Index::max);
         let cluster_id = field(entry, "ClusterID").text();
         Some(ServiceCa { cluster_id, config, modify_index: index, roots_index: index, ..self.ca })
     }
 }
 
-fn read_root(entry: &Value<'_>) -> ServiceRoot {
+/// Reads the CA's configuration; `None` if it names no provider.
+pub fn read_ca_config(entry: &Value<'_>) -> Option<ServiceCaConfig> {
+    let settings = Some(to_json(field(entry, "Config"))).filter(Json::is_object).unwrap_or_else(|| json!({}));
+    Some(ServiceCaConfig {
+        provider: Some(field(entry, "Provider").text()).filter(|provider| !provider.is_empty())?,
+        settings: Secret { exposed: settings.to_string() },
+        force_without_cross_signing: field(entry, "ForceWithoutCrossSigning").is_true(),
+        create_index: field(entry, "CreateIndex").unsigned(),
+        modify_index: field(entry, "ModifyIndex").unsigned(),
+    })
+}
+
+/// Reads a root of the CA.
+pub fn read_root(entry: &Value<'_>) -> ServiceRoot {
     let (text, number) = (|name| field(entry, name).text(), |name| field(entry, name).unsigned());
     let time_ms = |name| {
         let ns = time::read(field(entry, name).bytes()).ok().flatten().unwrap_or(0);

@@ -1,9 +1,11 @@
 //! Consul's structs one by one. Its calls carry the same ones as its archives.
 
+pub use crate::acl::{acl_fields, read_method, read_policy, read_role, read_rule, read_token};
 pub use crate::entry::{
     autopilot_fields, check_fields, coordinate_fields, node_fields, read_autopilot, read_check, read_coordinate,
     read_key, read_node, read_service, read_service_fields, read_session, service_fields, session_fields, session_id,
 };
 pub use crate::json::{field, given, put, to_json};
 pub use crate::prepared::{fields as query_fields, read as read_query};
+pub use crate::service_ca::{read_ca_config, read_root};
 pub use crate::time::{NoTime, bytes as time_bytes, read as read_time};

@@ -34,3 +34,8 @@ pub(crate) fn of_service(cluster_id: &str, datacenter: &str, service: &str) -> S
     let [datacenter, service] = [datacenter, service].map(|name| percent::encode(name.as_bytes(), SEGMENT));
     format!("{}/ns/default/dc/{datacenter}/svc/{service}", of_ca(cluster_id))
 }
+
+pub(crate) fn of_agent(cluster_id: &str, datacenter: &str, node: &str) -> String {
+    let [datacenter, node] = [datacenter, node].map(|name| percent::encode(name.as_bytes(), SEGMENT));
+    format!("{}/agent/client/dc/{datacenter}/id/{node}", of_ca(cluster_id))
+}

@@ -17,7 +17,7 @@ use crate::text;
 const COMMON_NAME: &[u64] = &[2, 5, 4, 3];
 const SUBJECT_KEY_ID: &[u64] = &[2, 5, 29, 14];
 const KEY_USAGE: &[u64] = &[2, 5, 29, 15];
-const ALTERNATIVE_NAMES: &[u64] = &[2, 5, 29, 17];
+pub(crate) const ALTERNATIVE_NAMES: &[u64] = &[2, 5, 29, 17];
 const BASIC_CONSTRAINTS: &[u64] = &[2, 5, 29, 19];
 const AUTHORITY_KEY_ID: &[u64] = &[2, 5, 29, 35];
 const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
@@ -125,22 +125,22 @@ fn time(ms: u64) -> Result<Vec<u8>, Error> {
     }))
 }
 
-fn sequence(parts: &[&[u8]]) -> Vec<u8> {
+pub(crate) fn sequence(parts: &[&[u8]]) -> Vec<u8> {
     construct_der(|out| out.write_sequence(|list| parts.iter().for_each(|part| list.next().write_der(part))))
 }
 
-fn oid(arcs: &[u64]) -> Vec<u8> {
+pub(crate) fn oid(arcs: &[u64]) -> Vec<u8> {
     construct_der(|out| out.write_oid(&ObjectIdentifier::from_slice(arcs)))
 }
 
-fn octets(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn octets(bytes: &[u8]) -> Vec<u8> {
     construct_der(|out| out.write_bytes(bytes))
 }
 
-fn bits(bytes: &[u8], count: usize) -> Vec<u8> {
+pub(crate) fn bits(bytes: &[u8], count: usize) -> Vec<u8> {
     construct_der(|out| out.write_bitvec_bytes(bytes, count))
 }
 
-fn tagged(tag: u64, bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn tagged(tag: u64, bytes: &[u8]) -> Vec<u8> {
     construct_der(|out| out.write_tagged_implicit(Tag::context(tag), |out: DERWriter<'_>| out.write_bytes(bytes)))
 }

@@ -44,8 +44,13 @@ impl Reader {
     /// Reads the next entry, like [`read`].
     pub fn read(&mut self, bytes: &[u8]) -> Result<Option<ConfigEntry>, String> {
         let (word, rest) = first(bytes)?;
-        let Ok(kind) = Kind::parse(&word.text()) else { return Ok(None) };
-        let packed = match field(&first(rest)?.0, "Entry") {
+        self.read_packed(&word.text(), field(&first(rest)?.0, "Entry"))
+    }
+
+    /// The same for an entry without a request around it.
+    pub fn read_packed(&mut self, kind: &str, packed: &Packed<'_>) -> Result<Option<ConfigEntry>, String> {
+        let Ok(kind) = Kind::parse(kind) else { return Ok(None) };
+        let packed = match packed {
             Packed::Bytes(wrapped) => first(wrapped)?.0,
             packed => packed.clone(),
         };
@@ -99,6 +104,16 @@ fn applies_here(part: &Packed<'_>) -> bool {
 
 /// Writes an entry.
 pub fn write(entry: &ConfigEntry) -> Vec<u8> {
+    let mut out = Vec::new();
+    msgpack::put_text(&mut out, entry.kind.as_bytes());
+    msgpack::put_map(&mut out, 1);
+    msgpack::put_text(&mut out, b"Entry");
+    out.extend(pack_entry(entry));
+    out
+}
+
+/// An entry without a request around it.
+pub(crate) fn pack_entry(entry: &ConfigEntry) -> Vec<u8> {
     let kind = Kind::parse(&entry.kind).ok();
     let mut tree = tree::stored(&entry.body);
     tree.set("CreateIndex", entry.stamp.created.into());
@@ -110,9 +125,6 @@ pub fn write(entry: &ConfigEntry) -> Vec<u8> {
     }
     let (mut packed, mut out) = (Vec::new(), Vec::new());
     pack(&mut packed, &tree, kind.map_or(Shape::Any, |kind| Shape::Record(kind.fields())));
-    msgpack::put_text(&mut out, entry.kind.as_bytes());
-    msgpack::put_map(&mut out, 1);
-    msgpack::put_text(&mut out, b"Entry");
     match kind {
         Some(Kind::ProxyDefaults) => msgpack::put_text(&mut out, &packed),
         _ => out.extend(packed),
@@ -127,11 +139,11 @@ fn first(bytes: &[u8]) -> Result<(Packed<'_>, &[u8]), String> {
     Ok((Packed::read(value).map_err(|error| error.to_string())?, rest))
 }
 
-fn field<'v, 'a>(of: &'v Packed<'a>, name: &str) -> &'v Packed<'a> {
+pub(crate) fn field<'v, 'a>(of: &'v Packed<'a>, name: &str) -> &'v Packed<'a> {
     of.fields().find(|(key, _)| *key == name.as_bytes()).map_or(&Packed::Nil, |(_, value)| value)
 }
 
-fn unpack(packed: &Packed<'_>, shape: Shape) -> Value {
+pub(crate) fn unpack(packed: &Packed<'_>, shape: Shape) -> Value {
     let pairs = |of| {
         Value::Object(
             packed.fields().map(|(key, it)| (String::from_utf8_lossy(key).into_owned(), unpack(it, of))).collect(),
@@ -185,7 +197,7 @@ fn pack_time(text: &str) -> Vec<u8> {
     [&[1][..], &seconds.to_be_bytes(), &fraction.to_be_bytes(), &(-1_i16).to_be_bytes()].concat()
 }
 
-fn pack(out: &mut Vec<u8>, value: &Value, shape: Shape) {
+pub(crate) fn pack(out: &mut Vec<u8>, value: &Value, shape: Shape) {
     let inner = |key: &str| match shape {
         Shape::List(of) | Shape::Map(of) => *of,
         Shape::Record(fields) => fields.iter().find(|field| field.name == key).map_or(Shape::Any, |field| field.shape),

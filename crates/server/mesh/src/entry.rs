@@ -49,7 +49,7 @@ impl Entry {
     }
 
     /// An entry that has only its name.
-    pub(crate) fn named(kind: Kind, name: &str) -> Self {
+    pub fn named(kind: Kind, name: &str) -> Self {
         let mut entry = Self { kind, tree: json!({"Kind": kind.word(), "Name": name}) };
         entry.normalize();
         entry

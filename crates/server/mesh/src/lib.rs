@@ -26,6 +26,7 @@ mod lookup;
 mod permissions;
 mod plan;
 mod query;
+pub mod remote;
 mod shape;
 #[cfg(test)]
 mod tests;

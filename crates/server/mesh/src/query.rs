@@ -97,7 +97,7 @@ pub enum Outcome<'a> {
 
 const MISSING: &str = "null";
 const DENIED: &str = "false";
-const INTENTION_LIST: Shape = Shape::List(&Shape::Record(INTENTION));
+pub(crate) const INTENTION_LIST: Shape = Shape::List(&Shape::Record(INTENTION));
 /// Limits on one match. Each name may bring all the intentions with a wildcard again.
 const MATCH_NAMES_MAX: usize = 256;
 const MATCHES_MAX: usize = 50_000;
@@ -305,7 +305,7 @@ impl Reader<'_> {
     }
 }
 
-fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Result<bool, String> {
+pub(crate) fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Result<bool, String> {
     filter.matches(value, budget).map_err(|error| error.to_string())
 }
 

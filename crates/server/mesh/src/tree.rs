@@ -101,6 +101,11 @@ pub(crate) fn is_zero(value: &Value) -> bool {
     }
 }
 
+/// Whether a value is zero, or a record of such values.
+pub(crate) fn is_blank(value: &Value) -> bool {
+    value.as_object().map_or_else(|| is_zero(value), |fields| fields.values().all(is_blank))
+}
+
 /// A number, without a fraction if it is whole.
 pub(crate) fn number(value: f64) -> Value {
     if (value as i64) as f64 == value { (value as i64).into() } else { value.into() }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::entry::Entry;
 use crate::kinds::Kind;
-use crate::tree::{Tree, is_zero};
+use crate::tree::{Tree, is_blank};
 
 /// The settings that the built-in proxy reads.
 const PROXY_SETTINGS: [&str; 6] = [
@@ -78,10 +78,6 @@ fn envoy_settings(tree: &Value) -> Vec<&str> {
     names.sort_unstable();
     names.dedup();
     names
-}
-
-fn is_blank(value: &Value) -> bool {
-    value.as_object().map_or_else(|| is_zero(value), |fields| fields.values().all(is_blank))
 }
 
 fn listed(start: &str, names: &[&str]) -> Option<String> {

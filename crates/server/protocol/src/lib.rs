@@ -39,7 +39,7 @@ pub mod translate;
 mod txn;
 
 pub use caller::Caller;
-pub use certificates::{Applicant, CaRequest, CertificateNames, Grant};
+pub use certificates::{Applicant, CaRequest, CertificateNames, ForeignRegistrar, Grant, LocalKey};
 pub use config::{Configured, Site};
 pub use error::{Busy, Outcome, ProposeError, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};

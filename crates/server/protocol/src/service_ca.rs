@@ -2,6 +2,7 @@
 
 use quorate_state::{Index, ServiceCaConfig, ServiceRoot, State};
 
+use crate::certificates::LocalKey;
 use crate::freshness::Consistency;
 
 /// A request to the CA of services.
@@ -17,6 +18,8 @@ pub enum ServiceCaRequest {
         service: String,
         /// Its public key.
         public_key: Box<[u8]>,
+        /// The other half.
+        private_key: LocalKey,
     },
     /// Signs the intermediate certificate of a secondary datacenter.
     SignIntermediate {

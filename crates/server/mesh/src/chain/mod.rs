@@ -10,6 +10,7 @@ use quorate_state::State;
 use serde_json::{Value, json};
 
 use self::compiler::Compiler;
+pub(crate) use self::fields::ANSWER;
 use crate::context::{Context, ensure};
 use crate::decode::decode;
 use crate::encode::encode;
@@ -67,7 +68,7 @@ pub(crate) fn compile(state: &State, context: &Context<'_>, service: &str, optio
         "ServiceMeta": own["Meta"], "EnvoyExtensions": extensions,
         "StartNode": start, "Nodes": compiler.nodes, "Targets": compiler.targets,
     }});
-    Ok(encode(&answer, Shape::Record(fields::ANSWER)))
+    Ok(encode(&answer, Shape::Record(ANSWER)))
 }
 
 /// Tells apart the chains of one service that differ by their overrides. The official client's tests expect its value.

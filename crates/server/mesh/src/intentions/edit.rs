@@ -17,7 +17,7 @@ use crate::validate::errors_of_intention;
 
 /// An intention as a client sent it.
 #[derive(Clone, Debug)]
-pub struct Intention(Value);
+pub struct Intention(pub(crate) Value);
 
 impl Intention {
     /// Decodes a request's body.

@@ -26,7 +26,7 @@ pub enum IntentionId {
 }
 
 /// The names of a source's fields, in an entry and in an intention on its own.
-pub(super) const SOURCE_FIELDS: [(&str, &str); 5] = [
+pub(crate) const SOURCE_FIELDS: [(&str, &str); 5] = [
     ("Name", "SourceName"),
     ("Type", "SourceType"),
     ("Action", "Action"),
@@ -34,7 +34,7 @@ pub(super) const SOURCE_FIELDS: [(&str, &str); 5] = [
     ("Description", "Description"),
 ];
 /// The same for those that clients can't set on an intention of its own.
-const OTHER_FIELDS: [(&str, &str); 6] = [
+pub(crate) const OTHER_FIELDS: [(&str, &str); 6] = [
     ("LegacyID", "ID"),
     ("LegacyCreateTime", "CreatedAt"),
     ("LegacyUpdateTime", "UpdatedAt"),

@@ -81,6 +81,11 @@ impl Kind {
     /// The kinds that make up a discovery chain.
     pub(crate) const ROUTING: [Self; 3] = [Self::Router, Self::Splitter, Self::Resolver];
 
+    /// All kinds.
+    pub fn all() -> impl Iterator<Item = Self> {
+        KINDS.iter().map(|it| it.0)
+    }
+
     /// The kind with this name in the API.
     pub fn parse(word: &str) -> Result<Self, String> {
         KINDS.iter().find(|it| it.1 == word).map(|it| it.0).ok_or_else(|| format!("invalid config entry kind: {word}"))

@@ -49,7 +49,7 @@ pub(crate) fn sign(
     serial: Uuid,
     valid: Validity,
 ) -> Result<String, rcgen::Error> {
-    let Applicant { names, public_key } = applicant;
+    let Applicant { names, public_key, .. } = applicant;
     if public_key.len() != POINT_BYTES || public_key[0] != UNCOMPRESSED {
         return Err(rcgen::Error::CouldNotParseKeyPair);
     }
@@ -102,14 +102,16 @@ pub(crate) fn inspect(certificate: &CertificateDer<'_>, names: &CertificateNames
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let ms = |time: x509_parser::time::ASN1Time| u64::try_from(time.timestamp()).unwrap_or(0) * 1_000;
     let (mut dns_names, mut ip_addresses) = (BTreeSet::new(), BTreeSet::new());
+    let mut node = certificate.subject().iter_organizational_unit().next().and_then(|node| node.as_str().ok());
     for name in &certificate.subject_alternative_name().ok()??.value.general_names {
         match *name {
             GeneralName::DNSName(name) => dns_names.extend([name.to_owned()]),
             GeneralName::IPAddress(bytes) => ip_addresses.extend(ip_address(bytes)),
+            // Consul's CA names the node at the end of a SPIFFE id.
+            GeneralName::URI(id) => node = id.rsplit('/').next(),
             _ => {}
         }
     }
-    let node = certificate.subject().iter_organizational_unit().next().and_then(|node| node.as_str().ok());
     let has_names =
         node == Some(&names.node) && dns_names == names.all_dns_names() && ip_addresses == names.all_ip_addresses();
     Some((ms(certificate.validity().not_before)..ms(certificate.validity().not_after), has_names))
@@ -132,7 +134,11 @@ mod tests {
         let roots = Roots::from_iter(decode(&root));
         for (name, is_accepted) in [("a.example", true), ("server.dc1.consul", false)] {
             let names = CertificateNames { node: "a".into(), dns_names: vec![name.into()], ip_addresses: Vec::new() };
-            let applicant = Applicant { names: names.clone(), public_key: create_key().unwrap().1 };
+            let applicant = Applicant {
+                names: names.clone(),
+                public_key: create_key().unwrap().1,
+                private_key: Default::default(),
+            };
             let certificate = decode(&sign((&root, &key), &applicant, Uuid::max(), 1_000..5_000).unwrap()).unwrap();
             let now = UnixTime::since_unix_epoch(Duration::from_secs(2));
             let verified = roots.verify(&certificate, &[], Purpose::Server, Some(&name.try_into().unwrap()), now);

@@ -6,18 +6,21 @@
 //!
 //! **Invariant:** each certificate has a new key, which never leaves this machine.
 
+mod asking;
 mod files;
+mod foreign;
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use quorate_base::Host;
 use quorate_peer::{OwnCertificate, Tls};
-use quorate_protocol::{Applicant, Body, CaRequest, Caller, CertificateNames, Grant, Reply, Request, message};
-use quorate_state::{Format, Secret};
+use quorate_protocol::{
+    Applicant, Body, CaRequest, Caller, CertificateNames, ForeignRegistrar, Grant, LocalKey, Reply, Request,
+};
+use quorate_state::Secret;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -27,8 +30,6 @@ use crate::handle::Handle;
 use crate::members::{Presence, servers};
 use crate::pool::Discovery;
 
-/// The format in which an agent enrols: the first that can express it. It can't know yet what the servers read.
-const FORMAT_OF_CERTIFICATES: Format = 5;
 /// The first pause between two attempts. Agents often start together with their servers.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 /// The longest pause. It is also the most often that an agent renews a certificate which a server keeps refusing.
@@ -54,6 +55,8 @@ pub struct Enrolment {
     pub servers: Vec<String>,
     /// Where more servers are looked up, if none of those answers.
     pub discovery: Vec<Arc<dyn Discovery>>,
+    /// Asks the servers that turn out not to be Quorate's.
+    pub foreign: Option<Arc<dyn ForeignRegistrar>>,
     /// What the agent shows when it has no usable certificate.
     pub credential: Credential,
     /// Where the certificate is kept.
@@ -108,6 +111,7 @@ impl Enrolment {
             let since = Instant::now();
             let is_refused = tokio::select! {
                 () = self.until(due) => false,
+                () = self.root_replaced(&node) => false,
                 () = self.tls.refused() => true,
             };
             if is_refused {
@@ -134,7 +138,8 @@ impl Enrolment {
         ask: impl FnOnce(Applicant) -> Asking,
     ) -> Result<(Renewal, Grant), String> {
         let (key, public_key) = x509::create_key().map_err(|error| format!("no key can be made: {error}"))?;
-        let grant = ask(Applicant { names: self.names.clone(), public_key }).await?;
+        let grant =
+            ask(Applicant { names: self.names.clone(), public_key, private_key: LocalKey(key.clone()) }).await?;
         let own = Secret { exposed: key.exposed + &grant.certificate };
         let (valid, _) = self.present(&own)?;
         let (files, disk) = (self.files.clone(), self.host.disk.clone());
@@ -150,61 +155,20 @@ impl Enrolment {
     async fn renew(&self, applicant: Applicant, node: &Handle) -> Result<Grant, String> {
         let agent = node.agent_caller();
         let request = self.request(CaRequest::Sign(applicant.clone()), &agent);
-        let refusal = match node.serve(request).await.reply().await {
-            Ok(reply) => return grant(reply),
-            Err(refusal) => refusal,
+        let refusal = match self.has_expired_foreign_certificate() {
+            true => "the certificate has expired".to_owned(),
+            false => match node.serve(request).await.reply().await {
+                Ok(reply) => return grant(reply),
+                Err(refusal) => refusal.to_string(),
+            },
         };
         let known = node.0.pool.gossip.as_ref().map(servers).unwrap_or_default();
         let alive = known.iter().filter(|server| server.presence == Presence::Alive);
         let mut addresses: Vec<String> = alive.map(|server| server.address.to_string()).collect();
+        addresses.extend(node.foreign_servers().iter().map(|server| server.address.to_string()));
         let others: Vec<String> = self.servers.iter().filter(|other| !addresses.contains(other)).cloned().collect();
         addresses.extend(others);
         self.enrol(applicant, &agent, &addresses).await.map_err(|problems| format!("{refusal}; {problems}"))
-    }
-
-    /// Asks without a certificate, at one address after the other.
-    async fn enrol(&self, applicant: Applicant, agent: &Caller, addresses: &[String]) -> Result<Grant, String> {
-        let request = match &self.credential {
-            Credential::AgentToken => self.request(CaRequest::Sign(applicant), agent),
-            Credential::IntroToken(token) => self.introduction(applicant, token.clone()),
-            Credential::IntroTokenFile(path) => {
-                let token = files::read(&*self.host.disk, path).and_then(|it| it.ok_or(io::ErrorKind::NotFound.into()));
-                let token = token.map_err(|error| format!("{}: {error}", path.display()))?;
-                self.introduction(applicant, Secret { exposed: token.exposed.trim().to_owned() })
-            }
-        };
-        let request = message::encode_request(&request, FORMAT_OF_CERTIFICATES).map_err(|error| error.to_string())?;
-        let mut problems = Vec::new();
-        let mut reply = self.first_reply(&request, addresses, &mut problems).await;
-        for discovery in &self.discovery {
-            if reply.is_some() {
-                break;
-            }
-            match discovery.addresses().await {
-                Ok(found) => {
-                    let addresses = Vec::from_iter(found.iter().map(ToString::to_string));
-                    reply = self.first_reply(&request, &addresses, &mut problems).await;
-                }
-                Err(problem) => problems.push(format!("{}: {problem}", discovery.name())),
-            }
-        }
-        let reply = reply.ok_or_else(|| problems.join("; "))?;
-        let reply = message::decode_reply(&reply).map_err(|error| error.to_string())?;
-        grant(reply.map_err(|refusal| refusal.to_string())?)
-    }
-
-    async fn first_reply(&self, request: &[u8], addresses: &[String], problems: &mut Vec<String>) -> Option<Bytes> {
-        for address in addresses {
-            match quorate_peer::enrol(&self.host, &self.tls, address, request).await {
-                Ok(reply) => return Some(reply),
-                Err(error) => problems.push(error.to_string()),
-            }
-        }
-        None
-    }
-
-    fn introduction(&self, applicant: Applicant, intro_token: Secret) -> Request {
-        self.request(CaRequest::Introduce(applicant, intro_token), &Caller::anonymous())
     }
 
     fn request(&self, request: CaRequest, caller: &Caller) -> Request {
@@ -215,11 +179,11 @@ impl Enrolment {
     /// Presents a key and its certificate from now on. Returns when it is valid, and whether it has the permission
     /// names.
     fn present(&self, own: &Secret) -> Result<(x509::Validity, bool), String> {
-        let certificate = x509::decode(&own.exposed).ok_or("there is no certificate")?;
-        let inspected = x509::inspect(&certificate, &self.names).ok_or("the certificate is malformed")?;
+        let chain = quorate_tls::pem::certificates(own.exposed.as_bytes()).unwrap_or_default();
+        let certificate = chain.first().ok_or("there is no certificate")?;
+        let inspected = x509::inspect(certificate, &self.names).ok_or("the certificate is malformed")?;
         let key = quorate_tls::pem::private_key(own.exposed.as_bytes()).map_err(|_| "there is no key")?;
-        self.tls
-            .present(&OwnCertificate::new(vec![certificate], &key).map_err(|_| "the key is not the certificate's")?);
+        self.tls.present(&OwnCertificate::new(chain, &key).map_err(|_| "the key is not the certificate's")?);
         Ok(inspected)
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_ca::{Certificate, Key, KeyKind};
-use quorate_protocol::{Body, Caller, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest};
+use quorate_protocol::{Body, Caller, LocalKey, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest};
 use quorate_state::Index;
 use tokio::time::{sleep, timeout};
 
@@ -39,7 +39,11 @@ pub(super) async fn new_leaf(node: &Arc<Node>, roots: &Arc<Roots>, applicant: &A
 }
 
 async fn sign(node: &Arc<Node>, applicant: &Applicant, key: &Key) -> Result<(String, Index), Refusal> {
-    let sign = ServiceCaRequest::SignLeaf { service: applicant.service.clone(), public_key: key.public.clone() };
+    let sign = ServiceCaRequest::SignLeaf {
+        service: applicant.service.clone(),
+        public_key: key.public.clone(),
+        private_key: LocalKey(key.pem.clone()),
+    };
     let request = Request::by(applicant.caller.clone(), Body::ServiceCa(Box::new(sign))).to(&applicant.datacenter);
     let mut pauses_ms = PAUSES_MS.into_iter();
     loop {

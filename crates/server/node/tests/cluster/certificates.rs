@@ -81,6 +81,7 @@ impl Closed {
             names: CertificateNames { node: format!("n{CLIENT}"), ..CertificateNames::default() },
             servers: vec![format!("{}:8300", ip(server))],
             discovery: Vec::new(),
+            foreign: None,
             credential: Credential::AgentToken,
             files: IssuedFiles(format!("/from-{server}").into()),
         }
@@ -131,7 +132,7 @@ fn sign(dns_name: &str, address: u8) -> Body {
     let (dns_names, ip_addresses) = (vec![dns_name.to_owned()], vec![ip(address)]);
     let names = CertificateNames { node: "a".to_owned(), dns_names, ip_addresses };
     let public_key = KeyPair::generate().unwrap().public_key_raw().into();
-    Body::Ca(CaRequest::Sign(Applicant { names, public_key }))
+    Body::Ca(CaRequest::Sign(Applicant { names, public_key, private_key: Default::default() }))
 }
 
 #[tokio::test(start_paused = true)]

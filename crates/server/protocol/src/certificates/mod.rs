@@ -2,9 +2,12 @@
 
 mod names;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
+use quorate_consensus::BoxFuture;
 use quorate_state::{Root, Secret};
+
+use crate::caller::Caller;
 
 /// A request to the built-in CA.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +29,24 @@ pub struct Applicant {
     pub names: CertificateNames,
     /// Its public key: a point on P-256, uncompressed.
     pub public_key: Box<[u8]>,
+    /// The other half.
+    pub private_key: LocalKey,
+}
+
+/// A private key in PEM, which signs the request if that goes to Consul. It is never encoded, so it is empty on any
+/// other node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LocalKey(pub Secret);
+
+/// Gets a certificate from servers of a different kind, for an agent that has none to show.
+pub trait ForeignRegistrar: Send + Sync + 'static {
+    /// Sends [`CaRequest::Sign`] or [`CaRequest::Introduce`], after the server has proved that it is one.
+    fn enrol<'a>(
+        &'a self,
+        server: SocketAddr,
+        caller: &'a Caller,
+        request: &'a CaRequest,
+    ) -> BoxFuture<'a, Result<Grant, String>>;
 }
 
 /// What a client agent may choose about its certificate. The servers decide everything else.
@@ -42,7 +63,7 @@ pub struct CertificateNames {
 /// What a client agent gets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// Its certificate, in PEM.
+    /// Its certificate and any intermediates, in PEM.
     pub certificate: String,
     /// The roots that are trusted.
     pub roots: Vec<Root>,

@@ -31,7 +31,7 @@ wire_enum!(ConfigQuery {
 wire_enum!(ServiceCaRequest {
     1 = Configuration(consistency),
     2 = Configure(config),
-    3 = SignLeaf { service, public_key },
+    3 = SignLeaf { service, public_key, private_key },
     4 = SignIntermediate { datacenter, public_key },
 });
 wire_enum!(ServiceCaReply { 1 = Configuration(config), 2 = Signed { chain, roots_index }, 3 = RateLimited });

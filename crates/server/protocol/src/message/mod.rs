@@ -20,7 +20,7 @@ use quorate_state::*;
 use tokio::sync::mpsc;
 
 use crate::caller::Caller;
-use crate::certificates::{Applicant, CaRequest, CertificateNames, Grant};
+use crate::certificates::{Applicant, CaRequest, CertificateNames, Grant, LocalKey};
 use crate::codec::wire::{
     Malformed, NeedsNewerFormat, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct,
 };
@@ -181,7 +181,7 @@ wire_struct!(Holder { accessor, expires_ms, rules, allows_by_default });
 wire_struct!(Execute { name, near, agent, address, limit, only_mesh });
 wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
 wire_enum!(CaRequest { 1 = Roots, 2 = Rotate, 3 = Sign(applicant), 4 = Introduce(applicant, intro_token) });
-wire_struct!(Applicant { names, public_key });
+wire_struct!(Applicant { names, public_key, private_key });
 wire_struct!(CertificateNames { node, dns_names, ip_addresses });
 wire_struct!(Grant { certificate, roots, configuration, token });
 wire_struct!(Proposal { operation, term });
@@ -352,6 +352,15 @@ impl Wire for Ask {
             wait: Wire::take(from)?,
             near: if from.knows(3) { Wire::take(from)? } else { None },
         })
+    }
+}
+
+/// It takes no bytes: a private key never leaves its machine.
+impl Wire for LocalKey {
+    fn put(&self, _: &mut Writer<'_>) {}
+
+    fn take(_: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self::default())
     }
 }
 

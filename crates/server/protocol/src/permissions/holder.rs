@@ -37,9 +37,14 @@ impl Holder {
         let grants: Vec<&Grants> = std::iter::once(grants).chain(roles.map(|role| &role.grants)).collect();
         // Ordered by id, so that tokens with the same policies share their compiled rules.
         let ids: BTreeSet<Uuid> = grants.iter().flat_map(|grants| &grants.policies).map(|link| link.id).collect();
-        let policies = ids.into_iter().filter_map(|id| state.policy(id).cloned());
+        Self::rules_in(ids.into_iter().filter_map(|id| state.policy(id).cloned()).collect(), &grants, datacenter)
+    }
+
+    /// The rules that count in this datacenter, of these policies and of the identities in these grants.
+    pub fn rules_in(policies: Vec<Arc<Policy>>, grants: &[&Grants], datacenter: &str) -> Vec<Arc<str>> {
         let identities = grants.iter().flat_map(|grants| rules_of_identities(grants)).map(Arc::new);
         policies
+            .into_iter()
             .chain(identities)
             .filter(|policy| applies_in(policy, datacenter))
             .map(|policy| policy.rules.clone())

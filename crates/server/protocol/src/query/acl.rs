@@ -106,7 +106,8 @@ impl AclQuery {
 }
 
 impl TokenFilter {
-    fn matches(&self, token: &Token) -> bool {
+    /// Whether a token is listed.
+    pub fn matches(&self, token: &Token) -> bool {
         let Grants { roles, services, templates, .. } = &token.grants;
         let depends = match &self.depending_on {
             None => true,

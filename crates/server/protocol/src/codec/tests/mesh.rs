@@ -9,8 +9,8 @@ use quorate_state::{
 
 use crate::{
     Answer, Answered, Ask, Body, ConfigQuery, ConfigRequest, Configured, Consistency, FederationReply, FilterText,
-    Freshness, HealthQuery, Heartbeat, Indexed, IntentionId, NodeMeta, Query, Reply, ServiceCaReply, ServiceCaRequest,
-    ServiceRoots, Tags, message,
+    Freshness, HealthQuery, Heartbeat, Indexed, IntentionId, LocalKey, NodeMeta, Query, Reply, ServiceCaReply,
+    ServiceCaRequest, ServiceRoots, Tags, message,
 };
 
 fn entry() -> Arc<ConfigEntry> {
@@ -123,7 +123,14 @@ pub(crate) fn requests() -> Vec<(String, Body)> {
     let others = [
         ("ca-configuration", to_ca(ServiceCaRequest::Configuration(Consistency::Consistent))),
         ("ca-configure", to_ca(ServiceCaRequest::Configure(ca().config))),
-        ("sign-leaf", to_ca(ServiceCaRequest::SignLeaf { service: "web".into(), public_key: [255].into() })),
+        (
+            "sign-leaf",
+            to_ca(ServiceCaRequest::SignLeaf {
+                service: "web".into(),
+                public_key: [255].into(),
+                private_key: LocalKey::default(),
+            }),
+        ),
         (
             "sign-intermediate",
             to_ca(ServiceCaRequest::SignIntermediate { datacenter: "west".into(), public_key: [255].into() }),

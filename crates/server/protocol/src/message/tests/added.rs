@@ -7,8 +7,9 @@ use quorate_state::{AclEntry, AclId, Format};
 use crate::codec::tests::added::{acl_entries, autopilot, ca, coordinate, operations, query, token};
 use crate::{
     AclQuery, AclRequest, Answer, Answered, Applicant, Ask, Body, CaRequest, Caller, CertificateNames, Consistency,
-    Execute, Execution, FilterText, Freshness, Grant, Holder, Indexed, Instance, Login, LoginStep, NodeEntries,
-    Overview, Proposal, Query, Reply, Request, ServiceSummary, Summary, SummaryQuery, Tally, TokenFilter, Usage,
+    Execute, Execution, FilterText, Freshness, Grant, Holder, Indexed, Instance, LocalKey, Login, LoginStep,
+    NodeEntries, Overview, Proposal, Query, Reply, Request, ServiceSummary, Summary, SummaryQuery, Tally, TokenFilter,
+    Usage,
 };
 
 /// The requests introduced in this format, by name.
@@ -112,7 +113,7 @@ fn logins() -> [(String, Body); 4] {
 fn certificates() -> [(String, Body); 4] {
     let (dns_names, ip_addresses) = (vec!["a.example".into()], vec![[10, 0, 0, 1].into()]);
     let names = CertificateNames { node: "Node-1".into(), dns_names, ip_addresses };
-    let applicant = Applicant { names, public_key: [4, 1, 2].into() };
+    let applicant = Applicant { names, public_key: [4, 1, 2].into(), private_key: LocalKey::default() };
     let requests = [
         ("roots", CaRequest::Roots),
         ("rotate", CaRequest::Rotate),

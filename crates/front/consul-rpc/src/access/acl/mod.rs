@@ -1,0 +1,11 @@
+//! Tokens, policies, roles, auth methods and binding rules.
+
+mod default_policy;
+mod entries;
+mod read;
+mod resolve;
+mod write;
+
+pub(crate) use self::read::{ask_acl, replication};
+pub(crate) use self::resolve::resolve;
+pub(crate) use self::write::{change_acl, log_in, log_out};

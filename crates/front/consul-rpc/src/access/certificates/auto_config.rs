@@ -1,0 +1,85 @@
+//! The messages of `auto_config`. They are protobuf, and Consul's agent saves the response as JSON.
+
+use quorate_protocol::Grant;
+use quorate_state::Secret;
+use serde_json::{Value as Json, json};
+
+use super::grant;
+use super::protobuf::Type::{Flag, Message, Repeated, Text};
+use super::protobuf::{self, Schema};
+
+/// The longest response. One with ten roots has about 20 KB.
+const RESPONSE_BYTES_MAX: usize = 256 << 10;
+
+const RESPONSE: Schema = &[
+    (1, "Config", Message(&[(5, "ACL", Message(ACL)), (7, "Gossip", Message(GOSSIP))])),
+    (2, "CARoots", Message(&[(3, "Roots", Repeated(&Message(&[(8, "RootCert", Text), (12, "Active", Flag)])))])),
+    (3, "Certificate", Message(&[(2, "CertPEM", Text)])),
+];
+
+const ACL: Schema = &[
+    (1, "Enabled", Flag),
+    (2, "PolicyTTL", Text),
+    (3, "RoleTTL", Text),
+    (4, "TokenTTL", Text),
+    (5, "DownPolicy", Text),
+    (6, "DefaultPolicy", Text),
+    (7, "EnableKeyListPolicy", Flag),
+    (8, "Tokens", Message(&[(5, "Agent", Text)])),
+];
+
+const GOSSIP: Schema = &[
+    (1, "Encryption", Message(&[(1, "Key", Text), (2, "VerifyIncoming", Flag), (3, "VerifyOutgoing", Flag)])),
+    (2, "RetryJoinLAN", Repeated(&Text)),
+];
+
+/// What an agent takes from a response's `Config`, and its key in a configuration file.
+const SETTINGS: [(&str, &str); 12] = [
+    ("/ACL/Enabled", "acl.enabled"),
+    ("/ACL/PolicyTTL", "acl.policy_ttl"),
+    ("/ACL/RoleTTL", "acl.role_ttl"),
+    ("/ACL/TokenTTL", "acl.token_ttl"),
+    ("/ACL/DownPolicy", "acl.down_policy"),
+    ("/ACL/DefaultPolicy", "acl.default_policy"),
+    ("/ACL/EnableKeyListPolicy", "acl.enable_key_list_policy"),
+    ("/ACL/Tokens/Agent", "acl.tokens.agent"),
+    ("/Gossip/Encryption/Key", "encrypt"),
+    ("/Gossip/Encryption/VerifyIncoming", "encrypt_verify_incoming"),
+    ("/Gossip/Encryption/VerifyOutgoing", "encrypt_verify_outgoing"),
+    ("/Gossip/RetryJoinLAN", "retry_join"),
+];
+
+pub(super) fn request(datacenter: &str, node: &str, intro_token: &Secret, signing_request: &str) -> Vec<u8> {
+    protobuf::encode(&[(1, datacenter), (2, node), (5, &intro_token.exposed), (7, signing_request)])
+}
+
+pub(super) fn response(bytes: &[u8]) -> Result<Grant, String> {
+    if bytes.len() > RESPONSE_BYTES_MAX {
+        return Err(format!("the configuration has {} bytes, and the limit is {RESPONSE_BYTES_MAX}", bytes.len()));
+    }
+    read(&protobuf::decode(bytes, RESPONSE).ok_or("the configuration is not valid protobuf")?)
+}
+
+/// The grant and the private key in the file `auto-config.json` of Consul's agent.
+pub fn saved_auto_config(json: &str) -> Result<(Grant, Secret), String> {
+    let saved: Json = serde_json::from_str(json).map_err(|error| error.to_string())?;
+    let key = saved["Certificate"]["PrivateKeyPEM"].as_str().filter(|key| !key.is_empty());
+    Ok((read(&saved)?, key.ok_or("it has no private key")?.into()))
+}
+
+fn read(response: &Json) -> Result<Grant, String> {
+    let certificate = response["Certificate"]["CertPEM"].as_str().ok_or("it has no certificate")?;
+    let roots = response["CARoots"]["Roots"].as_array().into_iter().flatten();
+    let roots = roots.map(|root| (root["RootCert"].as_str().unwrap_or_default(), root["Active"] == true));
+    let mut file = json!({});
+    for (place, key) in SETTINGS {
+        if let Some(value) = response["Config"].pointer(place).filter(|value| !value.is_null() && *value != "") {
+            *key.split('.').fold(&mut file, |object, name| &mut object[name]) = value.clone();
+        }
+    }
+    Ok(Grant {
+        configuration: Some(Secret { exposed: format!("{file:#}\n") }),
+        token: file["acl"]["tokens"]["agent"].as_str().map(Secret::from),
+        ..grant::new(certificate.to_owned(), roots.collect())?
+    })
+}

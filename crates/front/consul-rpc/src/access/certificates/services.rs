@@ -1,0 +1,82 @@
+//! The CA's roots and configuration, and the certificates of services.
+
+use quorate_archive::structs::{field, read_ca_config, read_root};
+use quorate_base::msgpack::Value;
+use quorate_ca::SigningRequest;
+use quorate_protocol::{
+    Answer, Ask, Consistency, LocalKey, Refusal, Reply, ServiceCaReply, ServiceCaRequest, ServiceRoots, Wait,
+};
+use quorate_state::ServiceCaConfig;
+use serde_json::Value as Json;
+
+use crate::access::results::answered;
+use crate::call::Call;
+use crate::error::Error;
+use crate::fields::Fields;
+use crate::message::QueryMeta;
+
+pub(crate) async fn ask_roots(call: &Call, ask: &Ask) -> Result<Reply, Error> {
+    let (meta, roots) = roots(call, ask.consistency, ask.wait).await?;
+    Ok(answered(&meta, Answer::ServiceRoots(roots)))
+}
+
+pub(super) async fn roots(
+    call: &Call,
+    consistency: Consistency,
+    wait: Option<Wait>,
+) -> Result<(QueryMeta, ServiceRoots), Error> {
+    let returned = call.query("ConnectCA.Roots", Fields::new(), consistency, wait).await?;
+    let result = returned.value()?;
+    Ok((QueryMeta::of(&result), read_roots(&result)))
+}
+
+pub(super) fn read_roots(result: &Value<'_>) -> ServiceRoots {
+    let trust_domain = field(result, "TrustDomain").text();
+    ServiceRoots {
+        cluster_id: trust_domain.strip_suffix(".consul").unwrap_or(&trust_domain).to_owned(),
+        roots: field(result, "Roots").items().iter().map(read_root).collect(),
+    }
+}
+
+pub(crate) async fn service_ca(call: &Call, request: &ServiceCaRequest) -> Result<Reply, Error> {
+    let reply = match request {
+        ServiceCaRequest::Configuration(consistency) => {
+            let returned = call.query("ConnectCA.ConfigurationGet", Fields::new(), *consistency, None).await?;
+            let config = read_ca_config(&returned.value()?);
+            ServiceCaReply::Configuration(config.ok_or_else(|| Error::malformed("the CA has no provider"))?)
+        }
+        ServiceCaRequest::Configure(config) => {
+            call.write("ConnectCA.ConfigurationSet", Fields::new().with("Config", config_fields(config))).await?;
+            return Ok(Reply::Done);
+        }
+        ServiceCaRequest::SignLeaf { service, private_key, .. } => {
+            let (meta, roots) = roots(call, Consistency::Default, None).await?;
+            let request = SigningRequest::of_service(&roots.cluster_id, call.datacenter(), service);
+            match sign(call, &request, private_key).await {
+                Err(error) if error.says("Rate limit reached") => ServiceCaReply::RateLimited,
+                chain => ServiceCaReply::Signed { chain: chain?, roots_index: meta.index },
+            }
+        }
+        ServiceCaRequest::SignIntermediate { .. } => return Err(Error::needs_quorate("signing for a datacenter")),
+    };
+    Ok(Reply::ServiceCa(Box::new(reply)))
+}
+
+fn config_fields(config: &ServiceCaConfig) -> Fields {
+    Fields::new()
+        .with("Provider", &config.provider)
+        .with("Config", serde_json::from_str::<Json>(&config.settings.exposed).unwrap_or_default())
+        .with("ForceWithoutCrossSigning", config.force_without_cross_signing)
+        .with("CreateIndex", config.create_index)
+        .with("ModifyIndex", config.modify_index)
+}
+
+/// A new certificate and its intermediates, in PEM.
+pub(super) async fn sign(call: &Call, request: &SigningRequest, key: &LocalKey) -> Result<String, Error> {
+    let returned = call.read("ConnectCA.Sign", Fields::new().with("CSR", signed(request, key)?)).await?;
+    Ok(field(&returned.value()?, "CertPEM").text())
+}
+
+pub(super) fn signed(request: &SigningRequest, key: &LocalKey) -> Result<String, Error> {
+    request.sign(&key.0).map_err(|error| Refusal::Other(error.to_string()).into())
+}

@@ -1,0 +1,101 @@
+//! Intentions, each on its own. Before 1.9, Consul has no config entries for them.
+
+use std::collections::BTreeMap;
+
+use quorate_base::msgpack::Value as Packed;
+use quorate_filter::{Budget, Filter, INTENTIONS};
+use quorate_state::{ConfigEntry, Stamp};
+use serde_json::{Value, json};
+
+use crate::archived::{field, pack, unpack};
+use crate::encode::encode;
+use crate::intentions::{Intention, OTHER_FIELDS, SOURCE_FIELDS};
+use crate::kinds::Kind;
+use crate::kinds::access::INTENTION;
+use crate::query::{INTENTION_LIST, passes};
+use crate::shape::Shape;
+use crate::tree::{DEFAULT, Tree, WILDCARD};
+
+/// The fields that are texts in JSON, but not in MessagePack. Only servers set them.
+const BINARY_FIELDS: [(&str, Shape); 3] =
+    [("CreatedAt", Shape::Time), ("UpdatedAt", Shape::Time), ("Hash", Shape::Bytes)];
+
+/// An intention for a write. An `id` replaces its own.
+pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {
+    let (mut tree, mut out) = (intention.0.clone(), Vec::new());
+    for (name, _) in BINARY_FIELDS {
+        tree.unset(name);
+    }
+    if let Some(id) = id {
+        tree.set("ID", id.into());
+    }
+    tree.fill("SourceNS", DEFAULT.into());
+    tree.fill("DestinationNS", DEFAULT.into());
+    pack(&mut out, &tree, Shape::Record(INTENTION));
+    out
+}
+
+fn read(packed: &Packed<'_>) -> Value {
+    let mut tree = unpack(packed, Shape::Record(INTENTION));
+    for (name, shape) in BINARY_FIELDS {
+        tree.set(name, unpack(field(packed, name), shape));
+    }
+    tree
+}
+
+/// One intention as the API shows it.
+pub fn intention(packed: &Packed<'_>) -> String {
+    encode(&read(packed), Shape::Record(INTENTION))
+}
+
+/// The intentions that pass a filter, as the API shows them.
+pub fn intention_list(packed: &[Packed<'_>], filter: &str) -> Result<String, String> {
+    let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
+    let (mut budget, mut shown) = (Budget::default(), Vec::new());
+    for intention in packed.iter().map(read) {
+        if passes(&filter, &intention, &mut budget)? {
+            shown.push(intention);
+        }
+    }
+    Ok(encode(&Value::Array(shown), INTENTION_LIST))
+}
+
+/// A list of intentions for each name, as the API shows them.
+pub fn matches(names: &[String], lists: &[Packed<'_>]) -> String {
+    let mut answer = json!({});
+    for (name, list) in names.iter().zip(lists) {
+        answer.set(name, if list.items().is_empty() { Value::Null } else { list.items().iter().map(read).collect() });
+    }
+    encode(&answer, Shape::Map(&INTENTION_LIST))
+}
+
+/// The config entries that would decide about connections as these intentions do.
+pub fn entries_of(packed: &[Packed<'_>]) -> Vec<ConfigEntry> {
+    // Consul Enterprise also lists sources with the same names in other namespaces.
+    let applies_here = |it: &Value| {
+        ["SourceNS", "SourcePartition"].iter().all(|name| ["", DEFAULT, WILDCARD].contains(&it.text(name)))
+    };
+    let mut destinations = BTreeMap::<String, Vec<Value>>::new();
+    for intention in packed.iter().map(read).filter(applies_here) {
+        destinations.entry(intention.text("DestinationName").to_lowercase()).or_default().push(intention);
+    }
+    destinations.values().map(|intentions| entry_of(intentions)).collect()
+}
+
+/// `intentions` has at least one.
+fn entry_of(intentions: &[Value]) -> ConfigEntry {
+    let source = |intention: &Value| {
+        let mut source = json!({});
+        for (inside, alone) in SOURCE_FIELDS.iter().chain(&OTHER_FIELDS) {
+            source.fill(inside, intention[*alone].clone());
+        }
+        source
+    };
+    let (first, sources) = (&intentions[0], intentions.iter().map(source).collect::<Value>());
+    ConfigEntry {
+        kind: Kind::Intentions.word().into(),
+        name: first.text("DestinationName").into(),
+        body: json!({"Sources": sources, "JWT": first["JWT"]}).to_string(),
+        stamp: Stamp::default(),
+    }
+}

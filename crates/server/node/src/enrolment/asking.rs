@@ -1,0 +1,115 @@
+//! Asks for a certificate without showing one, at addresses where servers of either kind may be.
+
+use std::io;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use quorate_peer::DialProblem;
+use quorate_protocol::{Applicant, CaRequest, Caller, Grant, message};
+use quorate_state::{Format, Secret};
+use tokio::time::sleep;
+
+use super::{Credential, Enrolment, files, grant};
+
+/// The format in which an agent enrols: the first that can express it. It can't know yet what the servers read.
+const FORMAT_OF_CERTIFICATES: Format = 5;
+/// How long a silent address delays the next. An agent that replaces another must join before that is declared dead.
+const HEAD_START: Duration = Duration::from_secs(1);
+
+/// What the cluster has decided. No other server would decide differently.
+type Decision = Result<Grant, String>;
+
+impl Enrolment {
+    /// Asks at these addresses, and then at those that are looked up.
+    pub(super) async fn enrol(
+        &self,
+        applicant: Applicant,
+        agent: &Caller,
+        addresses: &[String],
+    ) -> Result<Grant, String> {
+        let (request, caller) = match self.intro_token()? {
+            Some(token) => (CaRequest::Introduce(applicant, token), Caller::anonymous()),
+            None => (CaRequest::Sign(applicant), agent.clone()),
+        };
+        let mut problems = Vec::new();
+        if let Some(decision) = self.first_decision(addresses, &request, &caller, &mut problems).await {
+            return decision;
+        }
+        for discovery in &self.discovery {
+            match discovery.addresses().await {
+                Ok(found) => {
+                    let addresses = Vec::from_iter(found.iter().map(ToString::to_string));
+                    if let Some(decision) = self.first_decision(&addresses, &request, &caller, &mut problems).await {
+                        return decision;
+                    }
+                }
+                Err(problem) => problems.push(format!("{}: {problem}", discovery.name())),
+            }
+        }
+        Err(problems.join("; "))
+    }
+
+    fn intro_token(&self) -> Result<Option<Secret>, String> {
+        match &self.credential {
+            Credential::AgentToken => Ok(None),
+            Credential::IntroToken(token) => Ok(Some(token.clone())),
+            Credential::IntroTokenFile(path) => {
+                let token = files::read(&*self.host.disk, path).and_then(|it| it.ok_or(io::ErrorKind::NotFound.into()));
+                let token = token.map_err(|error| format!("{}: {error}", path.display()))?;
+                Ok(Some(token.exposed.trim().into()))
+            }
+        }
+    }
+
+    async fn first_decision(
+        &self,
+        addresses: &[String],
+        request: &CaRequest,
+        caller: &Caller,
+        problems: &mut Vec<String>,
+    ) -> Option<Decision> {
+        // An introduction may create a token, so only one is under way.
+        let may_overlap = self.credential == Credential::AgentToken;
+        let (mut addresses, mut attempts) = (addresses.iter(), FuturesUnordered::new());
+        loop {
+            if let Some(address) = addresses.next() {
+                attempts.push(self.ask_at(address, request, caller));
+            }
+            tokio::select! {
+                biased;
+                attempt = attempts.next() => match attempt? {
+                    Ok(decision) => return Some(decision),
+                    Err(problem) => problems.push(problem),
+                },
+                () = sleep(HEAD_START), if may_overlap => {}
+            }
+        }
+    }
+
+    async fn ask_at(&self, address: &str, request: &CaRequest, caller: &Caller) -> Result<Decision, String> {
+        let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_OF_CERTIFICATES);
+        let encoded = encoded.map_err(|error| error.to_string())?;
+        let error = match quorate_peer::enrol(&self.host, &self.tls, address, &encoded).await {
+            Ok(reply) => return Ok(decision(&reply)),
+            Err(error) => error,
+        };
+        // Consul hangs up after our first byte.
+        let (Some(foreign), DialProblem::NotGreeted(_)) = (&self.foreign, &error.problem) else {
+            return Err(error.to_string());
+        };
+        let mut problems = Vec::new();
+        for server in quorate_peer::resolve(&self.host, address).await.unwrap_or_default() {
+            match foreign.enrol(server, caller, request).await {
+                Ok(grant) => return Ok(Ok(grant)),
+                Err(problem) => problems.push(problem),
+            }
+        }
+        Err(format!("{error}; asked as a Consul server: {}", problems.join("; ")))
+    }
+}
+
+fn decision(reply: &[u8]) -> Decision {
+    let reply = message::decode_reply(reply).map_err(|error| error.to_string())?;
+    grant(reply.map_err(|refusal| refusal.to_string())?)
+}
