@@ -9,6 +9,7 @@
 //!   the process. A reload that is requested during the start happens after it; a stop happens immediately.
 //! - The agent reports that it is ready only when nothing can fail any more.
 
+mod adoption;
 mod auto_reload;
 mod banner;
 mod certificates;
@@ -47,6 +48,7 @@ use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
+pub(crate) use self::adoption::hand_back;
 pub(crate) use self::preflight::check;
 pub(crate) use self::recovery::Recovery;
 pub(crate) use self::signals::hold as hold_signals;

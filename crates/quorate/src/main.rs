@@ -59,6 +59,10 @@ impl quorate_cli::Agent for Agent {
         RealSpawn.spawn(Box::pin(agent::send_metrics(settings, hostname, metrics)));
     }
 
+    fn hand_back(&self, data_directory: &Path, is_forced: bool) -> anyhow::Result<quorate_cli::HandedBack> {
+        agent::hand_back(data_directory, is_forced)
+    }
+
     fn plan_recovery(&self, data_directory: &Path) -> anyhow::Result<Box<dyn quorate_cli::Recovery>> {
         Ok(Box::new(agent::Recovery::new(data_directory)?))
     }

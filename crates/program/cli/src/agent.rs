@@ -21,8 +21,21 @@ pub trait Agent {
     /// Starts a task that sends metrics as an agent does. The sender of the settings must live as long as the runtime runs.
     fn send_metrics(&self, settings: watch::Receiver<TelemetrySettings>, metrics: Registry);
 
+    /// Updates the files of the Consul agent that had this data directory. If forced, even those that are newer.
+    fn hand_back(&self, data_directory: &Path, is_forced: bool) -> anyhow::Result<HandedBack>;
+
     /// Finds out how the server with this data directory can continue alone. Changes nothing.
     fn plan_recovery(&self, data_directory: &Path) -> anyhow::Result<Box<dyn Recovery>>;
+}
+
+/// What was written for Consul's agent.
+pub struct HandedBack {
+    /// The number of services.
+    pub services: usize,
+    /// The number of checks.
+    pub checks: usize,
+    /// What Consul may not take over.
+    pub warnings: Vec<String>,
 }
 
 /// The recovery of a cluster that has lost its quorum, before it has happened.

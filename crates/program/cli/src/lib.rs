@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 use quorate_config::Sources;
 
-pub use self::agent::{Agent, Recovery};
+pub use self::agent::{Agent, HandedBack, Recovery};
 use self::command::Failure;
 use self::flags::{Command, Misuse};
 

@@ -10,8 +10,9 @@ use quorate_base::disk::make_private;
 use quorate_config::introduced;
 
 /// Everything that an agent keeps in its data directory.
-const OWN_NAMES: [&str; 9] = [
+const OWN_NAMES: [&str; 10] = [
     "acl-tokens.json",
+    "adopted",
     "agent",
     "cluster-id",
     "formed",
@@ -21,6 +22,9 @@ const OWN_NAMES: [&str; 9] = [
     "node-id",
     "raft",
 ];
+
+/// The name of Consul's list of members.
+pub(super) const SERF_SNAPSHOT: &str = "local.snapshot";
 
 /// The log and the snapshots in the data directory.
 pub(super) fn raft_directory(directory: &Path) -> PathBuf {
@@ -55,6 +59,30 @@ pub(super) fn wan_directory(directory: &Path) -> PathBuf {
 /// The file in the data directory that keeps the node's id.
 pub(super) fn id_file(directory: &Path) -> PathBuf {
     directory.join("node-id")
+}
+
+/// What clients have registered.
+pub(super) fn agent_directory(directory: &Path) -> PathBuf {
+    directory.join("agent")
+}
+
+/// The record of a takeover from Consul, and the files whose usual names Consul has taken.
+pub(super) fn adopted_directory(directory: &Path) -> PathBuf {
+    directory.join("adopted")
+}
+
+/// The members and keys of Consul's gossip.
+pub(super) fn serf_directory(directory: &Path) -> PathBuf {
+    directory.join("serf")
+}
+
+/// Consul's list of members, which every one of its agents has.
+pub(super) fn serf_snapshot(directory: &Path) -> PathBuf {
+    serf_directory(directory).join(SERF_SNAPSHOT)
+}
+
+pub(super) fn remove_if_present(host: &Host, path: &Path) -> io::Result<()> {
+    host.disk.remove(path).or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 /// Creates the directory, or makes an existing one private.

@@ -16,8 +16,10 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use quorate_base::{Host, OpenMode};
+use quorate_config::Settings;
 use uuid::Uuid;
 
+use super::adoption::directory_of_consul;
 use super::data_directory::{cluster_file, formed_file, has_log, id_file, raft_directory};
 
 /// The text of a UUID with its line end.
@@ -30,6 +32,17 @@ pub(super) struct Identity {
 }
 
 impl Identity {
+    /// The identity of an agent with these settings. In Consul's directory `node_id` overrides the file, as it does for
+    /// Consul.
+    pub(super) fn of(settings: &Settings, host: &Host, directory: &Path) -> anyhow::Result<Self> {
+        match settings.node.id {
+            Some(id) if directory_of_consul(settings).is_some() && !has_log(host, directory)? => {
+                Ok(Self { id, is_cached: true })
+            }
+            configured => Self::find(host, directory, configured),
+        }
+    }
+
     /// The id kept in `directory`, otherwise the configured one, otherwise a new one for a directory without a log.
     /// Refuses a directory that is incomplete or belongs to Consul. Changes nothing.
     pub(super) fn find(host: &Host, directory: &Path, configured: Option<Uuid>) -> anyhow::Result<Self> {

@@ -12,6 +12,8 @@ use quorate_node::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
 
+use super::adoption::Adopted;
+use super::data_directory::agent_directory;
 use super::open_files;
 use super::side_thread::SideThread;
 use super::tokens::Tokens;
@@ -35,16 +37,18 @@ pub(super) fn start(
     settings: &Settings,
     host: &Host,
     directory: &Path,
+    adopted: Option<&Adopted>,
     node: &Handle,
     thread: Arc<SideThread>,
     hooks: Hooks,
 ) -> anyhow::Result<Local> {
-    let files = directory.join("agent");
+    let files = agent_directory(directory);
     let directory = match settings.mode {
         Mode::Dev => None,
         Mode::Disk(_) => Some(files.clone()),
     };
-    let agent_settings = AgentSettings { directory, ..agent_settings(settings, node) };
+    let inherits_statuses = adopted.is_some_and(|adopted| adopted.is_recent);
+    let agent_settings = AgentSettings { directory, inherits_statuses, ..agent_settings(settings, node) };
     let catalog = Arc::new(NodeCatalog(node.clone()));
     let (services, checks) = (settings.definitions.services.clone(), settings.definitions.checks.clone());
     let runs_host = Host { tasks: thread, ..host.clone() };

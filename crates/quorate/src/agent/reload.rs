@@ -21,7 +21,7 @@ use super::listening;
 use super::terms::{proposal_bytes_max, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
-use super::{failover, local, registration};
+use super::{adoption, failover, local, registration};
 use crate::logging::Log;
 use quorate_config::definitions::Definitions;
 use quorate_config::keys::{is_for_bootstrap, is_reloaded, needs_manual_reload};
@@ -288,6 +288,7 @@ impl Reloader {
         node.set_request_limits(self.current.limits.requests);
         node.set_registration(registration::of_agent(&self.current, node.status().id));
         agent.set_settings(local::agent_settings(&self.current, node));
+        adoption::note_services(&self.current);
         telemetry.send_replace(self.current.process.telemetry.clone());
         if let Some((api, settings)) = self.parts.failover.as_ref().zip(self.current.failover.as_ref()) {
             api.rules.send_replace(settings.api.rules.clone());

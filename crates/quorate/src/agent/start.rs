@@ -1,6 +1,6 @@
 //! The agent's startup sequence: steps that can fail come first, externally visible ones last.
 //!
-//! 0. a client agent that gets its certificate from the servers waits for the first one;
+//! 0. a client agent takes over from Consul's, and waits for its first certificate if the servers issue it;
 //! 1. the ports and sockets are taken: a second server on the same machine then touches no data;
 //! 2. the data directory and the node's id;
 //! 3. the server itself, which reads its log, and the agent with what files define;
@@ -21,6 +21,7 @@ use quorate_protocol::{Body, Consistency, NodeId, Reply, Request, StatusFreshnes
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use super::adoption::{self, Adopted};
 use super::certificates::Enrolled;
 use super::cluster_ports::ClusterPorts;
 use super::data_directory::raft_directory;
@@ -63,6 +64,8 @@ pub(super) struct Running {
     lease_thread: Option<Arc<SideThread>>,
     /// Its socket files and PID file, which are removed on drop.
     _files: Vec<Temporary>,
+    /// Its claim to Consul's data directory.
+    _adopted: Option<Adopted>,
 }
 
 /// All that an agent listens on. Nobody is served yet.
@@ -98,14 +101,16 @@ impl<'a> Sockets<'a> {
 
 /// Starts all parts of the agent. If it is dropped halfway, nothing was acknowledged yet.
 pub(super) async fn start(configuration: Configuration, program: local::Program) -> anyhow::Result<Running> {
+    preflight::check(&configuration.settings, Purpose::Start)?;
+    let adopted = adoption::take_over(&configuration.settings, &Host::real())?;
     let (configuration, node_tls, enrolled) = prepare(configuration).await?;
     let settings = &configuration.settings;
     let file_limit = open_files::raise_limit();
     let (host, directory) = storage(settings);
-    let identity = Identity::find(&host, &directory, settings.node.id)?;
+    let identity = Identity::of(settings, &host, &directory)?;
     let Sockets { http_thread, http, tls, dns, failover, lease, ports, files } =
         Sockets::open(settings, &host, &directory)?;
-    if let Mode::Disk(directory) = &settings.mode {
+    if let (Mode::Disk(directory), None) = (&settings.mode, &adopted) {
         data_directory::prepare(&host, directory).with_context(|| format!("data directory {}", directory.display()))?;
     }
     let id = identity.keep(&host, &directory)?;
@@ -123,7 +128,8 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     measure::register(&metrics, &node, tls.clone());
     log.count_losses(&metrics);
     let check_thread = Arc::new(SideThread::new("checks"));
-    let local = local::start(settings, &host, &directory, &node, check_thread.clone(), program.hooks(tokens.clone()))?;
+    let hooks = program.hooks(tokens.clone());
+    let local = local::start(settings, &host, &directory, adopted.as_ref(), &node, check_thread.clone(), hooks)?;
     let agent = local.agent.clone();
     node.receive_events(Arc::new(events::Receiver::new(settings, &node, &agent)));
 
@@ -169,6 +175,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         failover,
         lease_thread,
         _files: files,
+        _adopted: adopted,
     })
 }
 
@@ -208,12 +215,11 @@ impl Running {
     }
 }
 
-/// Checks the configuration, and sets up TLS between nodes. With `auto_config` the servers add to the configuration.
+/// Sets up TLS between nodes. With `auto_config` the servers add to the configuration.
 async fn prepare(
     configuration: Configuration,
 ) -> anyhow::Result<(Configuration, Arc<quorate_peer::Tls>, Option<Enrolled>)> {
     let settings = &configuration.settings;
-    preflight::check(settings, Purpose::Start)?;
     let (host, directory) = storage(settings);
     let tls = cluster::tls(settings, &host)?;
     let enrolled = certificates::enrol(settings, &host, &directory, tls.clone()).await?;

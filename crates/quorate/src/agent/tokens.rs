@@ -2,17 +2,20 @@
 //!
 //! With `acl.enable_token_persistence`, the second kind is kept in `acl-tokens.json`, in Consul's layout, and comes before
 //! the first. Without it, such a token lasts until the agent stops, or until a reload changes that token.
+//! In a directory that was Consul's, ours is in `adopted`.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use quorate_base::{Host, text_file};
+use quorate_base::{Disk, Host, text_file};
 use quorate_node::{AgentToken, AgentTokens};
 use quorate_state::Secret;
 use tokio::sync::Mutex;
 
+use super::data_directory::adopted_directory;
 use quorate_config::settings::AclSettings;
 
 const FILE: &str = "acl-tokens.json";
@@ -21,23 +24,31 @@ const FILE_BYTES_MAX: usize = 64 << 10;
 /// The longest token that can be set. Secrets have 36 bytes.
 const TOKEN_BYTES_MAX: usize = 1 << 10;
 
+/// The word for the recovery token up to Consul 1.10.
+const OLD_RECOVERY: &str = "agent_master";
+
+/// Secrets, by the word for each purpose.
+pub(super) type StoredTokens = BTreeMap<String, String>;
+
 /// See the module's description.
 pub(super) struct Tokens {
     host: Host,
     /// The tokens that the node uses.
     pub(super) in_use: Arc<AgentTokens>,
-    /// The data directory, if tokens are kept.
+    /// The file's directory, if tokens are kept.
     directory: Option<PathBuf>,
-    /// What the file holds, by the word for each purpose. Locked while it is written.
-    kept: Mutex<BTreeMap<String, String>>,
+    /// What the file holds. Locked while it is written.
+    kept: Mutex<StoredTokens>,
 }
 
 impl Tokens {
     /// Reads the tokens of an agent that starts.
     pub(super) fn load(settings: &AclSettings, host: &Host, directory: &Path) -> anyhow::Result<Arc<Self>> {
-        let path = directory.join(FILE);
+        let adopted = adopted_directory(directory);
+        let directory =
+            if host.disk.list(&adopted).is_ok_and(|names| !names.is_empty()) { &adopted } else { directory };
         let kept = match settings.keeps_tokens {
-            true => read(host, &path).with_context(|| path.display().to_string())?,
+            true => read(host, directory)?,
             false => BTreeMap::new(),
         };
         let in_use = Arc::new(AgentTokens::default());
@@ -66,8 +77,8 @@ impl Tokens {
             let mut next = kept.clone();
             next.insert(purpose.word().to_owned(), secret.exposed.clone());
             next.retain(|_, secret| !secret.is_empty());
-            let (disk, text) = (self.host.disk.clone(), serde_json::json!(next).to_string());
-            let written = self.host.offload(move || text_file::replace(&*disk, &directory, FILE, &text)).await;
+            let (disk, tokens) = (self.host.disk.clone(), next.clone());
+            let written = self.host.offload(move || write(&*disk, &directory, &tokens)).await;
             written
                 .ok_or("the agent is stopping")?
                 .map_err(|error| format!("the token was not set: {FILE}: {error}"))?;
@@ -89,7 +100,29 @@ impl Tokens {
     }
 }
 
-fn read(host: &Host, path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+/// Reads the file in a directory, which may be Consul's.
+pub(super) fn read(host: &Host, directory: &Path) -> anyhow::Result<StoredTokens> {
+    let path = directory.join(FILE);
+    let mut tokens = read_file(host, &path).with_context(|| path.display().to_string())?;
+    if let Some(secret) = tokens.remove(OLD_RECOVERY) {
+        tokens.entry(AgentToken::Recovery.word().to_owned()).or_insert(secret);
+    }
+    Ok(tokens)
+}
+
+pub(super) fn write(disk: &dyn Disk, directory: &Path, tokens: &StoredTokens) -> io::Result<()> {
+    text_file::replace(disk, directory, FILE, &serde_json::json!(tokens).to_string())
+}
+
+/// Writes the file for any release of Consul.
+pub(super) fn write_for_consul(host: &Host, directory: &Path, mut tokens: StoredTokens) -> io::Result<()> {
+    if let Some(secret) = tokens.get(AgentToken::Recovery.word()) {
+        tokens.insert(OLD_RECOVERY.to_owned(), secret.clone());
+    }
+    write(&*host.disk, directory, &tokens)
+}
+
+fn read_file(host: &Host, path: &Path) -> anyhow::Result<StoredTokens> {
     let Some(text) = text_file::read(&*host.disk, path, FILE_BYTES_MAX)? else { return Ok(BTreeMap::new()) };
     // The parser's own error could quote a token.
     serde_json::from_str(&text)

@@ -123,7 +123,8 @@ impl Catalog for NodeCatalog {
         Box::pin(async move {
             let (index, NodeEntries { node, services, checks }) =
                 catalog.entries(catalog.0.agent_caller(), &node).await?;
-            Ok(NodeView { index, members: catalog.0.members_alive(), node, services, checks })
+            let ignores_methods = catalog.0.uses_foreign_servers();
+            Ok(NodeView { index, ignores_methods, members: catalog.0.members_alive(), node, services, checks })
         })
     }
 

@@ -16,6 +16,9 @@ pub struct Settings {
     pub protected: Vec<String>,
     /// Where registrations and the reports of TTL checks are stored; with `None` they don't survive a restart.
     pub directory: Option<PathBuf>,
+    /// Whether checks start with the status that the catalog has, because a different agent ran on this node until a
+    /// moment ago. Only read at the start.
+    pub inherits_statuses: bool,
     /// Whether scripts may be registered through the API as well. If other machines can reach the API, this lets them
     /// run commands here.
     pub enable_script_checks: bool,
@@ -79,6 +82,7 @@ impl Default for Settings {
             node: Node::default(),
             protected: Vec::new(),
             directory: None,
+            inherits_statuses: false,
             enable_script_checks: false,
             enable_local_script_checks: false,
             is_guarded: false,

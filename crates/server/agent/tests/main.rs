@@ -2,6 +2,7 @@
 
 mod agent;
 mod http_check;
+mod inherit;
 mod sidecars;
 mod support;
 mod targets;

@@ -16,6 +16,7 @@ mod exec;
 mod explain;
 mod failover;
 mod grid;
+mod hand_back;
 mod import;
 mod intention;
 mod key_transactions;
@@ -67,6 +68,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Operator(OperatorCommand::Raft(RaftCommand::ListPeers(flags))) => operator::list_peers(&flags).await,
         Command::Operator(OperatorCommand::Autopilot(command)) => autopilot::run(command).await,
         Command::Operator(OperatorCommand::Datacenters(command)) => datacenters::run(command).await,
+        Command::Operator(OperatorCommand::HandBack(flags)) => hand_back::hand_back(&flags, agent),
         Command::Operator(OperatorCommand::Raft(RaftCommand::Recover(flags))) => operator::recover(&flags, agent),
         Command::Operator(OperatorCommand::Raft(RaftCommand::RemovePeer(flags))) => operator::remove_peer(flags).await,
         Command::Operator(OperatorCommand::Raft(RaftCommand::TransferLeader(flags))) => {

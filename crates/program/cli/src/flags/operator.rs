@@ -1,4 +1,4 @@
-//! The flags of `operator`: those of Consul, and of `raft recover`.
+//! The flags of `operator`: those of Consul, and of `hand-back` and `raft recover`.
 
 use clap::{Args, Subcommand};
 use quorate_base::duration::GoDuration;
@@ -11,6 +11,11 @@ const RECOVER_HELP: &str = "Example: quorate operator raft recover -data-dir=/va
     For when a majority of the servers is lost for good. Stop the server that is left first. It becomes the only member of a new\n\
     cluster and keeps all of its data. Without -yes, this prints what would happen and changes nothing.";
 
+/// What `hand-back` is for.
+const HAND_BACK_HELP: &str = "Example: quorate operator hand-back -data-dir=/opt/consul\n\n\
+    Writes the agent's services, checks, tokens and gossip keys to Consul's files. Stop the agent first, with SIGKILL so\n\
+    that its sessions survive, and start Consul right afterwards.";
+
 /// What to do with servers.
 #[derive(Debug, Subcommand)]
 pub(crate) enum OperatorCommand {
@@ -20,6 +25,9 @@ pub(crate) enum OperatorCommand {
     /// Shows and changes the federation of datacenters. Without a command, it lists them.
     #[command(subcommand, after_help = "Example: quorate operator datacenters")]
     Datacenters(DatacentersCommand),
+    /// Returns a client agent's data directory to Consul.
+    #[command(after_help = HAND_BACK_HELP)]
+    HandBack(HandBackFlags),
     /// Shows the Raft cluster.
     #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
     Raft(RaftCommand),
@@ -155,6 +163,16 @@ pub(crate) struct TransferLeaderFlags {
     pub(crate) id: String,
     #[command(flatten)]
     pub(crate) http: HttpFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct HandBackFlags {
+    /// The data directory that was taken over from Consul.
+    #[arg(long, default_value = "", hide_default_value = true, value_name = "DIRECTORY")]
+    pub(crate) data_dir: String,
+    /// Replace Consul's files even if it has run after Quorate.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) force: Option<bool>,
 }
 
 #[derive(Debug, Args)]

@@ -9,7 +9,9 @@ impl Resolver<'_> {
     /// Whether services that no file defines may have been registered through the API: with the running agent, or with
     /// an earlier one that saved them in the data directory.
     pub(super) fn may_have_registered(&self, purpose: Purpose) -> bool {
-        let kept = || self.text("data_dir").is_some_and(|path| Path::new(path).join("agent").exists());
+        let has = |name| self.text("data_dir").is_some_and(|path| Path::new(path).join(name).exists());
+        // The second is Consul's.
+        let kept = || has("agent") || has("services");
         purpose == Purpose::Reload || (!self.is_dev && (!self.is_read("data_dir") || kept()))
     }
 

@@ -39,6 +39,12 @@ impl Agent {
     async fn find_mesh(&self) -> Result<(), Refusal> {
         if !self.look(Machine::has_mesh) {
             self.inner.catalog.find_mesh().await?;
+            // The catalog may have the ports of sidecars that are already running.
+            if self.look(Machine::awaits_catalog)
+                && let Ok(view) = self.inner.catalog.view(&self.inner.node_name).await
+            {
+                self.act(|machine, now| machine.inherit(now, &view));
+            }
             for (name, error) in self.act(|machine, now| machine.enable_mesh(now)).0 {
                 tracing::error!(name, %error, "a definition in the configuration was refused");
             }

@@ -148,7 +148,10 @@ impl Agent {
         match self.inner.catalog.view(&self.inner.node_name).await {
             Ok(view) => {
                 self.inner.seen.send_modify(|seen| seen.index = seen.index.max(view.index));
-                self.act(|machine, _| machine.compare(&view, extent));
+                self.act(|machine, now| {
+                    machine.inherit(now, &view);
+                    machine.compare(&view, extent);
+                });
             }
             Err(reason) => {
                 tracing::debug!(reason, "reading the catalog failed and will be retried");

@@ -115,6 +115,10 @@ impl Machine {
 
     /// The health of an alias's target, as found by this run. Ignored if that run has been replaced.
     pub fn followed(&mut self, now: u64, run: u64, check: &str, result: RunResult) {
+        // Until the servers are found, a lookup fails whatever the target's health is.
+        if self.awaits_catalog() && result.status == CheckStatus::Critical {
+            return;
+        }
         let entry = self.checks.get_key_value(check).filter(|(_, entry)| entry.run == Some(run));
         if let Some(id) = entry.map(|(id, _)| id.clone()) {
             self.weigh(now, &id, result);
@@ -150,6 +154,7 @@ impl Machine {
     pub(super) fn remove_check(&mut self, now: u64, id: &Id) {
         self.unlink_check(id);
         let Some(entry) = self.checks.remove(id) else { return };
+        self.stop_inheriting(id);
         self.sync.gone_checks.insert(id.clone());
         self.keep_former_token(sync::Entry::Check(id.clone()), &entry.definition.token);
         self.emit(Effect::Forget(StoreKey::Check(id.clone())));
@@ -181,7 +186,9 @@ impl Machine {
     pub fn restore_ttl(&mut self, now: u64, id: &str, state: TtlState) {
         let ttl = self.checks.get_key_value(id).map(|(id, entry)| (id.clone(), &entry.definition.check));
         if let Some((id, &Check::Ttl(ttl))) = ttl {
-            self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(state.left_ms.min(ms(ttl))));
+            // A report may have been lost between the two agents. Consul's own restart allows for that in the same way.
+            let left_ms = if self.awaits_catalog() { ms(ttl) } else { state.left_ms.min(ms(ttl)) };
+            self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(left_ms));
             self.restore_status(now, &id, state.status, state.output);
         } else {
             self.forget_state(id);
@@ -190,6 +197,9 @@ impl Machine {
 
     /// The last report of a TTL check has expired during a restart.
     pub fn forget_state(&mut self, id: &str) {
+        if self.checks.get(id).is_some_and(|entry| matches!(entry.definition.check, Check::Ttl(_))) {
+            self.status_is_known(&id.into());
+        }
         self.emit(Effect::Forget(StoreKey::State(id.into())));
     }
 
@@ -291,7 +301,8 @@ impl Machine {
     }
 
     /// Sets the status and output of a check, and decides when to write them to the catalog.
-    fn restore_status(&mut self, now: u64, id: &Id, status: CheckStatus, output: String) {
+    pub(super) fn restore_status(&mut self, now: u64, id: &Id, status: CheckStatus, output: String) {
+        self.status_is_known(id);
         let output = match self.settings.discard_check_output {
             true => String::new(),
             // The run has cut it already, and says so in the first line.

@@ -68,7 +68,8 @@ impl Machine {
             let there = there.next_if(|there| *there.id == **id);
             let waits_with_output = || self.timers.at(&Timer::Output(id.clone())).is_some();
             let has_output = |there: &Check| here.output == there.output || waits_with_output();
-            if !there.is_some_and(|there| is_same_check(here, there) && has_output(there)) {
+            let has_method = |there: &Check| view.ignores_methods || is_same_method(&here.definition, there);
+            if !there.is_some_and(|there| is_same_check(here, there) && has_method(there) && has_output(there)) {
                 different.push(id.clone());
             }
         }
@@ -150,7 +151,10 @@ fn is_same_check(here: &CheckEntry, there: &Check) -> bool {
         && here.status == there.status
         && definition.notes == there.notes
         && definition.service_id == there.service_id
-        && definition.check.kind() == there.kind
+}
+
+fn is_same_method(definition: &CheckDefinition, there: &Check) -> bool {
+    definition.check.kind() == there.kind
         && definition.interval_text == there.interval
         && definition.timeout_text == there.timeout
 }

@@ -6,6 +6,7 @@
 //! - `aliases`: checks that take over the health of others;
 //! - `sync`: what the catalog doesn't know yet;
 //! - `compare`: finding out by comparing everything;
+//! - `inherit`: the statuses that a different agent has left in the catalog;
 //! - `tokens`: on whose behalf each write is made;
 //! - `turns`: which checks may run, and which wait;
 //! - `timers`: the one table of deadlines.
@@ -16,6 +17,7 @@
 mod aliases;
 mod checks;
 mod compare;
+mod inherit;
 mod proxies;
 mod services;
 mod sidecars;
@@ -33,13 +35,14 @@ use quorate_state::{CheckStatus, Secret, Service};
 
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
 use crate::settings::Settings;
+use inherit::Inheritance;
 use timers::{Timer, Timers};
 use turns::Turns;
 
 pub(crate) use aliases::health_of;
 pub use proxies::{DefaultsQuery, ProxyState};
-pub(crate) use services::maintenance_of;
 pub use services::{Changed, Reason};
+pub(crate) use services::{maintenance_check, maintenance_of};
 pub use sync::{Extent, NodeView, Outcome, Step};
 pub use tokens::Writer;
 
@@ -214,6 +217,8 @@ pub struct Machine {
     has_mesh: bool,
     /// The definitions of files, while their sidecars wait for a mesh.
     awaiting_mesh: Option<(Vec<ServiceDefinition>, Vec<CheckDefinition>)>,
+    /// While this is set, nothing is written to the catalog.
+    inheritance: Option<Inheritance>,
     timers: Timers,
     turns: Turns,
     runs_started: u64,
@@ -228,6 +233,7 @@ impl Machine {
         let mut machine = Self {
             has_mesh: settings.mesh.is_enabled,
             awaiting_mesh: None,
+            inheritance: settings.inherits_statuses.then(|| Inheritance::Catalog { known: BTreeSet::new() }),
             proxies: BTreeMap::new(),
             settings,
             services: OrdMap::new(),
@@ -293,6 +299,7 @@ impl Machine {
                 Timer::Output(id) => self.output_is_dirty(&id),
                 Timer::FullSync => self.full_sync_is_due(now),
                 Timer::SyncRetry => self.retry_is_due(),
+                Timer::Inheritance => self.end_inheritance(),
                 Timer::Turn => {}
             }
         }

@@ -40,7 +40,8 @@ pub(super) struct Proxy {
 impl Machine {
     /// Takes what was stored about a proxy, before the proxy is registered again.
     pub fn restore_proxy(&mut self, id: &str, state: ProxyState) {
-        self.has_mesh |= state.sidecar_port.is_some();
+        // After a different agent, the sidecars of files wait for their ports in the catalog.
+        self.has_mesh |= state.sidecar_port.is_some() && !self.awaits_catalog();
         self.proxies.insert(id.into(), Proxy { state, ..Proxy::default() });
     }
 

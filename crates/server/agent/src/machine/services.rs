@@ -282,9 +282,9 @@ pub enum Changed {
     Nothing,
 }
 
-/// The id of the check that stands for a service's maintenance mode.
+/// The id of the check that stands for a service's maintenance mode, or the node's for the empty id.
 pub(crate) fn maintenance_of(service_id: &str) -> String {
-    format!("{SERVICE_MAINTENANCE}{service_id}")
+    if service_id.is_empty() { NODE_MAINTENANCE.to_owned() } else { format!("{SERVICE_MAINTENANCE}{service_id}") }
 }
 
 /// The check that stands for maintenance mode.

@@ -110,6 +110,8 @@ pub struct NodeView {
     pub index: Index,
     /// How many members the pool has, this one included.
     pub members: usize,
+    /// Whether the servers ignore a write that changes only the type, interval or time-out of a check, as Consul's do.
+    pub ignores_methods: bool,
     /// The node, if it is registered.
     pub node: Option<Arc<Node>>,
     /// Its services.
@@ -209,7 +211,7 @@ impl Machine {
     /// The next writes, at most `steps_max`; their entries leave the sets. There are none during a pause.
     pub fn take_steps(&mut self, steps_max: usize) -> Vec<Step> {
         let mut steps = Vec::new();
-        if self.sync.is_pausing {
+        if self.sync.is_pausing || self.inheritance.is_some() {
             return steps;
         }
         while steps.len() < steps_max

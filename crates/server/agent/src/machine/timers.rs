@@ -21,6 +21,8 @@ pub(super) enum Timer {
     SyncRetry,
     /// A run under way becomes slow, so a waiting check may start.
     Turn,
+    /// Writes to the catalog stop waiting for the first results of checks.
+    Inheritance,
 }
 
 /// The deadlines, at most one for each timer.

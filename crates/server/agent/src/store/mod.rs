@@ -14,6 +14,7 @@
 //! **Bounds.** A queue has at most one entry per file, and there are no more files than services, proxies, checks and
 //! TTL checks.
 
+pub mod consul;
 #[cfg(test)]
 mod frozen;
 mod queue;
@@ -168,7 +169,13 @@ fn file_name(key: &StoreKey) -> String {
         StoreKey::State(id) => (STATE, id),
         StoreKey::Proxy(id) => (PROXY, id),
     };
-    let digest = ring::digest::digest(&ring::digest::SHA256, id.as_bytes());
-    let hex: String = digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("{kind}-{hex}.json")
+    format!("{kind}-{}.json", sha256(id))
+}
+
+fn sha256(id: &str) -> String {
+    hex(ring::digest::digest(&ring::digest::SHA256, id.as_bytes()).as_ref())
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

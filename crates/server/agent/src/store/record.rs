@@ -22,7 +22,7 @@ use quorate_base::framing::checksum;
 use quorate_state::{CheckStatus, Secret};
 use serde::{Deserialize, Serialize};
 
-use crate::machine::ProxyState;
+use crate::machine::{Id, ProxyState, StoreKey, maintenance_of};
 
 /// The newest version.
 const VERSION: u32 = 3;
@@ -130,6 +130,18 @@ enum Content {
 }
 
 impl Record {
+    /// What it is about.
+    pub(super) fn key(&self) -> StoreKey {
+        let id_or_name = |id: &str, name: &str| Id::from(if id.is_empty() { name } else { id });
+        match self {
+            Self::Service(service) => StoreKey::Service(id_or_name(&service.id, &service.name)),
+            Self::Check { definition, .. } => StoreKey::Check(id_or_name(&definition.id, &definition.name)),
+            Self::Maintenance { service_id, .. } => StoreKey::Check(maintenance_of(service_id).into()),
+            Self::State { id, .. } => StoreKey::State(id.as_str().into()),
+            Self::Proxy { id, .. } => StoreKey::Proxy(id.as_str().into()),
+        }
+    }
+
     /// The bytes of its file.
     pub fn encode(&self) -> Vec<u8> {
         // These types always serialize.

@@ -111,6 +111,7 @@ impl Catalog for Memory {
         let view = match held.is_away {
             true => Err("it is away".to_owned()),
             false => Ok(NodeView {
+                ignores_methods: false,
                 index: *self.changed.borrow(),
                 members: 1,
                 node: held.node.clone().map(Arc::new),

@@ -260,6 +260,7 @@ impl Stage {
             let view = NodeView {
                 index: 1,
                 members: self.members,
+                ignores_methods: false,
                 node: Some(Arc::new(self.node.clone())),
                 services: self.services.values().cloned().map(Arc::new).collect(),
                 checks: self.checks.values().cloned().map(Arc::new).collect(),

@@ -1,0 +1,79 @@
+//! `operator hand-back`: updates Consul's files with all that has changed since the takeover.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use nix::unistd::{Uid, setgid, setuid};
+use quorate_agent::store::consul::Registrations;
+use quorate_base::{Host, text_file};
+use quorate_cli::HandedBack;
+use quorate_gossip::MEMBERS_FILE;
+use quorate_gossip::pool::SavedState;
+
+use super::marker::Marker;
+use super::serf::Snapshot;
+use super::{Belongings, defined, read_keys, running};
+use crate::agent::data_directory::{
+    adopted_directory, agent_directory, gossip_directory, serf_directory, serf_snapshot,
+};
+use crate::agent::tokens;
+
+/// Well above the size of gossip's list of members.
+const MEMBERS_BYTES_MAX: usize = 1 << 20;
+
+/// Hands the directory back. Unless forced, it refuses if Consul has run there since the takeover.
+pub(crate) fn hand_back(directory: &Path, is_forced: bool) -> anyhow::Result<HandedBack> {
+    let (host, place) = (&Host::real(), directory.display());
+    let marker = Marker::read(host, directory)?;
+    let marker = marker.with_context(|| format!("Quorate has not taken over {place} from a Consul client agent"))?;
+    let _lock = running::lock(host, directory)?;
+    running::refuse_consul(directory)?;
+    let snapshot = Snapshot::read(host, directory)?;
+    ensure!(
+        is_forced || snapshot.digest() == marker.digest || snapshot.is_handed_back(),
+        "Consul has run in {place} after Quorate, so its files are newer; to replace them anyway, add -force"
+    );
+    let Belongings { registrations, tokens, keys } = read_own(host, directory)?;
+    let members = read_members(host, directory).unwrap_or_else(|| snapshot.saved_state("", false));
+    let defined = defined::read(host, directory)?;
+
+    become_owner(&serf_snapshot(directory))?;
+    registrations.write_consul(host, directory, &defined)?;
+    tokens::write_for_consul(host, directory, tokens).context("the agent's tokens")?;
+    if let Some(keys) = keys {
+        keys.save(&*host.disk, &serf_directory(directory)).context("the gossip keys")?;
+    }
+    snapshot.continued(&members).write(host, directory).context("the list of members")?;
+    Ok(HandedBack {
+        services: registrations.services(),
+        checks: registrations.checks(),
+        warnings: registrations.warnings,
+    })
+}
+
+fn read_own(host: &Host, directory: &Path) -> anyhow::Result<Belongings> {
+    Ok(Belongings {
+        registrations: Registrations::read_own(host, &agent_directory(directory))?,
+        tokens: tokens::read(host, &adopted_directory(directory))?,
+        keys: read_keys(host, &gossip_directory(directory))?,
+    })
+}
+
+/// The list only saves time, so a damaged one is no reason to fail.
+fn read_members(host: &Host, directory: &Path) -> Option<SavedState> {
+    let text =
+        text_file::read(&*host.disk, &gossip_directory(directory).join(MEMBERS_FILE), MEMBERS_BYTES_MAX).ok()??;
+    SavedState::from_text(&text).ok()
+}
+
+/// Continues as Consul's user, who could not read what root writes.
+fn become_owner(file: &Path) -> anyhow::Result<()> {
+    let owner = file.metadata().with_context(|| file.display().to_string())?;
+    if owner.uid() == Uid::effective().as_raw() {
+        return Ok(());
+    }
+    setgid(owner.gid().into())
+        .and_then(|()| setuid(owner.uid().into()))
+        .with_context(|| format!("Consul's files belong to user {}; run this as that user or as root", owner.uid()))
+}

@@ -1,0 +1,90 @@
+//! Reads one file of a Consul agent.
+//!
+//! ```text
+//! {"Token":"","Service":{"ID":"web","Service":"web",...},"Source":"remote"}
+//! {"Check":{"CheckID":"disk","Name":"disk",...},"ChkType":{"TTL":5000000000,...},"Token":"","Source":"remote"}
+//! {"CheckID":"disk","Output":"fine","Status":"passing","Expires":1795420220}
+//! ```
+
+use std::error::Error;
+
+use quorate_api::{self as api, go_json};
+use quorate_state::CheckStatus;
+use serde_json::Value;
+
+use super::json::{prune, take};
+use crate::definition::{CheckDefinition, ServiceDefinition};
+use crate::machine::{ProxyState, maintenance_of};
+use crate::store::{Record, Unusable};
+
+type Decoded = Result<Vec<Record>, Box<dyn Error>>;
+
+/// The records that stand for a file: one, or two for a sidecar.
+pub fn decode(bytes: &[u8]) -> Result<Vec<Record>, Unusable> {
+    let mut file: Value = serde_json::from_slice(bytes).map_err(|error| Unusable::Damaged(error.to_string()))?;
+    prune(&mut file);
+    let (what, records) = if file["Service"].is_object() {
+        (format!("service {}", file["Service"]["ID"]), service(file))
+    } else if file["Check"].is_object() {
+        (format!("check {}", file["Check"]["CheckID"]), check(&file))
+    } else {
+        let state = state(&file).ok_or_else(|| Unusable::Damaged("it has no service, check or status".to_owned()))?;
+        return Ok(vec![state]);
+    };
+    records.map_err(|error| Unusable::Refused(format!("{what}: {error}")))
+}
+
+fn service(mut file: Value) -> Decoded {
+    let mut stored = take(&mut file, "Service");
+    refuse_tenants(&stored)?;
+    let name = text(&stored["Service"]);
+    for field in ["Service", "CreateIndex", "ModifyIndex", "Namespace", "Partition"] {
+        take(&mut stored, field);
+    }
+    let body = go_json::from_slice(stored.to_string().as_bytes())?;
+    let body = api::ServiceDefinition { name, token: text(&file["Token"]), ..body };
+    let service = ServiceDefinition::try_from(body.clone())?.service;
+    let mut records = vec![Record::Service(Box::new(body))];
+    if file["LocallyRegisteredAsSidecar"] == true {
+        let state = ProxyState { sidecar_port: Some(service.port), merge: None };
+        records.push(Record::Proxy { id: service.id, state });
+    }
+    Ok(records)
+}
+
+fn check(file: &Value) -> Decoded {
+    let (shown, token) = (&file["Check"], text(&file["Token"]));
+    refuse_tenants(shown)?;
+    let [id, name, notes, service_id] = ["CheckID", "Name", "Notes", "ServiceID"].map(|field| text(&shown[field]));
+    if file["ChkType"].is_null() && id == maintenance_of(&service_id) {
+        return Ok(vec![Record::Maintenance { service_id, notes, token: (&*token).into() }]);
+    }
+    let mut how: api::ServiceCheckDefinition = go_json::from_slice(file["ChkType"].to_string().as_bytes())?;
+    how.h2ping_use_tls = how.h2ping_use_tls.filter(|_| !how.h2ping.is_empty());
+    // Only a check that was registered alone shows `0s` for these.
+    let is_of_service = !service_id.is_empty() && (shown["Interval"].is_null() || shown["Timeout"].is_null());
+    let definition = api::AgentCheckDefinition { id, name, notes, service_id, token, ..how.into() };
+    CheckDefinition::try_from(definition.clone())?;
+    Ok(vec![Record::Check { definition: Box::new(definition), is_of_service }])
+}
+
+fn state(file: &Value) -> Option<Record> {
+    Some(Record::State {
+        id: file["CheckID"].as_str()?.to_owned(),
+        status: CheckStatus::from_word(file["Status"].as_str()?)?,
+        output: text(&file["Output"]),
+        // Consul rounds down to seconds.
+        expires_ms: file["Expires"].as_u64()?.saturating_mul(1_000).saturating_add(999),
+    })
+}
+
+fn refuse_tenants(entry: &Value) -> Result<(), String> {
+    match ["Namespace", "Partition"].into_iter().find(|field| !entry[field].is_null() && entry[field] != "default") {
+        Some(field) => Err(format!("its {field} is {}, but Quorate has only the default one", entry[field])),
+        None => Ok(()),
+    }
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
