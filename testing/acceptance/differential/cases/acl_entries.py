@@ -5,7 +5,7 @@ import json
 from contextlib import contextmanager
 from urllib.parse import quote
 
-from closed import PLACES, TOKENS, Pair, token
+from closed import BACKEND, PLACES, TOKENS, Pair, token
 from entry_samples import INVALID, MISFITS, VALID, entry, sources
 from sides import done
 from story import case
@@ -27,7 +27,7 @@ def meshed(both):
     with _pairs[0].at(both, *PLACES) as (server, client):
         server.get("/v1/discovery-chain/first", until=lambda answer: answer["Chain"]["Protocol"] == "grpc")
         yield server, client
-        for side in server.sides:
+        for side in (sides[BACKEND] for sides in _pairs[0].sides):
             for old in sorted(json.loads(done(side, "GET", "/v1/config/")), key=lambda it: -it["CreateIndex"]):
                 if old.get("Name") != "first":
                     done(side, "DELETE", path_of(old))

@@ -24,8 +24,8 @@ def update(both, node, coord, segment=""):
 
 
 def others(both):
-    """What is compared of a list: all nodes but the server's own."""
-    return lambda body: [of_node for of_node in body if of_node["Node"] != both.own_node()]
+    """What is compared of a list: all nodes but the agents' own."""
+    return lambda body: [of_node for of_node in body if of_node["Node"] not in both.reference.agents]
 
 
 def arrived(both, count, query=""):
