@@ -24,6 +24,7 @@ mod dial;
 mod dispatch;
 mod endpoint;
 mod error;
+mod examine;
 mod fields;
 mod message;
 mod pool;

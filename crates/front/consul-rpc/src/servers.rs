@@ -5,12 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_base::Host;
 use quorate_peer::Tls;
+use quorate_protocol::migration::{Depth, Finding};
 use quorate_protocol::{BoxFuture, Caller, ForeignError, ForeignServer, ForeignServers, Reply, Request};
 use tokio::sync::mpsc;
 
 use crate::call::Call;
 use crate::endpoint::Endpoint;
-use crate::{dispatch, snapshot};
+use crate::{dispatch, examine, snapshot};
 
 /// Consul's servers, as a client agent reaches them. It has no task and no connection until it is asked something.
 pub struct ConsulServers(Arc<Endpoint>);
@@ -37,6 +38,10 @@ impl ForeignServers for ConsulServers {
     ) -> BoxFuture<'static, Result<(), ForeignError>> {
         let call = Call::new(&self.0, server, datacenter, caller.clone());
         Box::pin(async move { snapshot::restore(&call, archive).await.map_err(|error| call.conclude(error)) })
+    }
+
+    fn examine(&self, server: &ForeignServer, caller: &Caller, depth: Depth) -> BoxFuture<'static, Finding> {
+        Box::pin(examine::examine(Call::new(&self.0, server, "", caller.clone()), depth))
     }
 
     fn probe(&self, server: &ForeignServer) {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
-use quorate_node::AgentToken;
+use quorate_node::{AgentToken, Migrator};
 use quorate_protocol as protocol;
 use quorate_protocol::{
     Access, Caller, Consistency, FederationReply, FederationRequest, Permissions, Resource, Served,
@@ -153,9 +153,21 @@ impl Call {
 
     /// The same in a datacenter that the body names; empty for this one.
     pub(crate) async fn serve_in(&self, datacenter: &str, body: protocol::Body) -> Served {
+        if self.server.node.is_on_standby()
+            && let protocol::Body::Ask(ask) = &body
+            && self.parameters.has("rehearsal")
+            && !self.server.node.is_remote(datacenter)
+        {
+            return Served::Now(Box::pin(self.read_rehearsed(ask)).await);
+        }
         let request =
             protocol::Request { datacenter: datacenter.into(), caller: self.caller(), client: self.peer, body };
         self.server.node.serve(request).await
+    }
+
+    /// With `?rehearsal`, a server that waits for a migration answers its operator from the state that it has.
+    async fn read_rehearsed(&self, ask: &protocol::Ask) -> Result<protocol::Reply, protocol::Refusal> {
+        Migrator::new(&self.server.node, self.caller()).await?.read(ask.clone(), self.peer).await
     }
 
     /// The datacenter that the query names, unless that is this one.

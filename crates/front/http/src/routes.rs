@@ -35,6 +35,7 @@ mod intentions;
 mod keyring;
 mod kv;
 mod mesh;
+mod migration;
 mod narrowing;
 mod pool;
 mod query;

@@ -95,6 +95,7 @@ const fn key(path: &'static str, kind: Kind, treatment: Treatment) -> Key {
 static KEYS: &[Key] = &[
     // Our own.
     key("limits.txn_max_ops", Int, Served),
+    key("migrate_from_consul", Bool, Served),
     key("performance.http_thread", Bool, Served),
     key("tombstone_ttl", Duration, Served),
     // Consul's, by name.

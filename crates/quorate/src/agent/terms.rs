@@ -70,6 +70,7 @@ pub(super) fn node_config(
         datacenter: settings.datacenter.clone(),
         peers: None,
         foreign: None,
+        migrates_from_consul: settings.cluster.migrates_from_consul,
         primary_datacenter: settings.federation.primary.clone(),
         wan: None,
         issuing: None,

@@ -88,6 +88,7 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         | Record::Staging(..)
         | Record::Staged(_)
         | Record::Federation(_)
+        | Record::Migration(_)
         | Record::Ca(_) => {}
     }
 }

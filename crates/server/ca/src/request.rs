@@ -7,31 +7,30 @@ use yasna::{Tag, construct_der};
 
 use crate::error::Error;
 use crate::key::Key;
-use crate::template::{ALTERNATIVE_NAMES, NO_NAME, bits, octets, oid, sequence, tagged};
+use crate::template::{ALTERNATIVE_NAMES, NO_NAME, bits, octets, oid, sequence, tagged, uri_name};
 use crate::{spiffe, text};
 
 const EXTENSION_REQUEST: &[u64] = &[1, 2, 840, 113_549, 1, 9, 14];
 
 /// The tags of alternative names.
 const DNS_NAME: u64 = 2;
-const URI: u64 = 6;
 const IP_ADDRESS: u64 = 7;
 
 /// A request before it is signed. It has no subject, only alternative names.
 pub struct SigningRequest {
     /// In DER.
-    names: Vec<u8>,
+    pub(crate) names: Vec<u8>,
 }
 
 impl SigningRequest {
     /// For a service.
     pub fn of_service(cluster_id: &str, datacenter: &str, service: &str) -> Self {
-        Self { names: tagged(URI, spiffe::of_service(cluster_id, datacenter, service).as_bytes()) }
+        Self { names: uri_name(&spiffe::of_service(cluster_id, datacenter, service)) }
     }
 
     /// For a client agent.
     pub fn of_agent(cluster_id: &str, datacenter: &str, node: &str) -> Self {
-        Self { names: tagged(URI, spiffe::of_agent(cluster_id, datacenter, node).as_bytes()) }
+        Self { names: uri_name(&spiffe::of_agent(cluster_id, datacenter, node)) }
     }
 
     /// Asks for a DNS name too.

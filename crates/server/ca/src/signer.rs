@@ -9,10 +9,11 @@ use rustls::pki_types::UnixTime;
 use crate::certificate::{self, Certificate, is_unexpired};
 use crate::error::Error;
 use crate::key::{Key, KeyKind};
+use crate::request::SigningRequest;
 use crate::roots::{active_root, signing_certificate};
 use crate::settings::Settings;
 use crate::spiffe;
-use crate::template::{NO_NAME, Party, Template, ca_name, key_id, validity};
+use crate::template::{NO_NAME, Party, Template, ca_name, key_id, uri_name, validity};
 
 /// How long the old root vouches for a new one, as in Consul. Every peer must learn the new root in that time.
 const CROSS_SIGNED_MS: u64 = 7 * 24 * 3_600_000;
@@ -42,10 +43,15 @@ impl<'a> Signer<'a> {
     /// A service's certificate, followed by the intermediates, in PEM.
     pub fn sign_leaf(&self, datacenter: &str, service: &str, public_key: &[u8]) -> Result<String, Error> {
         spiffe::check_service_name(service)?;
+        self.sign_request(&SigningRequest::of_service(self.cluster_id, datacenter, service), public_key)
+    }
+
+    /// The same for any names, which the caller has checked.
+    pub fn sign_request(&self, request: &SigningRequest, public_key: &[u8]) -> Result<String, Error> {
         let mut chain = self.sign(Template {
             subject: Party { name: NO_NAME, key_id: &key_id(public_key) },
             public_key,
-            uri: &spiffe::of_service(self.cluster_id, datacenter, service),
+            names: &request.names,
             is_ca: false,
             valid_ms: validity(self.now_ms, self.settings.leaf_ttl_ms),
         })?;
@@ -80,7 +86,7 @@ impl<'a> Signer<'a> {
 
     fn sign_ca(&self, subject: Party<'_>, public_key: &[u8], ttl_ms: u64) -> Result<String, Error> {
         let (uri, valid_ms) = (&spiffe::of_ca(self.cluster_id), validity(self.now_ms, ttl_ms));
-        self.sign(Template { subject, public_key, uri, is_ca: true, valid_ms })
+        self.sign(Template { subject, public_key, names: &uri_name(uri), is_ca: true, valid_ms })
     }
 
     fn sign(&self, mut template: Template<'_>) -> Result<String, Error> {

@@ -43,7 +43,8 @@ pub(crate) struct Party<'a> {
 pub(crate) struct Template<'a> {
     pub(crate) subject: Party<'a>,
     pub(crate) public_key: &'a [u8],
-    pub(crate) uri: &'a str,
+    /// The alternative names, in DER.
+    pub(crate) names: &'a [u8],
     pub(crate) is_ca: bool,
     pub(crate) valid_ms: Range<u64>,
 }
@@ -91,8 +92,13 @@ impl Template<'_> {
         if !issuer.key_id.is_empty() {
             add(AUTHORITY_KEY_ID, false, sequence(&[&tagged(0, issuer.key_id)]));
         }
-        add(ALTERNATIVE_NAMES, self.subject.name == NO_NAME, sequence(&[&tagged(6, self.uri.as_bytes())]));
+        add(ALTERNATIVE_NAMES, self.subject.name == NO_NAME, sequence(&[self.names]));
     }
+}
+
+/// A URI as an alternative name.
+pub(crate) fn uri_name(uri: &str) -> Vec<u8> {
+    tagged(6, uri.as_bytes())
 }
 
 /// A period of this length that has just begun.

@@ -16,6 +16,8 @@ pub(crate) const REQUEST: u8 = 2;
 pub(crate) const ARCHIVE: u8 = 3;
 /// New servers agree to form a cluster.
 pub(crate) const BOOTSTRAP: u8 = 4;
+/// A call about a migration from Consul.
+pub(crate) const MIGRATION: u8 = 5;
 
 /// How long an archive may take to arrive. A slow reader may need hours.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_hours(24);

@@ -40,8 +40,10 @@ pub struct Config {
     pub wan: Option<Arc<Wan>>,
     /// How requests get to other servers. Without it, anything that only the leader may answer is refused.
     pub peers: Option<Arc<dyn Peers>>,
-    /// How requests get to Consul's servers. Without it, a client agent joins no pool of Consul. Servers never do.
+    /// How requests get to Consul's servers. Without it, a client agent joins no pool of Consul.
     pub foreign: Option<Arc<dyn ForeignServers>>,
+    /// Whether this server joins a pool of Consul, and serves programs only once it has taken over from Consul's servers.
+    pub migrates_from_consul: bool,
     /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
     pub gossip: Option<Gossip>,
     /// How this server issues certificates to client agents. Without it, it issues none and trusts none that were
@@ -123,6 +125,7 @@ impl Config {
             datacenter: "dc1".to_owned(),
             peers: None,
             foreign: None,
+            migrates_from_consul: false,
             primary_datacenter: None,
             wan: None,
             gossip: None,

@@ -307,6 +307,11 @@ impl Handle {
         self.0.role.is_server()
     }
 
+    /// Whether this is a server that waits while Consul's servers have the data.
+    pub fn is_on_standby(&self) -> bool {
+        self.0.store.check_has_data().is_err()
+    }
+
     /// Whether this is a client agent that uses Consul's servers.
     pub fn uses_foreign_servers(&self) -> bool {
         self.0.role.router().is_foreign()

@@ -16,6 +16,7 @@
 //! | `reads`, `writes`, `config_entries`, `ca`, `leader`, `pool`, `datacenters`, `service_ca` | the parts that answer requests |
 //! | `node`, `identities`, `handle` | which part answers which request; the certificates of local services; the front |
 //! | `cluster`, `enrolment`, `restore` | connections and bootstrap; a client agent's certificate; snapshot restores |
+//! | `migrator` | the steps of a move from Consul's servers, and back |
 //!
 //! **Invariants**
 //! - Nothing above this crate touches consensus, and it reaches the state only through a request or a [`View`].
@@ -39,6 +40,7 @@ mod leader;
 mod limits;
 mod local;
 mod members;
+mod migrator;
 mod node;
 mod pool;
 mod reads;
@@ -74,11 +76,12 @@ pub use self::handle::Handle;
 pub use self::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::leader::{Controller, Duty, FailoverGateway, Leader};
 pub use self::limits::{LEASE_PREFIX, RequestLimits};
+pub use self::migrator::{MigrationError, Migrator};
 pub use self::node::Asker;
 pub use self::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};
 pub use self::reads::{Templates, View, WaitPermit};
 pub use self::restore::{Restore, Restored, unusable};
-pub use self::route::{Fault, Foreign, Peers};
+pub use self::route::{Fault, Foreign, Peers, Switch};
 #[cfg(feature = "sabotage")]
 pub use self::sabotage::Sabotage;
 #[cfg(feature = "sabotage")]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_gossip::Gossip;
 use quorate_gossip::wire::serf::Status;
 pub(crate) use quorate_protocol::tags::{Member, Own, OwnServer, Presence, Server, Tags};
-use quorate_protocol::tags::{ROLE, SERVER};
+use quorate_protocol::tags::{ROLE, ROLE_AMONG_CONSUL, SERVER, Standing};
 use quorate_protocol::{ForeignServer, NodeId};
 use tokio::sync::watch;
 
@@ -29,7 +29,7 @@ pub(crate) fn claims(gossip: &Gossip) -> Arc<[Server]> {
 /// The members with the role of a server, the most likely ones first.
 fn claimants(gossip: &Gossip) -> impl Iterator<Item = Member> {
     let mut members = gossip.members();
-    members.retain(|member| member.has_tag(ROLE, SERVER));
+    members.retain(|member| member.has_tag(ROLE, SERVER) || member.has_tag(ROLE_AMONG_CONSUL, SERVER));
     members.sort_by_key(|member| (member.status != Status::Alive, Reverse(member.since)));
     members.into_iter().map(|member| Member::from(&member))
 }
@@ -51,6 +51,11 @@ pub(crate) fn foreign_servers(gossip: &Gossip) -> Vec<(ForeignServer, Presence)>
         servers.entry(server.id).or_insert((server, presence));
     }
     servers.into_values().collect()
+}
+
+/// The furthest that any of our servers in a pool of Consul announces.
+pub(crate) fn standing(gossip: &Gossip) -> Option<Standing> {
+    claimants(gossip).filter(|member| member.presence != Presence::Left).filter_map(|member| member.standing()).max()
 }
 
 /// The ids of the live servers, of either kind.

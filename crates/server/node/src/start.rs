@@ -86,6 +86,9 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         allows_by_default,
     });
     let store = Arc::new(Store::new(config.watches_max, &metrics));
+    if config.migrates_from_consul {
+        store.expect_migration();
+    }
     let workers = Arc::new(Workers::new(host, config.account.clone()));
     let role = match config.consensus {
         Some(settings) => {
@@ -141,6 +144,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         pool,
         datacenters,
         service_ca: Arc::new(service_ca),
+        predecessors: config.foreign.filter(|_| config.migrates_from_consul),
         restore_step_bytes: config.restore_step_bytes,
         local,
         store,

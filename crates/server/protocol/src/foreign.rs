@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 use crate::caller::Caller;
 use crate::error::Refusal;
+use crate::migration::{Depth, Finding};
 use crate::request::{Reply, Request};
 
 /// A foreign server, as gossip knows it.
@@ -56,6 +57,9 @@ pub trait ForeignServers: Send + Sync + 'static {
         caller: &Caller,
         archive: mpsc::Receiver<Bytes>,
     ) -> BoxFuture<'static, Result<(), ForeignError>>;
+
+    /// Asks a server about itself, for a migration. It ends within seconds.
+    fn examine(&self, server: &ForeignServer, caller: &Caller, depth: Depth) -> BoxFuture<'static, Finding>;
 
     /// Checks that a server still responds. If it doesn't, the requests in flight to it fail.
     fn probe(&self, server: &ForeignServer);

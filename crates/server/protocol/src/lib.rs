@@ -23,6 +23,7 @@ mod foreign;
 mod freshness;
 pub mod inspect;
 pub mod message;
+pub mod migration;
 mod permissions;
 mod placement;
 mod pool;

@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use quorate_gossip::pool::{CLUSTER_TAG as CLUSTER, DATACENTER_TAG as DATACENTER, ID_TAG as ID};
 use quorate_gossip::wire::serf::Status;
-use quorate_state::Format;
+use quorate_state::{Format, Migration};
 use uuid::Uuid;
 
 use crate::foreign::ForeignServer;
@@ -21,6 +21,10 @@ pub(crate) const PROGRAM: &str = "quorate";
 /// Replaces [`PROGRAM`] in a pool of Consul. So all releases take the agent for one of Consul's, and keep it out of
 /// Quorate's pools.
 const PROGRAM_AMONG_CONSUL: &str = "quorate_agent";
+/// The true role of one of our servers in a pool of Consul, where [`ROLE`] says that it is a client agent.
+pub const ROLE_AMONG_CONSUL: &str = "quorate_role";
+/// That server's [`Standing`].
+const STANDING: &str = "migration";
 const BUILD: &str = "build";
 /// Consul's tag for a server that forms a cluster alone.
 const ALONE: &str = "bootstrap";
@@ -77,7 +81,7 @@ const CLIENT: &str = "node";
 pub enum PoolKind {
     /// Quorate's.
     Quorate,
-    /// Consul's. Its client agents may be of either program.
+    /// Consul's. Its client agents may be of either program, and servers of Quorate may join it to take over.
     Consul,
 }
 
@@ -99,6 +103,28 @@ impl PoolKind {
 pub fn is_in_consuls_wan(name: &str, tags: &Tags) -> bool {
     let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
     tag(ROLE) == SERVER && tag(WAN_PORT).is_empty() && name.ends_with(&format!(".{}", tag(DATACENTER)))
+}
+
+/// What one of our servers in a pool of Consul announces about its state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Standing {
+    /// Nothing of Consul's was ever restored.
+    Empty,
+    /// Consul's servers have the data.
+    Waiting,
+    /// Quorate's servers had the data in this epoch.
+    Serving(u64),
+}
+
+impl Standing {
+    /// What a server with this record announces.
+    pub fn of(record: &Migration) -> Self {
+        match record.restored_in {
+            None => Self::Empty,
+            Some(_) if record.course.phase.is_at_quorate() => Self::Serving(record.course.epoch),
+            Some(_) => Self::Waiting,
+        }
+    }
 }
 
 /// The liveness of a pool member.
@@ -137,6 +163,9 @@ impl From<&quorate_gossip::pool::Member> for Member {
                 value.truncate(value.trim_end_matches(suffix).len());
             }
         }
+        if let Some(role) = tags.remove(ROLE_AMONG_CONSUL) {
+            tags.insert(ROLE.to_owned(), role);
+        }
         Self {
             name: member.name().to_string(),
             address: member.address(),
@@ -159,9 +188,17 @@ impl From<Status> for Presence {
 }
 
 impl Member {
-    /// Whether it is an agent for a pool of Quorate, rather than a plain serf agent or one for a pool of Consul.
+    /// Whether it is a Quorate agent, rather than Consul's or a plain serf agent.
     pub fn is_agent(&self) -> bool {
-        self.tags.contains_key(PROGRAM)
+        self.tags.contains_key(PROGRAM) || self.tags.contains_key(PROGRAM_AMONG_CONSUL)
+    }
+
+    /// What it announces, if it is one of our servers in a pool of Consul.
+    pub fn standing(&self) -> Option<Standing> {
+        Some(match self.tags.get(STANDING)?.as_str() {
+            "empty" => Standing::Empty,
+            other => other.parse().map_or(Standing::Waiting, Standing::Serving),
+        })
     }
 
     /// Its datacenter.
@@ -261,6 +298,8 @@ pub struct Own {
     pub format_newest: Format,
     /// Its server details; `None` for a client agent.
     pub server: Option<OwnServer>,
+    /// What it announces, if it is a server that takes over from Consul's.
+    pub standing: Option<Standing>,
     /// Tags that the node itself doesn't need.
     pub others: Tags,
 }
@@ -313,13 +352,33 @@ impl Own {
         tags
     }
 
-    /// The tags of this node in a pool of this kind, or before it has decided. A server never gets tags that Consul
-    /// accepts, because Consul's leader would add it to its Raft.
+    /// The tags of this node in a pool of this kind, or before it has decided. Consul must never see a server of ours as
+    /// one, because its leader would add it to its Raft.
     pub fn tags_in(&self, kind: Option<PoolKind>) -> Tags {
-        let mut tags = self.tags();
-        if self.server.is_some() || kind == Some(PoolKind::Quorate) {
-            return tags;
+        match kind {
+            _ if self.server.is_some() => self.server_tags(),
+            Some(PoolKind::Quorate) => self.tags(),
+            Some(PoolKind::Consul) | None => self.tags_that_consul_accepts(kind),
         }
+    }
+
+    /// The tags of this server in its LAN pool.
+    pub fn server_tags(&self) -> Tags {
+        let standing = match self.standing {
+            None => return self.tags(),
+            Some(Standing::Empty) => "empty".to_owned(),
+            Some(Standing::Waiting) => "waiting".to_owned(),
+            Some(Standing::Serving(epoch)) => epoch.to_string(),
+        };
+        let mut tags = self.tags_that_consul_accepts(Some(PoolKind::Consul));
+        tags.insert(ROLE_AMONG_CONSUL.to_owned(), SERVER.to_owned());
+        tags.insert(STANDING.to_owned(), standing);
+        tags
+    }
+
+    fn tags_that_consul_accepts(&self, kind: Option<PoolKind>) -> Tags {
+        let mut tags = self.tags();
+        tags.insert(ROLE.to_owned(), CLIENT.to_owned());
         tags.insert(DATACENTER.to_owned(), self.datacenter.clone());
         if kind == Some(PoolKind::Consul) {
             tags.remove(PROGRAM);
@@ -391,6 +450,7 @@ mod tests {
             consul_version: "1.13.9".into(),
             format_newest: 3,
             server,
+            standing: None,
             others: Tags::new(),
         }
     }
@@ -424,6 +484,16 @@ mod tests {
             assert_eq!(server.tags_in(kind), server.tags());
         }
         assert_eq!(member(&server).foreign_server(), None);
+    }
+
+    #[test]
+    fn consul_takes_a_server_that_migrates_for_a_client_agent() {
+        let usual = own(Some(OwnServer { port: 8300, expected: 3, cluster: None, is_read_replica: false }));
+        for standing in [Standing::Empty, Standing::Waiting, Standing::Serving(7)].map(Some) {
+            let tags = Own { standing, ..usual.clone() }.server_tags();
+            assert_eq!((&*tags[ROLE], PoolKind::of(&tags)), (CLIENT, Some(PoolKind::Consul)));
+            assert_eq!(Member { tags, ..member(&usual) }.standing(), standing);
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use crate::record::Record;
 use crate::{
     AclOperation, Autopilot, BuiltInCa, Check, ConfigChange, FederationOperation, Format, Index, Key, Node,
-    NodeCoordinate, PreparedQuery, Service, ServiceCa, Session, SessionId, parse_id,
+    NodeCoordinate, Phase, PreparedQuery, Service, ServiceCa, Session, SessionId, parse_id,
 };
 
 /// One entry of the log.
@@ -71,6 +71,29 @@ pub enum Operation {
     Config(Box<ConfigChange>),
     /// Replace the certificate authority of services.
     SetServiceCa(Box<ServiceCa>),
+    /// Take a step of a migration, if that is in this epoch. Exists since format 11. Answered with
+    /// [`crate::Response::Done`].
+    Migrate(u64, Box<MigrationStep>),
+}
+
+/// A step of a [migration](crate::Migration). All but those of a restore begin the next epoch.
+#[derive(Clone, Debug, PartialEq)]
+pub enum MigrationStep {
+    /// Enter a phase, or stay in it.
+    Enter {
+        /// The phase.
+        phase: Phase,
+        /// How long a move may stay in the new epoch.
+        hold_ms: u64,
+        /// Replaces the note.
+        note: String,
+    },
+    /// Copy Consul's state.
+    Restore(RestoreStep),
+    /// Note the server of Consul that is about to be sent the state, or that it has certainly not taken it.
+    Upload(Option<Uuid>),
+    /// Send the agents to Consul's servers, which all have the state.
+    HandBack,
 }
 
 /// A change of the documents, in which the failover controller keeps its data. The state doesn't look into them.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    AclEntry, Autopilot, BuiltInCa, Change, Check, ConfigEntry, FederationMember, Feed, Index, Key, KeyEntry, Node,
-    NodeCoordinate, PreparedQuery, Replica, Revocation, Service, ServiceCa, Session, Topic,
+    AclEntry, Autopilot, BuiltInCa, Change, Check, ConfigEntry, FederationMember, Feed, Index, Key, KeyEntry,
+    Migration, Node, NodeCoordinate, PreparedQuery, Replica, Revocation, Service, ServiceCa, Session, Topic,
 };
 
 /// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
@@ -57,6 +57,8 @@ pub enum Record {
     Config(Arc<ConfigEntry>),
     /// The certificate authority of services.
     ServiceCa(Arc<ServiceCa>),
+    /// How far a migration from Consul has come. Exists since format 11.
+    Migration(Arc<Migration>),
 }
 
 /// Something about other datacenters. It belongs to the cluster, so archives don't have it.
@@ -82,7 +84,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 10;
+pub const FORMAT_NEWEST: Format = 11;
 
 /// The first format that can express config entries, the CA of services, and queries about the mesh.
 pub const FORMAT_OF_MESH: Format = 9;
@@ -92,6 +94,9 @@ pub const FORMAT_OF_SESSION_CHECKS: Format = 10;
 
 /// The first format that can express the names of tokens.
 pub const FORMAT_OF_TOKEN_NAMES: Format = 10;
+
+/// The first format that can express a migration from Consul.
+pub const FORMAT_OF_MIGRATION: Format = 11;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

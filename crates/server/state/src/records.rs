@@ -32,6 +32,7 @@ impl State {
             federated,
             config,
             service_ca,
+            migration,
             marks: _,
             staging: _,
         } = self;
@@ -51,6 +52,7 @@ impl State {
             .chain(federated.records().map(|record| Record::Federation(Box::new(record))))
             .chain(config.iter().cloned().map(Record::Config))
             .chain(service_ca.iter().cloned().map(Record::ServiceCa))
+            .chain(migration.iter().cloned().map(Record::Migration))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
@@ -168,6 +170,7 @@ impl StateBuilder {
             Record::AclBootstrap(index) => Arc::make_mut(acl).bootstrapped = Some(index),
             Record::Config(entry) => self.state.config.put(entry),
             Record::ServiceCa(saved) => self.state.service_ca = Some(saved),
+            Record::Migration(saved) => self.state.migration = Some(saved),
             Record::Ca(saved) => self.state.ca = Some(saved),
             Record::Document(key, content) => drop(self.state.documents.contents.insert(key, content)),
             Record::DocumentsChanged(index) => self.state.documents.changed = Some(index),
@@ -257,6 +260,7 @@ fn carried_index(record: &Record) -> Index {
         | Record::Staging(..)
         | Record::Staged(_)
         | Record::Ca(_)
+        | Record::Migration(_)
         | Record::Document(..)
         | Record::Federation(_) => {
             return 0;

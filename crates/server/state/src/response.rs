@@ -62,6 +62,9 @@ pub enum Refusal {
     /// Only the primary datacenter may write this.
     #[error("this datacenter is not the primary")]
     NotPrimary,
+    /// The data is at Consul's servers, or on its way there.
+    #[error("these servers take no writes in this phase of the migration")]
+    Fenced,
     /// Any other reason, worded as clients expect.
     #[error("{0}")]
     Invalid(String),

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use crate::apply::Staging;
 use crate::marks::Marks;
 use crate::tables::{Acl, Catalog, Config, Coordinates, Documents, Federated, Keys, Queries, Sessions};
-use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, ServiceCa, Topic};
+use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Migration, ServiceCa, Topic};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
 #[derive(Clone, Debug, Default)]
@@ -33,6 +33,8 @@ pub struct State {
     pub(crate) federated: Arc<Federated>,
     pub(crate) config: Config,
     pub(crate) service_ca: Option<Arc<ServiceCa>>,
+    /// `None` unless these servers take over from Consul's.
+    pub(crate) migration: Option<Arc<Migration>>,
     pub(crate) marks: Marks,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
@@ -56,6 +58,7 @@ impl PartialEq for State {
             && self.federated == other.federated
             && self.config == other.config
             && self.service_ca == other.service_ca
+            && self.migration == other.migration
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
             && own(self) == own(other)
@@ -96,6 +99,16 @@ impl State {
     /// The certificate authority of services, if there is one yet.
     pub fn service_ca(&self) -> Option<&Arc<ServiceCa>> {
         self.service_ca.as_ref()
+    }
+
+    /// How far a migration from Consul has come, once it has taken a step.
+    pub fn migration(&self) -> Option<&Arc<Migration>> {
+        self.migration.as_ref()
+    }
+
+    /// When the last lock delay ends, by the state's clock; 0 if there is none.
+    pub fn lock_delays_end_ms(&self) -> u64 {
+        self.keys.delays().map(|(_, until_ms)| *until_ms).max().unwrap_or(0)
     }
 
     /// The documents of the failover controller, in the order of their keys. No query of a client reads them.

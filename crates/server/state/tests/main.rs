@@ -1,5 +1,6 @@
 //! All tests of this crate from outside. They are one program, because each program takes time to compile and link.
 
+mod migration;
 mod properties;
 mod records;
 mod repeated;

@@ -30,7 +30,8 @@ pub(crate) async fn propose(call: &Call, operation: &Operation) -> Result<Reply,
         | Operation::Documents(_)
         | Operation::Federation(_)
         | Operation::Config(_)
-        | Operation::SetServiceCa(_) => Err(Error::needs_quorate("this operation")),
+        | Operation::SetServiceCa(_)
+        | Operation::Migrate(..) => Err(Error::needs_quorate("this operation")),
     };
     response.map(Reply::Written)
 }

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use quorate_node::Restored;
-use quorate_protocol::{Body, Consistency, Reply, RestoreError};
+use quorate_node::{Restore, Restored};
+use quorate_protocol::{Archive, Body, Consistency, Reply, RestoreError};
 use tokio::sync::mpsc;
 
 use super::{Action, HandlerFuture};
@@ -19,10 +19,14 @@ pub(super) const PUT: Action = Action::Do(|call| Box::pin(restore(call)) as Hand
 
 async fn save(call: Call) -> Result<Outcome, Refused> {
     let consistency = if call.parameters.has("stale") { Consistency::STALE } else { Consistency::Default };
-    let archive = match call.serve_now(Body::Save(consistency)).await? {
-        Reply::Archive(archive) => archive,
-        other => return Err(ask::unexpected(&other)),
-    };
+    match call.serve_now(Body::Save(consistency)).await? {
+        Reply::Archive(archive) => Ok(send(&call, archive)),
+        other => Err(ask::unexpected(&other)),
+    }
+}
+
+/// Answers with an archive.
+pub(super) fn send(call: &Call, archive: Archive) -> Outcome {
     let (sender, pieces) = mpsc::channel(1);
     let (client, index) = (ClientAddress(call.peer), archive.index);
     let pace = Pace::of_archive(call.server.settings.stall_timeout);
@@ -35,7 +39,7 @@ async fn save(call: Call) -> Result<Outcome, Refused> {
     let mut reply = hyper::Response::new(reply::Body::Pieces(pieces));
     reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/x-gzip"));
     reply::show_freshness(&mut reply, archive.index, archive.freshness);
-    Ok(Outcome::Ready(reply))
+    Outcome::Ready(reply)
 }
 
 /// Passes the pieces of an archive on to the client, as long as it keeps up this pace: the archive holds the state of
@@ -61,16 +65,24 @@ async fn pass_on(
     Ok(())
 }
 
-async fn restore(mut call: Call) -> Result<Outcome, Refused> {
-    let mut restore =
-        quorate_node::Restore::begin(&call.server.node, &call.parameters.first("dc"), call.caller(), call.peer)?;
+async fn restore(call: Call) -> Result<Outcome, Refused> {
+    let restore = Restore::begin(&call.server.node, &call.parameters.first("dc"), call.caller(), call.peer)?;
+    receive(call, restore, Refused::from).await
+}
+
+/// Restores the archive in the request's body.
+pub(super) async fn receive(
+    mut call: Call,
+    mut restore: Restore,
+    refused: fn(RestoreError) -> Refused,
+) -> Result<Outcome, Refused> {
     let mut pace = Pace::of_archive(call.server.settings.stall_timeout);
     while let Some(piece) = pace.next_piece(&mut call.body).await? {
         let arrived = tokio::time::Instant::now();
-        restore.feed(&piece).await?;
+        restore.feed(&piece).await.map_err(refused)?;
         pace.extend(arrived.elapsed());
     }
-    let Restored { index, left_out, unusable_count, first_unusable } = restore.finish().await?;
+    let Restored { index, left_out, unusable_count, first_unusable } = restore.finish().await.map_err(refused)?;
     let client = ClientAddress(call.peer);
     tracing::info!(index, %client, "snapshot restored");
     for (what, count) in left_out {

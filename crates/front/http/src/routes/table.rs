@@ -12,7 +12,7 @@ use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_PEERING};
 use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
-    datacenters, explain_dns, grid, inspect,
+    datacenters, explain_dns, grid, inspect, migration,
 };
 use super::{
     authorize, autopilot, ca, catalog, config, coordinate, event, health, intentions, keyring, kv, pool, query, raft,
@@ -98,6 +98,13 @@ const SERVED: &[Entry] = &[
             put(To(Keyring, Write), keyring::USE),
             delete(To(Keyring, Write), keyring::REMOVE),
         ],
+    ),
+    ("/v1/operator/migration", &[get(To(Acl, Write), migration::OVERVIEW), put(To(Acl, Write), migration::ADVANCE)]),
+    ("/v1/operator/migration/consul", &[get(To(Acl, Write), migration::EXAMINE)]),
+    ("/v1/operator/migration/hand-back", &[put(To(Acl, Write), migration::HAND_BACK)]),
+    (
+        "/v1/operator/migration/snapshot",
+        &[get(To(Acl, Write), migration::SAVE), put(To(Acl, Write), migration::RESTORE)],
     ),
     ("/v1/operator/raft/configuration", &[get(To(Operator, Read), raft::CONFIGURATION)]),
     ("/v1/operator/raft/peer", &[delete(Cluster(Operator, Write), raft::REMOVE)]),

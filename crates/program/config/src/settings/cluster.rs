@@ -17,6 +17,8 @@ pub struct ClusterSettings {
     pub is_server: bool,
     /// Whether it is a server that keeps the data without voting; not by default.
     pub is_read_replica: bool,
+    /// Whether this server joins a pool of Consul, to take over from its servers.
+    pub migrates_from_consul: bool,
     /// How many new servers form a cluster together: 1 starts one alone, 0 waits to be added to one. A server that
     /// belongs to a cluster already stays in it, whatever this says.
     pub servers_expected: usize,
@@ -82,6 +84,7 @@ impl Resolver<'_> {
         let mut cluster = ClusterSettings {
             is_server: self.is_server(),
             is_read_replica: false,
+            migrates_from_consul: false,
             servers_expected: self.servers_expected(),
             ports: self.ports_needed(),
             start_join: self.members_to_join("start_join"),
@@ -93,6 +96,12 @@ impl Resolver<'_> {
             allows_remote_exec: !self.flag("disable_remote_exec").unwrap_or(true),
             autopilot: self.autopilot(),
         };
+        match self.is_on("migrate_from_consul") {
+            true if !cluster.is_server => {
+                self.warn("migrate_from_consul", "it has no effect: this agent is not a server")
+            }
+            is_on => cluster.migrates_from_consul = is_on,
+        }
         match self.is_on("read_replica") {
             true if !cluster.is_server => self.warn("read_replica", "it has no effect: this agent is not a server"),
             true if is_alone || !cluster.has_other_servers() => {

@@ -32,7 +32,11 @@ impl Acl {
             self.refresh(client, &Caller::anonymous());
             return self.while_down(caller, config).ok();
         }
-        let old = self.cache.get(&caller.digest(), |_| config.down_policy == DownPolicy::AsyncCache)?;
+        // While the servers change, DNS must not wait for a token.
+        let is_extended = config.down_policy == DownPolicy::AsyncCache
+            || config.down_policy != DownPolicy::Deny
+                && client.router.switch().is_some_and(|it| it.position().is_holding());
+        let old = self.cache.get(&caller.digest(), |_| is_extended)?;
         self.refresh(client, caller);
         Some(old)
     }

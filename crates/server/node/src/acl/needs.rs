@@ -180,6 +180,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::SetAutopilot(..)
         | Operation::SetCa(_)
         | Operation::SetServiceCa(_)
+        | Operation::Migrate(..)
         | Operation::Config(_)
         | Operation::Acl(_)
         | Operation::Federation(_)
@@ -291,6 +292,7 @@ impl Needs<'_> {
             | Operation::Documents(_)
             | Operation::Config(_)
             | Operation::SetServiceCa(_)
+            | Operation::Migrate(..)
             | Operation::SetCa(_) => Err(Refusal::denied_without_reason()),
         }
     }

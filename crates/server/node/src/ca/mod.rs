@@ -3,6 +3,7 @@
 //! The leader signs (`signing`), and client agents ask ([`crate::enrolment`]). `x509` makes keys and certificates, and
 //! reads them.
 
+mod inherited;
 mod signing;
 pub(crate) mod x509;
 

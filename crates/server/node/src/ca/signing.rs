@@ -64,6 +64,10 @@ impl Ca {
     async fn sign(&self, signer: Signer<'_>, applicant: &Applicant) -> Result<Grant, Refusal> {
         let issuing = signer.issuing;
         applicant.names.check(&issuing.domain, &addresses_of_servers(signer.leader.server)).map_err(Refusal::Other)?;
+        if let Some(grant) = self.sign_as_consul(applicant).await? {
+            info!(node = applicant.names.node, "issued a certificate from the CA of services");
+            return Ok(grant);
+        }
         let ca = self.signing_ca(signer).await?;
         let (serial, valid) = (self.local.host.random.uuid(), self.validity(issuing, issuing.lifetime));
         let (node, applicant) = (&applicant.names.node, applicant.clone());

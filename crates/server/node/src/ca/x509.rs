@@ -50,7 +50,7 @@ pub(crate) fn sign(
     valid: Validity,
 ) -> Result<String, rcgen::Error> {
     let Applicant { names, public_key, .. } = applicant;
-    if public_key.len() != POINT_BYTES || public_key[0] != UNCOMPRESSED {
+    if !is_point(public_key) {
         return Err(rcgen::Error::CouldNotParseKeyPair);
     }
     // Some programs take a common name for a host name, and a node may be called anything.
@@ -67,6 +67,15 @@ pub(crate) fn sign(
     params.subject_alt_names.extend(names.all_ip_addresses().into_iter().map(SanType::IpAddress));
     let issuer = Issuer::from_ca_cert_pem(root, KeyPair::from_pem(&key.exposed)?)?;
     Ok(params.signed_by(&Point(public_key), &issuer)?.pem())
+}
+
+/// An applicant's public key with its algorithm, in DER; `None` if it is malformed.
+pub(crate) fn key_info(point: &[u8]) -> Option<Vec<u8>> {
+    is_point(point).then(|| rcgen::PublicKeyData::subject_public_key_info(&Point(point)))
+}
+
+fn is_point(bytes: &[u8]) -> bool {
+    bytes.len() == POINT_BYTES && bytes[0] == UNCOMPRESSED
 }
 
 fn params(subject: &[(DnType, &str)], serial: Uuid, valid: Validity) -> CertificateParams {

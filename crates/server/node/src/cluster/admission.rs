@@ -1,6 +1,6 @@
 //! Who may be in this node's pool, and which kind of pool that is.
 //!
-//! A server is always in a pool of Quorate. A client agent starts undecided, and keeps its first decision until it
+//! A server's configuration decides for it. A client agent starts undecided, and keeps its first decision until it
 //! stops, so it never connects the two kinds. docs/internals/gossip.md has the reasons for each rule.
 
 use std::net::IpAddr;

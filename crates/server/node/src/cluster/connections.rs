@@ -10,6 +10,7 @@ use bytes::Bytes;
 use quorate_base::Host;
 use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError, wire};
 use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
+use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 use quorate_protocol::tags::PoolKind;
 use quorate_state::{FORMAT_FIRST, FORMAT_NEWEST, Format};
 use tokio::sync::mpsc;
@@ -18,9 +19,9 @@ use tokio::time::Instant;
 use super::addresses::Addresses;
 use super::admission::Admission;
 use super::choice::Choice;
-use crate::calls::{CONSENSUS, REQUEST, fetch_archive};
+use crate::calls::{CONSENSUS, MIGRATION, REQUEST, fetch_archive};
 use crate::members::{Presence, Servers, distinct};
-use crate::route::{Fault, Foreign, Peers};
+use crate::route::{Fault, Foreign, Peers, Switch};
 
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
 const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
@@ -36,10 +37,10 @@ pub(super) struct Connections {
     pub(super) own: NodeId,
     /// How long a consensus message may take.
     pub(super) rpc_timeout: Duration,
-    choice: Choice,
+    pub(super) choice: Choice,
     admission: Arc<Admission>,
     /// `None` if this node can't use Consul's servers.
-    foreign: Option<Arc<Foreign>>,
+    pub(super) foreign: Option<Arc<Foreign>>,
 }
 
 impl Connections {
@@ -60,6 +61,13 @@ impl Connections {
     pub(super) fn target(&self, id: NodeId, known: &str) -> Target {
         let address = self.addresses.get(id).map_or_else(|| known.to_owned(), |member| member.address);
         Target { id, name: None, address }
+    }
+
+    /// The one of Quorate's servers that a client agent should ask.
+    pub(super) fn own_server(&self) -> Option<(NodeId, Member)> {
+        let servers = self.servers.borrow();
+        let best = self.choice.best(self.own, &servers)?;
+        Some((best.id, self.addresses.get(best.id).unwrap_or_else(|| best.raft_member())))
     }
 
     /// Sends a small request to a server.
@@ -137,13 +145,31 @@ impl Peers for Connections {
             let best = self.choice.best_foreign(self.own, &servers)?;
             return Some((best.id, Member { name: best.name.clone(), address: best.address.to_string() }));
         }
-        let servers = self.servers.borrow();
-        let best = self.choice.best(self.own, &servers)?;
-        Some((best.id, self.addresses.get(best.id).unwrap_or_else(|| best.raft_member())))
+        self.own_server()
     }
 
     fn foreign(&self) -> Option<&Foreign> {
-        self.foreign.as_deref().filter(|_| self.admission.kind() == Some(PoolKind::Consul))
+        self.foreign.as_deref().filter(|_| self.switch().is_some_and(|switch| switch.position().uses_consul()))
+    }
+
+    fn switch(&self) -> Option<&Switch> {
+        self.foreign.as_ref().filter(|_| self.admission.kind() == Some(PoolKind::Consul)).map(|foreign| &foreign.switch)
+    }
+
+    fn ask_about_migration(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: MigrationRequest,
+        at_most: Duration,
+    ) -> BoxFuture<'static, Result<MigrationReply, String>> {
+        let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
+        let call =
+            Call { kind: MIGRATION, is_urgent: false, deadline: Instant::now() + at_most, request: request.encode() };
+        Box::pin(async move {
+            let reply = endpoint.call(&target, call).await.map_err(|error| error.to_string())?;
+            MigrationReply::decode(&reply).map_err(|error| error.to_string())
+        })
     }
 
     fn moved(&self) -> Vec<(NodeId, Member)> {

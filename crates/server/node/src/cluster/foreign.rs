@@ -6,7 +6,7 @@ use quorate_gossip::Gossip;
 use quorate_protocol::tags::PoolKind;
 
 use super::admission::Admission;
-use crate::members::{collect_changes, foreign_servers};
+use crate::members::{Presence, collect_changes, foreign_servers, standing};
 use crate::route::Foreign;
 
 /// Announces the agent's decision, and then keeps the list of foreign servers current. Ends with the pool, or as soon
@@ -21,7 +21,11 @@ pub(super) async fn follow(gossip: Gossip, admission: Arc<Admission>, foreign: A
     }
     changes.mark_changed();
     while admission.kind() == Some(PoolKind::Consul) && changes.changed().await.is_ok() {
-        foreign.set_servers(foreign_servers(&gossip));
+        let servers = foreign_servers(&gossip);
+        let alive = servers.iter().filter(|(_, presence)| *presence == Presence::Alive).count();
+        // First, because it may say that these servers must not be used.
+        foreign.switch.set_pool(standing(&gossip), alive as u64);
+        foreign.set_servers(servers);
         collect_changes(&gossip).await;
     }
 }

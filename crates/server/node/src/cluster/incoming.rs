@@ -7,12 +7,13 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_consensus::wire;
 use quorate_peer::{CallStream, Handler, Peer, Refusal, Registrar, Request, Role};
+use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 use uuid::Uuid;
 
 use super::bootstrap::Bootstrap;
 use super::identity::ClusterId;
 use super::registrar::Issuer;
-use crate::calls::{ARCHIVE, BOOTSTRAP, CONSENSUS, REQUEST, with_length};
+use crate::calls::{ARCHIVE, BOOTSTRAP, CONSENSUS, MIGRATION, REQUEST, with_length};
 use crate::node::{Asker, Node, serve_archive, serve_bytes};
 use crate::server::Server;
 
@@ -33,6 +34,7 @@ impl Handler for Incoming {
                 CONSENSUS => this.take_part(&request).await,
                 REQUEST => Ok(serve_bytes(&this.node, &request.body, this.asker(&request.from)).await),
                 BOOTSTRAP => this.agree(&request),
+                MIGRATION if this.node.store.is_migrating() => Box::pin(this.answer_about_migration(&request)).await,
                 kind => Err(Refusal::Refused(format!(
                     "calls of kind {kind} are unknown here; run one release on all nodes"
                 ))),
@@ -94,6 +96,21 @@ impl Incoming {
         }
         let initial: Vec<Uuid> = ids.iter().map(|id| Uuid::from_bytes(*id)).collect();
         Ok(vec![self.bootstrap.agree(&self.server, &initial).into()].into())
+    }
+
+    /// Any node may learn the course, as it may learn who leads.
+    async fn answer_about_migration(&self, Request { from, body, .. }: &Request) -> Result<Bytes, Refusal> {
+        let reply = match MigrationRequest::decode(body).map_err(|error| Refusal::Refused(error.to_string()))? {
+            MigrationRequest::Follow { seen, report } => {
+                let course = self.server.course_for(&from.identity.name, seen, report).await;
+                MigrationReply::Course(course.map_err(|error| Refusal::Refused(error.to_string()))?)
+            }
+            MigrationRequest::Reports => {
+                self.check_server(from)?;
+                MigrationReply::Reports(self.server.reports.recent())
+            }
+        };
+        Ok(reply.encode())
     }
 
     fn check_server(&self, peer: &Peer) -> Result<(), Refusal> {

@@ -15,6 +15,7 @@ mod bootstrap;
 mod choice;
 mod connections;
 mod coordinates;
+mod course;
 mod elections;
 mod foreign;
 mod formation;

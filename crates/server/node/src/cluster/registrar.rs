@@ -17,7 +17,8 @@ pub(super) struct Issuer(pub(super) Arc<Node>);
 
 impl Registrar for Issuer {
     fn issuers(&self) -> Vec<CertificateDer<'static>> {
-        self.0.ca.trusted_roots().iter().filter_map(|root| x509::decode(&root.certificate)).collect()
+        let roots = [self.0.ca.trusted_roots(), self.0.ca.inherited_roots()].concat();
+        roots.iter().filter_map(|root| x509::decode(&root.certificate)).collect()
     }
 
     fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>> {

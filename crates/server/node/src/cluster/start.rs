@@ -12,8 +12,9 @@ use quorate_base::Host;
 use quorate_consensus::{BoxFuture, NodeId, StartError};
 use quorate_gossip::Gossip;
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
-use quorate_protocol::tags::{PoolKind, WAN_PORT};
+use quorate_protocol::tags::{PoolKind, Standing, WAN_PORT};
 use quorate_protocol::{Body, Caller, Govern, Refusal, Request};
+use quorate_state::{Course, Migration};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -21,6 +22,7 @@ use uuid::Uuid;
 use super::admission::Admission;
 use super::bootstrap::Bootstrap;
 use super::connections::Connections;
+use super::course::{self, Follower};
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
 use super::wan::{WanConfig, WanMember};
@@ -90,6 +92,9 @@ pub enum ClusterError {
     /// Consensus did not start.
     #[error(transparent)]
     Consensus(#[from] StartError),
+    /// A client agent can't tell whose servers it has used.
+    #[error("{0}")]
+    Course(String),
     /// None of the `join` addresses answered.
     #[error(transparent)]
     NotJoined(#[from] NotJoined),
@@ -125,12 +130,13 @@ async fn start_member(
     let is_server = config.consensus.is_some();
     let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
     let mut own = own(&config, &cluster);
-    let kind = (is_server || config.foreign.is_none()).then_some(PoolKind::Quorate);
-    let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), kind));
+    let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), pool_kind(&config)));
     let endpoint = Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
+    let directory = cluster.gossip.directory.clone();
+    let kept = directory.as_ref().map(|it| course::load(&*host.disk, it)).transpose().map_err(ClusterError::Course)?;
     let gossip = quorate_gossip::Settings { tags: admission.tags(), ..cluster.gossip };
     let gossip = Gossip::start(host, gossip, admission.clone())?;
-    let connections = connect(&config, host, &gossip, endpoint.clone(), admission.clone());
+    let connections = connect(&config, host, &gossip, endpoint.clone(), admission.clone(), kept.unwrap_or_default());
     config.peers = Some(connections.clone());
     config.gossip = Some(gossip.clone());
     let wan_member =
@@ -142,6 +148,9 @@ async fn start_member(
     node.0.local.cluster.get_or_init(|| id.watch());
 
     host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
+    if let (Some(client), Some(foreign)) = (node.0.role.client(), &connections.foreign) {
+        host.spawn(Follower::new(client, connections.clone(), foreign.clone(), directory).run(gossip.changes()));
+    }
 
     let mut listener = None;
     if let Some(server) = node.0.role.server() {
@@ -157,7 +166,7 @@ async fn start_member(
             let known = connections.servers.clone();
             host.spawn(member.run(server.clone(), node.0.store.clone(), id.clone(), gossip.clone(), known));
         }
-        host.spawn(announce(own, id, gossip.clone(), endpoint));
+        host.spawn(announce(own, id, node.0.store.migration_changes(), gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
         let others = Joining { addresses, ..cluster.retry_join.clone() };
         host.spawn(found(bootstrap, server.clone(), connections.clone(), gossip.clone(), others));
@@ -174,6 +183,14 @@ async fn start_member(
         admission.become_passive();
     }
     Ok((node, Cluster { gossip, wan, listener, not_joined }))
+}
+
+/// `None` for a client agent that can use either kind.
+fn pool_kind(config: &Config) -> Option<PoolKind> {
+    match config.migrates_from_consul {
+        true => Some(PoolKind::Consul),
+        false => (config.consensus.is_some() || config.foreign.is_none()).then_some(PoolKind::Quorate),
+    }
 }
 
 fn identity(config: &Config, cluster: &ClusterConfig) -> Identity {
@@ -193,12 +210,14 @@ fn connect(
     gossip: &Gossip,
     endpoint: Endpoint,
     admission: Arc<Admission>,
+    course: Course,
 ) -> Arc<Connections> {
     let (sender, known) = watch::channel(claims(gossip));
     host.spawn(follow_servers(gossip.clone(), sender));
     let foreign = config.foreign.clone().filter(|_| config.consensus.is_none());
     let foreign = foreign.map(|transport| Arc::new(Foreign::new(transport, &config.metrics)));
     if let Some(foreign) = &foreign {
+        foreign.switch.set_course(course);
         host.spawn(foreign::follow(gossip.clone(), admission.clone(), foreign.clone()));
     }
     let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
@@ -227,7 +246,7 @@ fn open_wan(
     };
     let member = WanMember::start(wan, own, lan, context)?;
     own.others.insert(WAN_PORT.to_owned(), member.wan.gossip.address().port().to_string());
-    if let Err(error) = lan.set_tags(own.tags()) {
+    if let Err(error) = lan.set_tags(own.server_tags()) {
         tracing::error!(%error, "announcing this server's WAN port failed");
     }
     Some(member)
@@ -270,6 +289,7 @@ fn own(config: &Config, cluster: &ClusterConfig) -> Own {
             cluster: cluster.cluster,
             is_read_replica,
         }),
+        standing: config.migrates_from_consul.then_some(Standing::Empty),
         others: cluster.tags.clone(),
     }
 }
@@ -311,14 +331,30 @@ fn has_other_server(gossip: &Gossip, own: NodeId) -> bool {
     live_servers(gossip).iter().any(|server| *server != own)
 }
 
-/// Announces this server's cluster to the other nodes once it has joined one.
-async fn announce(mut own: Own, id: Arc<ClusterId>, gossip: Gossip, endpoint: Endpoint) {
+/// Announces this server's cluster to the other nodes once it has joined one, and its standing in a migration.
+async fn announce(
+    mut own: Own,
+    id: Arc<ClusterId>,
+    mut migration: watch::Receiver<Arc<Migration>>,
+    gossip: Gossip,
+    endpoint: Endpoint,
+) {
     let mut clusters = id.watch();
-    while clusters.changed().await.is_ok() {
-        let cluster = *clusters.borrow_and_update();
-        endpoint.set_cluster(cluster);
-        own.server = own.server.map(|server| OwnServer { cluster, ..server });
-        if let Err(error) = gossip.set_tags(own.tags()) {
+    migration.mark_changed();
+    loop {
+        tokio::select! {
+            biased;
+            Ok(()) = clusters.changed() => {
+                let cluster = *clusters.borrow_and_update();
+                endpoint.set_cluster(cluster);
+                own.server = own.server.map(|server| OwnServer { cluster, ..server });
+            }
+            Ok(()) = migration.changed(), if own.standing.is_some() => {
+                own.standing = Some(Standing::of(&migration.borrow_and_update()));
+            }
+            else => return,
+        }
+        if let Err(error) = gossip.ensure_tags(own.server_tags()) {
             tracing::error!(%error, "announcing this server's cluster to the other nodes failed");
         }
     }

@@ -1,13 +1,14 @@
 //! A node: its parts, and which of them answers which request.
 
 mod encoded;
+mod standby;
 
 use std::sync::Arc;
 
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{
-    AclRequest, Archive, Ask, Body, Caller, Consistency, ReadError, Refusal, Reply, Request, Served, Status,
-    StatusFreshness,
+    AclRequest, Archive, Ask, Body, Caller, Consistency, ForeignServers, ReadError, Refusal, Reply, Request, Served,
+    Status, StatusFreshness,
 };
 use tokio::time::Instant;
 
@@ -47,6 +48,8 @@ pub(crate) struct Node {
     pub(crate) pool: Arc<Pool>,
     pub(crate) datacenters: Arc<Datacenters>,
     pub(crate) service_ca: Arc<ServiceIssuer>,
+    /// The way to Consul's servers, if this server takes over from them.
+    pub(crate) predecessors: Option<Arc<dyn ForeignServers>>,
     /// See [`Config::restore_step_bytes`](crate::Config::restore_step_bytes).
     pub(crate) restore_step_bytes: usize,
 }
@@ -142,6 +145,14 @@ impl Node {
 
     /// Answers a request here, or refuses and names the node to ask.
     pub(crate) async fn serve_here(&self, request: &Request, wait: LeaderWait) -> Served {
+        if self.store.is_migrating() && standby::needs_data(request) {
+            return self.serve_if_data_is_here(request, wait).await;
+        }
+        self.serve_from_any_state(request, wait).await
+    }
+
+    /// The same, whoever has the data during a migration.
+    pub(crate) async fn serve_from_any_state(&self, request: &Request, wait: LeaderWait) -> Served {
         if self.local.is_remote(&request.datacenter) {
             return Served::Now(Err(Refusal::NoPath));
         }

@@ -140,6 +140,7 @@ impl Reads {
             Consistency::Stale(age_max) if server.shown.has_caught_up() => freshness_within(&server.consensus, age_max),
             _ => server.ready_now(consistency),
         }?;
+        self.store.check_has_data().ok()?;
         Some(self.view_of(caller, permissions, freshness, None))
     }
 
@@ -155,6 +156,7 @@ impl Reads {
         loop {
             match self.role.ready(consistency, wait).await {
                 Ok(freshness) => {
+                    self.store.check_has_data()?;
                     return Ok(self.view_of(caller, self.acl.permissions_in_state(caller).await.ok(), freshness, None));
                 }
                 // Only this server's own state will do, so it has to catch up.

@@ -1,5 +1,6 @@
 //! Restores an archive that arrives in pieces: `staged` through our own log, or as an `upload` to Consul's servers.
 
+mod lock_delays;
 mod staged;
 mod upload;
 
@@ -31,6 +32,11 @@ impl Restore {
             true => Method::Upload(Upload::begin(node.0.role.router(), datacenter, &caller)?),
             false => Method::Staged(Box::new(Staged::begin(node, datacenter, caller, client))),
         }))
+    }
+
+    /// Starts copying Consul's state in this epoch of a migration.
+    pub(crate) fn from_consul(node: &Handle, epoch: u64, client: Option<IpAddr>) -> Self {
+        Self(Method::Staged(Box::new(Staged::begin(node, "", Caller::itself(), client).in_migration(epoch))))
     }
 
     /// Takes the next bytes of the archive.

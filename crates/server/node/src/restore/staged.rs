@@ -7,10 +7,11 @@ use std::time::Duration;
 use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
 use quorate_protocol::codec::{self, FORMAT_NEWEST, Format};
 use quorate_protocol::{Body, Caller, Proposal, Refusal, Reply, Request, RestoreError};
-use quorate_state::{AclEntry, Index, Operation, Record, Response, RestoreStep};
+use quorate_state::{AclEntry, Index, MigrationStep, Operation, Record, Response, RestoreStep};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::lock_delays::LockDelays;
 use crate::handle::Handle;
 use crate::reads::Templates;
 
@@ -39,6 +40,8 @@ pub(super) struct Staged {
     stepped: Instant,
     /// Whether the state holds any part of it.
     is_begun: bool,
+    /// The epoch of the migration that it is part of, and what that adds to Consul's state.
+    migration: Option<(u64, LockDelays)>,
 }
 
 /// The result of a restore.
@@ -167,7 +170,13 @@ impl Staged {
             started: Instant::now(),
             stepped: Instant::now(),
             is_begun: false,
+            migration: None,
         }
+    }
+
+    pub(super) fn in_migration(mut self, epoch: u64) -> Self {
+        self.migration = Some((epoch, LockDelays::default()));
+        self
     }
 
     /// Takes the next bytes of the archive.
@@ -219,6 +228,9 @@ impl Staged {
     /// Takes a step with the records so far, which may be none.
     async fn take_step(&mut self) -> Result<(), RestoreError> {
         self.reading.leave_out_since(self.handle.0.role.router().route().format());
+        if let Some((_, delays)) = &mut self.migration {
+            delays.add_to(&mut self.reading.step);
+        }
         let records = std::mem::take(&mut self.reading.step);
         let bytes = std::mem::take(&mut self.reading.step_bytes);
         self.bytes += bytes as u64;
@@ -232,7 +244,11 @@ impl Staged {
     }
 
     async fn propose(&self, step: RestoreStep) -> Result<(), RestoreError> {
-        propose(&self.handle, &self.datacenter, self.caller.clone(), step).await
+        let operation = match self.migration {
+            Some((epoch, _)) => Operation::Migrate(epoch, MigrationStep::Restore(step).into()),
+            None => Operation::Restore(step),
+        };
+        propose(&self.handle, &self.datacenter, self.caller.clone(), operation).await
     }
 }
 
@@ -244,7 +260,9 @@ impl Drop for Staged {
         let (handle, datacenter, caller, id) =
             (self.handle.clone(), self.datacenter.clone(), self.caller.clone(), self.id);
         self.handle.host().spawn(async move {
-            if let Err(error) = propose(&handle, &datacenter, caller, RestoreStep::Abandon(id)).await {
+            if let Err(error) =
+                propose(&handle, &datacenter, caller, Operation::Restore(RestoreStep::Abandon(id))).await
+            {
                 tracing::warn!(restore = %id, %error, "could not clean up a failed restore; the leader will do it");
             }
         });
@@ -255,8 +273,8 @@ fn check_size(bytes: u64) -> Result<(), RestoreError> {
     if bytes > RESTORE_BYTES_MAX { Err(RestoreError::TooLarge { limit: RESTORE_BYTES_MAX }) } else { Ok(()) }
 }
 
-async fn propose(node: &Handle, datacenter: &str, caller: Caller, step: RestoreStep) -> Result<(), RestoreError> {
-    let body = Body::Propose(Proposal { operation: Operation::Restore(step), term: None });
+async fn propose(node: &Handle, datacenter: &str, caller: Caller, operation: Operation) -> Result<(), RestoreError> {
+    let body = Body::Propose(Proposal { operation, term: None });
     let request = Request::by(caller, body).to(datacenter);
     match node.serve(request).await.reply().await? {
         Reply::Written(Response::Refused(refusal)) => Err(RestoreError::Refused(refusal.to_string())),

@@ -11,6 +11,7 @@ use quorate_protocol::{Ask, Body, ForeignError, ForeignServer, ForeignServers, P
 use tokio::time::{Instant, timeout};
 
 use super::LATE;
+use super::switch::Switch;
 
 /// Consul extends a wait by a random part of it, up to one in this many.
 const JITTER_FRACTION: u32 = 16;
@@ -21,6 +22,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 /// See the module's description.
 pub struct Foreign {
     pub(crate) transport: Arc<dyn ForeignServers>,
+    pub(crate) switch: Switch,
     servers: ArcSwap<Vec<(ForeignServer, Presence)>>,
     sent: Counter,
     failed: Counter,
@@ -32,7 +34,15 @@ impl Foreign {
     pub(crate) fn new(transport: Arc<dyn ForeignServers>, metrics: &Registry) -> Self {
         let [sent, failed] = ["consul.client.rpc", "consul.client.rpc.failed"].map(|name| metrics.counter(name));
         let warnings = LogThrottle::new(WARNING_INTERVAL);
-        Self { transport, servers: ArcSwap::default(), sent, failed, warnings, started: Instant::now() }
+        Self {
+            transport,
+            switch: Switch::default(),
+            servers: ArcSwap::default(),
+            sent,
+            failed,
+            warnings,
+            started: Instant::now(),
+        }
     }
 
     pub(crate) fn servers(&self) -> Arc<Vec<(ForeignServer, Presence)>> {
@@ -77,6 +87,27 @@ impl Foreign {
             self.warn(&server, reason);
         }
         reply
+    }
+
+    /// The same in this datacenter. After a restore, Consul gives many queries a lower index than Quorate did before it
+    /// handed the data back, so those are raised. Every later change has a higher one.
+    pub(super) async fn send_locally(
+        &self,
+        to: NodeId,
+        request: &Request,
+        limit: Duration,
+    ) -> Result<Reply, ForeignError> {
+        let (floor @ 1.., Body::Ask(ask)) = (self.switch.position().floor(), &request.body) else {
+            return self.send(to, request, limit).await;
+        };
+        let body = Body::Ask(Ask { wait: ask.wait.filter(|wait| wait.seen >= floor), ..ask.clone() });
+        let mut reply = self.send(to, &Request::by(request.caller.clone(), body), limit).await?;
+        if let Reply::Answered(answered) = &mut reply
+            && let Some(answer) = Arc::get_mut(&mut answered.answer)
+        {
+            answer.index = answer.index.max(floor);
+        }
+        Ok(reply)
     }
 
     fn warn(&self, ForeignServer { id, name, address, .. }: &ForeignServer, reason: &str) {

@@ -17,6 +17,7 @@ use quorate_protocol::{
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::switch::{Switch, passes_hold};
 use super::{Fault, Foreign, LATE, LeaderWait, Peers, Router, Target, is_from_lost_server, next_try};
 
 /// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
@@ -87,6 +88,41 @@ impl Forwarded {
 
     /// Sends the request, if necessary to several servers in turn, until one answers.
     async fn first_reply(&mut self) -> Result<Option<Reply>, Refusal> {
+        match self.router.clone().switch() {
+            // Boxed, so that requests in a pool of Quorate don't pay for its size.
+            Some(switch) => Box::pin(self.try_both_sides(switch)).await,
+            None => self.try_servers().await,
+        }
+    }
+
+    /// A request waits while the servers change, and then gets its full time at the new ones. A write in flight is
+    /// never interrupted.
+    async fn try_both_sides(&mut self, switch: &Switch) -> Result<Option<Reply>, Refusal> {
+        let is_write = is_write(&self.request.body);
+        if !passes_hold(&self.request.body) {
+            switch.released().await;
+        }
+        loop {
+            let in_flight = if is_write { Some(switch.begin_write().await) } else { None };
+            let before = switch.position();
+            self.server = None;
+            let reply = tokio::select! {
+                biased;
+                () = switch.until(|now| now.uses_consul() != before.uses_consul()), if !is_write => continue,
+                reply = self.try_servers() => reply,
+            };
+            drop(in_flight);
+            let now = switch.position();
+            let may_retry = matches!(reply.as_ref().map_err(Retry::after), Err(Retry::At(_) | Retry::Elsewhere));
+            if !may_retry || !now.is_holding() && now.course == before.course {
+                return reply;
+            }
+            switch.released().await;
+        }
+    }
+
+    /// Tries the servers in turn, until the deadline.
+    async fn try_servers(&mut self) -> Result<Option<Reply>, Refusal> {
         let (mut started, mut failures) = (Instant::now(), 0);
         let was_lost = self.router.route.lost_since().is_some_and(|since| since.elapsed() > LATE);
         let until = self.wait().map(|wait| started + wait.at_most);
@@ -231,7 +267,11 @@ impl Forwarded {
 
     async fn send_to_foreign(&self, foreign: &Foreign, server: &Target) -> Result<Reply, Failure> {
         let (started, is_write) = (Instant::now(), is_write(&self.request.body));
-        foreign.send(server.0, &self.request, self.router.timeouts.request).await.map_err(|error| match error {
+        let sent = match self.is_remote() {
+            true => foreign.send(server.0, &self.request, self.router.timeouts.request).await,
+            false => foreign.send_locally(server.0, &self.request, self.router.timeouts.request).await,
+        };
+        sent.map_err(|error| match error {
             ForeignError::NotSent(_) => unreachable(is_write),
             ForeignError::Lost(reason) => Failure::of(&TransportError::Failed(reason), is_write, started),
             // It is the other datacenter that has no leader.

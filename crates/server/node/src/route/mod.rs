@@ -3,13 +3,14 @@
 //! Every request is first tried here. A part that may not answer it refuses, and names the node that may. The
 //! [`Router`] then forwards it, and asks its [`Route`] whenever it must choose again. A server's route leads to the
 //! leader, and a client agent's to any server. From a server, `wan` leads on to other datacenters. In a pool of
-//! Consul, a client agent's requests go to `foreign` servers by the same rules.
+//! Consul, a client agent's requests go to `foreign` servers by the same rules, until a migration throws the `switch`.
 
 mod foreign;
 mod forward;
 mod marks;
 mod peers;
 mod sharing;
+mod switch;
 mod waits;
 
 use std::sync::Arc;
@@ -25,6 +26,8 @@ pub(crate) use self::forward::{Forwarded, decode, demand_newest};
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
 pub(crate) use self::sharing::SharedQueries;
+pub(crate) use self::switch::Position;
+pub use self::switch::Switch;
 use crate::local::Local;
 
 /// A server that has not replied after this long is probed for liveness.
@@ -125,6 +128,11 @@ impl Router {
     /// See [`Peers::foreign`].
     pub(crate) fn foreign(&self) -> Option<&Foreign> {
         self.peers.as_ref()?.foreign()
+    }
+
+    /// See [`Peers::switch`].
+    pub(crate) fn switch(&self) -> Option<&Switch> {
+        self.peers.as_ref()?.switch()
     }
 
     /// Whether requests go to Consul's servers.

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::{BoxFuture, Member, NodeId, TransportError};
+use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 use quorate_state::Format;
 use tokio::sync::mpsc;
 
 use super::foreign::Foreign;
+use super::switch::Switch;
 
 /// How a request to a server failed. Servers with an earlier variant are retried first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +54,22 @@ pub trait Peers: Send + Sync + 'static {
     /// those. It is looked up for each attempt.
     fn foreign(&self) -> Option<&Foreign> {
         None
+    }
+
+    /// What decides between the two kinds of servers, if this is a client agent in a pool of Consul.
+    fn switch(&self) -> Option<&Switch> {
+        None
+    }
+
+    /// Asks one of Quorate's servers about a migration.
+    fn ask_about_migration(
+        &self,
+        _to: NodeId,
+        member: &Member,
+        _request: MigrationRequest,
+        _at_most: Duration,
+    ) -> BoxFuture<'static, Result<MigrationReply, String>> {
+        Box::pin(std::future::ready(Err(format!("{} can't be asked about a migration", member.name))))
     }
 
     /// The servers that have proved to have a different name or address than the Raft configuration says.

@@ -49,6 +49,9 @@ impl Replicated {
             retire(&self.host, before);
         }
         self.store.sessions.follow(&self.store.published, changes);
+        if let Some(record) = self.state.migration() {
+            self.store.follow_migration(record);
+        }
     }
 }
 

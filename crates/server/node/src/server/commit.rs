@@ -62,6 +62,10 @@ impl Server {
 
     async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Response, ProposeError> {
         let Timestamp { term: stamped_in, now_ms } = self.timestamp()?;
+        // To the sender, fenced servers are like those without a leader: nothing was written, and it may try again.
+        if self.store.is_migrating() && self.store.published().is_fenced_against(operation) {
+            return Err(ProposeError::NotLeader { leader: None });
+        }
         let bytes = match codec::encode_operation(now_ms, operation, self.store.published().format()) {
             Ok(bytes) => bytes,
             Err(error) => return Ok(Response::Refused(Refusal::Invalid(error.to_string()))),
@@ -71,6 +75,9 @@ impl Server {
         match self.consensus.propose_in_term(command, term.unwrap_or(stamped_in)).await {
             // This server was elected again meanwhile. The command needs a timestamp of the new term.
             Err(ProposeError::NotLeader { leader: Some((id, _)) }) if id == self.local.id && term.is_none() => {
+                Err(ProposeError::NotLeader { leader: None })
+            }
+            Ok(applied) if matches!(applied.response, Response::Refused(Refusal::Fenced)) => {
                 Err(ProposeError::NotLeader { leader: None })
             }
             applied => Ok(applied?.response),

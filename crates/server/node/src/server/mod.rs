@@ -3,7 +3,7 @@
 //! - `application`: the state as consensus drives it;
 //! - `commit`: writes; `consistency`, `read_index` and `shown`: when the state is fresh enough for a read;
 //! - `leadership`: who leads; `route`: how requests get there;
-//! - `save`: the state as an archive.
+//! - `save`: the state as an archive; `migration`: what agents are told about one.
 
 mod application;
 mod commit;
@@ -11,6 +11,7 @@ mod consistency;
 #[cfg(feature = "sabotage")]
 mod inside;
 mod leadership;
+mod migration;
 mod read_index;
 mod route;
 mod save;
@@ -31,6 +32,8 @@ pub(crate) use self::consistency::freshness_within;
 #[cfg(feature = "sabotage")]
 pub use self::inside::Inside;
 pub use self::leadership::{Leadership, LeadershipWatch};
+use self::migration::Reports;
+pub(crate) use self::migration::course_wait;
 use self::read_index::ReadIndices;
 use self::route::ToLeader;
 use self::save::Origin;
@@ -51,6 +54,7 @@ pub(crate) struct Server {
     pub(crate) consensus: Consensus<Replicated>,
     pub(crate) shown: Arc<Shown>,
     read_indices: ReadIndices,
+    pub(crate) reports: Reports,
     /// The longest that the leader can be silent before a server may start an election.
     pub(crate) election_timeout: Duration,
 }
@@ -76,8 +80,8 @@ impl Server {
             started: Instant::now(),
         };
         let router = Arc::new(Router::new(local.clone(), Arc::new(route), links));
-        let read_indices = ReadIndices::default();
-        Ok(Arc::new(Self { local, store, gossip, router, consensus, shown, read_indices, election_timeout }))
+        let (read_indices, reports) = Default::default();
+        Ok(Arc::new(Self { local, store, gossip, router, consensus, shown, read_indices, reports, election_timeout }))
     }
 
     /// Waits until the server has stopped for good, and returns the reason. One that stopped at a command it can't read

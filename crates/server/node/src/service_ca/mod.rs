@@ -3,7 +3,7 @@
 //! - Requests are answered here, and `throttle` limits how many leaves are signed.
 //! - The leader's `duty` creates and renews the CA.
 //!
-//! Signing writes nothing to the log. Nodes never trust these roots for each other: [`crate::ca`] has its own.
+//! Signing writes nothing to the log. Client agents have [a CA of their own](crate::ca), unless they came from Consul.
 
 mod duty;
 mod throttle;

@@ -132,6 +132,7 @@ impl Metrics {
             | Operation::ActivateFormat(_)
             | Operation::SetCa(_)
             | Operation::SetServiceCa(_)
+            | Operation::Migrate(..)
             | Operation::Config(_)
             | Operation::Federation(_)
             | Operation::Documents(_) => {

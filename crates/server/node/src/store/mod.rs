@@ -4,6 +4,7 @@
 
 pub(crate) mod clocks;
 mod metrics;
+mod migration;
 pub(crate) mod watch;
 
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use quorate_state::{Session, SessionId, State, Topic};
 
 use self::clocks::{LeaderClock, SessionClock};
 use self::metrics::Metrics;
+use self::migration::MigrationWatch;
 use self::watch::{Watch, WatchTable};
 
 /// What the apply task shares with readers.
@@ -28,6 +30,7 @@ pub(crate) struct Store {
     /// The clock with which the leader stamps commands.
     pub(crate) clock: LeaderClock,
     pub(crate) metrics: Metrics,
+    migration: MigrationWatch,
 }
 
 impl Store {
@@ -38,6 +41,7 @@ impl Store {
             sessions: SessionClock::default(),
             clock: LeaderClock::default(),
             metrics: Metrics::new(registry),
+            migration: MigrationWatch::default(),
         }
     }
 

@@ -497,6 +497,7 @@ async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
         Operation::Acl(AclOperation::Expire),
         Operation::SetCa(Box::default()),
         Operation::SetServiceCa(Box::default()),
+        Operation::Migrate(0, quorate_state::MigrationStep::HandBack.into()),
         Operation::Config(Box::default()),
         Operation::Documents(Box::default()),
     ] {

@@ -63,6 +63,10 @@ impl ForeignServers for Script {
         })
     }
 
+    fn examine(&self, _: &ForeignServer, _: &Caller, _: migration::Depth) -> BoxFuture<'static, migration::Finding> {
+        unreachable!("only servers examine")
+    }
+
     fn probe(&self, server: &ForeignServer) {
         self.probed.lock().unwrap().push(server.name.clone());
     }

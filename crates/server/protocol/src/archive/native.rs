@@ -144,6 +144,7 @@ fn kind_of(record: &Record) -> Kind {
         Record::Header(_)
         | Record::AclBootstrap(_)
         | Record::DocumentsChanged(_)
+        | Record::Migration(_)
         | Record::LockDelay(..)
         | Record::Mark(..)
         | Record::Staging(..)

@@ -29,6 +29,7 @@ wire_enum!(Operation {
     17 = Federation(operation) since 7,
     18 = Config(change) since 9,
     19 = SetServiceCa(ca) since 9,
+    20 = Migrate(epoch, step) since 11,
     40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
@@ -296,6 +297,10 @@ impl Wire for Record {
                 out.need(9);
                 tagged(21, ca, out);
             }
+            Self::Migration(migration) => {
+                out.need(11);
+                tagged(22, migration, out);
+            }
         }
     }
 
@@ -324,6 +329,7 @@ impl Wire for Record {
             19 if from.knows(7) => Self::Federation(Wire::take(from)?),
             20 if from.knows(9) => Self::Config(Wire::take(from)?),
             21 if from.knows(9) => Self::ServiceCa(Wire::take(from)?),
+            22 if from.knows(11) => Self::Migration(Wire::take(from)?),
             40 if from.knows(5) => Self::Ca(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })

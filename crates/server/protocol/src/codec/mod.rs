@@ -15,6 +15,7 @@
 mod federation;
 mod layout;
 mod mesh;
+mod migration;
 pub(crate) mod wire;
 
 use bytes::Bytes;

@@ -411,6 +411,10 @@ impl Wire for quorate_state::Refusal {
                 out.push(1);
                 session.put(out);
             }
+            Self::Fenced => {
+                out.need(11);
+                out.push(4);
+            }
             Self::NotPrimary => {
                 out.need(7);
                 out.push(3);
@@ -427,6 +431,7 @@ impl Wire for quorate_state::Refusal {
             1 => Self::InvalidSession(Wire::take(from)?),
             2 => Self::Invalid(Wire::take(from)?),
             3 if from.knows(7) => Self::NotPrimary,
+            4 if from.knows(11) => Self::Fenced,
             tag => return Err(Malformed::Tag(tag)),
         })
     }

@@ -11,6 +11,7 @@ mod documents;
 mod federation;
 mod format;
 mod keys;
+mod migration;
 mod nodes;
 mod prepared;
 mod reap;
@@ -53,6 +54,9 @@ impl State {
     }
 
     fn carry_out(&mut self, operation: Operation, effects: &mut Effects) -> Response {
+        if self.is_fenced_against(&operation) {
+            return Response::Refused(Refusal::Fenced);
+        }
         match operation {
             Operation::Key(operation) => self.apply_key(operation, effects),
             Operation::Txn(steps) => {
@@ -70,6 +74,7 @@ impl State {
                 Response::Done
             }
             Operation::Restore(step) => done(self.restore(step, effects)),
+            Operation::Migrate(epoch, step) => done(self.migrate(epoch, *step, effects)),
             Operation::ActivateFormat(format) => done(self.activate_format(format)),
             Operation::UpdateCoordinates(updates) => done(self.update_coordinates(updates, effects)),
             Operation::SetAutopilot(autopilot, at) => self.set_autopilot(autopilot, at, effects),

@@ -112,6 +112,7 @@ impl State {
         if let Some(ca) = restored.service_ca.as_mut().map(Arc::make_mut) {
             (ca.modify_index, ca.roots_index) = (index, index);
         }
+        restored.migration = self.migration.take();
         restored.federate_restored();
         *self = restored;
         effects.everything();

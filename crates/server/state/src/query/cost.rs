@@ -76,7 +76,7 @@ impl State {
                     || exceeds(self.marks.dead().take_while(|(index, _)| index <= up_to), left)
                     || exceeds(self.keys.delays(), left)
             }
-            Operation::Restore(RestoreStep::Commit { .. }) => true,
+            Operation::Restore(RestoreStep::Commit { .. }) | Operation::Migrate(..) => true,
             Operation::Restore(RestoreStep::Add { records, .. }) => takes(records.len(), left),
             Operation::UpdateCoordinates(updates) => takes(updates.len(), left),
             Operation::QueryCreate(_) | Operation::QueryUpdate(_) | Operation::QueryDelete(_) => {

@@ -140,6 +140,7 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Acl(entry) => format!("{entry:?}\n"),
         Record::AclBootstrap(index) => format!("bootstrapped @{index}\n"),
         Record::Config(entry) => format!("{entry:?}\n"),
+        Record::Migration(migration) => format!("{migration:?}\n"),
         Record::ServiceCa(ca) => format!("{ca:?}\n"),
         Record::Ca(ca) => format!("authority revision {}\n", ca.revision),
         Record::Document(name, content) => format!("document {} = {}\n", show(name.as_bytes()), show(content)),

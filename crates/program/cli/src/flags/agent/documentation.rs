@@ -9,7 +9,13 @@ use quorate_config::keys::{self, Key};
 use quorate_config::{Kind, Treatment};
 
 /// Keys that Consul does not have.
-const OWN: &[&str] = &["http_config.allowed_origins", "limits.txn_max_ops", "performance.http_thread", "tombstone_ttl"];
+const OWN: &[&str] = &[
+    "http_config.allowed_origins",
+    "limits.txn_max_ops",
+    "migrate_from_consul",
+    "performance.http_thread",
+    "tombstone_ttl",
+];
 
 /// What one may not expect of a key, or of all keys in a group.
 const REMARKS: &[(&str, &str)] = &[
@@ -27,6 +33,7 @@ const REMARKS: &[(&str, &str)] = &[
     ("failover.", "see [failover](#failover)"),
     ("limits.rpc_max_burst", "on client agents"),
     ("limits.rpc_rate", "on client agents"),
+    ("migrate_from_consul", "this server joins Consul's pool, to [take over from its servers](switching-servers.md)"),
     (
         "performance.http_thread",
         "whether HTTP runs on a thread of its own, as it does by default on a server with others",

@@ -8,6 +8,7 @@
 mod acl;
 mod formats;
 mod members;
+mod migration;
 mod registration;
 mod restores;
 mod room;
@@ -29,6 +30,7 @@ use quorate_state::{Operation, Response};
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
+use self::migration::while_serving;
 use super::LeaderState;
 use crate::acl::Acl;
 use crate::local::Local;
@@ -87,15 +89,16 @@ type Joining = Arc<tokio::sync::Mutex<()>>;
 fn own_duties(state: &LeaderState) -> Vec<Arc<dyn Duty>> {
     let joining = Joining::default();
     vec![
-        Arc::new(sessions::EndSessions),
-        Arc::new(tombstones::ForgetTombstones { ttl: state.tombstone_ttl }),
-        Arc::new(registration::StayRegistered),
-        Arc::new(members::FollowMembers),
+        while_serving(Arc::new(sessions::EndSessions)),
+        while_serving(Arc::new(tombstones::ForgetTombstones { ttl: state.tombstone_ttl })),
+        while_serving(Arc::new(registration::StayRegistered)),
+        while_serving(Arc::new(members::FollowMembers)),
         Arc::new(servers::KeepServers { joining: joining.clone() }),
         Arc::new(room::LeadWithRoom),
         Arc::new(restores::EndRestores),
         Arc::new(acl::KeepAcls),
         Arc::new(formats::ActivateFormats { joining }),
+        Arc::new(migration::EndHolds),
     ]
 }
 
@@ -108,7 +111,7 @@ pub(crate) async fn run(
     parked: Arc<Parked>,
     duties: Vec<Arc<dyn Duty>>,
 ) {
-    let duties = [own_duties(&state), duties].concat();
+    let duties = [own_duties(&state), duties.into_iter().map(while_serving).collect()].concat();
     let mut status = server.consensus.status();
     let (local, store) = (state.local.clone(), state.store.clone());
     let mut leader = Leader { local, store, server, acl, gossip, state, term: 0 };

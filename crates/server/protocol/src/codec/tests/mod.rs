@@ -5,6 +5,7 @@ pub(crate) mod federation;
 mod formats;
 mod frozen;
 pub(crate) mod mesh;
+mod migration;
 pub(crate) mod token_names;
 pub(crate) mod values;
 

@@ -1,0 +1,83 @@
+//! What `quorate migrate` asks of a server: `/v1/operator/migration`.
+
+use std::net::SocketAddr;
+
+use hyper::StatusCode;
+use quorate_node::{MigrationError, Migrator};
+use quorate_protocol::RestoreError;
+use quorate_protocol::migration::Depth;
+
+use super::{Action, HandlerFuture, snapshot};
+use crate::call::Call;
+use crate::reply::{Outcome, Refused};
+
+pub(super) const OVERVIEW: Action = Action::Do(|call| Box::pin(overview(call)) as HandlerFuture);
+pub(super) const ADVANCE: Action = Action::Do(|call| Box::pin(advance(call)) as HandlerFuture);
+pub(super) const EXAMINE: Action = Action::Do(|call| Box::pin(examine(call)) as HandlerFuture);
+pub(super) const SAVE: Action = Action::Do(|call| Box::pin(save(call)) as HandlerFuture);
+pub(super) const RESTORE: Action = Action::Do(|call| Box::pin(restore(call)) as HandlerFuture);
+pub(super) const HAND_BACK: Action = Action::Do(|call| Box::pin(hand_back(call)) as HandlerFuture);
+
+async fn overview(call: Call) -> Result<Outcome, Refused> {
+    let overview = migrator(&call).await?.overview().await?;
+    Ok(Outcome::Ready(call.json(&overview)))
+}
+
+async fn advance(mut call: Call) -> Result<Outcome, Refused> {
+    let migrator = migrator(&call).await?;
+    let advance = serde_json::from_slice(&call.take_json_body().await?);
+    let advance = advance.map_err(|error| Refused::bad_request(format!("Request decode failed: {error}")))?;
+    let epoch = migrator.advance(advance).await?;
+    Ok(Outcome::Ready(call.json(&epoch)))
+}
+
+async fn examine(call: Call) -> Result<Outcome, Refused> {
+    let migrator = migrator(&call).await?;
+    let depth = serde_json::from_value::<Depth>(call.parameters.first("depth").into());
+    let depth = depth.map_err(|error| Refused::bad_request(format!("The parameter depth is invalid: {error}")))?;
+    let finding = migrator.examine(server(&call)?, depth).await;
+    Ok(Outcome::Ready(call.json(&finding)))
+}
+
+async fn save(call: Call) -> Result<Outcome, Refused> {
+    let archive = migrator(&call).await?.snapshot_of(server(&call)?).await?;
+    Ok(snapshot::send(&call, archive))
+}
+
+async fn restore(call: Call) -> Result<Outcome, Refused> {
+    let restore = migrator(&call).await?.restore(epoch(&call)?, call.peer);
+    let refused = |error| match error {
+        RestoreError::Refused(reason) => MigrationError::Conflict(reason).into(),
+        other => other.into(),
+    };
+    snapshot::receive(call, restore, refused).await
+}
+
+async fn hand_back(call: Call) -> Result<Outcome, Refused> {
+    let epoch = migrator(&call).await?.hand_back(epoch(&call)?, server(&call)?).await?;
+    Ok(Outcome::Ready(call.json(&epoch)))
+}
+
+async fn migrator(call: &Call) -> Result<Migrator, Refused> {
+    if call.remote_datacenter().is_some() {
+        return Err(Refused::bad_request("A migration is directed from a server of its own datacenter"));
+    }
+    Ok(Migrator::new(&call.server.node, call.caller()).await?)
+}
+
+fn epoch(call: &Call) -> Result<u64, Refused> {
+    call.number("epoch")?.ok_or_else(|| Refused::bad_request("The parameter epoch is missing"))
+}
+
+fn server(call: &Call) -> Result<SocketAddr, Refused> {
+    call.parameters.first("server").parse().map_err(|_| Refused::bad_request("The parameter server must be IP:PORT"))
+}
+
+impl From<MigrationError> for Refused {
+    fn from(error: MigrationError) -> Self {
+        match error {
+            MigrationError::Conflict(reason) => Self { status: StatusCode::CONFLICT, text: reason.into() },
+            MigrationError::Refused(refusal) => refusal.into(),
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! The file in which a client agent remembers whose servers it uses. It exists from the first switch on, and is replaced
+//! as a whole. A hold is not stored.
+
+use std::io;
+use std::path::Path;
+
+use quorate_base::{Disk, text_file};
+use quorate_state::{Course, Phase};
+use serde_json::{Value, json};
+
+const NAME: &str = "migration.json";
+const VERSION: u64 = 1;
+/// Ten times what is written.
+const BYTES_MAX: usize = 1 << 10;
+
+/// The stored course, or else the one before any switch.
+pub(in crate::cluster) fn load(disk: &dyn Disk, directory: &Path) -> Result<Course, String> {
+    let path = directory.join(NAME);
+    let problem = match text_file::read(disk, &path, BYTES_MAX).map(|text| text.as_deref().map(parse)) {
+        Ok(None) => return Ok(Course::default()),
+        Ok(Some(Some(course))) => return Ok(course),
+        Ok(Some(None)) => {
+            "it is damaged or from a newer release; without it, this agent asks Quorate's servers".to_owned()
+        }
+        Err(error) => error.to_string(),
+    };
+    Err(format!("{} can't be read: {problem}", path.display()))
+}
+
+pub(super) fn save(disk: &dyn Disk, directory: &Path, course: Course) -> io::Result<()> {
+    text_file::replace(disk, directory, NAME, &text(course))?;
+    directory.parent().map_or(Ok(()), |parent| disk.sync_directory(parent))
+}
+
+fn text(Course { epoch, phase, floor, hold_ms: _ }: Course) -> String {
+    let servers = if phase.is_at_quorate() { "quorate" } else { "consul" };
+    json!({ "Epoch": epoch, "Floor": floor, "Servers": servers, "Version": VERSION }).to_string()
+}
+
+fn parse(text: &str) -> Option<Course> {
+    let fields = serde_json::from_str::<Value>(text).ok().filter(|fields| fields["Version"] == VERSION)?;
+    let phase = match fields["Servers"].as_str()? {
+        "quorate" => Phase::Quorate,
+        "consul" => Phase::Consul,
+        _ => return None,
+    };
+    Some(Course { epoch: fields["Epoch"].as_u64()?, phase, hold_ms: 0, floor: fields["Floor"].as_u64()? })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn version_1_is_read_and_written_as_before() {
+        let stored = r#"{"Epoch":7,"Floor":9,"Servers":"quorate","Version":1}"#;
+        let course = Course { epoch: 7, phase: Phase::Quorate, hold_ms: 0, floor: 9 };
+        assert_eq!((parse(stored), &*text(course)), (Some(course), stored));
+        assert_eq!(parse(&stored.replace(":1}", ":2}")), None);
+    }
+}

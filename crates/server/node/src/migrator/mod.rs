@@ -1,0 +1,142 @@
+//! What a server does for `quorate migrate`. The command decides on the steps, and the state refuses those that come
+//! too late. docs/internals/migration.md says why that is safe.
+
+mod hand_back;
+mod overview;
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use quorate_consensus::BoxFuture;
+use quorate_gossip::Gossip;
+use quorate_protocol::migration::{Advance, Depth, Finding, HOLD_MS_MAX, NOTE_BYTES_MAX};
+use quorate_protocol::{
+    Access, Archive, Ask, Body, Caller, Consistency, ForeignError, ForeignServer, ForeignServers, ReadError, Refusal,
+    Reply, Request, Resource, unexpected_reply,
+};
+use quorate_state::{MigrationStep, Operation, Response};
+use tokio::time::Instant;
+
+use crate::handle::Handle;
+use crate::members::foreign_servers;
+use crate::restore::Restore;
+use crate::route::next_try;
+use crate::server::Server;
+
+/// Why a step of a migration failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MigrationError {
+    /// It is not allowed now, or its epoch is over. The data has not moved.
+    #[error("{0}")]
+    Conflict(String),
+    /// Anything else.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+}
+
+/// A server that takes part in a migration, and a caller that may direct it.
+#[derive(Clone)]
+pub struct Migrator {
+    node: Handle,
+    server: Arc<Server>,
+    gossip: Gossip,
+    consul: Arc<dyn ForeignServers>,
+    caller: Caller,
+}
+
+impl Migrator {
+    /// The caller needs `acl:write`, as for any snapshot, and `operator:write`.
+    pub async fn new(node: &Handle, caller: Caller) -> Result<Self, Refusal> {
+        let permissions = node.cluster_permissions(&caller).await?;
+        permissions.require(Resource::Acl, Access::Write, "")?;
+        permissions.require(Resource::Operator, Access::Write, "")?;
+        match (node.0.role.server().cloned(), node.0.pool.gossip.clone(), node.0.predecessors.clone()) {
+            (Some(server), Some(gossip), Some(consul)) => {
+                Ok(Self { node: node.clone(), server, gossip, consul, caller })
+            }
+            _ => Err(Refusal::Other("this agent is not a Quorate server with migrate_from_consul = true".to_owned())),
+        }
+    }
+
+    /// Begins the next epoch, and returns it.
+    pub async fn advance(&self, Advance { epoch, phase, hold_ms, note }: Advance) -> Result<u64, MigrationError> {
+        if phase.is_moving() && !(1..=HOLD_MS_MAX).contains(&hold_ms) {
+            return Err(MigrationError::Conflict(format!("a hold must last 1 to {HOLD_MS_MAX} ms, not {hold_ms}")));
+        }
+        if note.len() > NOTE_BYTES_MAX {
+            return Err(MigrationError::Conflict(format!(
+                "the note is longer than the limit of {NOTE_BYTES_MAX} bytes"
+            )));
+        }
+        let epoch = self.take(epoch, MigrationStep::Enter { phase, hold_ms, note }).await?;
+        tracing::info!(epoch, ?phase, "the migration has a new epoch");
+        Ok(epoch)
+    }
+
+    /// What a server of Consul says about itself.
+    pub fn examine(&self, server: SocketAddr, depth: Depth) -> BoxFuture<'static, Finding> {
+        self.consul.examine(&self.consul_server(server), &self.caller, depth)
+    }
+
+    /// The state that a server of Consul has now, even without a leader.
+    pub async fn snapshot_of(&self, server: SocketAddr) -> Result<Archive, Refusal> {
+        let request = Request::by(self.caller.clone(), Body::Save(Consistency::STALE));
+        match self.consul.ask(&self.consul_server(server), request).await.map_err(|error| failed_at(server, &error))? {
+            Reply::Archive(archive) => Ok(archive),
+            other => Err(unexpected_reply(&other)),
+        }
+    }
+
+    /// Starts restoring Consul's state here. It fails unless it ends in this epoch.
+    pub fn restore(&self, epoch: u64, client: Option<IpAddr>) -> Restore {
+        Restore::from_consul(&self.node, epoch, client)
+    }
+
+    /// Answers a query from the state that this server has, even if that is only rehearsed.
+    pub fn read(&self, ask: Ask, client: Option<IpAddr>) -> BoxFuture<'_, Result<Reply, Refusal>> {
+        let request = Request { client, ..Request::by(self.caller.clone(), Body::Ask(Ask { wait: None, ..ask })) };
+        Box::pin(async move {
+            self.catch_up().await?;
+            self.node.0.serve_from_any_state(&request, self.node.0.leader_wait()).await.reply().await
+        })
+    }
+
+    /// Commits a step that begins the next epoch, and returns that.
+    async fn take(&self, epoch: u64, step: MigrationStep) -> Result<u64, MigrationError> {
+        match self.node.propose(Operation::Migrate(epoch, step.into())).await.map_err(Refusal::from)? {
+            Response::Refused(refusal) => Err(MigrationError::Conflict(refusal.to_string())),
+            _ => Ok(epoch.saturating_add(1)),
+        }
+    }
+
+    /// Waits until this server's own state has all that was committed before the call.
+    async fn catch_up(&self) -> Result<(), Refusal> {
+        let wait = self.node.0.leader_wait();
+        let deadline = Instant::now() + wait.0;
+        loop {
+            match self.server.ready(Consistency::Consistent, wait).await {
+                Err(ReadError::NotLeader { .. }) if Instant::now() < deadline => next_try(deadline).await,
+                ready => return Ok(ready.map(drop)?),
+            }
+        }
+    }
+
+    /// A stopped server must be examined even if the pool has forgotten it.
+    fn consul_server(&self, address: SocketAddr) -> ForeignServer {
+        let there = foreign_servers(&self.gossip).into_iter().filter(|(server, _)| server.address == address);
+        match there.min_by_key(|(_, presence)| *presence != quorate_protocol::Presence::Alive) {
+            Some((server, _)) => server,
+            None => ForeignServer {
+                id: uuid::Uuid::nil(),
+                name: address.to_string(),
+                address,
+                version: [0; 3],
+                uses_tls: false,
+            },
+        }
+    }
+}
+
+fn failed_at(server: SocketAddr, error: &ForeignError) -> Refusal {
+    Refusal::Other(format!("Consul's server at {server}: {error}"))
+}

@@ -1,0 +1,52 @@
+//! The record of a migration, together with the pool and what its agents report.
+
+use quorate_consensus::BoxFuture;
+use quorate_protocol::Refusal;
+use quorate_protocol::migration::{Kind, Overview, Participant, Report};
+
+use super::Migrator;
+use crate::members::{Member, Presence};
+
+impl Migrator {
+    /// How far the migration has come.
+    pub fn overview(&self) -> BoxFuture<'_, Result<Overview, Refusal>> {
+        Box::pin(async move {
+            // First, so that no report is ahead of the record.
+            let reports = self.server.gather_reports().await;
+            self.catch_up().await?;
+            let (node, members) = (&self.node.0, self.gossip.members());
+            let members = members.iter().map(Member::from).filter(|member| member.presence != Presence::Left);
+            let record = node.store.migration();
+            Ok(Overview {
+                epoch: record.course.epoch,
+                phase: record.course.phase,
+                note: record.note.clone(),
+                unconfirmed: record.unconfirmed.map(|id| id.to_string()),
+                is_rehearsed: record.restored_in.is_some(),
+                lock_delay_ms: node.store.published().lock_delays_end_ms().saturating_sub(node.acl.now_ms()),
+                members: members
+                    .filter_map(|member| participant(&member, reports.get(&member.name).copied()))
+                    .collect(),
+            })
+        })
+    }
+}
+
+/// `None` for a plain serf agent.
+fn participant(member: &Member, report: Option<Report>) -> Option<Participant> {
+    let (kind, address) = match (member.server(), member.foreign_server()) {
+        (Some(server), _) => (Kind::QuorateServer, server.address),
+        (None, Some(server)) => (Kind::ConsulServer, server.address),
+        (None, None) if member.is_agent() => (Kind::QuorateAgent, member.address),
+        (None, None) => (Kind::ConsulAgent, member.address),
+    };
+    Some(Participant {
+        name: member.name.clone(),
+        id: member.id().map(|id| id.to_string()).unwrap_or_default(),
+        kind,
+        address,
+        version: member.consul_version()?.to_owned(),
+        is_alive: member.presence != Presence::Failed,
+        report,
+    })
+}

@@ -1,0 +1,49 @@
+//! Consul keeps lock delays in memory, so its snapshots lack them. A migration delays every key that may have had one.
+
+use quorate_state::Record;
+
+/// The lock delay of a session that names none.
+const DEFAULT_MS: u64 = 15_000;
+
+/// The sessions that caused the delays are gone, so their length is judged by those that are left.
+#[derive(Default)]
+pub(super) struct LockDelays {
+    longest_ms: u64,
+}
+
+impl LockDelays {
+    /// Adds the delays for the next records of a snapshot. Consul writes sessions before keys.
+    pub(super) fn add_to(&mut self, records: &mut Vec<Record>) {
+        let mut keys = Vec::new();
+        for record in records.iter() {
+            match record {
+                Record::Session(session) => {
+                    self.longest_ms = self.longest_ms.max(session.lock_delay_ns.max(0).unsigned_abs() / 1_000_000);
+                }
+                Record::Key(key, entry) if entry.lock_index > 0 && entry.session.is_none() => keys.push(key.clone()),
+                Record::Tombstone(key, _) => keys.push(key.clone()),
+                _ => {}
+            }
+        }
+        records.extend(keys.into_iter().map(|key| Record::LockDelay(key, self.longest_ms.max(DEFAULT_MS))));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_state::{KeyEntry, SessionId, Stamp};
+
+    use super::*;
+
+    #[test]
+    fn only_freed_and_deleted_keys_are_delayed() {
+        let key = |name: &str, lock_index, session| {
+            let entry = KeyEntry { value: [].into(), flags: 0, session, lock_index, stamp: Stamp::default() };
+            Record::Key(name.into(), entry.into())
+        };
+        let held = key("held", 1, SessionId::new(uuid::Uuid::from_u128(1)));
+        let mut records = vec![key("plain", 0, None), held, key("freed", 1, None), Record::Tombstone("gone".into(), 1)];
+        LockDelays::default().add_to(&mut records);
+        assert_eq!(records[4..], ["freed", "gone"].map(|key| Record::LockDelay(key.into(), DEFAULT_MS)));
+    }
+}

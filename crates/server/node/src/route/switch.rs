@@ -1,0 +1,121 @@
+//! Which kind of servers a client agent in a pool of Consul uses, and whether it holds requests because that is about to
+//! change.
+//!
+//! The hold keeps requests from failing. What keeps writes from being lost is that only one side can commit. So a hold
+//! may end by this agent's own clock. Each held request belongs to a connection or a task, whose numbers are limited.
+
+use std::time::Duration;
+
+use quorate_protocol::migration::HOLD_MS_MAX;
+use quorate_protocol::tags::Standing;
+use quorate_protocol::{Ask, Body, Consistency, StatusFreshness};
+use quorate_state::{Course, Index};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+/// See the module's description.
+#[derive(Default)]
+pub struct Switch {
+    position: watch::Sender<Position>,
+    /// Each write in flight holds a receiver.
+    writes: watch::Sender<()>,
+}
+
+/// What this agent knows about a migration.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Position {
+    pub(crate) course: Course,
+    hold_until: Option<Instant>,
+    /// The furthest that any of Quorate's servers announces; `None` if the pool has none.
+    pub(crate) announced: Option<Standing>,
+    /// How many of Consul's servers are alive.
+    pub(crate) consul_servers: u64,
+}
+
+impl Position {
+    /// Gossip can only keep an agent away from Consul. Quorate's servers decide for themselves whether they answer.
+    pub(crate) fn uses_consul(&self) -> bool {
+        !self.course.phase.is_at_quorate() && self.announced <= Some(Standing::Serving(self.course.epoch))
+    }
+
+    pub(crate) fn is_holding(&self) -> bool {
+        self.hold_until.is_some_and(|until| Instant::now() < until)
+    }
+
+    /// The least index of an answer from Consul. It goes with Quorate's servers, or it might outlive Consul's data.
+    pub(super) fn floor(&self) -> Index {
+        self.announced.map_or(0, |_| self.course.floor)
+    }
+}
+
+impl Switch {
+    pub(crate) fn position(&self) -> Position {
+        *self.position.borrow()
+    }
+
+    /// Follows a course from now on. Hearing the same one again doesn't extend its hold.
+    pub(crate) fn set_course(&self, course: Course) {
+        let hold = Duration::from_millis(course.hold_ms.min(HOLD_MS_MAX));
+        let hold_until = course.phase.is_moving().then(|| Instant::now() + hold);
+        self.update(|old| if old.course == course { old } else { Position { course, hold_until, ..old } });
+    }
+
+    /// Notes what gossip says about the servers.
+    pub(crate) fn set_pool(&self, announced: Option<Standing>, consul_servers: u64) {
+        self.update(|old| Position { announced, consul_servers, ..old });
+    }
+
+    fn update(&self, next: impl FnOnce(Position) -> Position) {
+        self.position.send_if_modified(|position| {
+            let new = next(*position);
+            std::mem::replace(position, new) != new
+        });
+    }
+
+    /// Waits until the position meets a condition.
+    pub(crate) async fn until(&self, is_met: impl FnMut(&Position) -> bool) {
+        // The sender is part of `self`, so this can't fail.
+        let _ = self.position.subscribe().wait_for(is_met).await;
+    }
+
+    /// Waits until requests are not held.
+    pub(super) async fn released(&self) {
+        while let Some(until) = self.position().hold_until.filter(|until| Instant::now() < *until) {
+            let _ = timeout_at(until, self.until(|now| now.hold_until != Some(until))).await;
+        }
+    }
+
+    /// The same for a write, which is in flight until the result is dropped.
+    pub(super) async fn begin_write(&self) -> watch::Receiver<()> {
+        loop {
+            self.released().await;
+            // Counted before the last look, so that no write starts after the agent has reported that none is left.
+            let in_flight = self.writes.subscribe();
+            if !self.position().is_holding() {
+                return in_flight;
+            }
+        }
+    }
+
+    pub(crate) fn has_writes(&self) -> bool {
+        !self.writes.is_closed()
+    }
+
+    /// Waits until no write is in flight.
+    pub(crate) async fn drained(&self) {
+        self.writes.closed().await;
+    }
+}
+
+/// Whether the old servers may answer a request during a hold. DNS needs that, and sessions must not expire there.
+pub(super) fn passes_hold(body: &Body) -> bool {
+    matches!(
+        body,
+        Body::Ask(Ask { consistency: Consistency::Stale(_), .. })
+            | Body::Execute(_, Consistency::Stale(_))
+            | Body::Status(StatusFreshness::After(Consistency::Stale(_)))
+            | Body::Datacenters
+            | Body::Resolve
+            | Body::RenewSession(_)
+    )
+}

@@ -1,0 +1,55 @@
+//! The record of a migration in the published state, and who waits for it to change.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use quorate_protocol::ReadError;
+use quorate_state::Migration;
+use tokio::sync::watch;
+
+use super::Store;
+
+/// See the module's description.
+#[derive(Default)]
+pub(super) struct MigrationWatch {
+    is_on: AtomicBool,
+    record: watch::Sender<Arc<Migration>>,
+}
+
+impl Store {
+    /// From now on, the data is Consul's unless the state says otherwise.
+    pub(crate) fn expect_migration(&self) {
+        self.migration.is_on.store(true, Ordering::Release);
+    }
+
+    /// Whether this server takes part in a migration, by its configuration or by its state.
+    pub(crate) fn is_migrating(&self) -> bool {
+        self.migration.is_on.load(Ordering::Acquire)
+    }
+
+    /// The record of a server that takes part in a migration.
+    pub(crate) fn migration(&self) -> Arc<Migration> {
+        self.published().migration().cloned().unwrap_or_default()
+    }
+
+    /// The same whenever it has changed.
+    pub(crate) fn migration_changes(&self) -> watch::Receiver<Arc<Migration>> {
+        self.migration.record.subscribe()
+    }
+
+    /// Wakes those watchers after a batch was published.
+    pub(crate) fn follow_migration(&self, record: &Arc<Migration>) {
+        self.expect_migration();
+        self.migration.record.send_if_modified(|known| std::mem::replace(known, record.clone()) != *record);
+    }
+
+    /// Refuses to answer programs from a state that is empty, rehearsed or handed back.
+    pub(crate) fn check_has_data(&self) -> Result<(), ReadError> {
+        if !self.is_migrating() || self.published().migration().is_some_and(|it| it.course.phase.is_at_quorate()) {
+            return Ok(());
+        }
+        Err(ReadError::Stopped(
+            "Consul's servers have the data until quorate migrate switch; ask a client agent".to_owned(),
+        ))
+    }
+}

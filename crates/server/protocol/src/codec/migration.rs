@@ -1,0 +1,10 @@
+//! The layout of what format 11 stores: the record of a migration from Consul.
+
+use quorate_state::{Course, Migration, MigrationStep, Phase};
+
+use super::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
+
+wire_enum!(Phase { 1 = Consul, 2 = ToQuorate, 3 = Quorate, 4 = ToConsul });
+wire_struct!(Course { epoch, phase, hold_ms, floor });
+wire_struct!(Migration { course, note, restored_in, unconfirmed });
+wire_enum!(MigrationStep { 1 = Enter { phase, hold_ms, note }, 2 = Restore(step), 3 = Upload(server), 4 = HandBack });

@@ -1,0 +1,46 @@
+//! What format 11 has added: the record of a migration, and the calls about it. The values never change.
+
+use quorate_state::{Course, Migration, MigrationStep, Operation, Phase, Record, RestoreStep};
+use uuid::Uuid;
+
+use crate::migration::{MigrationReply, MigrationRequest, Report};
+
+const COURSE: Course = Course { epoch: 7, phase: Phase::ToConsul, hold_ms: 8, floor: 9 };
+
+pub(crate) fn operations() -> Vec<(&'static str, Operation)> {
+    let enter = |phase| MigrationStep::Enter { phase, hold_ms: 8, note: "note".into() };
+    let steps = [
+        ("enter-consul", enter(Phase::Consul)),
+        ("enter-to-quorate", enter(Phase::ToQuorate)),
+        ("enter-quorate", enter(Phase::Quorate)),
+        ("restore-from-consul", MigrationStep::Restore(RestoreStep::Begin(Uuid::from_u128(1)))),
+        ("upload", MigrationStep::Upload(Some(Uuid::from_u128(2)))),
+        ("hand-back", MigrationStep::HandBack),
+    ];
+    steps.map(|(name, step)| (name, Operation::Migrate(7, step.into()))).into()
+}
+
+pub(crate) fn records() -> Vec<(&'static str, Record)> {
+    let unconfirmed = Some(Uuid::from_u128(2));
+    let record = Migration { course: COURSE, note: "note".into(), restored_in: Some(3), unconfirmed };
+    vec![("migration", Record::Migration(record.into()))]
+}
+
+#[test]
+fn calls_keep_their_bytes() {
+    let report = Report { epoch: 6, is_drained: true, consul_servers: 3 };
+    for (request, bytes) in [
+        (MigrationRequest::Follow { seen: Some(7), report }, &[11, 1, 1, 7, 6, 1, 3][..]),
+        (MigrationRequest::Reports, &[11, 2]),
+    ] {
+        assert_eq!(request.encode(), bytes);
+        assert_eq!(MigrationRequest::decode(bytes), Ok(request));
+    }
+    for (reply, bytes) in [
+        (MigrationReply::Course(COURSE), &[11, 1, 7, 4, 8, 9][..]),
+        (MigrationReply::Reports([("a".to_owned(), report)].into()), &[11, 2, 1, 1, b'a', 6, 1, 3]),
+    ] {
+        assert_eq!(reply.encode(), bytes);
+        assert_eq!(MigrationReply::decode(bytes), Ok(reply));
+    }
+}

@@ -1,0 +1,73 @@
+//! What nodes ask Quorate's servers about a migration. These calls are never forwarded, held or sent to Consul, so they
+//! are not a [`Request`](crate::Request). Each message starts with its format.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use quorate_state::{Course, FORMAT_OF_MIGRATION};
+
+use super::operator::Report;
+use crate::codec::known;
+use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
+
+/// A call to one server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MigrationRequest {
+    /// A client agent asks for the course.
+    Follow {
+        /// The epoch of the last answer. The next answer waits a while for a different one.
+        seen: Option<u64>,
+        /// What the agent says about itself.
+        report: Report,
+    },
+    /// A server asks what agents have said there lately.
+    Reports,
+}
+
+/// The answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MigrationReply {
+    /// The course, as the leader has just confirmed it.
+    Course(Course),
+    /// The reports, by the agent's name.
+    Reports(BTreeMap<String, Report>),
+}
+
+wire_enum!(MigrationRequest { 1 = Follow { seen, report }, 2 = Reports });
+wire_enum!(MigrationReply { 1 = Course(course), 2 = Reports(reports) });
+wire_struct!(Report { epoch, is_drained, consul_servers });
+
+impl MigrationRequest {
+    /// Its bytes.
+    pub fn encode(&self) -> Bytes {
+        encode(self)
+    }
+
+    /// Reads those.
+    pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
+        decode(bytes)
+    }
+}
+
+impl MigrationReply {
+    /// Its bytes.
+    pub fn encode(&self) -> Bytes {
+        encode(self)
+    }
+
+    /// Reads those.
+    pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
+        decode(bytes)
+    }
+}
+
+fn encode(message: &impl Wire) -> Bytes {
+    let mut bytes = vec![FORMAT_OF_MIGRATION];
+    message.put(&mut Writer::new(&mut bytes, FORMAT_OF_MIGRATION));
+    bytes.into()
+}
+
+fn decode<T: Wire>(bytes: &[u8]) -> Result<T, Malformed> {
+    let (format, rest) = bytes.split_first().ok_or(Malformed::Short)?;
+    Reader::new(rest, known(*format)?).last()
+}

@@ -1,0 +1,9 @@
+//! The messages of a move between Consul's servers and Quorate's: the `operator`'s, and the `calls` between nodes.
+
+mod calls;
+mod operator;
+
+pub use quorate_state::Phase;
+
+pub use self::calls::{MigrationReply, MigrationRequest};
+pub use self::operator::*;

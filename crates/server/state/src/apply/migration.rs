@@ -1,0 +1,75 @@
+//! Moves the data between Consul's servers and these, and refuses writes unless it is here to stay.
+
+use std::sync::Arc;
+
+use crate::apply::Outcome;
+use crate::effects::Effects;
+use crate::{Migration, MigrationStep, Operation, Phase, RestoreStep, State};
+
+impl State {
+    /// Whether the phase of a migration rules out an operation.
+    pub fn is_fenced_against(&self, operation: &Operation) -> bool {
+        let Some(migration) = &self.migration else { return false };
+        match operation {
+            Operation::Migrate(..) | Operation::ActivateFormat(_) | Operation::Restore(RestoreStep::Abandon(_)) => {
+                false
+            }
+            // Waiting servers need the operator's token, and their own settings.
+            Operation::Acl(_) | Operation::SetAutopilot(..) => migration.course.phase == Phase::ToConsul,
+            _ => migration.course.phase != Phase::Quorate,
+        }
+    }
+
+    pub(super) fn migrate(&mut self, epoch: u64, step: MigrationStep, effects: &mut Effects) -> Outcome {
+        let mut record = self.migration.as_deref().cloned().unwrap_or_default();
+        if epoch != record.course.epoch {
+            return Err(format!("the migration is in epoch {}, not {epoch}", record.course.epoch));
+        }
+        match step {
+            MigrationStep::Restore(step) => return self.restore_from_consul(record, step, effects),
+            MigrationStep::Enter { phase, hold_ms, note } => {
+                check_entry(&record, phase)?;
+                if phase == Phase::Quorate && record.course.phase != phase {
+                    // Renewals may have been held, so this gives all sessions their full time to live.
+                    effects.everything();
+                }
+                (record.course.phase, record.course.hold_ms, record.note) = (phase, hold_ms, note);
+            }
+            MigrationStep::Upload(_) | MigrationStep::HandBack if record.course.phase != Phase::ToConsul => {
+                return Err("the data is not moving to Consul".to_owned());
+            }
+            MigrationStep::Upload(server) => record.unconfirmed = server,
+            MigrationStep::HandBack => {
+                (record.course.phase, record.course.floor, record.unconfirmed) = (Phase::Consul, self.index(), None);
+            }
+        }
+        record.course.epoch = epoch.saturating_add(1);
+        self.staging = None;
+        self.migration = Some(Arc::new(record));
+        Ok(())
+    }
+
+    fn restore_from_consul(&mut self, mut record: Migration, step: RestoreStep, effects: &mut Effects) -> Outcome {
+        if record.course.phase.is_at_quorate() {
+            return Err("Quorate's servers already have the data".to_owned());
+        }
+        if matches!(step, RestoreStep::Commit { .. }) {
+            record.restored_in = Some(record.course.epoch);
+        }
+        self.restore(step, effects)?;
+        self.migration = Some(Arc::new(record));
+        Ok(())
+    }
+}
+
+/// A move may begin, go on or be called off at any time. It ends only with a copy of the data.
+fn check_entry(Migration { course, restored_in, .. }: &Migration, next: Phase) -> Outcome {
+    let problem = match (course.phase, next) {
+        (now, next) if now.origin() == next.origin() => return Ok(()),
+        (Phase::ToQuorate, Phase::Quorate) if *restored_in == Some(course.epoch) => return Ok(()),
+        (Phase::ToQuorate, Phase::Quorate) => "Consul's state was not restored in this epoch",
+        (Phase::Consul | Phase::ToQuorate, _) => "Consul's servers have the data",
+        (Phase::Quorate | Phase::ToConsul, _) => "Quorate's servers have the data",
+    };
+    Err(problem.to_owned())
+}
