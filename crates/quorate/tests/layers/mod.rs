@@ -97,6 +97,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     ("scripts", &["api"]),
     ("proxy", &["api", "base", "tls"]),
+    ("migration", &["archive", "protocol", "state"]),
     ("backup", &["api", "archive", "base", "cloud"]),
     (
         "config",
@@ -127,8 +128,23 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "acl", "agent", "api", "archive", "backup", "base", "config", "grid", "hcl", "mesh", "node", "protocol",
-            "proxy", "scripts", "state", "tls",
+            "acl",
+            "agent",
+            "api",
+            "archive",
+            "backup",
+            "base",
+            "config",
+            "grid",
+            "hcl",
+            "mesh",
+            "migration",
+            "node",
+            "protocol",
+            "proxy",
+            "scripts",
+            "state",
+            "tls",
         ],
     ),
     (

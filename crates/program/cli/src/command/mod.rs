@@ -27,6 +27,7 @@ mod kv_transfer;
 mod lock;
 mod login;
 mod members;
+mod migrate;
 mod operator;
 mod output;
 mod progress;
@@ -103,6 +104,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Logout(flags) => login::logout(flags).await,
         Command::Maint(flags) => agent_control::maint(flags).await,
         Command::Members(flags) => members::members(flags).await,
+        Command::Migrate(command) => Box::pin(migrate::run(command)).await,
         Command::Monitor(flags) => agent_control::monitor(flags).await,
         Command::Reload(flags) => agent_control::reload(flags).await,
         Command::Rtt(flags) => rtt::rtt(flags).await,

@@ -18,6 +18,7 @@ mod failover;
 mod go_style;
 mod grid;
 mod login;
+mod migrate;
 mod operator;
 mod proxy;
 mod snapshot_agent;
@@ -43,6 +44,7 @@ pub(crate) use self::failover::*;
 pub(crate) use self::go_style::{Misuse, names};
 pub(crate) use self::grid::*;
 pub(crate) use self::login::*;
+pub(crate) use self::migrate::*;
 pub(crate) use self::operator::*;
 pub(crate) use self::proxy::ProxyFlags;
 pub(crate) use self::snapshot_agent::SnapshotAgentFlags;
@@ -156,6 +158,9 @@ pub(crate) enum Command {
     /// Lists the members of the cluster.
     #[command(after_help = "Example: quorate members -detailed")]
     Members(MembersFlags),
+    /// Moves a live cluster from Consul's servers to Quorate's, and back.
+    #[command(subcommand, after_help = MIGRATE_HELP)]
+    Migrate(MigrateCommand),
     /// Prints the agent's log as it is written.
     #[command(after_help = "Example: quorate monitor -log-level=DEBUG")]
     Monitor(MonitorFlags),

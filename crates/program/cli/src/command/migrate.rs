@@ -1,0 +1,95 @@
+//! `migrate`: moves a live cluster between Consul's servers and Quorate's. The steps are in `quorate_migration`.
+
+mod compare;
+mod rehearse;
+mod servers;
+mod stop;
+mod text;
+
+use std::time::Duration;
+
+use quorate_migration::{Assessment, Cluster as _, Error, Options, Run};
+use quorate_protocol::migration::HOLD_MS_MAX;
+use quorate_scripts::child::Shutdown;
+use quorate_state::Phase;
+
+use self::servers::Servers;
+use self::stop::StopCommand;
+use super::output::{Failure, print, print_block, require};
+use crate::flags::{MigrateCommand, MigrateFlags, MoveFlags, SwitchFlags};
+
+/// The exit code when the command worked, and found something that needs attention.
+const FOUND: u8 = 2;
+
+/// The shortest `-timeout`. No move is much faster.
+const TIMEOUT_MS_MIN: u64 = 1_000;
+
+pub(super) async fn run(command: MigrateCommand) -> Result<(), Failure> {
+    match command {
+        MigrateCommand::Abort(flags) => abort(&flags).await,
+        MigrateCommand::Back(flags) => move_to(Phase::Consul, &flags, None).await,
+        MigrateCommand::Check(flags) => check(&flags).await,
+        MigrateCommand::Rehearse(flags) => match rehearse::rehearse(&flags).await? {
+            0 => Ok(()),
+            differences => Err(Failure::with_code(format!("Entries that differ: {differences}"), FOUND)),
+        },
+        MigrateCommand::Status(flags) => {
+            print_block(text::status(&Servers::connect(&flags, None).await?.overview().await?))
+        }
+        MigrateCommand::Switch(SwitchFlags { stop_command, rest }) => {
+            let line = stop_command.unwrap_or_default();
+            require(line.trim(), "Missing -stop-command, which stops one of Consul's servers; see -help")?;
+            move_to(Phase::Quorate, &rest, Some(StopCommand::new(line, rest.timeout.to_std()))).await
+        }
+    }
+}
+
+async fn check(flags: &MigrateFlags) -> Result<(), Failure> {
+    let servers = Servers::connect(flags, None).await?;
+    let overview = servers.overview().await?;
+    let assessment = quorate_migration::check(&servers, &overview).await?;
+    print_block(text::assessment(overview.phase, &assessment))?;
+    if assessment == Assessment::default() { Ok(()) } else { Err(Failure::silent(FOUND)) }
+}
+
+async fn abort(flags: &MigrateFlags) -> Result<(), Failure> {
+    let servers = Servers::connect(flags, None).await?;
+    let was_moving_back = servers.overview().await?.phase == Phase::ToConsul;
+    match Run::new(&servers, Options { timeout: Duration::ZERO, accepts_losses: false }).abort().await? {
+        Phase::Consul => print("The cluster uses Consul's servers. Start those that were stopped, with their data."),
+        _ if was_moving_back => print("The cluster uses Quorate's servers. Stop Consul's: they may have an old copy."),
+        _ => Err(Failure::new(
+            "Nothing to abort: Quorate's servers have the data. To undo that, see `quorate migrate back`.",
+        )),
+    }
+}
+
+async fn move_to(goal: Phase, flags: &MoveFlags, stop_command: Option<StopCommand>) -> Result<(), Failure> {
+    if !(TIMEOUT_MS_MIN..=HOLD_MS_MAX).contains(&flags.timeout.as_ms()) {
+        return Err(Failure::new("-timeout must be between 1s and 10m"));
+    }
+    let servers = Servers::connect(&flags.rest, stop_command).await?;
+    // A wrong address or token needs no advice on how to recover.
+    servers.overview().await?;
+    let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening for signals"))?;
+    let options = Options { timeout: flags.timeout.to_std(), accepts_losses: flags.accept_losses.unwrap_or(false) };
+    let mut run = Run::new(&servers, options);
+    let moved = tokio::select! {
+        moved = async { if goal == Phase::Quorate { run.switch().await } else { run.back().await } } => moved,
+        () = shutdown.requested() => Err(Error::Failed("interrupted".to_owned())),
+    };
+    match moved {
+        Ok(outcome) => print_block(text::outcome(goal, &outcome)),
+        Err(Error::Failed(reason)) => {
+            let advice = text::advice(goal, run.release().await.ok());
+            Err(Error::Failed(format!("{reason}\n{advice}")).into())
+        }
+        Err(refusal) => Err(refusal.into()),
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::new(text::error(&error)).multiline()
+    }
+}

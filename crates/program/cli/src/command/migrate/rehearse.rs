@@ -1,0 +1,123 @@
+//! `migrate rehearse`: the copy of a switch, while Consul goes on serving.
+
+use quorate_api::client::{Client, Query};
+use quorate_migration::{Cluster as _, consul_leader};
+use quorate_state::Phase;
+use serde_json::{Value, json};
+use tokio::time::{Instant, timeout};
+
+use super::compare::Comparison;
+use super::servers::{COPY_TIMEOUT, Servers};
+use crate::command::connect::client;
+use crate::command::output::{Failure, columns, print, print_block, require};
+use crate::command::progress::Progress;
+use crate::flags::{HttpFlags, RehearseFlags};
+
+/// How many differences of one sort are printed. More of them usually have the same cause.
+const DIFFERENCES_SHOWN_MAX: usize = 10;
+
+/// The kinds of config entries that are compared, if Consul's release has them.
+const CONFIG_KINDS: [&str; 6] = [
+    "proxy-defaults",
+    "service-defaults",
+    "service-intentions",
+    "service-resolver",
+    "service-router",
+    "service-splitter",
+];
+
+/// Returns how many entries differ.
+pub(super) async fn rehearse(flags: &RehearseFlags) -> Result<usize, Failure> {
+    let missing = "Missing -compare-addr, the HTTP address of one of Consul's servers or of a client agent";
+    require(flags.compare_addr.as_deref().unwrap_or_default(), missing)?;
+    let servers = Servers::connect(&flags.rest, None).await?;
+    let consul = client(&HttpFlags { http_addr: flags.compare_addr.clone(), ..flags.rest.http.clone() }, None).await?;
+    let lists = lists(&consul).await?;
+    let index = copy(&servers).await?;
+
+    let mut rows = vec![["Compared", "Same", "Changed since", "Different"].map(str::to_owned).to_vec()];
+    let (mut shown, mut count) = (String::new(), 0);
+    for (what, paths) in lists {
+        let Comparison { same, changed, differences } = compare(&consul, &servers.client, &paths, index).await?;
+        rows.push(vec![what.to_owned(), same.to_string(), changed.to_string(), differences.len().to_string()]);
+        shown
+            .extend(differences.iter().take(DIFFERENCES_SHOWN_MAX).map(|difference| format!("\n{what}: {difference}")));
+        count += differences.len();
+    }
+    print_block(format!("\n{}\n{shown}", columns(&rows, "", 2)).trim_end())?;
+    Ok(count)
+}
+
+/// Returns the snapshot's index.
+async fn copy(servers: &Servers) -> Result<u64, Failure> {
+    let overview = servers.overview().await?;
+    if overview.phase != Phase::Consul {
+        return Err(Failure::new("A rehearsal is possible only while the cluster uses Consul's servers"));
+    }
+    let leader = consul_leader(servers, &overview).await?;
+    let began = Instant::now();
+    let snapshot = servers.save_consul(leader).await?;
+    let saving = began.elapsed().as_secs_f64();
+    print(format!(
+        "Saved Consul's state at index {} in {saving:.2}s: {} bytes",
+        snapshot.index,
+        snapshot.archive.len()
+    ))?;
+    servers.restore(overview.epoch, snapshot.archive).await?;
+    let both = began.elapsed().as_secs_f64();
+    print(format!("Restored it into Quorate's servers in {:.2}s", both - saving))?;
+    print(format!("A switch would hold requests for about {both:.2}s, plus twice the time of your stop command"))?;
+    Ok(snapshot.index)
+}
+
+/// What is compared, with its routes.
+async fn lists(consul: &Client) -> Result<Vec<(&'static str, Vec<String>)>, Failure> {
+    let services =
+        consul.catalog_services(&Query::default()).await.map_err(Failure::of("Error asking -compare-addr"))?;
+    let one = |path: &str| vec![path.to_owned()];
+    Ok(vec![
+        ("keys", one("kv/")),
+        ("sessions", one("session/list")),
+        ("nodes", one("catalog/nodes")),
+        ("services", services.value.keys().map(|name| format!("health/service/{name}")).collect()),
+        ("checks", one("health/state/any")),
+        ("prepared queries", one("query")),
+        (
+            "ACLs",
+            ["tokens", "policies", "roles", "auth-methods", "binding-rules"].map(|it| format!("acl/{it}")).to_vec(),
+        ),
+        ("config entries", CONFIG_KINDS.map(|kind| format!("config/{kind}")).to_vec()),
+    ])
+}
+
+async fn compare(consul: &Client, quorate: &Client, paths: &[String], index: u64) -> Result<Comparison, Failure> {
+    let (mut comparison, mut progress) = (Comparison::default(), Progress::new());
+    for path in paths {
+        progress.show(format_args!("Comparing {path:?}"));
+        let mut parameters = if path == "kv/" { vec![("recurse", "")] } else { Vec::new() };
+        let theirs = entries(consul, path, &parameters).await?;
+        parameters.push(("rehearsal", "1"));
+        comparison.add(&theirs, &entries(quorate, path, &parameters).await?, index);
+    }
+    Ok(comparison)
+}
+
+async fn entries(client: &Client, path: &str, parameters: &[(&str, &str)]) -> Result<Vec<Value>, Failure> {
+    let failed = format!("Error reading {path} from {}", client.address().host_and_port());
+    let answer = timeout(COPY_TIMEOUT, client.raw_get(&format!("/v1/{path}"), parameters, &Query::default())).await;
+    let body = match answer.map_err(Failure::of(&failed))?.map_err(Failure::of(&failed))?.success() {
+        // ACLs are off, or there are no keys.
+        Err(error) if matches!(error.status(), Some(401 | 404)) => return Ok(Vec::new()),
+        Err(error) if error.to_string().contains("invalid config entry kind") => return Ok(Vec::new()),
+        body => body.map_err(Failure::of(&failed))?,
+    };
+    let entries: Option<Vec<Value>> = serde_json::from_slice(&body).map_err(Failure::of(&failed))?;
+    let entries = entries.unwrap_or_default();
+    Ok(if path.starts_with("health/service/") { entries.iter().map(instance).collect() } else { entries })
+}
+
+/// An instance without its node and checks, which have indices of their own.
+fn instance(entry: &Value) -> Value {
+    let service = &entry["Service"];
+    json!({"Node": entry["Node"]["Node"], "ID": service["ID"], "ModifyIndex": service["ModifyIndex"], "Service": service})
+}

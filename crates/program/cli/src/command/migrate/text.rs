@@ -1,0 +1,121 @@
+//! What `migrate` tells the operator.
+
+use quorate_migration::{Assessment, Error, Outcome, Step};
+use quorate_protocol::migration::{Kind, Overview, Participant};
+use quorate_state::Phase;
+
+use crate::command::output::columns;
+
+const OBSTACLES: &str = "In the way:";
+const LOSSES: &str = "Would be lost:";
+
+pub(super) fn step(step: &Step) -> String {
+    match step {
+        Step::Check => "Checking the cluster".to_owned(),
+        Step::AwaitLockDelays => "Waiting for lock delays to end; requests go on".to_owned(),
+        Step::Hold => "Holding requests".to_owned(),
+        Step::Stop(names) => format!("Stopping Consul on {names}"),
+        Step::Save(name) => format!("Saving Consul's last state from {name}"),
+        Step::AwaitStepDown(name) => format!("Waiting for {name} to step down, because it has an unfinished write"),
+        Step::Restore(index) => format!("Restoring index {index} into Quorate's servers"),
+        Step::Release => "Releasing requests to Quorate's servers".to_owned(),
+        Step::HandBack => "Restoring into Consul's servers, and releasing requests to them".to_owned(),
+        Step::AwaitAgents => "Waiting for the agents to confirm".to_owned(),
+    }
+}
+
+fn phase(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Consul => "The cluster uses Consul's servers.",
+        Phase::ToQuorate => "Requests are held for the switch to Quorate's servers.",
+        Phase::Quorate => "The cluster uses Quorate's servers.",
+        Phase::ToConsul => "Requests are held for the move back to Consul's servers.",
+    }
+}
+
+fn list(heading: &str, items: &[String]) -> String {
+    if items.is_empty() { format!("{heading} nothing") } else { format!("{heading}\n  - {}", items.join("\n  - ")) }
+}
+
+pub(super) fn assessment(now: Phase, Assessment { obstacles, losses }: &Assessment) -> String {
+    let next = if now.origin() == Phase::Consul { "switch" } else { "back" };
+    format!("{} The next move is `{next}`.\n{}\n{}", phase(now), list(OBSTACLES, obstacles), list(LOSSES, losses))
+}
+
+pub(super) fn error(error: &Error) -> String {
+    match error {
+        Error::Obstacles(obstacles) => format!("{}\nThis run changed nothing.", list(OBSTACLES, obstacles)),
+        Error::Losses(losses) => {
+            format!("{}\nThis run changed nothing. To move all the same, add -accept-losses.", list(LOSSES, losses))
+        }
+        Error::Failed(reason) => format!("Error: {reason}"),
+    }
+}
+
+/// What to do after a failed move. Only `abort` may say to start Consul, since a request of this run may still arrive.
+pub(super) fn advice(goal: Phase, now: Option<Phase>) -> String {
+    let Some(now) = now else {
+        return "The move may have happened. Start no Consul server; run this command again.".to_owned();
+    };
+    let advice = match now {
+        _ if now == goal => "Run this command again to finish.",
+        Phase::Consul => {
+            "If most of them were stopped, it takes no writes now.\n\
+             Run this command again. Or run `quorate migrate abort`, and then start them."
+        }
+        Phase::Quorate => "Start Consul's with empty data directories before you try again.",
+        Phase::ToQuorate | Phase::ToConsul => {
+            "Unless it runs elsewhere, run this command again, or `quorate migrate abort`."
+        }
+    };
+    format!("{} {advice}", phase(now))
+}
+
+pub(super) fn outcome(goal: Phase, Outcome { held, unaware }: &Outcome) -> String {
+    let mut text = phase(goal).to_owned();
+    if let Some(held) = held {
+        text += &format!(" This run held requests for {:.2}s.", held.as_secs_f64());
+    }
+    if let Some(names) = unaware {
+        text += &format!("\nNot confirmed by {names}. They will follow when they reach Quorate's servers.");
+    }
+    if goal == Phase::Quorate {
+        text += "\nNever start Consul's servers on their old data directories: move those aside now.";
+    }
+    text
+}
+
+pub(super) fn status(overview: &Overview) -> String {
+    let consul_runs = overview.members.iter().any(|member| member.kind == Kind::ConsulServer && member.is_alive);
+    let remark = match overview.phase {
+        Phase::Consul if !overview.note.is_empty() => {
+            "\nA switch is unfinished. Run it again, or `quorate migrate abort`."
+        }
+        Phase::Consul if !overview.is_rehearsed => "\nAgents report after the first rehearsal.",
+        Phase::Quorate if !overview.note.is_empty() => "\nRun the switch again, to stop Consul's last server.",
+        Phase::Quorate if consul_runs => {
+            "\nConsul servers seem to be running. Stop them, unless you are about to go back."
+        }
+        _ => "",
+    };
+    let mut rows: Vec<_> = overview.members.iter().map(row).collect();
+    rows.sort();
+    rows.insert(0, ["Node", "Address", "Runs", "Status", "Epoch"].map(str::to_owned).to_vec());
+    format!("{} The epoch is {}.{remark}\n\n{}", phase(overview.phase), overview.epoch, columns(&rows, "", 2))
+}
+
+fn row(member: &Participant) -> Vec<String> {
+    let runs = match member.kind {
+        Kind::ConsulServer => "Consul server",
+        Kind::ConsulAgent => "Consul agent",
+        Kind::QuorateServer => "Quorate server",
+        Kind::QuorateAgent => "Quorate agent",
+    };
+    let status = match member.report {
+        _ if !member.is_alive => "failed",
+        Some(report) if report.is_drained => "holding",
+        _ => "alive",
+    };
+    let epoch = member.report.map_or("-".to_owned(), |report| report.epoch.to_string());
+    vec![member.name.clone(), member.address.to_string(), runs.to_owned(), status.to_owned(), epoch]
+}

@@ -1,0 +1,94 @@
+//! Finds out what is in the way of the next move, and what it would lose. Nothing here changes anything.
+
+use std::net::SocketAddr;
+
+use futures_util::future::try_join_all;
+use quorate_protocol::migration::{Depth, Finding, Kind, Overview, RaftPeer, RaftView};
+use quorate_state::Phase;
+
+use crate::cluster::{Cluster, Error};
+use crate::losses::Survey;
+use crate::obstacles::{self, is_live};
+
+/// What the next move would meet, in sentences.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Assessment {
+    /// What must change first.
+    pub obstacles: Vec<String>,
+    /// What would not arrive.
+    pub losses: Vec<String>,
+}
+
+/// Assesses the move away from the servers that have the data now.
+pub async fn check(cluster: &impl Cluster, overview: &Overview) -> Result<Assessment, Error> {
+    let (mut obstacles, leader) = match consul_leader(cluster, overview).await {
+        Ok(leader) => (obstacles(cluster, overview, leader).await?, Some(leader)),
+        Err(Error::Obstacles(obstacles)) => (obstacles, None),
+        Err(error) => return Err(error),
+    };
+    let mut survey = match (overview.phase, leader) {
+        (Phase::Quorate | Phase::ToConsul, _) => Survey::to_consul(&cluster.save_quorate().await?, overview),
+        (Phase::Consul | Phase::ToQuorate, None) => Survey::default(),
+        (Phase::Consul | Phase::ToQuorate, Some(leader)) => {
+            let snapshot = cluster.save_consul(leader).await?;
+            Survey::to_quorate(&snapshot.archive, overview, &|record| cluster.unusable(record))
+        }
+    };
+    obstacles.append(&mut survey.obstacles);
+    Ok(Assessment { obstacles, losses: survey.losses() })
+}
+
+/// The obstacles that can be seen without a snapshot.
+pub(crate) async fn obstacles(
+    cluster: &impl Cluster,
+    overview: &Overview,
+    leader: SocketAddr,
+) -> Result<Vec<String>, Error> {
+    let consul = view(cluster, leader, Depth::Contents).await?;
+    let is_switch = overview.phase.origin() == Phase::Consul;
+    let rules = if is_switch { obstacles::to_quorate } else { obstacles::to_consul };
+    let mut obstacles = rules(overview, &consul);
+    for (peer, finding) in consul.peers.iter().zip(examine_all(cluster, &consul.peers).await?) {
+        let reason = match &finding {
+            Finding::Unknown(reason) => reason,
+            Finding::Stopped if !is_switch => "it has stopped",
+            Finding::Stopped | Finding::Running(_) => continue,
+        };
+        obstacles.push(format!("{}: this Consul server does not answer ({reason}); repair or remove it", peer.name));
+    }
+    Ok(obstacles)
+}
+
+/// The RPC address of the Consul server that takes itself for the leader.
+pub async fn consul_leader(cluster: &impl Cluster, overview: &Overview) -> Result<SocketAddr, Error> {
+    let mut states = Vec::new();
+    for server in overview.members.iter().filter(|member| is_live(member, Kind::ConsulServer)) {
+        states.push(match cluster.examine(server.address, Depth::Local).await? {
+            Finding::Running(view) if view.leads => return Ok(server.address),
+            Finding::Running(_) => format!("{} does not lead", server.name),
+            Finding::Stopped => format!("{} has stopped", server.name),
+            Finding::Unknown(reason) => format!("{}: {reason}", server.name),
+        });
+    }
+    let states = if states.is_empty() { "none of its servers is in the pool".to_owned() } else { states.join(", ") };
+    let advice = match overview.phase {
+        Phase::Consul | Phase::ToQuorate => {
+            "if a switch stopped its servers, run `quorate migrate abort` and start them"
+        }
+        Phase::Quorate | Phase::ToConsul => "start its servers with empty data directories",
+    };
+    Err(Error::Obstacles(vec![format!("found no leader of Consul ({states}); {advice}")]))
+}
+
+/// What a server that must be running says about itself.
+pub(crate) async fn view(cluster: &impl Cluster, server: SocketAddr, depth: Depth) -> Result<RaftView, Error> {
+    match cluster.examine(server, depth).await? {
+        Finding::Running(view) => Ok(view),
+        Finding::Stopped => Err(Error::Failed(format!("Consul's server at {server} has stopped"))),
+        Finding::Unknown(reason) => Err(Error::Failed(format!("Consul's server at {server}: {reason}"))),
+    }
+}
+
+pub(crate) async fn examine_all(cluster: &impl Cluster, servers: &[RaftPeer]) -> Result<Vec<Finding>, Error> {
+    try_join_all(servers.iter().map(|server| cluster.examine(server.address, Depth::Local))).await
+}

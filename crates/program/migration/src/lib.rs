@@ -1,0 +1,26 @@
+//! The steps that move a live cluster from Consul's servers to Quorate's, and back.
+//!
+//! ```text
+//! switch  back              the steps
+//! run  check                the epoch of one run; what is in the way
+//! fence  losses  obstacles  the verdicts; pure
+//! cluster                   all that the steps do to the world
+//! ```
+//!
+//! `quorate migrate` implements [`Cluster`] over HTTP, and the simulator over its nodes. docs/internals/migration.md has
+//! the protocol.
+//!
+//! **Invariant:** a run may end at any `await`. All that the next one needs is on Quorate's servers.
+
+mod back;
+mod check;
+mod cluster;
+mod fence;
+mod losses;
+mod obstacles;
+mod run;
+mod switch;
+
+pub use self::check::{Assessment, check, consul_leader};
+pub use self::cluster::{Cluster, Error, Snapshot, Step};
+pub use self::run::{Options, Outcome, Run};
