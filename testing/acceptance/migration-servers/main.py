@@ -10,12 +10,12 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[1:1] = [str(HERE.parent / folder) for folder in ("", "patroni", "cluster", "migration")]
 
-import linearizability  # noqa: E402
-import stories  # noqa: E402
-from lib import network, reference  # noqa: E402
-from programs import Programs  # noqa: E402
-from server import exit_on_sigterm  # noqa: E402
-from stage import Stage  # noqa: E402
+import linearizability
+import stories
+from lib import network, reference
+from programs import Programs
+from server import exit_on_sigterm
+from stage import Stage
 
 # The client agents, the keys and the steps.
 PLAYS = {

@@ -94,7 +94,9 @@ class Programs:
 
     def is_delayed(self, call: Call) -> bool:
         is_refused = call.what[0] == "acquire" and call.answer is False
-        return is_refused and any(began < call.answered and call.called < end + LOCK_DELAY_SECONDS for began, end in self.switches)
+        return is_refused and any(
+            began < call.answered and call.called < end + LOCK_DELAY_SECONDS for began, end in self.switches
+        )
 
     def stop_and_verify(self) -> None:
         for client in self.clients:

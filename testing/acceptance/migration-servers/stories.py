@@ -34,7 +34,9 @@ def fill(stage: Stage, keys: int) -> None:
     for first in range(0, keys, OPERATIONS_MAX):
         names = [f"data/{number}" for number in range(first, min(keys, first + OPERATIONS_MAX))]
         values = [base64.b64encode(os.urandom(50).hex().encode()).decode() for _ in names]
-        put(consul, "txn", [{"KV": {"Verb": "set", "Key": key, "Value": value}} for key, value in zip(names, values, strict=True)])
+        put(
+            consul, "txn", [{"KV": {"Verb": "set", "Key": key, "Value": value}} for key, value in zip(names, values, strict=True)]
+        )
     put(consul, "kv/secret/a", 1)
     put(consul, "query", {"Name": "nearest", "Service": {"Service": "web"}})
     put(consul, "acl/role", {"Name": "programs", "Policies": [{"Name": "program"}]})
