@@ -13,6 +13,7 @@ pub mod federation;
 pub mod history;
 pub mod host;
 pub mod machine;
+pub mod migration;
 pub mod nemesis;
 pub mod properties;
 pub mod roster;

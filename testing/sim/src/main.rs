@@ -7,7 +7,7 @@ use clap::Parser;
 use quorate_harness::{Seeds, SimulatedTime, Simulator, option, paused_runtime};
 use quorate_sim::run::{Plan, Summary, Violation, run};
 use quorate_sim::sabotage::Sabotage;
-use quorate_sim::{failover, federation};
+use quorate_sim::{failover, federation, migration};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -39,6 +39,10 @@ struct Arguments {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "intact")]
     #[arg(conflicts_with_all = ["sabotage", "only", "failover"])]
     datacenters: Option<federation::Variant>,
+    /// Simulates a move from Consul's servers and back instead, intact or broken in this way.
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "intact")]
+    #[arg(conflicts_with_all = ["sabotage", "only", "failover", "datacenters"])]
+    migration: Option<migration::Variant>,
     /// Checks only this property.
     #[arg(long)]
     only: Option<String>,
@@ -58,6 +62,7 @@ impl Arguments {
         options.extend(self.sabotage.map(|sabotage| option("sabotage", sabotage)));
         options.extend(self.failover.map(|variant| option("failover", variant)));
         options.extend(self.datacenters.map(|variant| option("datacenters", variant)));
+        options.extend(self.migration.map(|variant| option("migration", variant)));
         options.extend(self.only.iter().map(|only| format!("--only={only}")));
         Simulator { package: env!("CARGO_PKG_NAME"), options, replay_options: &[] }
     }
@@ -108,8 +113,8 @@ fn run_here(arguments: &Arguments) -> ExitCode {
     run.fail_on_panic("panic");
     // Each simulated second takes a fraction of this, even without optimisation.
     run.fail_after(Duration::from_secs(10) * (10 + arguments.seconds as u32));
-    let (failover, datacenters) = (arguments.failover, arguments.datacenters);
-    match run.simulate(move || simulate(plan, failover, datacenters)) {
+    let Arguments { failover, datacenters, migration, .. } = *arguments;
+    match run.simulate(move || simulate(plan, failover, datacenters, migration)) {
         Ok(Ok(summary)) => {
             println!("seed {seed}: {summary}");
             ExitCode::SUCCESS
@@ -127,8 +132,12 @@ fn simulate(
     plan: Plan,
     failover: Option<failover::Variant>,
     datacenters: Option<federation::Variant>,
+    migration: Option<migration::Variant>,
 ) -> Result<String, Violation> {
     let runtime = paused_runtime();
+    if let Some(variant) = migration {
+        return runtime.block_on(migration::run(&plan, variant));
+    }
     if let Some(variant) = datacenters {
         return runtime.block_on(federation::run(&plan, variant));
     }

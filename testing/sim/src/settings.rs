@@ -29,7 +29,7 @@ pub(crate) const MANAGEMENT_SECRET: &str = "management";
 
 /// Where servers listen for other nodes, and all nodes for gossip.
 const NODE_PORT: u16 = 8300;
-const GOSSIP_PORT: u16 = 8301;
+pub(crate) const GOSSIP_PORT: u16 = 8301;
 
 /// A node's own settings.
 pub fn node(machine: &Machine, life: &Life) -> Config {

@@ -81,6 +81,18 @@ fn each_broken_failover_is_noticed() {
 }
 
 #[test]
+fn a_migration_keeps_all_properties() {
+    let output = simulate(&["--migration", "--seed=1", "--runs=8"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
+#[test]
+fn a_migration_without_a_fence_is_noticed() {
+    let output = text(&simulate(&["--migration=no-fence", "--seed=4"]));
+    assert!(output.contains("acknowledged-writes violated"), "{output}");
+}
+
+#[test]
 fn three_datacenters_keep_all_properties() {
     let output = simulate(&["--datacenters", "--seed=1", "--runs=6"]);
     assert!(output.status.success(), "{}", text(&output));

@@ -176,12 +176,14 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "sim",
         &[
+            "archive",
             "base",
             "consensus",
             "failover",
             "gossip",
             "harness",
             "linearizability",
+            "migration",
             "node",
             "peer",
             "protocol",
