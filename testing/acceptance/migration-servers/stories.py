@@ -171,7 +171,7 @@ def a_late_rerun_moves_an_agent_that_was_down(stage: Stage, _: Programs) -> None
     absent = stage.agents[-1]
     put(absent.address, "kv/last?flags=1")
     absent.kill()
-    wait_until(lambda: "Quorate agent   failed" in stage.migrate("status").stdout, SECONDS_MAX, "the agent had failed")
+    wait_until(lambda: get(stage.servers[0].address, "agent/members?filter=Status==4"), SECONDS_MAX, "the agent had failed")
     stage.await_ready()
     kill_at(stage, f"{SWITCH} -timeout=4s", "PUT .*/snapshot")
     wait_until(lambda: "unfinished" in stage.migrate("status").stdout, SECONDS_MAX, "the switch was called off")

@@ -9,7 +9,7 @@ mod text;
 use std::time::Duration;
 
 use quorate_migration::{Assessment, Cluster as _, Error, Options, Run};
-use quorate_protocol::migration::HOLD_MS_MAX;
+use quorate_protocol::migration::{Depth, Finding, HOLD_MS_MAX, Kind};
 use quorate_scripts::child::Shutdown;
 use quorate_state::Phase;
 
@@ -33,15 +33,33 @@ pub(super) async fn run(command: MigrateCommand) -> Result<(), Failure> {
             0 => Ok(()),
             differences => Err(Failure::with_code(format!("Entries that differ: {differences}"), FOUND)),
         },
-        MigrateCommand::Status(flags) => {
-            print_block(text::status(&Servers::connect(&flags, None).await?.overview().await?))
-        }
+        MigrateCommand::Status(flags) => status(&flags).await,
         MigrateCommand::Switch(SwitchFlags { stop_command, rest }) => {
             let line = stop_command.unwrap_or_default();
             require(line.trim(), "Missing -stop-command, which stops one of Consul's servers; see -help")?;
             move_to(Phase::Quorate, &rest, Some(StopCommand::new(line, rest.timeout.to_std()))).await
         }
     }
+}
+
+async fn status(flags: &MigrateFlags) -> Result<(), Failure> {
+    let servers = Servers::connect(flags, None).await?;
+    let mut overview = servers.overview().await?;
+    let mut running = Vec::new();
+    for server in overview.members.iter_mut().filter(|member| member.kind == Kind::ConsulServer) {
+        // Gossip takes seconds to notice a stop, and misses a server that has not rejoined.
+        match servers.examine(server.address, Depth::Local).await? {
+            Finding::Stopped => server.is_alive = false,
+            Finding::Running(_) => server.is_alive = true,
+            Finding::Unknown(_) => {}
+        }
+        running.extend(server.is_alive.then(|| server.name.clone()));
+    }
+    print_block(text::status(&overview))?;
+    if overview.phase == Phase::Quorate && !running.is_empty() {
+        return Err(Failure::with_code(text::second_cluster(&running), FOUND));
+    }
+    Ok(())
 }
 
 async fn check(flags: &MigrateFlags) -> Result<(), Failure> {

@@ -86,22 +86,23 @@ pub(super) fn outcome(goal: Phase, Outcome { held, unaware }: &Outcome) -> Strin
 }
 
 pub(super) fn status(overview: &Overview) -> String {
-    let consul_runs = overview.members.iter().any(|member| member.kind == Kind::ConsulServer && member.is_alive);
     let remark = match overview.phase {
         Phase::Consul if !overview.note.is_empty() => {
             "\nA switch is unfinished. Run it again, or `quorate migrate abort`."
         }
         Phase::Consul if !overview.is_rehearsed => "\nAgents report after the first rehearsal.",
         Phase::Quorate if !overview.note.is_empty() => "\nRun the switch again, to stop Consul's last server.",
-        Phase::Quorate if consul_runs => {
-            "\nConsul servers seem to be running. Stop them, unless you are about to go back."
-        }
         _ => "",
     };
     let mut rows: Vec<_> = overview.members.iter().map(row).collect();
     rows.sort();
     rows.insert(0, ["Node", "Address", "Runs", "Status", "Epoch"].map(str::to_owned).to_vec());
     format!("{} The epoch is {}.{remark}\n\n{}", phase(overview.phase), overview.epoch, columns(&rows, "", 2))
+}
+
+pub(super) fn second_cluster(servers: &[String]) -> String {
+    let names = servers.join(", ");
+    format!("WARNING: Consul runs on {names}. What is written there is lost. Stop it, unless you are about to go back.")
 }
 
 fn row(member: &Participant) -> Vec<String> {
@@ -112,7 +113,7 @@ fn row(member: &Participant) -> Vec<String> {
         Kind::QuorateAgent => "Quorate agent",
     };
     let status = match member.report {
-        _ if !member.is_alive => "failed",
+        _ if !member.is_alive => "down",
         Some(report) if report.is_drained => "holding",
         _ => "alive",
     };
