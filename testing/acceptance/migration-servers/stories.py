@@ -38,7 +38,7 @@ def fill(stage: Stage, keys: int) -> None:
             consul, "txn", [{"KV": {"Verb": "set", "Key": key, "Value": value}} for key, value in zip(names, values, strict=True)]
         )
     put(consul, "kv/secret/a", 1)
-    put(consul, "query", {"Name": "nearest", "Service": {"Service": "web"}})
+    same(request(consul, "POST", "query", {"Name": "nearest", "Service": {"Service": "web"}})[0], 200)
     put(consul, "acl/role", {"Name": "programs", "Policies": [{"Name": "program"}]})
     put(consul, "config", {"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "lb", "Action": "allow"}]})
 

@@ -45,7 +45,9 @@ fn name(entry: &Value) -> String {
 fn difference(consul: &Value, restored: &Value) -> Option<String> {
     match (consul, restored) {
         (Value::Object(fields), _) => {
-            fields.iter().find_map(|(name, value)| Some(format!(".{name}{}", difference(value, &restored[name])?)))
+            // Each program computes the hashes of ACL entries in its own way.
+            let mut compared = fields.iter().filter(|(name, _)| *name != "Hash");
+            compared.find_map(|(name, value)| Some(format!(".{name}{}", difference(value, &restored[name])?)))
         }
         (Value::Array(items), Value::Array(others)) if items.len() == others.len() => {
             items.iter().zip(others).find_map(|(item, other)| difference(item, other))

@@ -74,6 +74,10 @@ async fn copy(servers: &Servers) -> Result<u64, Failure> {
 async fn lists(consul: &Client) -> Result<Vec<(&'static str, Vec<String>)>, Failure> {
     let services =
         consul.catalog_services(&Query::default()).await.map_err(Failure::of("Error asking -compare-addr"))?;
+    // The list of policies lacks their rules.
+    let policies = entries(consul, "acl/policies", &[]).await?;
+    let policies = policies.iter().filter_map(|policy| Some(format!("acl/policy/{}", policy["ID"].as_str()?)));
+    let acls = ["tokens", "roles", "auth-methods", "binding-rules"].map(|list| format!("acl/{list}"));
     let one = |path: &str| vec![path.to_owned()];
     Ok(vec![
         ("keys", one("kv/")),
@@ -82,10 +86,7 @@ async fn lists(consul: &Client) -> Result<Vec<(&'static str, Vec<String>)>, Fail
         ("services", services.value.keys().map(|name| format!("health/service/{name}")).collect()),
         ("checks", one("health/state/any")),
         ("prepared queries", one("query")),
-        (
-            "ACLs",
-            ["tokens", "policies", "roles", "auth-methods", "binding-rules"].map(|it| format!("acl/{it}")).to_vec(),
-        ),
+        ("ACLs", policies.chain(acls).collect()),
         ("config entries", CONFIG_KINDS.map(|kind| format!("config/{kind}")).to_vec()),
     ])
 }
@@ -109,11 +110,17 @@ async fn entries(client: &Client, path: &str, parameters: &[(&str, &str)]) -> Re
         // ACLs are off, or there are no keys.
         Err(error) if matches!(error.status(), Some(401 | 404)) => return Ok(Vec::new()),
         Err(error) if error.to_string().contains("invalid config entry kind") => return Ok(Vec::new()),
+        Err(error) if path.starts_with("acl/policy/") && error.to_string().contains("ACL not found") => {
+            return Ok(Vec::new());
+        }
         body => body.map_err(Failure::of(&failed))?,
     };
-    let entries: Option<Vec<Value>> = serde_json::from_slice(&body).map_err(Failure::of(&failed))?;
-    let entries = entries.unwrap_or_default();
-    Ok(if path.starts_with("health/service/") { entries.iter().map(instance).collect() } else { entries })
+    Ok(match serde_json::from_slice(&body).map_err(Failure::of(&failed))? {
+        Value::Array(entries) if path.starts_with("health/service/") => entries.iter().map(instance).collect(),
+        Value::Array(entries) => entries,
+        Value::Null => Vec::new(),
+        entry => vec![entry],
+    })
 }
 
 /// An instance without its node and checks, which have indices of their own.
