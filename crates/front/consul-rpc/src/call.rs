@@ -48,11 +48,6 @@ impl Call {
         Self { caller, ..self.clone() }
     }
 
-    /// The same to a different datacenter.
-    pub(crate) fn to(&self, datacenter: &str) -> Self {
-        Self { datacenter: datacenter.into(), ..self.clone() }
-    }
-
     pub(crate) fn caller(&self) -> &Caller {
         &self.caller
     }
@@ -125,11 +120,6 @@ impl Call {
     pub(crate) async fn write_encoded(&self, method: &'static str, arguments: &[u8]) -> Result<Returned, Error> {
         let request = message::request(method, &Encoded(arguments));
         self.exchange_once(request).await
-    }
-
-    /// See [`dial::insecure`].
-    pub(crate) async fn insecure(&self, method: &'static str, arguments: &[u8]) -> Result<Returned, Error> {
-        dial::insecure(self.host(), &self.attempt.endpoint.tls, self.server().address, method, arguments).await
     }
 
     /// Opens a connection for this request alone.

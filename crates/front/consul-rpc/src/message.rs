@@ -7,13 +7,15 @@
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::{Malformed, Scan, Value};
-use quorate_protocol::Freshness;
+use quorate_protocol::{Freshness, Refusal};
 
 use crate::error::Error;
 use crate::fields::{Encode, Fields};
 
 /// The number of every call, because each is alone on its stream.
 const SEQUENCE: u64 = 1;
+/// The most values in a result. Each takes 32 bytes once decoded, and may be one byte on the wire. A key has 15.
+const VALUES_MAX: usize = 24 << 20;
 const NS_PER_MS: u64 = 1_000_000;
 
 /// The bytes of a request.
@@ -42,13 +44,33 @@ impl Returned {
     }
 
     pub(crate) fn value(&self) -> Result<Value<'_>, Error> {
-        Ok(Value::read(&self.answer[self.header_bytes..])?)
+        let result = &self.answer[self.header_bytes..];
+        limit_values(result, VALUES_MAX)?;
+        Ok(Value::read(result)?)
     }
 
     /// Its length in bytes.
     pub(crate) fn len(&self) -> usize {
         self.answer.len() - self.header_bytes
     }
+}
+
+/// Fails if there are more values than this, at any depth. The limit of a [`Scan`] is meant for one entry, not a list.
+fn limit_values(mut bytes: &[u8], values_max: usize) -> Result<(), Error> {
+    for values_left in (0..=values_max).rev() {
+        if bytes.len() <= values_left {
+            return Ok(());
+        }
+        let length = match bytes[0] {
+            // The heads of lists and maps, whose content is counted next.
+            0x80..=0x9f => 1,
+            0xdc | 0xde => 3,
+            0xdd | 0xdf => 5,
+            _ => Scan::default().end(bytes)?.ok_or(Malformed::Short)?,
+        };
+        bytes = bytes.get(length..).ok_or(Malformed::Short)?;
+    }
+    Err(Refusal::Other(format!("the answer of Consul's server is too long; the limit is {values_max} values")).into())
 }
 
 /// Fails with the error in a header, if it has one.
@@ -75,6 +97,20 @@ impl QueryMeta {
                 last_contact_ms: field(result, "LastContact").unsigned() / NS_PER_MS,
             },
             is_filtered_by_acls: field(result, "ResultsFilteredByACLs").is_true(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_counted_at_every_depth() {
+        for count in [1, 16, 70_000] {
+            let bytes = Fields::new().with("Keys", vec!["é"; count]).to_bytes();
+            assert_eq!(limit_values(&bytes, 3 + count), Ok(()));
+            assert!(limit_values(&bytes, 2 + count).unwrap_err().to_string().contains("too long"));
         }
     }
 }
