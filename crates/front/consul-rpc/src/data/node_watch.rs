@@ -7,10 +7,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_protocol::{Answer, Answered, Ask, Consistency, Wait};
+use quorate_protocol::{Answer, Answered, Ask, Consistency, FilterText, Wait};
 use quorate_state::Index;
 use tokio::time::{Instant, sleep_until};
 
+use super::catalog;
 use super::entries::{list, node_entries};
 use super::read::{Read, derived};
 use crate::call::Call;
@@ -43,6 +44,25 @@ pub(super) async fn change(call: &Call, node: &str, ask: &Ask) -> Result<Answere
         found = next_change(call, node, ask.consistency, found, started + wait.at_most).await?;
     }
     Ok(derived(&found, Answer::Change(found.answer.index)))
+}
+
+/// A node with its services, from servers that would wait through its removal. DNS would go on answering for it.
+pub(super) async fn services(call: &Call, node: &str, filter: &FilterText, ask: &Ask) -> Result<Answered, Error> {
+    let read = |wait| catalog::node_services(node, filter).send(call, ask.consistency, wait);
+    // Whoever has the index 1 knows that the node is missing.
+    let Some(wait) = ask.wait.filter(|wait| wait.seen > 1) else { return read(ask.wait).await };
+    let deadline = Instant::now() + wait.at_most;
+    let known = entries(node).send(call, ask.consistency, None).await?;
+    let current = read(None).await?;
+    if current.answer.index > wait.seen || current.answer.index == 1 {
+        return Ok(current);
+    }
+    // The node was given by its id, or is hidden from the caller.
+    if matches!(&known.answer.answer, Answer::NodeEntries(entries) if entries.node.is_none()) {
+        return read(Some(wait)).await;
+    }
+    next_change(call, node, ask.consistency, known, deadline).await?;
+    read(None).await
 }
 
 /// The entries as soon as they differ from the known ones, or at the deadline.

@@ -41,6 +41,9 @@ async fn answer(call: &Call, ask: &Ask) -> Result<Answered, Error> {
         Query::MeshInstances { service, tags, meta, filter } => {
             catalog::instances(Reach::Mesh, service, tags).node_meta(meta).filter(filter)
         }
+        Query::NodeServices { node, filter } if !releases::reports_removed_nodes(call) => {
+            return Box::pin(node_watch::services(call, node, filter, ask)).await;
+        }
         Query::NodeServices { node, filter } => catalog::node_services(node, filter),
         Query::NodesAt(address) => catalog::nodes_at(*address),
         Query::InstancesAt(address) => catalog::instances_at(*address),

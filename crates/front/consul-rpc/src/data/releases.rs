@@ -72,3 +72,8 @@ fn is_set(value: &Json, path: &str) -> bool {
 pub(super) fn filters_services(call: &Call) -> bool {
     call.version() >= [1, 14, 0] && call.datacenter() == call.local_datacenter()
 }
+
+/// Whether removing a node ends a wait for its services. Older servers give a missing node the index 0, and wait on.
+pub(super) fn reports_removed_nodes(call: &Call) -> bool {
+    call.version() >= [1, 13, 0]
+}
