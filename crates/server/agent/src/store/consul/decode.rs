@@ -6,6 +6,7 @@
 //! {"CheckID":"disk","Output":"fine","Status":"passing","Expires":1795420220}
 //! ```
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 
 use quorate_api::{self as api, go_json};
@@ -13,8 +14,9 @@ use quorate_state::CheckStatus;
 use serde_json::Value;
 
 use super::json::{prune, take};
-use crate::definition::{CheckDefinition, ServiceDefinition};
-use crate::machine::{ProxyState, maintenance_of};
+use crate::convert::checks_of;
+use crate::definition::{CheckDefinition, ServiceDefinition, Sidecar};
+use crate::machine::{ProxyState, StoreKey, maintenance_of};
 use crate::store::{Record, Unusable};
 
 type Decoded = Result<Vec<Record>, Box<dyn Error>>;
@@ -66,6 +68,27 @@ fn check(file: &Value) -> Decoded {
     let definition = api::AgentCheckDefinition { id, name, notes, service_id, token, ..how.into() };
     CheckDefinition::try_from(definition.clone())?;
     Ok(vec![Record::Check { definition: Box::new(definition), is_of_service }])
+}
+
+/// The checks of sidecars that have none on disk. When Consul 1.13 restarts, it makes the default ones anew and removes
+/// their files.
+pub(super) fn default_checks(all: &BTreeMap<StoreKey, Record>) -> Vec<Record> {
+    let checked = all.values().filter_map(|record| match record {
+        Record::Check { definition, is_of_service: true } => Some(&definition.service_id),
+        _ => None,
+    });
+    let checked: BTreeSet<&String> = checked.collect();
+    let mut checks = Vec::new();
+    for record in all.values() {
+        if let Record::Service(body) = record
+            && all.contains_key(&StoreKey::Proxy(body.id.as_str().into()))
+            && !checked.contains(&body.id)
+        {
+            let sidecar = Sidecar { body: (**body).clone(), token: (&*body.token).into() };
+            checks.extend(checks_of(&sidecar.body(body.port)));
+        }
+    }
+    checks.into_iter().map(|check| Record::Check { definition: Box::new(check), is_of_service: true }).collect()
 }
 
 fn state(file: &Value) -> Option<Record> {

@@ -51,6 +51,9 @@ impl Registrations {
                 bytes => found.add(&path, decode(&bytes.map_err(at(&path))?))?,
             }
         }
+        for check in decode::default_checks(&found.records) {
+            found.records.entry(check.key()).or_insert(check);
+        }
         Ok(found)
     }
 
