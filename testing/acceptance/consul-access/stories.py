@@ -1,5 +1,6 @@
 """What a comparison of answers can't show: see ../consul-servers for that."""
 
+import re
 import shutil
 import socket
 import ssl
@@ -33,8 +34,12 @@ def own_route(agent: Member, token: str) -> int:
     return agent.request("GET", "agent/self", token=token)[0]
 
 
-def auto_encrypt_needs_the_permission_and_gets_the_names(stage: Stage) -> None:
+def auto_encrypt_gets_the_names(stage: Stage) -> None:
+    assert not re.search("TLS handshake failed.*timeout", stage.server.log.read_text()), "the agent waited for Consul to hang up"
     assert serves_https(stage.agent, active_root(stage.server))
+
+
+def auto_encrypt_needs_the_permission(stage: Stage) -> None:
     stranger = stage.add_agent(stage.server, tokens={})
     wait_until(lambda: "Permission denied" in stranger.log.read_text(), SECONDS_MAX, "the agent reported the refusal")
     stranger.kill()
@@ -168,7 +173,7 @@ def a_refused_certificate_is_replaced(stage: Stage) -> None:
 
 
 TESTS = [
-    auto_encrypt_needs_the_permission_and_gets_the_names,
+    auto_encrypt_gets_the_names,
     a_role_may_have_a_policy_for_a_different_datacenter,
     the_servers_default_decides_about_the_cluster,
     a_login_gives_a_token_until_the_logout,
@@ -179,6 +184,7 @@ TESTS = [
     auto_config_is_taken_over_after_the_intro_token_has_expired,
 ]
 LONG_TESTS = [
+    auto_encrypt_needs_the_permission,
     a_new_root_renews_the_certificate,
     tokens_outlast_the_primary_and_local_ones_stay_there,
     a_refused_certificate_is_replaced,

@@ -1,12 +1,13 @@
 //! Asks for a certificate without showing one, at addresses where servers of either kind may be.
 
 use std::io;
+use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_peer::DialProblem;
-use quorate_protocol::{Applicant, CaRequest, Caller, Grant, message};
+use quorate_protocol::{Applicant, CaRequest, Caller, ForeignRegistrar, Grant, message};
 use quorate_state::{Format, Secret};
 use tokio::time::sleep;
 
@@ -16,6 +17,9 @@ use super::{Credential, Enrolment, files, grant};
 const FORMAT_OF_CERTIFICATES: Format = 5;
 /// How long a silent address delays the next. An agent that replaces another must join before that is declared dead.
 const HEAD_START: Duration = Duration::from_secs(1);
+/// How long a server may be silent before it is also asked in Consul's way. Consul takes our first byte for the start
+/// of TLS, and waits 5 s for the rest.
+const FOREIGN_DELAY: Duration = Duration::from_millis(250);
 
 /// What the cluster has decided. No other server would decide differently.
 type Decision = Result<Grant, String>;
@@ -90,22 +94,45 @@ impl Enrolment {
     async fn ask_at(&self, address: &str, request: &CaRequest, caller: &Caller) -> Result<Decision, String> {
         let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_OF_CERTIFICATES);
         let encoded = encoded.map_err(|error| error.to_string())?;
-        let error = match quorate_peer::enrol(&self.host, &self.tls, address, &encoded).await {
-            Ok(reply) => return Ok(decision(&reply)),
-            Err(error) => error,
+        let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded));
+        let Some(registrar) = self.foreign.as_deref() else {
+            return own.await.map(|reply| decision(&reply)).map_err(|error| error.to_string());
         };
-        // Consul hangs up after our first byte.
-        let (Some(foreign), DialProblem::NotGreeted(_)) = (&self.foreign, &error.problem) else {
-            return Err(error.to_string());
-        };
-        let mut problems = Vec::new();
-        for server in quorate_peer::resolve(&self.host, address).await.unwrap_or_default() {
-            match foreign.enrol(server, caller, request).await {
+        let mut foreign = pin!(self.ask_foreign(registrar, address, request, caller));
+        let (answer, foreign_problem) = tokio::select! {
+            biased;
+            answer = &mut own => (answer, None),
+            granted = &mut foreign => match granted {
                 Ok(grant) => return Ok(Ok(grant)),
+                Err(problem) => (own.await, Some(problem)),
+            },
+        };
+        match answer {
+            Ok(reply) => Ok(decision(&reply)),
+            Err(error) if matches!(error.problem, DialProblem::NotGreeted(_)) => {
+                let granted = if let Some(problem) = foreign_problem { Err(problem) } else { foreign.await };
+                granted.map(Ok).map_err(|problem| format!("{error}; asked as a Consul server: {problem}"))
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    async fn ask_foreign(
+        &self,
+        registrar: &dyn ForeignRegistrar,
+        address: &str,
+        request: &CaRequest,
+        caller: &Caller,
+    ) -> Result<Grant, String> {
+        sleep(FOREIGN_DELAY).await;
+        let mut problems = Vec::new();
+        for server in quorate_peer::resolve(&self.host, address).await.map_err(|problem| problem.to_string())? {
+            match registrar.enrol(server, caller, request).await {
+                Ok(grant) => return Ok(grant),
                 Err(problem) => problems.push(problem),
             }
         }
-        Err(format!("{error}; asked as a Consul server: {}", problems.join("; ")))
+        Err(problems.join("; "))
     }
 }
 
