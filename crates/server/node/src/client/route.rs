@@ -118,7 +118,8 @@ pub(super) async fn reconnect(route: Weak<ToServers>, router: Weak<Router>, mut 
                 }
                 break;
             }
-            if !std::mem::replace(&mut is_reported, true) {
+            // An agent that has just started is still joining its pool.
+            if since.elapsed() >= RETRY && !std::mem::replace(&mut is_reported, true) {
                 tracing::warn!(
                     "no server is reachable or there is no leader; serving DNS and stale queries from this agent's cache"
                 );

@@ -139,8 +139,11 @@ impl Owner for Admission {
 
     fn prepare_join<'a>(&'a self, preview: Preview<'a>) -> BoxFuture<'a, Result<Option<Tags>, JoinProblem>> {
         Box::pin(async move {
-            if self.kind().is_none() {
-                self.decide_by(preview).await?;
+            match self.kind() {
+                None => self.decide_by(preview).await?,
+                // Only a preview shows that it is the WAN pool.
+                Some(PoolKind::Consul) => _ = self.kind_of(&preview.await?)?,
+                Some(PoolKind::Quorate) => {}
             }
             // A server's tags have changed since it started.
             Ok((self.own.server.is_none() && self.kind().is_some()).then(|| self.tags()))

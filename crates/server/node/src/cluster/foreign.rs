@@ -9,7 +9,10 @@ use super::admission::Admission;
 use crate::members::{collect_changes, foreign_servers};
 use crate::route::Foreign;
 
-/// Announces the agent's decision, and then keeps the list of foreign servers current. Ends with the pool, or as soon
+/// The event that each new leader of Consul fires.
+const NEW_LEADER: &str = "consul:new-leader";
+
+/// Announces the agent's decision, and then follows the foreign servers and their leader. Ends with the pool, or as soon
 /// as that turns out to be Quorate's.
 pub(super) async fn follow(gossip: Gossip, admission: Arc<Admission>, foreign: Arc<Foreign>) {
     let mut changes = gossip.changes();
@@ -19,9 +22,24 @@ pub(super) async fn follow(gossip: Gossip, admission: Arc<Admission>, foreign: A
     if let Err(error) = gossip.ensure_tags(admission.tags()) {
         tracing::error!(%error, "announcing this agent's kind of pool failed");
     }
-    changes.mark_changed();
-    while admission.kind() == Some(PoolKind::Consul) && changes.changed().await.is_ok() {
-        foreign.set_servers(foreign_servers(&gossip));
-        collect_changes(&gossip).await;
+    if admission.kind() == Some(PoolKind::Consul) {
+        futures_util::future::join(follow_servers(&gossip, &foreign), follow_leader(&gossip, &foreign)).await;
+    }
+}
+
+async fn follow_servers(gossip: &Gossip, foreign: &Foreign) {
+    let mut changes = gossip.changes();
+    while changes.changed().await.is_ok() {
+        foreign.set_servers(foreign_servers(gossip));
+        collect_changes(gossip).await;
+    }
+}
+
+async fn follow_leader(gossip: &Gossip, foreign: &Foreign) {
+    let mut events = gossip.events();
+    while let Some((_, event)) = events.next().await {
+        if event.name == NEW_LEADER {
+            foreign.leader_changed();
+        }
     }
 }

@@ -7,7 +7,10 @@ use arc_swap::ArcSwap;
 use quorate_base::metrics::{Counter, Registry};
 use quorate_base::throttle::LogThrottle;
 use quorate_consensus::NodeId;
-use quorate_protocol::{Ask, Body, ForeignError, ForeignServer, ForeignServers, Presence, Reply, Request};
+use quorate_protocol::{
+    Answered, Ask, Body, Consistency, ForeignError, ForeignServer, ForeignServers, Presence, Reply, Request, is_write,
+};
+use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use super::LATE;
@@ -22,6 +25,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 pub struct Foreign {
     pub(crate) transport: Arc<dyn ForeignServers>,
     servers: ArcSwap<Vec<(ForeignServer, Presence)>>,
+    elections: Notify,
     sent: Counter,
     failed: Counter,
     warnings: LogThrottle<NodeId>,
@@ -32,7 +36,15 @@ impl Foreign {
     pub(crate) fn new(transport: Arc<dyn ForeignServers>, metrics: &Registry) -> Self {
         let [sent, failed] = ["consul.client.rpc", "consul.client.rpc.failed"].map(|name| metrics.counter(name));
         let warnings = LogThrottle::new(WARNING_INTERVAL);
-        Self { transport, servers: ArcSwap::default(), sent, failed, warnings, started: Instant::now() }
+        Self {
+            transport,
+            servers: ArcSwap::default(),
+            elections: Notify::new(),
+            sent,
+            failed,
+            warnings,
+            started: Instant::now(),
+        }
     }
 
     pub(crate) fn servers(&self) -> Arc<Vec<(ForeignServer, Presence)>> {
@@ -52,11 +64,48 @@ impl Foreign {
         }
     }
 
-    /// Sends a request once. The reply may take `limit`, in addition to the wait of a blocking query.
+    /// Notes that the servers have a new leader.
+    pub(crate) fn leader_changed(&self) {
+        self.elections.notify_waiters();
+    }
+
+    /// Sends a request to one server. The reply may take `limit`, in addition to the wait of a blocking query.
     pub(super) async fn send(&self, to: NodeId, request: &Request, limit: Duration) -> Result<Reply, ForeignError> {
         let server = self.server(to).ok_or_else(|| ForeignError::NotSent("it has left the pool".to_owned()))?;
+        loop {
+            tokio::select! {
+                biased;
+                reply = self.current_reply(&server, request, limit) => return reply,
+                () = self.elections.notified(), if follows_leader(&request.body) => {}
+            }
+        }
+    }
+
+    /// A restore ends all waits with the answer from before it, and may lower the index. Waiting again would miss that
+    /// change, so such a query is read anew.
+    async fn current_reply(
+        &self,
+        server: &ForeignServer,
+        request: &Request,
+        limit: Duration,
+    ) -> Result<Reply, ForeignError> {
+        let started = Instant::now();
+        let reply = self.call(server, request, limit).await?;
+        let (Body::Ask(ask), Reply::Answered(answered)) = (&request.body, &reply) else { return Ok(reply) };
+        if !ask.wait.is_some_and(|wait| answered.answer.index <= wait.seen && started.elapsed() < wait.at_most) {
+            return Ok(reply);
+        }
+        let request = Request { body: Body::Ask(Ask { wait: None, ..ask.clone() }), ..request.clone() };
+        Ok(match self.call(server, &request, limit).await? {
+            // The ACLs were replaced too, and the answer may differ although its index doesn't.
+            Reply::Answered(answered) => Reply::Answered(Answered { has_new_permissions: true, ..answered }),
+            other => other,
+        })
+    }
+
+    async fn call(&self, server: &ForeignServer, request: &Request, limit: Duration) -> Result<Reply, ForeignError> {
         self.sent.increment();
-        let mut reply = self.transport.ask(&server, request.clone());
+        let mut reply = self.transport.ask(server, request.clone());
         let reply = match &request.body {
             Body::Ask(Ask { wait: Some(wait), .. }) => {
                 timeout(wait.at_most + wait.at_most / JITTER_FRACTION + limit, reply).await
@@ -66,7 +115,7 @@ impl Foreign {
             _ => match timeout(LATE.min(limit), &mut reply).await {
                 Ok(reply) => Ok(reply),
                 Err(_) => {
-                    self.transport.probe(&server);
+                    self.transport.probe(server);
                     timeout(limit.saturating_sub(LATE), reply).await
                 }
             },
@@ -74,7 +123,7 @@ impl Foreign {
         let reply = reply.unwrap_or_else(|_| Err(ForeignError::Lost("it did not answer in time".to_owned())));
         if let Err(ForeignError::NotSent(reason) | ForeignError::Lost(reason)) = &reply {
             self.failed.increment();
-            self.warn(&server, reason);
+            self.warn(server, reason);
         }
         reply
     }
@@ -84,4 +133,10 @@ impl Foreign {
             tracing::warn!(server = name, %address, reason, "a request to a server of Consul failed{suppressed}");
         });
     }
+}
+
+/// Whether a request is sent again after an election. A server that has forwarded it to a silent leader takes up to
+/// 40 s to notice, which is longer than many sessions live.
+fn follows_leader(body: &Body) -> bool {
+    !is_write(body) && !matches!(body, Body::Save(_) | Body::Ask(Ask { consistency: Consistency::Stale(_), .. }))
 }

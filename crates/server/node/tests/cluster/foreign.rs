@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_base::metrics::Registry;
 use quorate_gossip::pool::Candidate;
+use quorate_gossip::wire::serf;
 use quorate_gossip::{Gossip, Owner};
 use quorate_node::{Cluster, Config, Handle, Restore, start_cluster};
 use quorate_protocol::*;
@@ -164,6 +165,21 @@ async fn a_short_wait_leaves_no_long_one_at_a_foreign_server() {
     let (_, waited) = timed(agent.attempts(Request::local(Body::Ask(ask)), &[])).await;
     assert_eq!(waited.as_secs(), 5);
     assert_eq!(*agent.script.waits.lock().unwrap(), [Duration::from_secs(6)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_query_is_sent_again_when_consul_has_a_new_leader() {
+    let world = World::start().await;
+    let consul = consul_pool(&world).await;
+    let agent = Agent::start(&world, 30, &CONSUL).await;
+    agent.finds_consul().await;
+    let ask = newer(now(Query::Key("a".into()), Consistency::Default), 1, Duration::from_secs(5));
+    let elect = async {
+        until("it waits", async || agent.script.waits.lock().unwrap().len() == 1).await;
+        consul[0].fire(serf::Event { name: "consul:new-leader".into(), payload: "n21".into() }).unwrap();
+    };
+    let _ = tokio::join!(agent.attempts(Request::local(Body::Ask(ask)), &[]), elect);
+    assert_eq!(agent.script.waits.lock().unwrap().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
