@@ -59,8 +59,9 @@ def a_role_may_have_a_policy_for_a_different_datacenter(stage: Stage) -> None:
 def the_servers_default_decides_about_the_cluster(stage: Stage) -> None:
     agent = stage.add_agent(stage.server, default_policy="allow").ready()
     same(own_route(agent, ""), 200)
-    same(agent.request("GET", "exported-services", token="")[0], 403)
-    same(agent.request("GET", "exported-services")[0], 200)
+    # Without a peer's name, this request never reaches a server.
+    same(agent.request("DELETE", "operator/raft/peer", token="")[0], 403)
+    same(agent.request("DELETE", "operator/raft/peer")[0], 400)
     agent.must("PUT", "agent/leave")
 
 
