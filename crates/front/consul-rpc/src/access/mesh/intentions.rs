@@ -3,7 +3,7 @@
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_mesh::{Context, remote};
-use quorate_protocol::{Ask, ConfigQuery, IntentionId, Refusal};
+use quorate_protocol::{Ask, ConfigQuery, Consistency, IntentionId, Refusal, Wait};
 use serde_json::{Value as Json, json};
 
 use super::Found;
@@ -29,21 +29,27 @@ pub(super) async fn one(call: &Call, id: &IntentionId, ask: &Ask) -> Found {
         IntentionId::Legacy(id) => Fields::new().with("IntentionID", id),
         IntentionId::Exact { source, destination } => Fields::new().with("Exact", exact(call, source, destination)?),
     };
-    match call.query("Intention.Get", arguments, ask.consistency, ask.wait).await {
-        // That error comes without a wait, and has no index. The list has both.
-        Err(error) if error.says("Intention not found") && ask.wait.is_some() => {
-            let listed = call.query("Intention.List", Fields::new(), ask.consistency, ask.wait).await?;
-            let meta = call.decode(listed, |result| Ok(QueryMeta::of(result))).await?;
-            Ok((meta, Box::pin(one(call, id, &Ask { wait: None, ..ask.clone() })).await?.1))
-        }
-        Err(error) if error.says("Intention not found") => Ok((QueryMeta::of(&Value::Nil), Json::Null.to_string())),
-        returned => {
-            let returned = returned?;
-            let result = returned.value()?;
-            let found = field(&result, "Intentions").items().first();
-            Ok((QueryMeta::of(&result), found.map_or_else(|| Json::Null.to_string(), remote::intention)))
-        }
+    if let Some(found) = get(call, arguments.clone(), ask.consistency, ask.wait).await? {
+        return Ok(found);
     }
+    // For a missing intention Consul doesn't wait, and gives no index. For the list it does both.
+    let listed = call.query("Intention.List", Fields::new(), ask.consistency, ask.wait).await?;
+    let meta = call.decode(listed, |result| Ok(QueryMeta::of(result))).await?;
+    Ok(get(call, arguments, ask.consistency, None).await?.unwrap_or_else(|| (meta, Json::Null.to_string())))
+}
+
+async fn get(
+    call: &Call,
+    arguments: Fields,
+    consistency: Consistency,
+    wait: Option<Wait>,
+) -> Result<Option<(QueryMeta, String)>, Error> {
+    let returned = match call.query("Intention.Get", arguments, consistency, wait).await {
+        Err(error) if error.says("Intention not found") => return Ok(None),
+        returned => returned?,
+    };
+    let result = returned.value()?;
+    Ok(field(&result, "Intentions").items().first().map(|found| (QueryMeta::of(&result), remote::intention(found))))
 }
 
 /// The fields that name an intention by its ends. The source may be `peer:PEER/SERVICE`.
