@@ -2,6 +2,8 @@
 
 #![no_main]
 
+#[path = "../../../crates/front/consul-rpc/src/access/certificates/protobuf.rs"]
+mod protobuf;
 #[path = "../../../crates/front/consul-rpc/tests/scripted.rs"]
 mod scripted;
 
@@ -14,6 +16,7 @@ use quorate_protocol::{
 };
 
 fuzz_target!(|bytes: &[u8]| {
+    check_protobuf(bytes);
     let answer = bytes.to_vec();
     let agent = scripted::Agent::new(move |_| Some(answer.clone()));
     tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(async {
@@ -22,6 +25,15 @@ fuzz_target!(|bytes: &[u8]| {
         }
     });
 });
+
+/// The answer to `auto_config` arrives only over TLS, so its decoder is called directly.
+fn check_protobuf(bytes: &[u8]) {
+    use protobuf::Type::{Flag, Message, Repeated, Text};
+    const SCHEMA: protobuf::Schema = &[(1, "text", Text), (2, "parts", Repeated(&Message(&[(1, "flag", Flag)])))];
+    drop(protobuf::decode(bytes, SCHEMA));
+    let text = String::from_utf8_lossy(bytes);
+    assert_eq!(protobuf::decode(&protobuf::encode(&[(1, &text)]), SCHEMA).unwrap()["text"], *text);
+}
 
 fn requests() -> impl Iterator<Item = Body> {
     let consistency = Consistency::Stale(Some(Duration::from_secs(1)));
@@ -54,6 +66,9 @@ fn queries() -> Vec<Query> {
         Query::Acl(AclQuery::Tokens(TokenFilter::default())),
         Query::Acl(AclQuery::Policies),
         Query::ServiceRoots,
+        ConfigQuery::Intentions { filter: String::new() }.into(),
+        ConfigQuery::Rules("web".to_owned()).into(),
+        ConfigQuery::Chain { service: "web".to_owned(), options: String::new() }.into(),
         ConfigQuery::Entry { kind: "service-defaults".to_owned(), name: "web".to_owned() }.into(),
     ]
 }
