@@ -5,15 +5,17 @@ import shutil
 import socket
 import ssl
 
-from lib.agents import wait_until
+from lib import dns
+from lib.agents import DNS_PORT, wait_until
 from lib.checks import SECONDS_MAX, same
 from lib.jwt import openssl
-from stage import DNS_NAME, HTTPS_PORT, QUORATE, Member, Stage
+from stage import DNS_NAME, HTTPS_PORT, MANAGER, QUORATE, Member, Stage
 
 ACCESS_TO_AGENTS = 'agent_prefix "" {{ policy = "{}" }}'
 
 
 def active_root(member: Member) -> str:
+    wait_until(lambda: "RootCert" in member.request("GET", "connect/ca/roots")[1], SECONDS_MAX, "there was a CA")
     return next(root["RootCert"] for root in member.must("GET", "connect/ca/roots")["Roots"] if root["Active"])
 
 
@@ -136,6 +138,17 @@ def auto_config_is_taken_over_after_the_intro_token_has_expired(stage: Stage) ->
     agent.must("PUT", "agent/leave")
 
 
+def dns_follows_permissions_that_only_the_servers_know(stage: Stage) -> None:
+    token = stage.server.must("PUT", "acl/token", {})
+    agent = stage.add_agent(stage.server, enabled=False, tokens={"agent": MANAGER, "default": token["SecretID"]}).ready()
+    stage.server.must("PUT", "catalog/register", {"Node": "far", "Address": "192.0.2.1", "Service": {"Service": "quiet"}})
+    found = lambda: dns.read(dns.ask_udp(DNS_PORT, dns.question("quiet.service.consul"), SECONDS_MAX, agent.address)).answer  # noqa: E731
+    assert not found()
+    stage.server.must("PUT", f"acl/token/{token['AccessorID']}", {"Policies": [{"Name": "global-management"}]})
+    wait_until(found, 60 + SECONDS_MAX, "the service was found")
+    agent.must("PUT", "agent/leave")
+
+
 def a_new_root_renews_the_certificate(stage: Stage) -> None:
     old, key = active_root(stage.server), openssl("ecparam", "-genkey", "-noout", "-name", "prime256v1").decode()
     configuration = stage.agent.must("GET", "connect/ca/configuration")
@@ -186,6 +199,7 @@ TESTS = [
 ]
 LONG_TESTS = [
     auto_encrypt_needs_the_permission,
+    dns_follows_permissions_that_only_the_servers_know,
     a_new_root_renews_the_certificate,
     tokens_outlast_the_primary_and_local_ones_stay_there,
     a_refused_certificate_is_replaced,
