@@ -21,7 +21,7 @@ use uuid::Uuid;
 
 use crate::acl::Unfit;
 use crate::config::{self, OldIntentions};
-use crate::json::{given, put, text_map, to_json};
+use crate::json::{field, given, put, settings_to_json, text_map, to_json};
 use crate::kind::Kind;
 use crate::service_ca::{self, CaReader};
 use crate::{acl, documents, prepared};
@@ -584,7 +584,10 @@ fn part_text<T: DeserializeOwned + Serialize + Default>(value: &Value<'_>) -> St
 /// The same for a proxy. Since 1.15, Consul writes all settings for access logs with every service, set or not.
 fn proxy_text(value: &Value<'_>) -> String {
     const ACCESS_LOGS: &str = "AccessLogs";
-    let mut json = to_json(value);
+    let mut json = with_settings(value);
+    if let Some(Json::Array(upstreams)) = json.get_mut("Upstreams") {
+        *upstreams = field(value, "Upstreams").items().iter().map(with_settings).collect();
+    }
     if let Some(proxy) = json.as_object_mut()
         && let Some(Json::Object(logs)) = proxy.get_mut(ACCESS_LOGS)
     {
@@ -594,6 +597,15 @@ fn proxy_text(value: &Value<'_>) -> String {
         }
     }
     json_text::<ConnectProxy>(json)
+}
+
+/// A proxy or an upstream as JSON, with all of its `Config`.
+fn with_settings(value: &Value<'_>) -> Json {
+    let mut json = to_json(value);
+    if let Some(config) = json.get_mut("Config") {
+        *config = settings_to_json(field(value, "Config"));
+    }
+    json
 }
 
 fn json_text<T: DeserializeOwned + Serialize + Default>(json: Json) -> String {

@@ -27,6 +27,15 @@ pub fn to_json(value: &Value<'_>) -> Json {
     }
 }
 
+/// The same for arbitrary settings, in which a nil is a value like any other.
+pub(crate) fn settings_to_json(value: &Value<'_>) -> Json {
+    match value {
+        Value::List(items) => items.iter().map(settings_to_json).collect(),
+        Value::Map(pairs) => pairs.iter().map(|(name, value)| (name.text(), settings_to_json(value))).collect(),
+        scalar => to_json(scalar),
+    }
+}
+
 /// A map of texts.
 pub(crate) fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
     value.fields().map(|(name, value)| (String::from_utf8_lossy(name).into_owned(), value.text())).collect()
