@@ -27,6 +27,7 @@ OPERATING = HERE.parents[2] / "docs/operating"
 SECOND_KEY, THIRD_KEY = "ZGlmZmVyZW50aWFsLWdvc3NpcC1rZXktbnVtYmVyLTI=", "ZGlmZmVyZW50aWFsLWdvc3NpcC1rZXktbnVtYmVyLTM="
 APPLICATION = """
 service_prefix "" { policy = "write" }
+agent "host" { policy = "read" }
 session "host" { policy = "write" }
 key_prefix "app/" { policy = "write" }
 """
@@ -143,7 +144,7 @@ def the_host_moves_with_its_locks(cluster: Cluster) -> None:
 
 def tokens_keep_their_permissions(cluster: Cluster) -> None:
     same([request(HOST, "PUT", f"kv/{key}", 1, cluster.token)[0] for key in ("app/a", "other")], [200, 403])
-    same([request(HOST, "GET", "agent/self", token=token)[0] for token in (MANAGER, cluster.token, "")], [200, 403, 403])
+    same([request(HOST, "GET", "agent/self", token=token)[0] for token in (cluster.token, "", "unknown")], [200, 403, 403])
 
 
 def dns_follows_a_check(cluster: Cluster) -> None:

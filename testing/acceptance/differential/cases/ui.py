@@ -71,7 +71,7 @@ def proxies_count_for_their_destination(both):
 def overview(both):
     fill(both)
     # Consul counts every nine seconds.
-    is_current = lambda body: [it["Total"] for it in body["Services"] or [] if it["Name"] in ("db", "web")] == [1, 3]  # noqa: E731
+    is_current = lambda body: [it["Total"] for it in body["Services"] or [] if it["Name"] != "consul"] == [1, 3]  # noqa: E731
     both.get(f"{UI}/catalog-overview", until=lambda body: is_current(body) and body["Nodes"][0]["Total"] == len(both.subject.agents) + 3)
 
 
