@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::dial::{self, Protocol};
 use crate::error::Error;
+use crate::message::AnswerScan;
 use crate::yamux::{Failure, Limits, Session, StreamId};
 
 /// Each distinct blocking query is a call. An answer has room for about a million small keys.
@@ -39,7 +40,7 @@ pub(crate) struct Connection {
 }
 
 struct State {
-    session: Session,
+    session: Session<AnswerScan>,
     callers: BTreeMap<StreamId, oneshot::Sender<Result<Vec<u8>, Error>>>,
     /// The start of the session's clock.
     connected_at: Option<Instant>,
@@ -96,7 +97,7 @@ impl State {
         if let Some(reason) = &self.end {
             return Err(Error::Unsent(reason.clone()));
         }
-        let stream = self.session.call(request)?;
+        let stream = self.session.call(self.now(), request)?;
         self.callers.insert(stream, caller);
         Ok(stream)
     }
@@ -141,8 +142,10 @@ impl Drop for Pending<'_> {
     fn drop(&mut self) {
         let mut state = self.connection.state();
         state.callers.remove(&self.stream);
-        state.session.abandon(self.stream);
+        let now = state.now();
+        state.session.release(now, self.stream);
         state.used_at = Instant::now();
+        self.connection.output.notify_one();
     }
 }
 
@@ -227,7 +230,7 @@ impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         let Limits { calls_max, answer_bytes_max, buffered_bytes_max } = LIMITS;
         match failure {
-            Failure::Draining => Self::Unsent("it takes no more calls on this connection".to_owned()),
+            Failure::Draining => Self::Unsent("it stopped taking calls".to_owned()),
             Failure::Reset => Self::Broken("it ended the call without an answer".to_owned()),
             Failure::Full => Self::Refused(Refusal::LinkBusy(format!(
                 "{calls_max} calls to Consul's server are already in progress, which is the limit"

@@ -11,8 +11,9 @@ use quorate_protocol::{Freshness, Refusal};
 
 use crate::error::Error;
 use crate::fields::{Encode, Fields};
+use crate::yamux::{Framing, Progress};
 
-/// The number of every call, because each is alone on its stream.
+/// The number of every call, because a stream carries one at a time.
 const SEQUENCE: u64 = 1;
 /// The most values in a result. Each takes 32 bytes once decoded, and may be one byte on the wire. A key has 15.
 const VALUES_MAX: usize = 24 << 20;
@@ -23,6 +24,34 @@ pub(crate) fn request(method: &str, arguments: &dyn Encode) -> Vec<u8> {
     let mut bytes = Fields::new().with("ServiceMethod", method).with("Seq", SEQUENCE).to_bytes();
     arguments.encode(&mut bytes);
     bytes
+}
+
+/// Finds the end of an answer while it arrives.
+#[derive(Default)]
+pub(crate) struct AnswerScan {
+    header: Scan,
+    result: Scan,
+}
+
+impl AnswerScan {
+    /// The length of an answer without an error, once it is complete.
+    fn end(&mut self, answer: &[u8]) -> Result<Option<usize>, Error> {
+        let Some(header_bytes) = self.header.end(answer)? else { return Ok(None) };
+        let Some(result_bytes) = self.result.end(&answer[header_bytes..])? else { return Ok(None) };
+        check(&Value::read(&answer[..header_bytes])?)?;
+        Ok(Some(header_bytes + result_bytes))
+    }
+}
+
+impl Framing for AnswerScan {
+    fn progress(&mut self, answer: &[u8]) -> Progress {
+        match self.end(answer) {
+            Ok(None) => Progress::Incomplete,
+            Ok(Some(length)) if length == answer.len() => Progress::Complete,
+            // After some errors the server closes the stream, which would lose the next call.
+            Ok(Some(_)) | Err(_) => Progress::UntilClosed,
+        }
+    }
 }
 
 /// The result of a call, not yet decoded. It may hold secrets, so it can't be printed.
@@ -104,6 +133,16 @@ impl QueryMeta {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stream_goes_on_only_after_a_success() {
+        for (error, last) in [("", Progress::Complete), ("rpc: can't find method", Progress::UntilClosed)] {
+            let answer = [Fields::new().with("Error", error), Fields::new().with("Index", 300_u64)];
+            let (answer, mut scan) = (answer.map(|part| part.to_bytes()).concat(), AnswerScan::default());
+            assert!((0..answer.len()).all(|length| scan.progress(&answer[..length]) == Progress::Incomplete));
+            assert_eq!(scan.progress(&answer), last);
+        }
+    }
 
     #[test]
     fn values_are_counted_at_every_depth() {

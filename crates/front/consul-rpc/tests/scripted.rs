@@ -57,20 +57,22 @@ impl Network for Scripted {
     }
 }
 
+/// Takes the first frame of data for the whole request, and closes the stream after the answer.
 async fn serve(mut stream: DuplexStream, script: &Script) -> io::Result<()> {
     assert_eq!(stream.read_u8().await?, 4, "the first byte asks for yamux");
     let (mut reader, mut input, mut requests) = (FrameReader::default(), Vec::new(), BTreeMap::<_, Vec<u8>>::new());
     while stream.read_buf(&mut input).await? > 0 {
         let (mut rest, mut out) = (&input[..], Vec::new());
-        while let Some(Chunk { header, body, .. }) = reader.next(&mut rest).unwrap() {
+        while let Some(Chunk { header, body, is_last }) = reader.next(&mut rest).unwrap() {
             let request = requests.entry(header.stream).or_default();
             request.extend_from_slice(body);
             if header.kind == Kind::Ping {
                 Header { flags: ACK, ..header }.put(&mut out);
-            } else if header.flags == FIN {
+            } else if header.kind == Kind::Data && is_last {
                 let Some(answer) = script(request) else { return std::future::pending().await };
-                Header { kind: Kind::Data, flags: ACK | FIN, length: answer.len() as u32, ..header }.put(&mut out);
+                Header { flags: ACK, length: answer.len() as u32, ..header }.put(&mut out);
                 out.extend(answer);
+                Header { flags: FIN, length: 0, ..header }.put(&mut out);
             }
         }
         stream.write_all(&out).await?;

@@ -7,8 +7,10 @@
 
 mod frame;
 mod session;
+mod stream;
 #[cfg(test)]
 mod tests;
 
 pub use self::frame::{ACK, Chunk, FIN, FrameReader, Header, Kind, RST, SYN, StreamId};
 pub use self::session::{Failure, Limits, Outcome, Session};
+pub use self::stream::{Framing, Progress};

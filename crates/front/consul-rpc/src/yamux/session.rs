@@ -1,27 +1,29 @@
-//! The calling side of a yamux session. Each call has its own stream: a request goes out, and an answer comes back.
+//! The calling side of a yamux session. Each call has a stream to itself, which a later call may reuse.
 //!
 //! ```text
-//! caller   SYN, with a window for the whole answer   request   FIN
-//! server   ACK                                       answer    FIN
+//! caller   SYN, with a window for the longest answer   request          request          FIN
+//! server   ACK                                                  answer           answer       FIN
 //! ```
 //!
 //! **Invariants**
 //! - A stream is opened together with its first bytes, and is not reset before some of its answer has arrived. Consul
 //!   accepts no other stream until it has read from this one, and hangs up if it can't.
-//! - No stream is opened while a ping is waiting for a sign of life, and a session begins with a ping. So calls to a
+//! - A stream is not closed before it is accepted. Consul would then never say that it has accepted it.
+//! - No call is started while a ping is waiting for a sign of life, and a session begins with a ping. So calls to a
 //!   server that refuses us or has fallen silent stay [unsent](Session::is_unsent), and can go elsewhere.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::frame::{ACK, Chunk, FIN, FrameReader, Header, Kind, RST, SYN, StreamId};
+use super::stream::{Framing, Phase, Progress, Stream, WINDOW_BYTES};
 
-/// How much each side may send on a new stream, by the specification.
-pub(super) const WINDOW_BYTES: usize = 256 << 10;
 /// How many streams may wait to be accepted. Consul resets those beyond its backlog, which has this size.
 pub(super) const UNACCEPTED_MAX: usize = 256;
-/// The longest body that is sent. Long requests take turns with others after each.
-const BODY_BYTES_MAX: usize = 16 << 10;
+/// How many streams are kept for later calls. A new stream costs a server about as much as a small read.
+const IDLE_STREAMS_MAX: usize = 64;
+/// How long they are kept. Some releases of Consul close them after 5 s, which would lose a call that is on its way.
+pub(super) const STREAM_IDLE_MAX: Duration = Duration::from_secs(2);
 /// About how much is handed out for one write. A ping waits behind no more than this.
 const BATCH_BYTES: usize = 64 << 10;
 /// A server is pinged after this much silence.
@@ -43,7 +45,7 @@ pub struct Limits {
 /// Why a call has no answer, although its session goes on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// The session takes no more calls. Nothing was sent.
+    /// The session, or the stream, takes no more calls. Nothing was sent.
     Draining,
     /// Too many calls are in progress. Nothing was sent.
     Full,
@@ -56,30 +58,22 @@ pub enum Failure {
 /// How a call ended.
 pub type Outcome = Result<Vec<u8>, Failure>;
 
-/// A request on an open stream.
-struct Outgoing {
-    request: Vec<u8>,
-    sent_bytes: usize,
-    window_bytes: usize,
-}
-
 /// A session, as a machine to feed and drain. Times count from its start. An error ends it, and describes the server.
-pub struct Session {
+pub struct Session<F> {
     limits: Limits,
     reader: FrameReader,
     /// `None` once no more calls are taken.
     next_stream: Option<StreamId>,
-    /// The requests whose streams are not open yet.
-    unopened: BTreeMap<StreamId, Vec<u8>>,
+    streams: BTreeMap<StreamId, Stream<F>>,
+    unsent: BTreeSet<StreamId>,
     unaccepted: BTreeSet<StreamId>,
-    outgoing: BTreeMap<StreamId, Outgoing>,
-    /// Those of `outgoing` that have room in their windows, in the order of their turns.
+    /// The streams that have more to send and room in their windows, in the order of their turns.
     sendable: VecDeque<StreamId>,
-    /// What has arrived for each call that is still wanted.
-    answers: BTreeMap<StreamId, Vec<u8>>,
+    /// The streams without a call, and when each expires. The oldest is first.
+    idle: VecDeque<(StreamId, Duration)>,
     buffered_bytes: usize,
     outcomes: VecDeque<(StreamId, Outcome)>,
-    /// Frames that end streams early, at most one for each.
+    /// Frames that end streams, at most two for each.
     endings: Vec<Header>,
     /// The next ping to send.
     ping: Option<Header>,
@@ -90,18 +84,18 @@ pub struct Session {
     pinged_at: Option<Duration>,
 }
 
-impl Session {
+impl<F: Framing> Session<F> {
     /// A session on a new connection.
     pub fn new(limits: Limits) -> Self {
         let mut session = Self {
             limits,
             reader: FrameReader::default(),
             next_stream: Some(1),
-            unopened: BTreeMap::new(),
+            streams: BTreeMap::new(),
+            unsent: BTreeSet::new(),
             unaccepted: BTreeSet::new(),
-            outgoing: BTreeMap::new(),
             sendable: VecDeque::new(),
-            answers: BTreeMap::new(),
+            idle: VecDeque::new(),
             buffered_bytes: 0,
             outcomes: VecDeque::new(),
             endings: Vec::new(),
@@ -114,27 +108,40 @@ impl Session {
         session
     }
 
-    /// Starts a call. The request must not be empty.
-    pub fn call(&mut self, request: Vec<u8>) -> Result<StreamId, Failure> {
-        let stream = self.next_stream.ok_or(Failure::Draining)?;
-        if self.answers.len().max(self.outgoing.len()) >= self.limits.calls_max {
-            return Err(Failure::Full);
-        }
-        self.next_stream = stream.checked_add(2);
-        self.unopened.insert(stream, request);
-        self.answers.insert(stream, Vec::new());
-        Ok(stream)
+    /// Starts a call, which has its stream until it is [released](Session::release). The request must not be empty.
+    pub fn call(&mut self, now: Duration, request: Vec<u8>) -> Result<StreamId, Failure> {
+        let new = self.next_stream.ok_or(Failure::Draining)?;
+        self.expire_streams(now);
+        let id = match self.idle.pop_back() {
+            Some((id, _)) => id,
+            None if self.streams.len() >= self.limits.calls_max => return Err(Failure::Full),
+            None => {
+                self.next_stream = new.checked_add(2);
+                new
+            }
+        };
+        self.streams.entry(id).or_default().begin(request);
+        self.unsent.insert(id);
+        Ok(id)
     }
 
-    /// Gives up a call. Consul can't cancel one, so a request that has begun is completed, and its answer discarded.
-    pub fn abandon(&mut self, stream: StreamId) {
-        self.unopened.remove(&stream);
-        self.take_answer(stream);
+    /// Ends a call, once, whether it has an outcome or not. Consul can't cancel one, so a request that has begun is
+    /// completed, and its answer discarded.
+    pub fn release(&mut self, now: Duration, id: StreamId) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        if stream.is_sending() {
+            stream.phase = Phase::Abandoned;
+        } else if stream.phase == Phase::Answered && self.idle.len() < IDLE_STREAMS_MAX {
+            self.idle.push_back((id, now + STREAM_IDLE_MAX));
+        } else {
+            self.close(id);
+            self.remove(id);
+        }
     }
 
     /// Whether none of a call has been handed out for sending.
     pub fn is_unsent(&self, stream: StreamId) -> bool {
-        self.unopened.contains_key(&stream)
+        self.unsent.contains(&stream)
     }
 
     /// Whether new calls need a new session.
@@ -152,12 +159,13 @@ impl Session {
 
     /// When to call [`Session::handle_timeout`].
     pub fn poll_timeout(&self) -> Duration {
-        self.pinged_at.map_or(self.heard_at + PING_AFTER, |at| at + PING_TIMEOUT)
+        self.idle.front().map_or(Duration::MAX, |(_, expiry)| *expiry).min(self.silence_deadline())
     }
 
     /// Does what is due.
     pub fn handle_timeout(&mut self, now: Duration) -> Result<(), &'static str> {
-        if now < self.poll_timeout() {
+        self.expire_streams(now);
+        if now < self.silence_deadline() {
             return Ok(());
         }
         if self.pinged_at.is_some() {
@@ -171,17 +179,21 @@ impl Session {
     pub fn poll_outcome(&mut self) -> Option<(StreamId, Outcome)> {
         self.outcomes.pop_front()
     }
+
+    fn silence_deadline(&self) -> Duration {
+        self.pinged_at.map_or(self.heard_at + PING_AFTER, |at| at + PING_TIMEOUT)
+    }
 }
 
 /// Sending.
-impl Session {
+impl<F: Framing> Session<F> {
     /// Appends the next bytes to send, if there are any.
     pub fn poll_output(&mut self, out: &mut Vec<u8>) {
         for header in self.ping.take().into_iter().chain(self.pong.take()).chain(self.endings.drain(..)) {
             header.put(out);
         }
         while out.len() < BATCH_BYTES {
-            let turns = [self.sendable.pop_front(), self.open_next(out)];
+            let turns = [self.sendable.pop_front(), self.start_next(out)];
             if turns == [None, None] {
                 return;
             }
@@ -189,38 +201,36 @@ impl Session {
         }
     }
 
-    fn open_next(&mut self, out: &mut Vec<u8>) -> Option<StreamId> {
+    fn start_next(&mut self, out: &mut Vec<u8>) -> Option<StreamId> {
         if self.pinged_at.is_some() || self.unaccepted.len() >= UNACCEPTED_MAX {
             return None;
         }
-        let (stream, request) = self.unopened.pop_first()?;
-        // This is on top of the initial window, so an answer that is too long shows itself instead of stalling.
-        Header { kind: Kind::Window, flags: SYN, stream, length: self.limits.answer_bytes_max }.put(out);
-        self.unaccepted.insert(stream);
-        self.outgoing.insert(stream, Outgoing { request, sent_bytes: 0, window_bytes: WINDOW_BYTES });
-        Some(stream)
+        let id = self.unsent.pop_first()?;
+        let stream = self.streams.get_mut(&id)?;
+        stream.phase = Phase::Waiting;
+        if !stream.is_open {
+            // This is on top of the initial window, so an answer that is too long shows itself instead of stalling.
+            Header { kind: Kind::Window, flags: SYN, stream: id, length: self.limits.answer_bytes_max }.put(out);
+            (stream.is_open, stream.window_bytes) = (true, WINDOW_BYTES);
+            self.unaccepted.insert(id);
+        }
+        Some(id)
     }
 
-    fn send_some(&mut self, stream: StreamId, out: &mut Vec<u8>) {
-        let Some(outgoing) = self.outgoing.get_mut(&stream) else { return };
-        let rest = &outgoing.request[outgoing.sent_bytes..];
-        let length = rest.len().min(outgoing.window_bytes).min(BODY_BYTES_MAX);
-        Header { kind: Kind::Data, flags: 0, stream, length: length as u32 }.put(out);
-        out.extend_from_slice(&rest[..length]);
-        outgoing.sent_bytes += length;
-        outgoing.window_bytes -= length;
-        if length == rest.len() {
-            // In a frame of its own, because Consul acts on a frame's flags before it reads the body.
-            ending(stream, FIN).put(out);
-            self.outgoing.remove(&stream);
-        } else if outgoing.window_bytes > 0 {
-            self.sendable.push_back(stream);
+    fn send_some(&mut self, id: StreamId, out: &mut Vec<u8>) {
+        let Some(stream) = self.streams.get_mut(&id).filter(|stream| stream.can_send()) else { return };
+        stream.send(id, out);
+        if stream.can_send() {
+            self.sendable.push_back(id);
+        } else if stream.phase == Phase::Abandoned && !stream.is_sending() {
+            self.close(id);
+            self.remove(id);
         }
     }
 }
 
 /// Receiving.
-impl Session {
+impl<F: Framing> Session<F> {
     /// Takes bytes that have arrived.
     pub fn handle_input(&mut self, now: Duration, mut input: &[u8]) -> Result<(), &'static str> {
         while let Some(chunk @ Chunk { header, .. }) = self.reader.next(&mut input)? {
@@ -237,69 +247,118 @@ impl Session {
     }
 
     fn handle_stream(&mut self, Chunk { header, body, is_last }: Chunk<'_>) -> Result<(), &'static str> {
-        let stream = header.stream;
-        if header.has(SYN) || self.is_unsent(stream) {
-            return Err("it used a stream that this agent has not opened");
+        let id = header.stream;
+        if header.has(SYN) {
+            return Err("it opened a stream");
         }
-        self.unaccepted.remove(&stream);
-        match header.kind {
-            Kind::Window => self.widen(stream, header.length),
-            _ => self.append(stream, body),
+        if self.unaccepted.remove(&id) && !self.streams.contains_key(&id) && !header.has(RST) {
+            // Its call was abandoned in the meantime.
+            self.endings.push(ending(id, FIN));
         }
-        if is_last && header.has(RST) {
-            self.fail(stream, Failure::Reset);
-        } else if is_last && header.has(FIN) {
-            self.finish(stream);
+        if header.kind == Kind::Window {
+            self.widen(id, header.length);
+        } else if !body.is_empty() {
+            self.append(id, body)?;
+        }
+        if !is_last {
+            return Ok(());
+        }
+        if header.has(RST) {
+            self.end(id, Some(Failure::Reset));
+        } else if header.has(FIN) {
+            self.close(id);
+            self.end(id, None);
+        } else if !body.is_empty() {
+            self.check_answer(id);
         }
         Ok(())
     }
 
-    fn widen(&mut self, stream: StreamId, bytes: u32) {
-        let Some(outgoing) = self.outgoing.get_mut(&stream) else { return };
-        if outgoing.window_bytes == 0 && bytes > 0 {
-            self.sendable.push_back(stream);
-        }
-        outgoing.window_bytes = outgoing.window_bytes.saturating_add(bytes as usize);
-    }
-
-    fn append(&mut self, stream: StreamId, body: &[u8]) {
-        let Some(answer) = self.answers.get_mut(&stream) else { return };
-        if answer.len() + body.len() > self.limits.answer_bytes_max as usize
-            || self.buffered_bytes + body.len() > self.limits.buffered_bytes_max
-        {
-            self.endings.push(ending(stream, RST));
-            return self.fail(stream, Failure::TooLong);
-        }
-        answer.extend_from_slice(body);
-        self.buffered_bytes += body.len();
-    }
-
-    fn finish(&mut self, stream: StreamId) {
-        // A server that can't decode a request answers without reading the rest.
-        if self.outgoing.remove(&stream).is_some() {
-            self.endings.push(ending(stream, FIN));
-        }
-        if let Some(answer) = self.take_answer(stream) {
-            self.outcomes.push_back((stream, if answer.is_empty() { Err(Failure::Reset) } else { Ok(answer) }));
+    fn widen(&mut self, id: StreamId, bytes: u32) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        let was_blocked = stream.window_bytes == 0;
+        stream.window_bytes = stream.window_bytes.saturating_add(bytes as usize);
+        if was_blocked && stream.can_send() {
+            self.sendable.push_back(id);
         }
     }
 
-    fn fail(&mut self, stream: StreamId, failure: Failure) {
-        self.outgoing.remove(&stream);
-        if self.take_answer(stream).is_some() {
-            self.outcomes.push_back((stream, Err(failure)));
+    fn append(&mut self, id: StreamId, body: &[u8]) -> Result<(), &'static str> {
+        let Some(stream) = self.streams.get_mut(&id) else { return Ok(()) };
+        let has_room = stream.answer.len() + body.len() <= self.limits.answer_bytes_max as usize
+            && self.buffered_bytes + body.len() <= self.limits.buffered_bytes_max;
+        match stream.phase {
+            Phase::Unsent | Phase::Answered => return Err("it answered a call that was not made"),
+            Phase::Abandoned => {}
+            Phase::Waiting if has_room => {
+                stream.receive(body);
+                self.buffered_bytes += body.len();
+            }
+            Phase::Waiting => {
+                self.endings.push(ending(id, RST));
+                self.end(id, Some(Failure::TooLong));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_answer(&mut self, id: StreamId) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        match stream.progress() {
+            Progress::Incomplete => {}
+            Progress::UntilClosed => self.close(id),
+            Progress::Complete => {
+                stream.phase = Phase::Answered;
+                self.buffered_bytes -= stream.answer.len();
+                self.outcomes.push_back((id, Ok(std::mem::take(&mut stream.answer))));
+            }
+        }
+    }
+}
+
+/// Ending streams.
+impl<F: Framing> Session<F> {
+    /// Tells the server that nothing more will be sent, or leaves that until it accepts the stream.
+    fn close(&mut self, id: StreamId) {
+        let was_open = self.streams.get_mut(&id).is_some_and(|stream| std::mem::take(&mut stream.is_open));
+        if was_open && !self.unaccepted.contains(&id) {
+            self.endings.push(ending(id, FIN));
+        }
+    }
+
+    /// Forgets a stream. Whatever still arrives on it is discarded.
+    fn remove(&mut self, id: StreamId) -> Option<Stream<F>> {
+        self.unsent.remove(&id);
+        self.idle.retain(|(idle, _)| *idle != id);
+        self.streams.remove(&id).inspect(|stream| self.buffered_bytes -= stream.answer.len())
+    }
+
+    /// The same with an outcome for its call, if that has none yet.
+    fn end(&mut self, id: StreamId, failure: Option<Failure>) {
+        let Some(stream) = self.remove(id) else { return };
+        let outcome = match (stream.phase, failure) {
+            (Phase::Abandoned | Phase::Answered, _) => return,
+            (Phase::Unsent, _) => Err(Failure::Draining),
+            (Phase::Waiting, Some(failure)) => Err(failure),
+            (Phase::Waiting, None) if stream.answer.is_empty() => Err(Failure::Reset),
+            (Phase::Waiting, None) => Ok(stream.answer),
+        };
+        self.outcomes.push_back((id, outcome));
+    }
+
+    fn expire_streams(&mut self, now: Duration) {
+        while let Some(&(id, _)) = self.idle.front().filter(|(_, expiry)| *expiry <= now) {
+            self.close(id);
+            self.remove(id);
         }
     }
 
     fn drain(&mut self) {
         self.next_stream = None;
-        while let Some((stream, _)) = self.unopened.pop_first() {
-            self.fail(stream, Failure::Draining);
+        while let Some(id) = self.unsent.pop_first() {
+            self.close(id);
+            self.end(id, None);
         }
-    }
-
-    fn take_answer(&mut self, stream: StreamId) -> Option<Vec<u8>> {
-        self.answers.remove(&stream).inspect(|answer| self.buffered_bytes -= answer.len())
     }
 }
 
