@@ -1,18 +1,21 @@
 """What a comparison of answers can't show: see ../consul-servers for that."""
 
+import re
 import shutil
 import socket
 import ssl
 
-from lib.agents import wait_until
+from lib import dns
+from lib.agents import DNS_PORT, wait_until
 from lib.checks import SECONDS_MAX, same
 from lib.jwt import openssl
-from stage import DNS_NAME, HTTPS_PORT, QUORATE, Member, Stage
+from stage import DNS_NAME, HTTPS_PORT, MANAGER, QUORATE, Member, Stage
 
 ACCESS_TO_AGENTS = 'agent_prefix "" {{ policy = "{}" }}'
 
 
 def active_root(member: Member) -> str:
+    wait_until(lambda: "RootCert" in member.request("GET", "connect/ca/roots")[1], SECONDS_MAX, "there was a CA")
     return next(root["RootCert"] for root in member.must("GET", "connect/ca/roots")["Roots"] if root["Active"])
 
 
@@ -33,8 +36,12 @@ def own_route(agent: Member, token: str) -> int:
     return agent.request("GET", "agent/self", token=token)[0]
 
 
-def auto_encrypt_needs_the_permission_and_gets_the_names(stage: Stage) -> None:
+def auto_encrypt_gets_the_names(stage: Stage) -> None:
+    assert not re.search("TLS handshake failed.*timeout", stage.server.log.read_text()), "the agent waited for Consul to hang up"
     assert serves_https(stage.agent, active_root(stage.server))
+
+
+def auto_encrypt_needs_the_permission(stage: Stage) -> None:
     stranger = stage.add_agent(stage.server, tokens={})
     wait_until(lambda: "Permission denied" in stranger.log.read_text(), SECONDS_MAX, "the agent reported the refusal")
     stranger.kill()
@@ -54,8 +61,9 @@ def a_role_may_have_a_policy_for_a_different_datacenter(stage: Stage) -> None:
 def the_servers_default_decides_about_the_cluster(stage: Stage) -> None:
     agent = stage.add_agent(stage.server, default_policy="allow").ready()
     same(own_route(agent, ""), 200)
-    same(agent.request("GET", "exported-services", token="")[0], 403)
-    same(agent.request("GET", "exported-services")[0], 200)
+    # Without a peer's name, this request never reaches a server.
+    same(agent.request("DELETE", "operator/raft/peer", token="")[0], 403)
+    same(agent.request("DELETE", "operator/raft/peer")[0], 400)
     agent.must("PUT", "agent/leave")
 
 
@@ -130,6 +138,17 @@ def auto_config_is_taken_over_after_the_intro_token_has_expired(stage: Stage) ->
     agent.must("PUT", "agent/leave")
 
 
+def dns_follows_permissions_that_only_the_servers_know(stage: Stage) -> None:
+    token = stage.server.must("PUT", "acl/token", {})
+    agent = stage.add_agent(stage.server, enabled=False, tokens={"agent": MANAGER, "default": token["SecretID"]}).ready()
+    stage.server.must("PUT", "catalog/register", {"Node": "far", "Address": "192.0.2.1", "Service": {"Service": "quiet"}})
+    found = lambda: dns.read(dns.ask_udp(DNS_PORT, dns.question("quiet.service.consul"), SECONDS_MAX, agent.address)).answer  # noqa: E731
+    assert not found()
+    stage.server.must("PUT", f"acl/token/{token['AccessorID']}", {"Policies": [{"Name": "global-management"}]})
+    wait_until(found, 60 + SECONDS_MAX, "the service was found")
+    agent.must("PUT", "agent/leave")
+
+
 def a_new_root_renews_the_certificate(stage: Stage) -> None:
     old, key = active_root(stage.server), openssl("ecparam", "-genkey", "-noout", "-name", "prime256v1").decode()
     configuration = stage.agent.must("GET", "connect/ca/configuration")
@@ -168,7 +187,7 @@ def a_refused_certificate_is_replaced(stage: Stage) -> None:
 
 
 TESTS = [
-    auto_encrypt_needs_the_permission_and_gets_the_names,
+    auto_encrypt_gets_the_names,
     a_role_may_have_a_policy_for_a_different_datacenter,
     the_servers_default_decides_about_the_cluster,
     a_login_gives_a_token_until_the_logout,
@@ -179,6 +198,8 @@ TESTS = [
     auto_config_is_taken_over_after_the_intro_token_has_expired,
 ]
 LONG_TESTS = [
+    auto_encrypt_needs_the_permission,
+    dns_follows_permissions_that_only_the_servers_know,
     a_new_root_renews_the_certificate,
     tokens_outlast_the_primary_and_local_ones_stay_there,
     a_refused_certificate_is_replaced,

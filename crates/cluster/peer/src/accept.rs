@@ -112,6 +112,9 @@ impl Greeter {
             greet::write(&mut stream, &[], &Greeting::Secured).await?;
             let issuers = self.registrar.as_ref().map(|registrar| registrar.issuers()).unwrap_or_default();
             (stream, chain) = self.turns.run(tls.accept(stream, issuers)).await?;
+            if self.registrar.as_ref().zip(chain.first()).is_some_and(|(registrar, own)| !registrar.is_for_agent(own)) {
+                tls.require_configured_ca(&chain)?;
+            }
             first = stream.read_u8().await?;
         } else if first == PROTOCOL && tls.is_required {
             // Read first: unread bytes would reset the connection, and the caller would never see the reason.

@@ -41,6 +41,11 @@ pub trait Registrar: Send + Sync + 'static {
     /// The authorities that have signed those certificates. They are trusted for client agents, never for servers.
     fn issuers(&self) -> Vec<CertificateDer<'static>>;
 
+    /// Whether a certificate from one of those is a client agent's. An authority may sign for others too.
+    fn is_for_agent(&self, _certificate: &CertificateDer<'_>) -> bool {
+        true
+    }
+
     /// Answers a caller that has proved nothing. An error is sent to the caller, and logged.
     fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>>;
 }

@@ -264,6 +264,15 @@ impl Current {
         Ok(Box::new(TlsAcceptor::from(config).accept(stream).await?))
     }
 
+    /// Refuses a caller whose certificate is not from the configured authorities.
+    pub(crate) fn require_configured_ca(&self, chain: &[CertificateDer<'_>]) -> io::Result<()> {
+        let verify = |(own, rest)| self.parts.roots.verify(own, rest, Purpose::Client, None, self.parts.clock.now());
+        match chain.split_first().map(verify) {
+            Some(Ok(())) => Ok(()),
+            _ => Err(io::Error::other(rustls::Error::General("its certificate was not issued to a node".into()))),
+        }
+    }
+
     /// Whether a caller's certificate may be a server's, here or in a `remote` datacenter.
     /// Only the configured authorities count here.
     pub(crate) fn check_server(&self, chain: &[CertificateDer<'_>], remote: Option<&str>) -> Result<(), String> {

@@ -29,6 +29,11 @@ pub(crate) async fn examine(call: Call, depth: Depth) -> Finding {
     }
 }
 
+pub(crate) async fn last_index(call: Call) -> Option<u64> {
+    let stats = timeout(TIMEOUT, call.read("Status.RaftStats", Fields::new())).await.ok()?.ok()?;
+    Some(field(&stats.value().ok()?, "LastIndex").unsigned())
+}
+
 async fn view(call: &Call, depth: Depth) -> Result<RaftView, Error> {
     let mut view = local(call).await?;
     if depth >= Depth::Confirmed {

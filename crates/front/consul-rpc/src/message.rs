@@ -7,13 +7,16 @@
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::{Malformed, Scan, Value};
-use quorate_protocol::Freshness;
+use quorate_protocol::{Freshness, Refusal};
 
 use crate::error::Error;
 use crate::fields::{Encode, Fields};
+use crate::yamux::{Framing, Progress};
 
-/// The number of every call, because each is alone on its stream.
+/// The number of every call, because a stream carries one at a time.
 const SEQUENCE: u64 = 1;
+/// The most values in a result. Each takes 32 bytes once decoded, and may be one byte on the wire. A key has 15.
+const VALUES_MAX: usize = 24 << 20;
 const NS_PER_MS: u64 = 1_000_000;
 
 /// The bytes of a request.
@@ -21,6 +24,34 @@ pub(crate) fn request(method: &str, arguments: &dyn Encode) -> Vec<u8> {
     let mut bytes = Fields::new().with("ServiceMethod", method).with("Seq", SEQUENCE).to_bytes();
     arguments.encode(&mut bytes);
     bytes
+}
+
+/// Finds the end of an answer while it arrives.
+#[derive(Default)]
+pub(crate) struct AnswerScan {
+    header: Scan,
+    result: Scan,
+}
+
+impl AnswerScan {
+    /// The length of an answer without an error, once it is complete.
+    fn end(&mut self, answer: &[u8]) -> Result<Option<usize>, Error> {
+        let Some(header_bytes) = self.header.end(answer)? else { return Ok(None) };
+        let Some(result_bytes) = self.result.end(&answer[header_bytes..])? else { return Ok(None) };
+        check(&Value::read(&answer[..header_bytes])?)?;
+        Ok(Some(header_bytes + result_bytes))
+    }
+}
+
+impl Framing for AnswerScan {
+    fn progress(&mut self, answer: &[u8]) -> Progress {
+        match self.end(answer) {
+            Ok(None) => Progress::Incomplete,
+            Ok(Some(length)) if length == answer.len() => Progress::Complete,
+            // After some errors the server closes the stream, which would lose the next call.
+            Ok(Some(_)) | Err(_) => Progress::UntilClosed,
+        }
+    }
 }
 
 /// The result of a call, not yet decoded. It may hold secrets, so it can't be printed.
@@ -42,13 +73,33 @@ impl Returned {
     }
 
     pub(crate) fn value(&self) -> Result<Value<'_>, Error> {
-        Ok(Value::read(&self.answer[self.header_bytes..])?)
+        let result = &self.answer[self.header_bytes..];
+        limit_values(result, VALUES_MAX)?;
+        Ok(Value::read(result)?)
     }
 
     /// Its length in bytes.
     pub(crate) fn len(&self) -> usize {
         self.answer.len() - self.header_bytes
     }
+}
+
+/// Fails if there are more values than this, at any depth. The limit of a [`Scan`] is meant for one entry, not a list.
+fn limit_values(mut bytes: &[u8], values_max: usize) -> Result<(), Error> {
+    for values_left in (0..=values_max).rev() {
+        if bytes.len() <= values_left {
+            return Ok(());
+        }
+        let length = match bytes[0] {
+            // The heads of lists and maps, whose content is counted next.
+            0x80..=0x9f => 1,
+            0xdc | 0xde => 3,
+            0xdd | 0xdf => 5,
+            _ => Scan::default().end(bytes)?.ok_or(Malformed::Short)?,
+        };
+        bytes = bytes.get(length..).ok_or(Malformed::Short)?;
+    }
+    Err(Refusal::Other(format!("the answer of Consul's server is too long; the limit is {values_max} values")).into())
 }
 
 /// Fails with the error in a header, if it has one.
@@ -75,6 +126,30 @@ impl QueryMeta {
                 last_contact_ms: field(result, "LastContact").unsigned() / NS_PER_MS,
             },
             is_filtered_by_acls: field(result, "ResultsFilteredByACLs").is_true(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stream_goes_on_only_after_a_success() {
+        for (error, last) in [("", Progress::Complete), ("rpc: can't find method", Progress::UntilClosed)] {
+            let answer = [Fields::new().with("Error", error), Fields::new().with("Index", 300_u64)];
+            let (answer, mut scan) = (answer.map(|part| part.to_bytes()).concat(), AnswerScan::default());
+            assert!((0..answer.len()).all(|length| scan.progress(&answer[..length]) == Progress::Incomplete));
+            assert_eq!(scan.progress(&answer), last);
+        }
+    }
+
+    #[test]
+    fn values_are_counted_at_every_depth() {
+        for count in [1, 16, 70_000] {
+            let bytes = Fields::new().with("Keys", vec!["é"; count]).to_bytes();
+            assert_eq!(limit_values(&bytes, 3 + count), Ok(()));
+            assert!(limit_values(&bytes, 2 + count).unwrap_err().to_string().contains("too long"));
         }
     }
 }

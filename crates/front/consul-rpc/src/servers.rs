@@ -44,6 +44,10 @@ impl ForeignServers for ConsulServers {
         Box::pin(examine::examine(Call::new(&self.0, server, "", caller.clone()), depth))
     }
 
+    fn last_index(&self, server: &ForeignServer) -> BoxFuture<'static, Option<u64>> {
+        Box::pin(examine::last_index(Call::new(&self.0, server, "", Caller::anonymous())))
+    }
+
     fn probe(&self, server: &ForeignServer) {
         self.0.probe(server.address);
     }

@@ -210,7 +210,7 @@ const NODE_PARTS: &[&[&str]] = &[
     &["identities"],
     &["handle"],
     &["enrolment", "restore", "start"],
-    &["cluster"],
+    &["cluster", "migrator"],
 ];
 
 /// A known knot: its crate, the parent of its members, the members, and why it is still there.

@@ -61,6 +61,9 @@ pub trait ForeignServers: Send + Sync + 'static {
     /// Asks a server about itself, for a migration. It ends within seconds.
     fn examine(&self, server: &ForeignServer, caller: &Caller, depth: Depth) -> BoxFuture<'static, Finding>;
 
+    /// Where a server's log ends, if it says so within seconds. This needs no token.
+    fn last_index(&self, server: &ForeignServer) -> BoxFuture<'static, Option<u64>>;
+
     /// Checks that a server still responds. If it doesn't, the requests in flight to it fail.
     fn probe(&self, server: &ForeignServer);
 }

@@ -93,6 +93,11 @@ impl ForeignServers for Seam {
         })
     }
 
+    fn last_index(&self, server: &ForeignServer) -> BoxFuture<'static, Option<u64>> {
+        let server = server_at(server.address);
+        Box::pin(std::future::ready(self.is_running(server).then(|| self.consul.lock().logs[server].index)))
+    }
+
     /// No server of the model falls silent.
     fn probe(&self, _: &ForeignServer) {}
 }

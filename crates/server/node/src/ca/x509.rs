@@ -22,6 +22,9 @@ use x509_parser::extensions::GeneralName;
 const POINT_BYTES: usize = 65;
 const UNCOMPRESSED: u8 = 4;
 
+/// The common name in the certificates of client agents.
+const AGENT_NAME: &str = "Quorate client agent";
+
 /// When a certificate is valid, in milliseconds since the Unix epoch. Certificates count whole seconds.
 pub(crate) type Validity = Range<u64>;
 
@@ -54,7 +57,7 @@ pub(crate) fn sign(
         return Err(rcgen::Error::CouldNotParseKeyPair);
     }
     // Some programs take a common name for a host name, and a node may be called anything.
-    let subject = [(DnType::OrganizationalUnitName, &*names.node), (DnType::CommonName, "Quorate client agent")];
+    let subject = [(DnType::OrganizationalUnitName, &*names.node), (DnType::CommonName, AGENT_NAME)];
     let mut params = params(&subject, serial, valid);
     params.is_ca = IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -124,6 +127,21 @@ pub(crate) fn inspect(certificate: &CertificateDer<'_>, names: &CertificateNames
     let has_names =
         node == Some(&names.node) && dns_names == names.all_dns_names() && ip_addresses == names.all_ip_addresses();
     Some((ms(certificate.validity().not_before)..ms(certificate.validity().not_after), has_names))
+}
+
+/// Whether a certificate is as [`sign`] makes it, or has an agent's SPIFFE id as its only URI. The CA of services signs
+/// nothing without a URI.
+pub(crate) fn is_for_agent(certificate: &CertificateDer<'_>) -> bool {
+    let Ok((_, certificate)) = x509_parser::parse_x509_certificate(certificate) else { return false };
+    let Ok(Some(names)) = certificate.subject_alternative_name() else { return false };
+    let uris: Vec<_> = names.value.general_names.iter().filter(|name| matches!(name, GeneralName::URI(_))).collect();
+    match uris[..] {
+        [] => certificate.subject().iter_common_name().any(|name| name.as_str() == Ok(AGENT_NAME)),
+        [GeneralName::URI(id)] => {
+            matches!(Vec::from_iter(id.split('/'))[..], ["spiffe:", "", _, "agent", "client", "dc", _, "id", _])
+        }
+        _ => false,
+    }
 }
 
 fn ip_address(bytes: &[u8]) -> Option<IpAddr> {

@@ -21,6 +21,10 @@ impl Registrar for Issuer {
         roots.iter().filter_map(|root| x509::decode(&root.certificate)).collect()
     }
 
+    fn is_for_agent(&self, certificate: &CertificateDer<'_>) -> bool {
+        x509::is_for_agent(certificate)
+    }
+
     fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>> {
         let node = self.0.clone();
         Box::pin(async move {

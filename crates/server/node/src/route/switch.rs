@@ -30,6 +30,8 @@ pub(crate) struct Position {
     pub(crate) announced: Option<Standing>,
     /// How many of Consul's servers are alive.
     pub(crate) consul_servers: u64,
+    /// A floor that Consul's log is known to be below, because Consul was started afresh.
+    void_floor: Option<Index>,
 }
 
 impl Position {
@@ -42,9 +44,9 @@ impl Position {
         self.hold_until.is_some_and(|until| Instant::now() < until)
     }
 
-    /// The least index of an answer from Consul. It goes with Quorate's servers, or it might outlive Consul's data.
+    /// The least index of an answer from Consul.
     pub(super) fn floor(&self) -> Index {
-        self.announced.map_or(0, |_| self.course.floor)
+        if self.void_floor == Some(self.course.floor) { 0 } else { self.course.floor }
     }
 }
 
@@ -63,6 +65,11 @@ impl Switch {
     /// Notes what gossip says about the servers.
     pub(crate) fn set_pool(&self, announced: Option<Standing>, consul_servers: u64) {
         self.update(|old| Position { announced, consul_servers, ..old });
+    }
+
+    /// Notes where Consul's log ends. A floor beyond that would hide changes from blocking queries.
+    pub(crate) fn check_floor(&self, floor: Index, last_index: Index) {
+        self.update(|old| Position { void_floor: (last_index < floor).then_some(floor), ..old });
     }
 
     fn update(&self, next: impl FnOnce(Position) -> Position) {
@@ -118,4 +125,44 @@ pub(super) fn passes_hold(body: &Body) -> bool {
             | Body::Resolve
             | Body::RenewSession(_)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_state::Phase;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_hold_ends_by_itself() {
+        let (switch, started) = (Switch::default(), Instant::now());
+        switch.set_course(Course { epoch: 1, phase: Phase::ToQuorate, hold_ms: 3_000, floor: 0 });
+        let _write = switch.begin_write().await;
+        assert_eq!(
+            (started.elapsed().as_secs(), switch.has_writes(), switch.position().uses_consul()),
+            (3, true, true)
+        );
+    }
+
+    #[test]
+    fn gossip_never_leads_to_consul() {
+        let uses_consul = |phase, announced| {
+            Position { course: Course { epoch: 5, phase, ..Course::default() }, announced, ..Position::default() }
+                .uses_consul()
+        };
+        let announced = [None, Some(Standing::Waiting), Some(Standing::Serving(4)), Some(Standing::Serving(6))];
+        assert_eq!(announced.map(|it| uses_consul(Phase::Consul, it)), [true, true, true, false]);
+        assert_eq!(announced.map(|it| uses_consul(Phase::Quorate, it)), [false; 4]);
+    }
+
+    #[test]
+    fn the_floor_holds_unless_consul_is_below_it() {
+        let switch = Switch::default();
+        switch.set_course(Course { floor: 90, ..Course::default() });
+        assert_eq!(switch.position().floor(), 90);
+        for (last_index, floor) in [(91, 90), (7, 0), (90, 90)] {
+            switch.check_floor(90, last_index);
+            assert_eq!(switch.position().floor(), floor);
+        }
+    }
 }

@@ -9,7 +9,7 @@ use quorate_base::{Host, MemoryDisk, MemoryNetwork, WallClock};
 use quorate_node::*;
 use quorate_peer::{Endpoint, Identity, OwnCertificate, Target, Tls, TlsSettings};
 use quorate_protocol::*;
-use quorate_state::{FORMAT_NEWEST, Root};
+use quorate_state::{FORMAT_NEWEST, Operation, Response, Root, ServiceCa, ServiceRoot};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -219,4 +219,32 @@ async fn the_number_of_roots_is_bounded() {
     }
     let refusal = closed.roots(CaRequest::Rotate).await.unwrap_err();
     assert!(refusal.to_string().starts_with("16 roots are still trusted"), "{refusal}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_ca_from_consul_counts_only_for_the_certificates_of_agents() {
+    let closed = Closed::start(|config| config.migrates_from_consul = true).await;
+    let mut params = CertificateParams::default();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.distinguished_name.push(rcgen::DnType::CommonName, "Consul");
+    let consul = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    let root = ServiceRoot { certificate: consul.pem(), is_active: true, ..ServiceRoot::default() };
+    let set_ca = Operation::SetServiceCa(ServiceCa { roots: vec![root], ..ServiceCa::default() }.into());
+    until("the CA is stored", async || closed.servers[0].0.propose(set_ca.clone()).await == Ok(Response::Flag(true)))
+        .await;
+    let present = |paths: &[&str]| {
+        let (mut params, key) =
+            (CertificateParams::new(["localhost".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let uri = |path| rcgen::SanType::URI(format!("spiffe://a.consul/{path}").try_into().unwrap());
+        params.subject_alt_names.extend(paths.iter().map(uri));
+        let certificate = params.signed_by(&key, &consul).unwrap().der().clone();
+        closed.tls.present(&OwnCertificate::new(vec![certificate], &key.into()).unwrap());
+    };
+    let (agent, service) = ("agent/client/dc/dc1/id/n", "ns/default/dc/dc1/svc/web");
+    present(&[agent]);
+    until("all servers accept an agent", async || closed.is_accepted().await).await;
+    for paths in [&[service][..], &[service, agent], &[agent, service], &["gateway/mesh/dc/dc1"], &[]] {
+        present(paths);
+        assert!(!closed.is_accepted().await, "{paths:?}");
+    }
 }

@@ -2,6 +2,7 @@
 //! servers, and each call reports how far the agent has come.
 
 mod file;
+mod floor;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
@@ -26,6 +27,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How long a call may take beyond its wait.
 const TIMEOUT: Duration = Duration::from_secs(2);
+
+const NO_SERVER: &str = "the pool has no server of Quorate; if the cluster has moved back to Consul, delete \
+                         migration.json in this agent's data directory and restart it";
 
 /// See the module's description.
 pub(super) struct Follower {
@@ -52,10 +56,12 @@ impl Follower {
 
     /// Ends with the pool, whose changes these are.
     pub(super) async fn run<T>(self, mut pool: watch::Receiver<T>) {
+        let foreign = self.foreign.clone();
         tokio::select! {
             biased;
             () = async { while pool.changed().await.is_ok() {} } => {}
             () = self.keep_asking() => {}
+            () = floor::keep_checking(&foreign) => {}
         }
     }
 
@@ -63,7 +69,12 @@ impl Follower {
         let (mut pause, mut is_reported) = (PAUSE_MIN, false);
         loop {
             // Empty servers don't know Consul's CA yet, and might refuse this agent's certificate.
-            self.foreign.switch.until(|now| now.announced > Some(Standing::Empty)).await;
+            self.foreign
+                .switch
+                .until(|now| {
+                    now.announced > Some(Standing::Empty) || now.course.phase.is_at_quorate() && now.consul_servers > 0
+                })
+                .await;
             let Err(problem) = self.step().await else {
                 (pause, is_reported) = (PAUSE_MIN, false);
                 continue;
@@ -83,19 +94,23 @@ impl Follower {
         let position @ Position { consul_servers, .. } = switch.position();
         let is_drained = position.is_holding() && !switch.has_writes();
         let report = Report { epoch: self.durable.epoch, is_drained, consul_servers };
-        let course = tokio::select! {
+        let mut course = tokio::select! {
             biased;
             course = self.ask(report, position.course.phase) => course?,
             () = switch.drained(), if position.is_holding() && !is_drained => return Ok(()),
             () = switch.until(|now| now.consul_servers != consul_servers) => return Ok(()),
         };
         self.seen = Some(course.epoch);
+        if !course.phase.is_at_quorate() {
+            // These may be new servers, which know nothing of an earlier move back.
+            course.floor = course.floor.max(position.course.floor);
+        }
         self.follow(position.course, course)?;
         self.keep(course).await
     }
 
     async fn ask(&self, report: Report, phase: Phase) -> Result<Course, String> {
-        let (id, server) = self.connections.own_server().ok_or("no server of Quorate is known")?;
+        let (id, server) = self.connections.own_server().ok_or(NO_SERVER)?;
         let at_most = TIMEOUT + self.seen.map_or(Duration::ZERO, |_| course_wait(phase));
         let request = MigrationRequest::Follow { seen: self.seen, report };
         let problem = match self.connections.ask_about_migration(id, &server, request, at_most).await {

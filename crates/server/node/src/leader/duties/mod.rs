@@ -99,6 +99,7 @@ fn own_duties(state: &LeaderState) -> Vec<Arc<dyn Duty>> {
         Arc::new(acl::KeepAcls),
         Arc::new(formats::ActivateFormats { joining }),
         Arc::new(migration::EndHolds),
+        while_serving(Arc::new(migration::ReportRivals)),
     ]
 }
 
