@@ -15,8 +15,8 @@ use crate::{introduced, network};
 
 const ASKS_WITH_TOKEN: &str = "auto_encrypt.tls";
 const ASKS_WITH_INTRO_TOKEN: &str = "auto_config.enabled";
-const ACCEPTS_TOKENS: &str = "auto_encrypt.allow_tls";
-const ACCEPTS_INTRO_TOKENS: &str = "auto_config.authorization.enabled";
+pub(super) const ACCEPTS_TOKENS: &str = "auto_encrypt.allow_tls";
+pub(super) const ACCEPTS_INTRO_TOKENS: &str = "auto_config.authorization.enabled";
 
 /// It takes precedence over the configuration, as in Consul.
 const INTRO_TOKEN_VARIABLE: &str = "CONSUL_INTRO_TOKEN";

@@ -9,6 +9,8 @@ use quorate_base::duration::GoDuration;
 use quorate_state::ServiceCaConfig;
 
 use super::Resolver;
+use super::certificates::{ACCEPTS_INTRO_TOKENS, ACCEPTS_TOKENS};
+use crate::merge::Merged;
 
 const PROVIDER: &str = "connect.ca_provider";
 const CONFIG: &str = "connect.ca_config";
@@ -25,9 +27,17 @@ pub struct ConnectSettings {
     pub rotation_spread: Duration,
 }
 
+/// Consul turns `connect` on where it issues certificates to agents. A server that takes over from it does the same.
+pub(super) fn is_enabled(merged: &Merged, is_dev: bool) -> bool {
+    let flag = |key| merged.get(key).and_then(|entry| entry.value.as_bool());
+    let is_on = |key| flag(key) == Some(true);
+    flag("connect.enabled").unwrap_or(is_dev)
+        || is_on("migrate_from_consul") && (is_on(ACCEPTS_TOKENS) || is_on(ACCEPTS_INTRO_TOKENS))
+}
+
 impl Resolver<'_> {
     pub(super) fn connect(&self) -> ConnectSettings {
-        let is_enabled = self.flag("connect.enabled").unwrap_or(self.is_dev);
+        let is_enabled = is_enabled(self.merged, self.is_dev);
         let given = self.entry(CONFIG).and_then(|entry| entry.value.as_object()).cloned().unwrap_or_default();
         let ca = quorate_ca::initial_config(self.text(PROVIDER).filter(|name| !name.is_empty()), given);
         if is_enabled {

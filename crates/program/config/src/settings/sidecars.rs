@@ -13,7 +13,7 @@ const MAX: &str = "ports.sidecar_max_port";
 /// False for a server without `connect`. A client agent goes by its servers.
 pub(super) fn may_have_mesh(merged: &Merged, is_dev: bool) -> bool {
     let flag = |key| merged.get(key).and_then(|entry| entry.value.as_bool());
-    flag("connect.enabled").unwrap_or(is_dev) || !(is_dev || flag("server") == Some(true))
+    super::connect::is_enabled(merged, is_dev) || !(is_dev || flag("server") == Some(true))
 }
 
 impl Resolver<'_> {

@@ -114,9 +114,10 @@ impl Forwarded {
             drop(in_flight);
             let now = switch.position();
             let may_retry = matches!(reply.as_ref().map_err(Retry::after), Err(Retry::At(_) | Retry::Elsewhere));
-            if !may_retry || !now.is_holding() && now.course == before.course {
+            if !may_retry || !now.is_unsettled() && now.course == before.course {
                 return reply;
             }
+            next_try(Instant::now() + LATE).await;
             switch.released().await;
         }
     }

@@ -13,6 +13,10 @@ use quorate_state::{Course, Index};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
+/// For how long after a hold failures are still blamed on the move. The new servers get all held requests at once, and
+/// Consul's first have to load the restored CA.
+const SETTLING: Duration = Duration::from_secs(7);
+
 /// See the module's description.
 #[derive(Default)]
 pub struct Switch {
@@ -26,6 +30,8 @@ pub struct Switch {
 pub(crate) struct Position {
     pub(crate) course: Course,
     hold_until: Option<Instant>,
+    /// When the phase last changed.
+    entered: Option<Instant>,
     /// The furthest that any of Quorate's servers announces; `None` if the pool has none.
     pub(crate) announced: Option<Standing>,
     /// How many of Consul's servers are alive.
@@ -44,6 +50,11 @@ impl Position {
         self.hold_until.is_some_and(|until| Instant::now() < until)
     }
 
+    /// Whether a request that found no server should be tried again, although its usual time is up.
+    pub(super) fn is_unsettled(&self) -> bool {
+        self.is_holding() || self.entered.is_some_and(|at| at.elapsed() < SETTLING)
+    }
+
     /// The least index of an answer from Consul.
     pub(super) fn floor(&self) -> Index {
         if self.void_floor == Some(self.course.floor) { 0 } else { self.course.floor }
@@ -59,7 +70,11 @@ impl Switch {
     pub(crate) fn set_course(&self, course: Course) {
         let hold = Duration::from_millis(course.hold_ms.min(HOLD_MS_MAX));
         let hold_until = course.phase.is_moving().then(|| Instant::now() + hold);
-        self.update(|old| if old.course == course { old } else { Position { course, hold_until, ..old } });
+        self.update(|old| match old.course {
+            known if known == course => old,
+            known if known.phase == course.phase => Position { course, hold_until, ..old },
+            _ => Position { course, hold_until, entered: Some(Instant::now()), ..old },
+        });
     }
 
     /// Notes what gossip says about the servers.
