@@ -1,6 +1,8 @@
 """The programs that use the client agents all along, and what they must have seen in the end."""
 
+import collections
 import json
+import threading
 import time
 
 import clients
@@ -19,6 +21,16 @@ clients.ANSWER_SECONDS_MAX = SECONDS_MAX
 LOCK_DELAY_SECONDS = 15
 # Shorter than the usual timeout of a resolver.
 DNS_SECONDS_MAX = 2
+REFUSALS_SHOWN = 10
+
+
+class Refusals(collections.Counter):
+    """None is expected, so each is printed with the time by which to find it in the logs."""
+
+    def __setitem__(self, text: str, count: int) -> None:
+        if count <= REFUSALS_SHOWN:
+            print(time.strftime("%T", time.gmtime()), f"{threading.current_thread().name} failed: {text}", flush=True)
+        super().__setitem__(text, count)
 
 
 class Holder(Client):
@@ -68,9 +80,11 @@ class Programs:
 
     def __init__(self, agents: list[Agent]) -> None:
         # No lock is left to its TTL, which each move would renew.
-        self.agents, self.record = agents, Record(abandoned_at=float("inf"))
+        self.agents, self.record = agents, Record(refusals=Refusals(), abandoned_at=float("inf"))
         # When each switch began and ended.
         self.switches: list[tuple[float, float]] = []
+        # How long the slowest request of each undisturbed move took.
+        self.waits: list[float] = []
         shared = (agents, self.record, 0)
         self.ledgers = [Ledger(f"ledger-{agent.name}", [agent], self.record, 0) for agent in agents[:3]]
         self.clients = [*self.ledgers, Resolver("resolver", *shared)]

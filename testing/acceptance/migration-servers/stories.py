@@ -5,6 +5,7 @@ import contextlib
 import os
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 from crashes import kill_at
 from lib.agents import wait_until
@@ -64,9 +65,8 @@ def timed(programs: Programs) -> Iterator[None]:
     began = time.monotonic()
     yield
     programs.go_on()
-    waited = programs.longest_wait(began)
-    print(f"the slowest request took {waited:.2f} s")
-    assert waited <= WAIT_SECONDS_MAX
+    programs.waits.append(programs.longest_wait(began))
+    print(f"the slowest request took {programs.waits[-1]:.2f} s")
 
 
 def check_names_what_is_in_the_way(stage: Stage, _: Programs) -> None:
@@ -98,6 +98,7 @@ def a_switch_needs_an_operator_who_accepts_its_losses(stage: Stage, _: Programs)
 def a_hold_ends_when_the_command_fails_or_dies(stage: Stage, programs: Programs) -> None:
     stage.expect("switch -stop-command=true", 1, "it still runs", "uses Consul's servers")
     programs.go_on()
+    stage.expect("switch -stop-command='kill -INT $PPID; exec sleep 60'", 1, "interrupted", "uses Consul's servers")
     kill_at(stage, f"{SWITCH} -timeout=1s", SWITCH_STEPS[0])
     wait_until(lambda: "uses Consul's" in stage.migrate("status").stdout, SECONDS_MAX, "the switch was called off")
     stage.follow("If a move fails")
@@ -111,10 +112,27 @@ def the_cluster_switches(stage: Stage, programs: Programs) -> None:
     stage.expect("abort", 1, "Nothing to abort")
 
 
+def write_until_refused(address: str) -> int:
+    """Counts up in a key, and returns the last number that was acknowledged."""
+    count, give_up = 0, time.monotonic() + SECONDS_MAX
+    while time.monotonic() < give_up and request(address, "PUT", f"kv/direct/{address}?flags={count + 1}")[0] == 200:
+        count += 1
+    return count
+
+
+def the_switch_keeps_writes_that_bypass_the_agents(stage: Stage, programs: Programs) -> None:
+    with ThreadPoolExecutor() as pool:
+        counts = {server.address: pool.submit(write_until_refused, server.address) for server in stage.consul}
+        the_cluster_switches(stage, programs)
+    for address, count in counts.items():
+        assert get(stage.servers[0].address, f"kv/direct/{address}")[0]["Flags"] >= count.result() > 0
+
+
 def a_new_agent_ignores_the_empty_consul(stage: Stage, _: Programs) -> None:
     stage.start_empty_consul()
     stage.agents = [*stage.agents, stage.start_agent()]
     stage.await_agent(stage.agents[-1])
+    stage.expect("status", 2, "WARNING: Consul runs on")
     assert_uses(stage, stage.servers)
 
 
@@ -158,6 +176,10 @@ def no_request_failed_and_nothing_was_lost(_: Stage, programs: Programs) -> None
     programs.stop_and_verify()
 
 
+def no_request_waited_long(_: Stage, programs: Programs) -> None:
+    assert max(programs.waits) <= WAIT_SECONDS_MAX, programs.waits
+
+
 def a_switch_is_given_up_after_consul_lost_its_quorum(stage: Stage, _: Programs) -> None:
     stage.await_ready()
     kill_at(stage, SWITCH, "PUT .*/snapshot")
@@ -165,6 +187,14 @@ def a_switch_is_given_up_after_consul_lost_its_quorum(stage: Stage, _: Programs)
     stage.follow("If a move fails")
     stage.start_consul()
     assert_uses(stage, stage.consul)
+
+
+def servers_that_leave_are_no_fence(stage: Stage, _: Programs) -> None:
+    stage.await_ready()
+    stage.expect("switch -stop-command='quorate leave -http-addr=$MIGRATE_HOST:8500'", 1, "must not make them leave")
+    assert_uses(stage, stage.consul)
+    stage.follow("If a move fails")
+    stage.start_consul()
 
 
 def a_late_rerun_moves_an_agent_that_was_down(stage: Stage, _: Programs) -> None:
@@ -186,13 +216,14 @@ ROUND_TRIP = [
     the_cluster_switches,
     the_cluster_goes_back,
     no_request_failed_and_nothing_was_lost,
+    no_request_waited_long,
 ]
 TROUBLE = [
     check_names_what_is_in_the_way,
     a_rehearsal_finds_the_same_answers,
     a_switch_needs_an_operator_who_accepts_its_losses,
     a_hold_ends_when_the_command_fails_or_dies,
-    the_cluster_switches,
+    the_switch_keeps_writes_that_bypass_the_agents,
     a_new_agent_ignores_the_empty_consul,
     back_refuses_what_would_harm_consul,
     the_cluster_goes_back,
@@ -200,4 +231,8 @@ TROUBLE = [
     the_way_back_is_killed_at_each_step,
     no_request_failed_and_nothing_was_lost,
 ]
-OUTAGES = [a_switch_is_given_up_after_consul_lost_its_quorum, a_late_rerun_moves_an_agent_that_was_down]
+OUTAGES = [
+    a_switch_is_given_up_after_consul_lost_its_quorum,
+    servers_that_leave_are_no_fence,
+    a_late_rerun_moves_an_agent_that_was_down,
+]
