@@ -77,7 +77,7 @@ def a_login_gives_a_token_until_the_logout(stage: Stage) -> None:
     same(openssl("x509", "-noout", "-pubkey", text=leaf["CertPEM"]), openssl("pkey", "-pubout", text=leaf["PrivateKeyPEM"]))
     same(agent.request("GET", "agent/connect/ca/leaf/db", token=token)[0], 403)
     agent.must("POST", "acl/logout", token=token)
-    is_refused = lambda: agent.request("GET", "agent/connect/ca/leaf/web", token=token)[0] == 403  # noqa: E731
+    is_refused = lambda: agent.request("GET", "agent/connect/ca/leaf/web", token=token)[0] == 403
     wait_until(is_refused, SECONDS_MAX, "the token was refused")
 
 
@@ -104,7 +104,7 @@ def a_proxy_follows_its_defaults(stage: Stage) -> None:
 
 
 def what_consul_would_drop_is_refused(stage: Stage) -> None:
-    stored = lambda: [stage.server.must("GET", path) for path in ("acl/tokens", "config/service-defaults")]  # noqa: E731
+    stored = lambda: [stage.server.must("GET", path) for path in ("acl/tokens", "config/service-defaults")]
     before = stored()
     for path, known, name, value in [
         ("acl/token", {}, "Name", "named"),
@@ -142,7 +142,7 @@ def dns_follows_permissions_that_only_the_servers_know(stage: Stage) -> None:
     token = stage.server.must("PUT", "acl/token", {})
     agent = stage.add_agent(stage.server, enabled=False, tokens={"agent": MANAGER, "default": token["SecretID"]}).ready()
     stage.server.must("PUT", "catalog/register", {"Node": "far", "Address": "192.0.2.1", "Service": {"Service": "quiet"}})
-    found = lambda: dns.read(dns.ask_udp(DNS_PORT, dns.question("quiet.service.consul"), SECONDS_MAX, agent.address)).answer  # noqa: E731
+    found = lambda: dns.read(dns.ask_udp(DNS_PORT, dns.question("quiet.service.consul"), SECONDS_MAX, agent.address)).answer
     assert not found()
     stage.server.must("PUT", f"acl/token/{token['AccessorID']}", {"Policies": [{"Name": "global-management"}]})
     wait_until(found, 60 + SECONDS_MAX, "the service was found")
