@@ -9,7 +9,7 @@ use quorate_api as api;
 use quorate_api::go_json;
 use quorate_protocol::{Body, Freshness, Reply as NodeReply, Txn, TxnAnswer};
 use quorate_state::{
-    CatalogVerb, KeyOperation, KeyValue, KeyVerb, SessionReference, TxnError, TxnOperation, TxnResult,
+    CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, SessionReference, TxnError, TxnOperation, TxnResult,
 };
 use serde::{Serialize, Serializer};
 
@@ -28,6 +28,9 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body = take_body(&mut call).await?;
     let terms = call.server.in_force().terms.clone();
     let mut txn = call.server.decode(body, move |body| decode(body, &terms)).await?;
+    if !call.server.node.uses_foreign_servers() {
+        forget_service_names(&mut txn);
+    }
     let reads_only = !txn.writes;
     if reads_only {
         txn.consistency = call.options()?.consistency;
@@ -40,6 +43,15 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
         other => return Err(ask::unexpected(&other)),
     };
     send(&mut call, answer, reads_only).await
+}
+
+/// Consul's servers authorize a check by the name that the client gives for its service. Ours look that name up.
+fn forget_service_names(txn: &mut Txn) {
+    for operation in &mut txn.operations {
+        if let TxnOperation::Check(_, check) = operation {
+            check.service_name.clear();
+        }
+    }
 }
 
 fn decode(body: &[u8], terms: &Terms) -> Result<Txn, Refused> {
@@ -217,7 +229,8 @@ fn check_operation(wanted: api::TxnCheck) -> Result<Result<TxnOperation, Invalid
     let verb = catalog_verb("Check", &wanted.verb, wanted.check.modify_index);
     // Unlike a registration, a transaction does not derive the type of a check from its definition.
     let check = wanted.check.into_check().map_err(|error| Refused::internal(error.to_string()))?;
-    Ok(verb.map(|verb| TxnOperation::Check(verb, Box::new(registration::check(check)))))
+    let service_name = if check.service_id.is_empty() { String::new() } else { check.service_name.to_string() };
+    Ok(verb.map(|verb| TxnOperation::Check(verb, Box::new(Check { service_name, ..registration::check(check) }))))
 }
 
 /// What to do with a key, and whether that is a write.
