@@ -156,7 +156,9 @@ impl<'s> Instance<'s> {
 
     /// Whether the name of its node leads to this place.
     pub(crate) fn is_at_node(&self, place: Place<'_>) -> bool {
-        let is_own = self.service.address.is_empty() && self.service.tagged_addresses.is_empty();
+        // Consul's servers give each instance in the mesh a virtual address, which says nothing about where it runs.
+        let is_virtual = |tag: &String| tag.starts_with("consul-virtual");
+        let is_own = self.service.address.is_empty() && self.service.tagged_addresses.keys().all(is_virtual);
         match place {
             Place::Address(address) => is_own && parsed(&self.node.address) == Some(address),
             Place::Name(_) => false,
