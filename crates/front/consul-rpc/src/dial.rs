@@ -8,7 +8,7 @@ use quorate_base::Host;
 use quorate_base::msgpack::Scan;
 use quorate_base::network::Stream;
 use quorate_peer::Tls;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufWriter};
 use tokio::time::timeout;
 
 use crate::error::Error;
@@ -53,6 +53,10 @@ async fn begin(mut stream: Box<dyn Stream>, tls: &Tls, protocol: Protocol) -> io
         send(&mut stream, &[protocol as u8]).await?;
         return tls.connect(stream).await;
     }
+    if let Protocol::Snapshot = protocol {
+        // Lets several records of TLS leave in one packet.
+        stream = Box::new(BufWriter::new(stream));
+    }
     if tls.is_used() {
         send(&mut stream, &[Protocol::Tls as u8]).await?;
         stream = tls.connect(stream).await?;
@@ -64,6 +68,11 @@ async fn begin(mut stream: Box<dyn Stream>, tls: &Tls, protocol: Protocol) -> io
 /// Puts the error of a connection into words. If it is about this agent's certificate, that gets renewed.
 pub(crate) fn explain(tls: &Tls, error: &io::Error) -> String {
     tls.note_error(error);
+    describe(error)
+}
+
+/// Only the words.
+pub(crate) fn describe(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::UnexpectedEof => "it closed the connection".to_owned(),
         _ => quorate_tls::explain_io(error),

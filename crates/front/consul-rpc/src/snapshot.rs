@@ -4,6 +4,9 @@
 //! agent    {Datacenter, Token, AllowStale, Op}   the archive to restore   end
 //! server   {Error, Index, ...}                   the saved archive        end
 //! ```
+//!
+//! A server that closes its socket with bytes unread resets the connection, and the end of its answer is lost. So it
+//! is sent nothing that it won't read.
 
 use std::io;
 use std::time::Duration;
@@ -17,7 +20,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use crate::call::Call;
-use crate::dial::{Protocol, read_value, send};
+use crate::dial::{Protocol, describe, read_value, send};
 use crate::error::Error;
 use crate::fields::Fields;
 use crate::message::{self, QueryMeta};
@@ -36,11 +39,7 @@ const REASON_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn save(call: &Call, consistency: Consistency) -> Result<Reply, Error> {
     let request = Fields::new().with("Op", SAVE).with("AllowStale", consistency == Consistency::STALE);
-    let mut stream = begin(call, request).await?;
-    // A server that forwards the request waits for its end.
-    stream.shutdown().await.map_err(broken)?;
-    let header = timeout(WORK_TIMEOUT, read_header(&mut stream)).await;
-    let (QueryMeta { index, freshness, .. }, start) = header.map_err(|late| broken(late.into()))??;
+    let (QueryMeta { index, freshness, .. }, start, stream) = ask(call, request).await?;
     let (sender, pieces) = mpsc::channel(1);
     let server = call.server().address;
     call.host().spawn(async move {
@@ -53,13 +52,14 @@ pub(crate) async fn save(call: &Call, consistency: Consistency) -> Result<Reply,
 
 /// Consul checks the archive's sums before it changes anything, so one that is cut short does no harm.
 pub(crate) async fn restore(call: &Call, archive: mpsc::Receiver<Bytes>) -> Result<(), Error> {
+    check_restore(call).await?;
     let (mut reader, writer) = tokio::io::split(begin(call, Fields::new().with("Op", RESTORE)).await?);
     let unanswered = async {
         let uploaded = upload(writer, archive).await;
         sleep(if uploaded.is_ok() { WORK_TIMEOUT } else { REASON_TIMEOUT }).await;
         uploaded.err().unwrap_or_else(|| io::ErrorKind::TimedOut.into())
     };
-    // A server that refuses does so without reading the archive.
+    // A server stops reading where an archive is damaged.
     tokio::select! {
         biased;
         header = read_header(&mut reader) => header.map(drop),
@@ -67,11 +67,32 @@ pub(crate) async fn restore(call: &Call, archive: mpsc::Receiver<Bytes>) -> Resu
     }
 }
 
+/// Finds out whether the server would refuse a restore unread, by offering an empty archive. That always fails.
+async fn check_restore(call: &Call) -> Result<(), Error> {
+    const REFUSALS: [&str; 3] = ["Permission denied", "ACL not found", "No path to datacenter"];
+    match ask(call, Fields::new().with("Op", RESTORE)).await {
+        Err(Error::Broken(reason)) => Err(Error::Unsent(reason)),
+        Err(error) if error.is_not_taken() || REFUSALS.iter().any(|words| error.says(words)) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Sends a request without an archive. Returns the header, the bytes that came with it, and the stream with the rest.
+async fn ask(call: &Call, request: Fields) -> Result<(QueryMeta, Vec<u8>, Box<dyn Stream>), Error> {
+    let mut stream = begin(call, request).await?;
+    // Only a server that forwards the request waits for its end. Others read TLS's closing alert just because it is in
+    // the same packet.
+    stream.shutdown().await.map_err(broken)?;
+    let (meta, start) = timeout(WORK_TIMEOUT, read_header(&mut stream)).await.map_err(|late| broken(late.into()))??;
+    Ok((meta, start, stream))
+}
+
+/// Connects, and writes the request without flushing it.
 async fn begin(call: &Call, request: Fields) -> Result<Box<dyn Stream>, Error> {
     // This connection has no pings, so a frozen server would look like a busy one for minutes.
     call.read("Status.Ping", Fields::new()).await?;
     let mut stream = call.dial(Protocol::Snapshot).await?;
-    send(&mut stream, &call.envelope().and(&request).to_bytes()).await.map_err(broken)?;
+    stream.write_all(&call.envelope().and(&request).to_bytes()).await.map_err(broken)?;
     Ok(stream)
 }
 
@@ -102,5 +123,5 @@ async fn upload(mut writer: WriteHalf<Box<dyn Stream>>, mut archive: mpsc::Recei
 }
 
 fn broken(error: io::Error) -> Error {
-    Error::Broken(quorate_tls::explain_io(&error))
+    Error::Broken(describe(&error))
 }
