@@ -3,7 +3,7 @@
 An entry names where (`case`, `request`, `place`) and what (`reference`, `subject`), each a pattern in which `*`
 stands for any text, and why (`reason`). Fields left out match anything. An entry that matches nothing in a full run
 is an error: it is no longer true. Entries with `in_a_cluster` matter only there, and those with `long` only
-with LONG=1.
+with LONG=1. Those with `race` depend on a race in Consul, and may stay unused.
 """
 
 import os
@@ -28,6 +28,7 @@ class Difference:
     reason: str
     title: str
     in_a_cluster: bool
+    race: bool
     uses: int = 0
 
     def covers(self, case: str, request: str, found: Disagreement) -> bool:
@@ -52,7 +53,7 @@ class OnPurpose:
 
     def unused(self) -> list[str]:
         """The entries that matched nothing, although they should on a server that is alone."""
-        return [entry.title for entry in self.entries if entry.uses == 0 and not entry.in_a_cluster]
+        return [entry.title for entry in self.entries if entry.uses == 0 and not (entry.in_a_cluster or entry.race)]
 
 
 def read_list(path) -> list[Difference]:
@@ -62,12 +63,12 @@ def read_list(path) -> list[Difference]:
 
 
 def read_entry(entry: dict) -> Difference:
-    unknown = set(entry) - {*FIELDS, "reason", "in_a_cluster", "long"}
+    unknown = set(entry) - {*FIELDS, "reason", "in_a_cluster", "long", "race"}
     if unknown or not entry.get("reason") or not {"case", "place"} & set(entry):
         raise BadList(f"an entry needs a reason, and a case or a place; unknown fields: {sorted(unknown)}; entry: {entry}")
     patterns = {name: pattern(entry[name]) for name in FIELDS if name in entry}
     title = ", ".join(f"{name} {entry[name]!r}" for name in FIELDS if name in entry)
-    return Difference(patterns, entry["reason"], title, entry.get("in_a_cluster", False))
+    return Difference(patterns, entry["reason"], title, entry.get("in_a_cluster", False), entry.get("race", False))
 
 
 def pattern(text: str) -> re.Pattern:

@@ -10,7 +10,7 @@ import shutil
 import ssl
 import sys
 import urllib.request
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
@@ -19,7 +19,7 @@ import secured  # noqa: E402
 from lib import dns  # noqa: E402
 from lib.agents import DNS_PORT, wait_until  # noqa: E402
 from lib.checks import SECONDS_MAX, run_all, same  # noqa: E402
-from secured import FIRST_KEY, HOST, MANAGER, READS_CATALOG, SERVERS, create_token, get, put, request  # noqa: E402
+from secured import FIRST_KEY, HOST, MANAGER, READS_CATALOG, SERVERS, create_token, get, metric, put, request  # noqa: E402
 from server import LOG_LINES_SHOWN, QUORATE_BIN  # noqa: E402
 from systemd.machine import Machine  # noqa: E402
 
@@ -39,6 +39,8 @@ After=consul.service
 ExecStart=/usr/bin/consul lock -token={token} -monitor-retry=15 app/holder sleep 1000000
 StandardOutput=append:/shared/holder.log
 """
+# Far more requests than the agent sends by itself meanwhile.
+CROWD = 50
 WATCH = {"type": "key", "key": "app/watched", "args": ["sh", "-c", "cat >>/tmp/watched"]}
 
 
@@ -153,6 +155,29 @@ def dns_follows_a_check(cluster: Cluster) -> None:
     wait_until(lambda: not addresses("retired"), SECONDS_MAX, "DNS had dropped the failing instance")
 
 
+def dns_does_not_ask_the_servers_each_time(cluster: Cluster) -> None:
+    before = metric("consul_rpc_query")
+    same([addresses("web") for _ in range(CROWD)], [[HOST]] * CROWD)
+    asked = metric("consul_rpc_query") - before
+    assert 0 < asked < CROWD / 2, asked
+
+
+def identical_waits_are_shared(cluster: Cluster) -> None:
+    put(HOST, "kv/app/shared")
+    path = f"kv/app/shared?index={get(HOST, 'kv/app/shared')[0]['ModifyIndex']}&wait=2s"
+    before, parked = metric("consul_rpc_queries_blocking"), []
+    with ThreadPoolExecutor(CROWD) as pool:
+        waits = [pool.submit(get, HOST, path) for _ in range(CROWD)]
+        while wait(waits, timeout=0.2).not_done:
+            parked.append(metric("consul_rpc_queries_blocking") - before)
+    assert all(each.result() for each in waits) and max(parked) < CROWD / 2, parked
+
+
+def what_needs_quorates_servers_says_so(cluster: Cluster) -> None:
+    status, text = request(HOST, "POST", "operator/raft/transfer-leader")
+    assert status == 500 and "needs Quorate's servers" in text, (status, text)
+
+
 def a_watch_runs_its_handler(cluster: Cluster) -> None:
     put(SERVERS[0], "kv/app/watched?flags=424242")
     wait_until(lambda: "424242" in cluster.machine.run("cat", "/tmp/watched").stdout, SECONDS_MAX, "the handler had run")
@@ -210,6 +235,9 @@ STEPS = [
     the_host_moves_with_its_locks,
     tokens_keep_their_permissions,
     dns_follows_a_check,
+    dns_does_not_ask_the_servers_each_time,
+    identical_waits_are_shared,
+    what_needs_quorates_servers_says_so,
     a_watch_runs_its_handler,
     https_has_a_certificate_of_consuls_ca,
     changes_leave_consuls_files_alone,

@@ -6,6 +6,7 @@ All use the default ports, each on a loopback address of its own. So this needs 
 import contextlib
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 from typing import Any
@@ -38,6 +39,7 @@ EVERYWHERE = {
 SERVER = EVERYWHERE | {
     "server": True,
     "bootstrap_expect": len(SERVERS),
+    "telemetry": {"prometheus_retention_time": "1h", "disable_hostname": True},
     "performance": {"raft_multiplier": 2},
     "acl": ACL | {"tokens": {"initial_management": MANAGER, "agent": MANAGER}},
     "ca_file": "consul-agent-ca.pem",
@@ -96,6 +98,12 @@ def put(address: str, path: str, body: Any = None, token: str = MANAGER) -> Any:
     status, text = request(address, "PUT", path, body, token)
     assert status == 200, f"PUT {path}: {status} {text}"
     return json.loads(text or "null")
+
+
+def metric(name: str) -> float:
+    """The sum over all servers."""
+    texts = (request(server, "GET", "agent/metrics?format=prometheus")[1] for server in SERVERS)
+    return sum(float(re.search(rf"^{name} (\S+)", text, re.MULTILINE)[1]) for text in texts)
 
 
 def create_token(name: str, rules: str) -> str:

@@ -282,3 +282,11 @@ def broken_messages(both):
     both.dns("two questions", raw=header[:5] + b"\x02" + header[6:] + b"\x01a\0\0\x01\0\x01" * 2)
     both.dns("an answer", raw=b"\x12\x34\x81\x00" + header[4:] + b"\x01a\0\0\x01\0\x01")
     both.dns("a pointer to itself", raw=header + b"\xc0\x0c\0\x01\0\x01")
+
+
+@case
+def a_node_that_goes(both):
+    register(both, "going", "10.0.0.1")
+    both.dns("going.node.consul")
+    both.put("/v1/catalog/deregister", {"Node": "going"})
+    both.dns("going.node.consul")
