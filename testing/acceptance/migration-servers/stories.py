@@ -154,6 +154,13 @@ def the_cluster_goes_back(stage: Stage, programs: Programs) -> None:
     assert request(stage.servers[0].address, "PUT", "kv/data/0")[0] >= 500
 
 
+def quorates_servers_are_no_longer_needed(stage: Stage, programs: Programs) -> None:
+    for server in stage.servers:
+        server.stop()
+    assert_uses(stage, stage.consul)
+    programs.go_on()
+
+
 def a_switch_is_killed_at_each_step(stage: Stage, programs: Programs) -> None:
     stage.await_ready()
     with switching(stage, programs):
@@ -215,6 +222,7 @@ ROUND_TRIP = [
     a_rehearsal_finds_the_same_answers,
     the_cluster_switches,
     the_cluster_goes_back,
+    quorates_servers_are_no_longer_needed,
     no_request_failed_and_nothing_was_lost,
     no_request_waited_long,
 ]
