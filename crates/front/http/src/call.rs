@@ -153,21 +153,28 @@ impl Call {
 
     /// The same in a datacenter that the body names; empty for this one.
     pub(crate) async fn serve_in(&self, datacenter: &str, body: protocol::Body) -> Served {
-        if self.server.node.is_on_standby()
-            && let protocol::Body::Ask(ask) = &body
-            && self.parameters.has("rehearsal")
-            && !self.server.node.is_remote(datacenter)
-        {
-            return Served::Now(Box::pin(self.read_rehearsed(ask)).await);
-        }
         let request =
             protocol::Request { datacenter: datacenter.into(), caller: self.caller(), client: self.peer, body };
+        if self.server.node.is_on_standby() && !self.server.node.is_remote(datacenter) {
+            return Box::pin(self.serve_on_standby(request)).await;
+        }
         self.server.node.serve(request).await
     }
 
-    /// With `?rehearsal`, a server that waits for a migration answers its operator from the state that it has.
-    async fn read_rehearsed(&self, ask: &protocol::Ask) -> Result<protocol::Reply, protocol::Refusal> {
-        Migrator::new(&self.server.node, self.caller()).await?.read(ask.clone(), self.peer).await
+    /// A server that waits for a migration refuses programs. With `?rehearsal`, its operator may read the state that it has.
+    async fn serve_on_standby(&self, request: protocol::Request) -> Served {
+        let node = &self.server.node;
+        if let (protocol::Body::Ask(ask), true) = (&request.body, self.parameters.has("rehearsal")) {
+            let read = async { Migrator::new(node, self.caller()).await?.read(ask.clone(), self.peer).await };
+            return Served::Now(read.await);
+        }
+        match node.serve(request).await {
+            // Other nodes should treat it as stopped, but people should not read that it is.
+            Served::Now(Err(protocol::Refusal::NotRead(protocol::ReadError::Stopped(reason)))) => {
+                Served::Now(Err(protocol::Refusal::Other(reason)))
+            }
+            served => served,
+        }
     }
 
     /// The datacenter that the query names, unless that is this one.

@@ -4,6 +4,7 @@
 //! other nodes. Only then does it look for them, so any node that discovers it can talk to it.
 
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -92,7 +93,7 @@ pub enum ClusterError {
     /// Consensus did not start.
     #[error(transparent)]
     Consensus(#[from] StartError),
-    /// A client agent can't tell whose servers it has used.
+    /// What the data directory says about a migration can't be read, or contradicts the configuration.
     #[error("{0}")]
     Course(String),
     /// None of the `join` addresses answered.
@@ -133,10 +134,10 @@ async fn start_member(
     let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), pool_kind(&config)));
     let endpoint = Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
     let directory = cluster.gossip.directory.clone();
-    let kept = directory.as_ref().map(|it| course::load(&*host.disk, it)).transpose().map_err(ClusterError::Course)?;
+    let kept = course::at_start(&config, &*host.disk, directory.as_deref()).map_err(ClusterError::Course)?;
     let gossip = quorate_gossip::Settings { tags: admission.tags(), ..cluster.gossip };
     let gossip = Gossip::start(host, gossip, admission.clone())?;
-    let connections = connect(&config, host, &gossip, endpoint.clone(), admission.clone(), kept.unwrap_or_default());
+    let connections = connect(&config, host, &gossip, endpoint.clone(), admission.clone(), kept);
     config.peers = Some(connections.clone());
     config.gossip = Some(gossip.clone());
     let wan_member =
@@ -148,9 +149,7 @@ async fn start_member(
     node.0.local.cluster.get_or_init(|| id.watch());
 
     host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
-    if let (Some(client), Some(foreign)) = (node.0.role.client(), &connections.foreign) {
-        host.spawn(Follower::new(client, connections.clone(), foreign.clone(), directory).run(gossip.changes()));
-    }
+    follow_migration(&node, &connections, &gossip, directory);
 
     let mut listener = None;
     if let Some(server) = node.0.role.server() {
@@ -183,6 +182,16 @@ async fn start_member(
         admission.become_passive();
     }
     Ok((node, Cluster { gossip, wan, listener, not_joined }))
+}
+
+/// Starts what keeps the course of a migration in this directory.
+fn follow_migration(node: &Handle, connections: &Arc<Connections>, gossip: &Gossip, directory: Option<PathBuf>) {
+    let (host, store) = (node.host(), &node.0.store);
+    if let (Some(client), Some(foreign)) = (node.0.role.client(), &connections.foreign) {
+        host.spawn(Follower::new(client, connections.clone(), foreign.clone(), directory).run(gossip.changes()));
+    } else if let Some(directory) = directory.filter(|_| store.is_migrating()) {
+        host.spawn(course::successor::note(host.clone(), directory, store.migration_changes()));
+    }
 }
 
 /// `None` for a client agent that can use either kind.

@@ -14,7 +14,7 @@ const VERSION: u64 = 1;
 const BYTES_MAX: usize = 1 << 10;
 
 /// The stored course, or else the one before any switch.
-pub(in crate::cluster) fn load(disk: &dyn Disk, directory: &Path) -> Result<Course, String> {
+pub(super) fn load(disk: &dyn Disk, directory: &Path) -> Result<Course, String> {
     let path = directory.join(NAME);
     let problem = match text_file::read(disk, &path, BYTES_MAX).map(|text| text.as_deref().map(parse)) {
         Ok(None) => return Ok(Course::default()),

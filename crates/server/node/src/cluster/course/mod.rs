@@ -3,11 +3,13 @@
 
 mod file;
 mod floor;
+pub(super) mod successor;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use quorate_base::Disk;
 use quorate_protocol::migration::{MigrationReply, MigrationRequest, Report};
 use quorate_protocol::tags::Standing;
 use quorate_state::{Course, Phase};
@@ -15,9 +17,9 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-pub(super) use self::file::load;
 use super::connections::Connections;
 use crate::client::Client;
+use crate::config::Config;
 use crate::route::{Fault, Foreign, Peers as _, Position};
 use crate::server::course_wait;
 
@@ -30,6 +32,12 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 const NO_SERVER: &str = "the pool has no server of Quorate; if the cluster has moved back to Consul, delete \
                          migration.json in this agent's data directory and restart it";
+
+/// The course with which a node starts, or why it can't.
+pub(super) fn at_start(config: &Config, disk: &dyn Disk, directory: Option<&Path>) -> Result<Course, String> {
+    let kept = directory.map(|directory| file::load(disk, directory)).transpose()?.unwrap_or_default();
+    successor::check(config, kept).map(|()| kept)
+}
 
 /// See the module's description.
 pub(super) struct Follower {
