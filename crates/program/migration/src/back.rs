@@ -22,6 +22,7 @@ impl<C: Cluster> Run<'_, C> {
     pub async fn back(&mut self) -> Result<Outcome, Error> {
         let overview = self.cluster.overview().await?;
         let held = match overview.phase {
+            Phase::Consul if !overview.is_rehearsed => return Ok(Outcome { held: None, unaware: None }),
             Phase::Consul if overview.note.is_empty() => None,
             Phase::Consul | Phase::ToQuorate => {
                 return Err(Error::Obstacles(vec!["a switch is unfinished; finish it, or abort it".to_owned()]));
