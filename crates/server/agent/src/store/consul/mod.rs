@@ -28,6 +28,9 @@ const STATES: &str = "checks/state";
 const MD5_DIGITS: usize = 32;
 const SHA256_DIGITS: usize = 64;
 
+/// The node has no agent during a copy. Syncing this many files at once takes a third of the time.
+const SYNCS_AT_ONCE: usize = 16;
+
 /// The contents of files, by name.
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -144,7 +147,6 @@ fn list(host: &Host, directory: &Path, is_wanted: impl Fn(&str) -> bool) -> io::
     Ok(names.iter().filter(|name| is_wanted(name)).map(|name| directory.join(name)).collect())
 }
 
-/// Writes all files before it syncs the first. That is faster, and the node has no agent meanwhile.
 fn replace_all(host: &Host, directory: &Path, files: &Files, is_replaced: fn(&str) -> bool) -> io::Result<()> {
     let disk = &host.disk;
     disk.create_directory(directory).map_err(at(directory))?;
@@ -152,13 +154,22 @@ fn replace_all(host: &Host, directory: &Path, files: &Files, is_replaced: fn(&st
         let path = directory.join(name);
         disk.open(&path, OpenMode::Replace).and_then(|file| file.write_at(bytes, 0)).map_err(at(&path))?;
     }
-    for path in files.keys().map(|name| directory.join(name)) {
-        disk.open(&path, OpenMode::Edit).and_then(|file| file.sync()).map_err(at(&path))?;
-    }
+    sync_all(host, &files.keys().map(|name| directory.join(name)).collect::<Vec<_>>())?;
     for path in list(host, directory, |name| is_replaced(name) && !files.contains_key(name))? {
         disk.remove(&path).map_err(at(&path))?;
     }
     disk.sync_directory(directory).map_err(at(directory))
+}
+
+fn sync_all(host: &Host, paths: &[PathBuf]) -> io::Result<()> {
+    let sync = |path: &PathBuf| host.disk.open(path, OpenMode::Edit).and_then(|file| file.sync()).map_err(at(path));
+    std::thread::scope(|scope| {
+        let shares = paths.chunks(paths.len() / SYNCS_AT_ONCE + 1);
+        let threads: Vec<_> = shares.map(|share| scope.spawn(move || share.iter().try_for_each(sync))).collect();
+        threads
+            .into_iter()
+            .try_for_each(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
 }
 
 /// Adds the path to an error.
