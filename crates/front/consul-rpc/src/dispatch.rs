@@ -12,7 +12,7 @@ type Serving<'a> = BoxFuture<'a, Result<Reply, Error>>;
 
 pub(crate) fn serve<'a>(call: &'a Call, body: &'a Body) -> Serving<'a> {
     match body {
-        Body::Ask(ask @ Ask { query: Query::Acl(query), .. }) => Box::pin(access::ask_acl(call, query, ask)),
+        Body::Ask(ask @ Ask { query: Query::Acl(query), .. }) => via_primary(access::ask_acl(call, query, ask)),
         Body::Ask(ask @ Ask { query: Query::Config(query), .. }) => Box::pin(access::ask_config(call, query, ask)),
         Body::Ask(ask @ Ask { query: Query::ServiceRoots, .. }) => Box::pin(access::ask_roots(call, ask)),
         Body::Ask(ask) => Box::pin(data::ask(call, ask)),
@@ -28,10 +28,10 @@ pub(crate) fn serve<'a>(call: &'a Call, body: &'a Body) -> Serving<'a> {
         Body::Explain(name, consistency) => Box::pin(data::explain(call, name, *consistency)),
         Body::Execute(execute, consistency) => Box::pin(data::execute(call, execute, *consistency)),
         Body::Resolve => Box::pin(access::resolve(call)),
-        Body::Acl(request) => Box::pin(access::change_acl(call, request)),
-        Body::Login(login) => Box::pin(access::log_in(call, login)),
-        Body::Logout => Box::pin(access::log_out(call)),
-        Body::Config(request) => Box::pin(access::configure(call, request)),
+        Body::Acl(request) => via_primary(access::change_acl(call, request)),
+        Body::Login(login) => via_primary(access::log_in(call, login)),
+        Body::Logout => via_primary(access::log_out(call)),
+        Body::Config(request) => via_primary(access::configure(call, request)),
         Body::Ca(request) => Box::pin(access::agent_ca(call, request)),
         Body::ServiceCa(request) => Box::pin(access::service_ca(call, request)),
         Body::Fire(event) => Box::pin(pool::fire(call, event)),
@@ -70,6 +70,12 @@ fn federation<'a>(call: &'a Call, request: &FederationRequest) -> Serving<'a> {
         | Request::Revoke(_)
         | Request::IsRevoked(_) => refuse("this request"),
     }
+}
+
+/// For requests that the servers of a secondary datacenter may forward to the primary.
+fn via_primary<'a>(serving: impl Future<Output = Result<Reply, Error>> + Send + 'a) -> Serving<'a> {
+    let serving: Serving<'a> = Box::pin(serving);
+    Box::pin(async { serving.await.map_err(Error::via_primary) })
 }
 
 fn refuse(what: &str) -> Serving<'static> {

@@ -10,6 +10,8 @@ use quorate_protocol::{ForeignError, ReadError, Refusal};
 
 /// What each server that forwarded a call puts before its error.
 const FORWARDED: &str = "rpc error making call: ";
+/// How the error begins if a server could not connect to the one that it wanted to forward to.
+const NOT_FORWARDED: &str = "rpc error getting client: ";
 /// What endpoints put before an error of Raft.
 const FROM_RAFT: [&str; 2] = ["raft apply failed: ", "apply failed: "];
 
@@ -21,8 +23,7 @@ const NOT_TAKEN: [&str; 7] = [
     "node is not the leader",
     "leadership transfer in progress",
     "please resubmit call for rechunking",
-    // The server could not connect to the one that it wanted to forward to.
-    "rpc error getting client: ",
+    NOT_FORWARDED,
 ];
 
 /// The last clauses of the errors that mean: the server lost track of the call.
@@ -101,6 +102,15 @@ impl Error {
             }
             Self::Refused(refusal) => *refusal == ReadError::NoLeader.into(),
             Self::Broken(_) => false,
+        }
+    }
+
+    /// The same error for a call that servers may forward to the primary datacenter. They don't say whether it was that
+    /// or their own leader that they could not reach, and an absent primary must not count as a local outage.
+    pub(crate) fn via_primary(self) -> Self {
+        match self {
+            Self::Server(text) if text.starts_with(NOT_FORWARDED) => Refusal::Remote(text).into(),
+            other => other,
         }
     }
 

@@ -55,6 +55,8 @@ async fn a_write_may_be_retried_only_if_no_leader_took_it() {
     for (answer, may_retry) in [
         (answer("rpc error making call: No cluster leader", json!({})), true),
         (answer("raft apply failed: leadership lost while committing log", json!({})), false),
+        // A logout may need the primary datacenter.
+        (answer("rpc error getting client: failed to get conn", json!({})), false),
         (Some(Vec::new()), false),
         (Some(b"\x82".into()), false),
     ] {
