@@ -1,5 +1,7 @@
 """DNS with the default settings."""
 
+from federation import eventually
+from lib.dns import ask_udp, question, read
 from story import case
 
 
@@ -289,4 +291,6 @@ def a_node_that_goes(both):
     register(both, "going", "10.0.0.1")
     both.dns("going.node.consul")
     both.put("/v1/catalog/deregister", {"Node": "going"})
+    # A client agent answers from its copy, which may be a second behind with servers of Consul 1.8.
+    eventually(lambda: not read(ask_udp(both.subject.dns_port, question("going.node.consul", "A"))).answer)
     both.dns("going.node.consul")
