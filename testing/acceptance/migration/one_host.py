@@ -15,13 +15,13 @@ from concurrent.futures import ThreadPoolExecutor, wait
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 
-import secured  # noqa: E402
-from lib import dns  # noqa: E402
-from lib.agents import DNS_PORT, wait_until  # noqa: E402
-from lib.checks import SECONDS_MAX, run_all, same  # noqa: E402
-from secured import FIRST_KEY, HOST, MANAGER, READS_CATALOG, SERVERS, create_token, get, metric, put, request  # noqa: E402
-from server import LOG_LINES_SHOWN, QUORATE_BIN  # noqa: E402
-from systemd.machine import Machine  # noqa: E402
+import secured
+from lib import dns
+from lib.agents import DNS_PORT, wait_until
+from lib.checks import SECONDS_MAX, run_all, same
+from secured import FIRST_KEY, HOST, MANAGER, READS_CATALOG, SERVERS, create_token, get, metric, put, request
+from server import LOG_LINES_SHOWN, QUORATE_BIN
+from systemd.machine import Machine
 
 OPERATING = HERE.parents[2] / "docs/operating"
 SECOND_KEY, THIRD_KEY = "ZGlmZmVyZW50aWFsLWdvc3NpcC1rZXktbnVtYmVyLTI=", "ZGlmZmVyZW50aWFsLWdvc3NpcC1rZXktbnVtYmVyLTM="
@@ -224,7 +224,7 @@ def the_agent_outlasts_consuls_leader(cluster: Cluster) -> None:
         cluster.servers.pop(leader.partition(":")[0]).kill()
         same(addresses("web"), [HOST])
         for server in cluster.servers:
-            has_elected = lambda server=server: get(server, "status/leader") not in (None, "", leader)  # noqa: E731
+            has_elected = lambda server=server: get(server, "status/leader") not in (None, "", leader)
             wait_until(has_elected, SECONDS_MAX, "there was a new leader")
         put(HOST, "kv/app/awaited?flags=2")
         assert '"Flags":2' in waiting.result()[1], waiting.result()

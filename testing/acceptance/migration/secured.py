@@ -109,7 +109,7 @@ def metric(name: str) -> float:
 def create_token(name: str, rules: str) -> str:
     put(SERVERS[0], "acl/policy", {"Name": name, "Rules": rules})
     secret = put(SERVERS[0], "acl/token", {"Policies": [{"Name": name}]})["SecretID"]
-    is_known = lambda: all(get(server, "acl/token/self?stale", secret) for server in SERVERS)  # noqa: E731
+    is_known = lambda: all(get(server, "acl/token/self?stale", secret) for server in SERVERS)
     wait_until(is_known, SECONDS_MAX, f"all servers knew the token {name}")
     return secret
 
