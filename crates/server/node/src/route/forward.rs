@@ -124,7 +124,7 @@ impl Forwarded {
 
     /// Tries the servers in turn, until the deadline.
     async fn try_servers(&mut self) -> Result<Option<Reply>, Refusal> {
-        let (mut started, mut failures) = (Instant::now(), 0);
+        let (mut started, mut failures, mut limit) = (Instant::now(), 0, None);
         let was_lost = self.router.route.lost_since().is_some_and(|since| since.elapsed() > LATE);
         let until = self.wait().map(|wait| started + wait.at_most);
         loop {
@@ -162,9 +162,11 @@ impl Forwarded {
             self.router.route.failed();
             if fault != Fault::Unreachable && until.is_some() && sent_at.elapsed() >= self.leader_wait.0 {
                 // The query was parked on a server that was up until a moment ago.
-                started = Instant::now();
+                (started, limit) = (Instant::now(), None);
             }
-            let deadline = self.router.deadline(started, self.leader_wait);
+            // Servers may refuse this request while they answer others, and each answer moves the router's deadline.
+            let limit = *limit.get_or_insert_with(|| Instant::now() + self.leader_wait.0);
+            let deadline = self.router.deadline(started, self.leader_wait).min(limit);
             failures += 1;
             if (Instant::now() >= give_up.unwrap_or(deadline) || self.is_hopeless(started, failures))
                 && !self.router.route.ends_here()

@@ -164,6 +164,18 @@ async fn a_write_goes_to_the_next_foreign_server_only_if_it_was_not_applied() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn retries_end_although_the_servers_answer_other_requests() {
+    let world = World::start().await;
+    let _consul = consul_pool(&world).await;
+    let agent = Agent::start(&world, 30, &CONSUL).await;
+    agent.finds_consul().await;
+    let write = Request::local(Body::Govern(Govern::TransferLeadership(None)));
+    let leaderless = vec![ForeignError::Refused(ReadError::NoLeader.into()); 2_000];
+    let ((outcome, _), waited) = timed(agent.attempts(write, &leaderless)).await;
+    assert!(outcome.is_err() && waited < Duration::from_secs(10), "{outcome:?} after {waited:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_short_wait_leaves_no_long_one_at_a_foreign_server() {
     let world = World::start().await;
     let _consul = consul_pool(&world).await;
