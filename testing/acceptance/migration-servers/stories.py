@@ -78,6 +78,24 @@ def check_names_what_is_in_the_way(stage: Stage, _: Programs) -> None:
     straggler.stop()
 
 
+def a_different_default_policy_stops_the_switch(stage: Stage, _: Programs) -> None:
+    server = stage.servers[0]
+    file = stage.directory / f"{server.name}.json"
+
+    def restart(settings: str) -> None:
+        server.kill()
+        file.write_text(settings)
+        server.start()
+        wait_until(lambda: stage.migrate("status").returncode == 0, SECONDS_MAX, "the server was back")
+
+    strict, problem = file.read_text(), "policy deny, but Quorate has the default policy allow"
+    restart(strict.replace('"deny"', '"allow"'))
+    wait_until(lambda: problem in stage.migrate("check").stdout, SECONDS_MAX, "check named the policies")
+    stage.expect(SWITCH, 1, problem)
+    restart(strict)
+    wait_until(lambda: "no rehearsal yet" in stage.migrate("check").stdout, SECONDS_MAX, "check went further")
+
+
 def a_rehearsal_finds_the_same_answers(stage: Stage, programs: Programs) -> None:
     stage.follow("Rehearse")
     for method in ("GET", "PUT"):
@@ -227,6 +245,7 @@ ROUND_TRIP = [
     no_request_waited_long,
 ]
 TROUBLE = [
+    a_different_default_policy_stops_the_switch,
     check_names_what_is_in_the_way,
     a_rehearsal_finds_the_same_answers,
     a_switch_needs_an_operator_who_accepts_its_losses,

@@ -38,6 +38,11 @@ fn either_way(overview: &Overview, consul: &RaftView) -> Vec<String> {
             &|it| is_live(it, Kind::ConsulServer) && !is_peer(it),
             "these Consul servers are not among their leader's peers; wait until they are, or stop them",
         ),
+        // The tags of a failed one would go on saying that it serves.
+        (
+            &|it| it.kind == Kind::QuorateServer && !it.is_alive,
+            "these Quorate servers have failed; start them, or force-leave them",
+        ),
     ];
     let mut obstacles = apply(overview, &rules);
     if consul.datacenters.len() > 1 {
@@ -48,13 +53,8 @@ fn either_way(overview: &Overview, consul: &RaftView) -> Vec<String> {
 }
 
 pub(crate) fn to_quorate(overview: &Overview, consul: &RaftView) -> Vec<String> {
-    let rules: [Rule<'_>; _] = [
-        (&|it| overview.is_rehearsed && is_live(it, Kind::QuorateAgent) && it.report.is_none(), UNHEARD),
-        (
-            &|it| it.kind == Kind::QuorateServer && !it.is_alive,
-            "these Quorate servers have failed; start them, or force-leave them",
-        ),
-    ];
+    let rules: [Rule<'_>; _] =
+        [(&|it| overview.is_rehearsed && is_live(it, Kind::QuorateAgent) && it.report.is_none(), UNHEARD)];
     let mut obstacles = [either_way(overview, consul), apply(overview, &rules)].concat();
     if consul.peers.iter().filter(|peer| peer.is_voter).count() < 2 {
         obstacles.push("Consul has one voting server, which takes writes as long as it runs; add a second".to_owned());

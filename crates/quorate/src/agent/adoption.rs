@@ -123,6 +123,7 @@ fn copy(settings: &Settings, host: &Host, directory: &Path, snapshot: &Snapshot)
     registrations.write_own(host, &agent_directory(directory))?;
     tokens::write(&*host.disk, &adopted_directory(directory), &tokens)?;
     let gossip = gossip_directory(directory);
+    remove_if_present(host, &gossip.join(quorate_node::OWN_POOL_FILE))?;
     match keys {
         Some(keys) => keys.save(&*host.disk, &gossip)?,
         None => remove_if_present(host, &gossip.join(keyring::FILE))?,

@@ -67,7 +67,9 @@ pub use quorate_consensus::{
 pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
 pub use self::ca::{Introducer, Issuing, Newcomer};
 pub use self::client::{RequestRate, Subject};
-pub use self::cluster::{Cluster, ClusterConfig, ClusterError, KeepCluster, WanConfig, start as start_cluster};
+pub use self::cluster::{
+    Cluster, ClusterConfig, ClusterError, KeepCluster, OWN_POOL_FILE, WanConfig, start as start_cluster,
+};
 pub use self::config::{Config, READ_WAIT, ROTATION_SPREAD};
 pub use self::datacenters::Gathered;
 pub use self::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};

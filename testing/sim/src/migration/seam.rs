@@ -54,6 +54,9 @@ impl ForeignServers for Seam {
             if !seam.is_running(server) {
                 return Err(ForeignError::NotSent("connection refused".to_owned()));
             }
+            if request.body == Body::Resolve {
+                return Err(Refusal::AclsDisabled.into());
+            }
             let reply = answer(&mut seam.consul.lock(), server, request.body);
             seam.travel().await;
             match seam.is_running(server) {

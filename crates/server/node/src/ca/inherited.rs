@@ -10,7 +10,7 @@ use quorate_state::{Root, ServiceCa, ServiceRoot};
 use super::{Ca, x509};
 
 impl Ca {
-    fn inherited(&self) -> Option<Arc<ServiceCa>> {
+    pub(super) fn inherited(&self) -> Option<Arc<ServiceCa>> {
         self.store.published().service_ca().filter(|_| self.store.is_migrating()).cloned()
     }
 

@@ -37,6 +37,11 @@ impl Ca {
                 self.role.ready(Consistency::Default, wait).await?;
                 Reply::Roots(self.trusted_roots())
             }
+            CaRequest::Rotate if self.inherited().is_some() => {
+                let text =
+                    "since the move from Consul, the CA of services signs for agents; rotate it with `connect ca`";
+                return Err(Refusal::Other(text.to_owned()));
+            }
             CaRequest::Rotate => {
                 self.rotate(self.signer(wait).await?, self.store.published().ca().cloned()).await?;
                 Reply::Roots(self.trusted_roots())

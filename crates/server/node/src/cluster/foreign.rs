@@ -1,7 +1,9 @@
 //! Follows the pool of a client agent that can use Consul's servers.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_base::{Disk, Host, text_file};
 use quorate_gossip::Gossip;
 use quorate_protocol::tags::PoolKind;
 
@@ -11,6 +13,27 @@ use crate::route::Foreign;
 
 /// The event that each new leader of Consul fires.
 const NEW_LEADER: &str = "consul:new-leader";
+
+/// An empty file in the gossip directory, which says that this agent has been in a pool of Quorate. A leftover Consul
+/// must not capture it by answering first after a restart.
+pub const OWN_POOL_FILE: &str = "quorate-pool";
+
+/// Whether the file is there. In doubt, it is.
+pub(super) fn was_in_own_pool(disk: &dyn Disk, directory: &Path) -> bool {
+    !matches!(text_file::read(disk, &directory.join(OWN_POOL_FILE), 0), Ok(None))
+}
+
+/// Writes the file, if the agent decides for a pool of Quorate.
+pub(super) async fn note_own_pool(host: Host, directory: PathBuf, gossip: Gossip, admission: Arc<Admission>) {
+    // An error means that gossip has stopped.
+    let _ = gossip.changes().wait_for(|_| admission.kind().is_some()).await;
+    let disk = host.disk.clone();
+    if admission.kind() == Some(PoolKind::Quorate)
+        && let Some(Err(error)) = host.offload(move || text_file::replace(&*disk, &directory, OWN_POOL_FILE, "")).await
+    {
+        tracing::warn!(%error, "storing this agent's kind of pool failed");
+    }
+}
 
 /// Announces the agent's decision, and then follows the foreign servers and their leader. Ends with the pool, or as soon
 /// as that turns out to be Quorate's.

@@ -26,6 +26,7 @@ mod registrar;
 mod start;
 mod wan;
 
+pub use foreign::OWN_POOL_FILE;
 pub use identity::KeepCluster;
 pub use start::{Cluster, ClusterConfig, ClusterError, start};
 pub use wan::WanConfig;

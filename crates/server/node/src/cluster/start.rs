@@ -131,12 +131,17 @@ async fn start_member(
     let is_server = config.consensus.is_some();
     let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
     let mut own = own(&config, &cluster);
-    let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), pool_kind(&config)));
-    let endpoint = Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
     let directory = cluster.gossip.directory.clone();
+    let kind = pool_kind(&config)
+        .or_else(|| foreign::was_in_own_pool(&*host.disk, directory.as_deref()?).then_some(PoolKind::Quorate));
+    let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), kind));
+    let endpoint = Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
     let kept = course::at_start(&config, &*host.disk, directory.as_deref()).map_err(ClusterError::Course)?;
     let gossip = quorate_gossip::Settings { tags: admission.tags(), ..cluster.gossip };
     let gossip = Gossip::start(host, gossip, admission.clone())?;
+    if let (None, Some(directory)) = (kind, directory.clone()) {
+        host.spawn(foreign::note_own_pool(host.clone(), directory, gossip.clone(), admission.clone()));
+    }
     let connections = connect(&config, host, &gossip, endpoint.clone(), admission.clone(), kept);
     config.peers = Some(connections.clone());
     config.gossip = Some(gossip.clone());

@@ -11,13 +11,17 @@ use quorate_protocol::migration::{Depth, Finding, RaftView};
 use quorate_protocol::{ForeignError, Refusal};
 use quorate_state::{MigrationStep, Phase};
 use tokio::sync::oneshot;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use super::{MigrationError, Migrator, failed_at};
 
 /// How often Consul's servers are asked whether they have the restored state.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How long they may take to get it. Consul ends a session 20 s after the restore at the earliest, with the default
+/// `session_ttl_min`, and until the release no renewal reaches it.
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Migrator {
     /// Uploads the state to Consul's leader and sends the agents there. Returns the new epoch. The work goes on if the
@@ -80,11 +84,16 @@ impl Migrator {
     /// Returns when all of Consul's servers have the state. One that lacks it would answer stale reads with nothing.
     async fn upload(&self, leader: SocketAddr) -> Result<(), ForeignError> {
         self.consul.restore(&self.consul_server(leader), "", &self.caller, self.server.save_archive()).await?;
+        let replicated = timeout(REPLICATION_TIMEOUT, self.replicated(leader)).await;
+        replicated
+            .map_err(|_| ForeignError::Lost(format!("its followers lack the state after {REPLICATION_TIMEOUT:?}")))
+    }
+
+    async fn replicated(&self, leader: SocketAddr) {
         let RaftView { last_index, peers, .. } = self.view_at(leader, 0).await;
         for peer in peers.iter().filter(|peer| peer.address != leader) {
             self.view_at(peer.address, last_index).await;
         }
-        Ok(())
     }
 
     /// Waits until a server's log has reached an index.

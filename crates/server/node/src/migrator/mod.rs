@@ -1,6 +1,7 @@
 //! What a server does for `quorate migrate`. The command decides on the steps, and the state refuses those that come
 //! too late. docs/internals/migration.md says why that is safe.
 
+mod acls;
 mod hand_back;
 mod overview;
 
@@ -50,7 +51,12 @@ impl Migrator {
         let permissions = node.cluster_permissions(&caller).await?;
         permissions.require(Resource::Acl, Access::Write, "")?;
         permissions.require(Resource::Operator, Access::Write, "")?;
+        let state = node.0.store.published();
+        let is_in_use = state.key_count() > 0 && state.migration().is_none_or(|it| it.restored_in.is_none());
         match (node.0.role.server().cloned(), node.0.pool.gossip.clone(), node.0.predecessors.clone()) {
+            (Some(_), _, Some(_)) if is_in_use => Err(Refusal::Other(
+                "these servers have keys of their own, which a migration would replace; use empty ones".to_owned(),
+            )),
             (Some(server), Some(gossip), Some(consul)) => {
                 Ok(Self { node: node.clone(), server, gossip, consul, caller })
             }
@@ -73,9 +79,17 @@ impl Migrator {
         Ok(epoch)
     }
 
-    /// What a server of Consul says about itself.
+    /// What a server of Consul says about itself. Its contents are reported only if its ACL settings match ours.
     pub fn examine(&self, server: SocketAddr, depth: Depth) -> BoxFuture<'static, Finding> {
-        self.consul.examine(&self.consul_server(server), &self.caller, depth)
+        let this = self.clone();
+        Box::pin(async move {
+            match this.consul.examine(&this.consul_server(server), &this.caller, depth).await {
+                Finding::Running(view) if depth == Depth::Contents => {
+                    this.compare_acls(server).await.map_or_else(Finding::Unknown, |()| Finding::Running(view))
+                }
+                finding => finding,
+            }
+        })
     }
 
     /// The state that a server of Consul has now, even without a leader.

@@ -1,6 +1,8 @@
 //! Consul keeps lock delays in memory, so its snapshots lack them. A migration delays every key that may have had one.
 
-use quorate_state::Record;
+use std::collections::BTreeSet;
+
+use quorate_state::{Key, Record};
 
 /// The lock delay of a session that names none.
 const DEFAULT_MS: u64 = 15_000;
@@ -9,10 +11,12 @@ const DEFAULT_MS: u64 = 15_000;
 #[derive(Default)]
 pub(super) struct LockDelays {
     longest_ms: u64,
+    /// Consul keeps the tombstone of a key that was created again. A delay would refuse even its holder.
+    held: BTreeSet<Key>,
 }
 
 impl LockDelays {
-    /// Adds the delays for the next records of a snapshot. Consul writes sessions before keys.
+    /// Adds the delays for the next records of a snapshot. Consul writes sessions, then keys, then tombstones.
     pub(super) fn add_to(&mut self, records: &mut Vec<Record>) {
         let mut keys = Vec::new();
         for record in records.iter() {
@@ -20,8 +24,9 @@ impl LockDelays {
                 Record::Session(session) => {
                     self.longest_ms = self.longest_ms.max(session.lock_delay_ns.max(0).unsigned_abs() / 1_000_000);
                 }
-                Record::Key(key, entry) if entry.lock_index > 0 && entry.session.is_none() => keys.push(key.clone()),
-                Record::Tombstone(key, _) => keys.push(key.clone()),
+                Record::Key(key, entry) if entry.session.is_some() => _ = self.held.insert(key.clone()),
+                Record::Key(key, entry) if entry.lock_index > 0 => keys.push(key.clone()),
+                Record::Tombstone(key, _) if !self.held.contains(key) => keys.push(key.clone()),
                 _ => {}
             }
         }
@@ -43,7 +48,11 @@ mod tests {
         };
         let held = key("held", 1, SessionId::new(uuid::Uuid::from_u128(1)));
         let mut records = vec![key("plain", 0, None), held, key("freed", 1, None), Record::Tombstone("gone".into(), 1)];
-        LockDelays::default().add_to(&mut records);
+        let mut delays = LockDelays::default();
+        delays.add_to(&mut records);
         assert_eq!(records[4..], ["freed", "gone"].map(|key| Record::LockDelay(key.into(), DEFAULT_MS)));
+        let mut later = vec![Record::Tombstone("held".into(), 1)];
+        delays.add_to(&mut later);
+        assert_eq!(later.len(), 1);
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::metrics::Registry;
+use quorate_base::{Host, text_file};
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::wire::serf;
 use quorate_gossip::{Gossip, Owner};
@@ -113,9 +114,14 @@ struct Agent {
 
 impl Agent {
     async fn start(world: &World, number: u8, retry_join: &[u8]) -> Self {
-        let (host, script) = (world.bare_host(number), Arc::new(Script::default()));
+        Self::start_on(world.bare_host(number), number, retry_join).await
+    }
+
+    async fn start_on(host: Host, number: u8, retry_join: &[u8]) -> Self {
+        let script = Arc::new(Script::default());
         let config = Config { foreign: Some(script.clone()), ..config(number, Registry::default()) };
         let mut cluster = cluster(&host, number);
+        cluster.gossip.directory = Some("/gossip".into());
         cluster.retry_join.addresses = retry_join.iter().map(|number| ip(*number).to_string()).collect();
         let (node, _cluster) = start_cluster(config, cluster, Vec::new(), &host).await.unwrap();
         Self { node, script, _cluster }
@@ -245,6 +251,21 @@ async fn no_agent_connects_the_two_kinds_of_pool() {
     sleep(Duration::from_secs(90)).await;
     assert_eq!([ours.node.members_alive(), world.node(1).members_alive()], [6, 6]);
     assert_eq!([theirs.node.members_alive(), consul[0].members().len()], [4, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_was_in_a_pool_of_quorate_refuses_consuls_after_a_restart() {
+    let world = World::start().await;
+    let (_consul, host) = (consul_pool(&world).await, world.bare_host(30));
+    let mut agent = Agent::start_on(host.clone(), 30, &[1]).await;
+    let is_stored = async || text_file::read(&*host.disk, "/gossip/quorate-pool".as_ref(), 0).unwrap().is_some();
+    until("it has stored its decision", is_stored).await;
+    agent._cluster.stop(Duration::ZERO).await;
+    // Without its saved members, no member of Quorate's pool answers first.
+    let members = quorate_gossip::pool::SavedState::default().to_text();
+    text_file::replace(&*host.disk, "/gossip".as_ref(), quorate_gossip::MEMBERS_FILE, &members).unwrap();
+    let agent = Agent::start_on(Host { disk: host.disk.clone(), ..world.bare_host(31) }, 31, &[]).await;
+    assert!(agent.join(21).await.is_err() && !agent.node.uses_foreign_servers());
 }
 
 #[tokio::test(start_paused = true)]

@@ -130,7 +130,10 @@ impl World {
 
     /// A machine without a node.
     pub(crate) fn bare_host(&self, number: u8) -> Host {
+        let disk: Arc<dyn quorate_base::Disk> = Arc::new(MemoryDisk::simulated(number.into()));
+        disk.create_directory("/".as_ref()).expect("the disk is empty");
         Host {
+            disk,
             network: self.network.switch_on(ip(number), Arc::new(AtomicBool::new(true))),
             ..Host::seeded(number.into())
         }
