@@ -212,7 +212,7 @@ fn records_of_consul() -> Vec<Record> {
                     r#"{"DestinationServiceName":"db","Mode":"","#,
                     r#""Config":{"limit":7,"list":[1,null,{"a":true}],"ratio":0.5,"text":"x"},"#,
                     r#""Upstreams":[{"DestinationType":"","DestinationName":"u","Datacenter":"","LocalBindPort":5432,"#,
-                    r#""MeshGateway":{}}],"MeshGateway":{},"Expose":{}}"#,
+                    r#""Config":{"b":null},"MeshGateway":{}}],"MeshGateway":{},"Expose":{}}"#,
                 ));
             }
             Record::Check(check) => {

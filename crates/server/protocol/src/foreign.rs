@@ -2,32 +2,15 @@
 //!
 //! The node chooses the server and decides about retries. The far side of the seam translates one attempt.
 
-use std::net::SocketAddr;
-
 use bytes::Bytes;
 use quorate_consensus::BoxFuture;
 use tokio::sync::mpsc;
-use uuid::Uuid;
 
 use crate::caller::Caller;
 use crate::error::Refusal;
 use crate::migration::{Depth, Finding};
 use crate::request::{Reply, Request};
-
-/// A foreign server, as gossip knows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForeignServer {
-    /// Its id.
-    pub id: Uuid,
-    /// Its name.
-    pub name: String,
-    /// Where it listens for calls.
-    pub address: SocketAddr,
-    /// Its release: major, minor and patch.
-    pub version: [u32; 3],
-    /// Whether it announces that it accepts TLS.
-    pub uses_tls: bool,
-}
+use crate::tags::ForeignServer;
 
 /// Why a foreign server gave no reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -48,7 +48,7 @@ pub use execute::Execute;
 pub use federation::{
     Amendment, FederationReply, FederationRequest, Heartbeat, LinkState, LinkStatus, ReplicationStatus,
 };
-pub use foreign::{ForeignError, ForeignServer, ForeignServers};
+pub use foreign::{ForeignError, ForeignServers};
 pub use freshness::{Consistency, Freshness};
 pub use permissions::{
     ACLS_TAG, Access, AclFilter, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Permissions, Resource,
@@ -73,5 +73,5 @@ pub use retry::{Effect, Retry, is_write};
 pub use served::{Served, Waiting, unexpected, unexpected_reply};
 pub use service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
-pub use tags::{Member as PoolMember, Presence, Tags as PoolTags};
+pub use tags::{ForeignServer, Member as PoolMember, Presence, Tags as PoolTags};
 pub use txn::{Txn, TxnAnswer};

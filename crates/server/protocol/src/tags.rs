@@ -11,8 +11,6 @@ use quorate_gossip::wire::serf::Status;
 use quorate_state::{Format, Migration};
 use uuid::Uuid;
 
-use crate::foreign::ForeignServer;
-
 /// Names and values.
 pub type Tags = BTreeMap<String, String>;
 
@@ -281,6 +279,21 @@ impl Server {
     pub fn raft_member(&self) -> quorate_consensus::Member {
         quorate_consensus::Member { name: self.name.clone(), address: self.address.to_string() }
     }
+}
+
+/// A foreign server, as gossip knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignServer {
+    /// Its id.
+    pub id: Uuid,
+    /// Its name.
+    pub name: String,
+    /// Where it listens for calls.
+    pub address: SocketAddr,
+    /// Its release: major, minor and patch.
+    pub version: [u32; 3],
+    /// Whether it announces that it accepts TLS.
+    pub uses_tls: bool,
 }
 
 /// What this node advertises about itself.
