@@ -13,6 +13,7 @@ use quorate_transcript::frozen;
 use super::*;
 use crate::codec::FORMAT_FIRST;
 use crate::codec::tests::fixture;
+use crate::{Ask, Body, Event, EventList};
 use values::{replies, requests};
 
 const FIXTURES: &str = include_str!("v1.txt");

@@ -1,0 +1,140 @@
+//! The layout of requests.
+
+use super::plain::{NEVER_SENT, put_hint, take_hint};
+use crate::caller::Caller;
+use crate::certificates::{Applicant, CaRequest, CertificateNames, LocalKey};
+use crate::codec::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct};
+use crate::events::Event;
+use crate::execute::Execute;
+use crate::freshness::Consistency;
+use crate::pool::PoolRequest;
+use crate::request::{
+    AclRequest, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Request, StatusFreshness, Wait,
+};
+use crate::txn::Txn;
+
+wire_struct!(Request { datacenter, caller, client, body });
+wire_enum!(Body {
+    1 = Propose(proposal),
+    2 = Txn(txn),
+    3 = Ask(ask),
+    4 = RenewSession(id),
+    5 = Fire(event),
+    6 = Events(ask),
+    7 = Save(consistency),
+    8 = Status(freshness),
+    9 = Counts,
+    10 = Datacenters,
+    11 = ReadIndex(consistency),
+    12 = Govern(change),
+    13 = Servers,
+    14 = Pool(request),
+    15 = ReportCoordinate(coordinate) since 3,
+    16 = Explain(name, consistency) since 4,
+    17 = Execute(execute, consistency) since 4,
+    18 = Acl(request) since 5,
+    19 = Resolve since 5,
+    20 = Control(message) since 6,
+    21 = Federation(request) since 7,
+    22 = Inspect(inspect, consistency) since 8,
+    23 = Failover(access, message) since 8,
+    24 = ServiceCa(request) since 9,
+    25 = Config(request) since 9,
+    30 = Login(login) since 5,
+    31 = Logout since 5,
+    40 = Ca(request) since 5,
+});
+wire_struct!(Login { method, meta, step });
+wire_enum!(LoginStep {
+    1 = Bearer(token),
+    2 = StartOidc { redirect_uri, client_nonce },
+    3 = FinishOidc { state, code, client_nonce },
+});
+wire_enum!(AclRequest {
+    1 = Bootstrap(secret),
+    2 = CreateToken(token, ttl_ns),
+    3 = CloneToken(accessor, description),
+    4 = Write(entry),
+    5 = Delete(id),
+});
+wire_struct!(Execute { name, near, agent, address, limit, only_mesh });
+wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
+wire_enum!(CaRequest { 1 = Roots, 2 = Rotate, 3 = Sign(applicant), 4 = Introduce(applicant, intro_token) });
+wire_struct!(Applicant { names, public_key, private_key });
+wire_struct!(CertificateNames { node, dns_names, ip_addresses });
+wire_struct!(Proposal { operation, term });
+wire_struct!(Wait { seen, at_most });
+wire_struct!(AskEvents { name, wait });
+wire_enum!(StatusFreshness { 1 = Local, 2 = After(consistency) });
+wire_enum!(Consistency { 1 = Default, 2 = Consistent, 3 = Stale(age_max) });
+wire_struct!(Txn { operations, places, incomplete, unknown_verbs, writes, consistency });
+
+impl Wire for Ask {
+    fn put(&self, out: &mut Writer<'_>) {
+        let Self { query, consistency, wait, near } = self;
+        query.put(out);
+        consistency.put(out);
+        wait.put(out);
+        // In an older format the answer is not sorted, which is better than none.
+        if out.knows(3) {
+            near.put(out);
+        }
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self {
+            query: Wire::take(from)?,
+            consistency: Wire::take(from)?,
+            wait: Wire::take(from)?,
+            near: if from.knows(3) { Wire::take(from)? } else { None },
+        })
+    }
+}
+
+/// It takes no bytes: a private key never leaves its machine.
+impl Wire for LocalKey {
+    fn put(&self, _: &mut Writer<'_>) {}
+
+    fn take(_: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self::default())
+    }
+}
+
+impl Wire for Event {
+    fn put(&self, out: &mut Writer<'_>) {
+        let Self { id, name, payload, node_filter, service_filter, tag_filter, lamport_time } = self;
+        id.put(out);
+        put_bytes(payload, out);
+        [name, node_filter, service_filter, tag_filter].into_iter().for_each(|text| text.put(out));
+        lamport_time.put(out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (id, payload) = (Wire::take(from)?, Box::<[u8]>::take(from)?.into_vec());
+        let (name, node_filter) = (Wire::take(from)?, Wire::take(from)?);
+        let (service_filter, tag_filter) = (Wire::take(from)?, Wire::take(from)?);
+        Ok(Self { id, name, payload, node_filter, service_filter, tag_filter, lamport_time: Wire::take(from)? })
+    }
+}
+
+impl Wire for PoolRequest {
+    fn put(&self, out: &mut Writer<'_>) {
+        out.push(NEVER_SENT);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Err(Malformed::Tag(from.byte()?))
+    }
+}
+
+impl Wire for Caller {
+    fn put(&self, out: &mut Writer<'_>) {
+        self.token().unwrap_or("").to_owned().put(out);
+        put_hint(self.is_itself(), out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let secret = String::take(from)?;
+        Ok(if take_hint(from)? { Self::itself() } else { Self::with_token(&secret) })
+    }
+}
