@@ -15,6 +15,7 @@ The environment says what is started:
     PLACE=…         leader, follower or client: the agent under test has this place in a cluster of three servers and a
                     client agent. By default it is a server of its own.
     CONSUL_SERVERS  a release, such as 1.13.9: the agent under test is a client agent, and its server is that Consul
+    CONSUL_AGENTS   a release: the agent that is asked is a client agent of that Consul, and its server is under test
 """
 
 import http.client
@@ -34,10 +35,15 @@ from lib import reference
 ACCEPTANCE = pathlib.Path(__file__).resolve().parent
 IS_CONSUL = os.environ.get("SERVER") == "consul"
 CONSUL_SERVERS = os.environ.get("CONSUL_SERVERS")
-PLACE = "client" if CONSUL_SERVERS else os.environ.get("PLACE")
+CONSUL_AGENTS = os.environ.get("CONSUL_AGENTS")
+IS_MIXED = bool(CONSUL_SERVERS or CONSUL_AGENTS)
+PLACE = "client" if IS_MIXED else os.environ.get("PLACE")
 # The agents of a cluster in the order of their start. The first one leads, because the others join it.
-PLACES = ["leader", "client"] if CONSUL_SERVERS else ["leader", "follower", "second-follower", "client"]
+PLACES = ["leader", "client"] if IS_MIXED else ["leader", "follower", "second-follower", "client"]
 QUORATE_BIN = os.environ.get("QUORATE_BIN", str(ACCEPTANCE.parents[1] / "target/release/quorate"))
+# The settings with which Quorate's servers speak Consul's protocol.
+SERVES_CONSUL_AGENTS = {"consul_agents": True}
+SERVES_CONSUL_DATACENTERS = {"consul_datacenters": True}
 
 # Ports are taken from below Linux's range for outgoing connections (32768 and up), so that none of a test's own
 # connections can sit on a server's port while that server is down.
@@ -96,6 +102,10 @@ class Agent:
         self._command = self._consul_command(consul_version) if is_consul else [QUORATE_BIN, "agent"]
         self._command += [f"-data-dir={directory}/data", f"-node={node}", f"-http-port={self.http_port}"]
         self._command += [f"-dns-port={self.dns_port}", "-bind=127.0.0.1", "-client=127.0.0.1", *arguments]
+        if CONSUL_AGENTS and not is_consul:
+            file = pathlib.Path(directory, "consul-agents.json")
+            file.write_text(json.dumps(SERVES_CONSUL_AGENTS))
+            self._command.append(f"-config-file={file}")
         if not os.access(self._command[0], os.X_OK):
             raise ServerError(f"{self._command[0]} is missing; build it, or name it in QUORATE_BIN")
 
@@ -175,7 +185,8 @@ class Server(Agent):
         consul_version: str = reference.VERSION,
     ):
         leader_port = free_port()
-        super().__init__(directory, node, is_consul, [*role(place, leader_port), *arguments], consul_version)
+        own, arguments = CONSUL_AGENTS if place == "client" else None, [*role(place, leader_port), *arguments]
+        super().__init__(directory, node, is_consul or bool(own), arguments, own or consul_version)
         self.others: list[Agent] = []
         if CONSUL_SERVERS:
             is_consul, consul_version = True, CONSUL_SERVERS

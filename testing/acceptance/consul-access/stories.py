@@ -5,11 +5,11 @@ import shutil
 import socket
 import ssl
 
-from lib import dns
-from lib.agents import DNS_PORT, wait_until
+from lib.agents import wait_until
 from lib.checks import SECONDS_MAX, same
 from lib.jwt import openssl
-from stage import DNS_NAME, HTTPS_PORT, MANAGER, QUORATE, Member, Stage
+from lib.members import MANAGER, QUORATE, Member
+from stage import DNS_NAME, HTTPS_PORT, Stage
 
 ACCESS_TO_AGENTS = 'agent_prefix "" {{ policy = "{}" }}'
 
@@ -142,7 +142,7 @@ def dns_follows_permissions_that_only_the_servers_know(stage: Stage) -> None:
     token = stage.server.must("PUT", "acl/token", {})
     agent = stage.add_agent(stage.server, enabled=False, tokens={"agent": MANAGER, "default": token["SecretID"]}).ready()
     stage.server.must("PUT", "catalog/register", {"Node": "far", "Address": "192.0.2.1", "Service": {"Service": "quiet"}})
-    found = lambda: dns.read(dns.ask_udp(DNS_PORT, dns.question("quiet.service.consul"), SECONDS_MAX, agent.address)).answer
+    found = lambda: agent.lookup("quiet.service.consul").answer
     assert not found()
     stage.server.must("PUT", f"acl/token/{token['AccessorID']}", {"Policies": [{"Name": "global-management"}]})
     wait_until(found, 60 + SECONDS_MAX, "the service was found")

@@ -8,16 +8,11 @@ import socket
 
 from lib.agents import HTTP_PORT
 from lib.checks import SECONDS_MAX, same
-from lib.wire import Answer, Connection
-from stage import MANAGER, Member, Stage
+from lib.members import MANAGER, Member
+from stage import Stage
 
 # More than twice the streams that a server lets wait, from enough addresses to stay within the limit for each client.
 QUERIES, CLIENTS = 700, 10
-
-
-def exchange(agent: Member, method: str, path: str, body: bytes | None = None, token: str = MANAGER) -> Answer:
-    with contextlib.closing(Connection(agent.address, HTTP_PORT, SECONDS_MAX)) as connection:
-        return connection.request(method, f"/v1/{path}", body, [("X-Consul-Token", token)])
 
 
 def park(agent: Member, number: int, index: int) -> socket.socket:
@@ -45,12 +40,12 @@ def a_burst_of_blocking_queries_holds_up_no_write(stage: Stage) -> None:
 
 def long_values_and_snapshots_arrive_whole(stage: Stage) -> None:
     value = os.urandom(500_000)
-    same(exchange(stage.agent, "PUT", "kv/long", value).status, 200)
-    assert exchange(stage.agent, "GET", "kv/long?raw").body == value
+    same(stage.agent.exchange("PUT", "kv/long", value).status, 200)
+    assert stage.agent.exchange("GET", "kv/long?raw").body == value
     for _ in range(5):
-        archive = exchange(stage.agent, "GET", "snapshot").body
+        archive = stage.agent.exchange("GET", "snapshot").body
         assert value in gzip.decompress(archive)
-        same(exchange(stage.agent, "PUT", "snapshot", archive, token="").status, 403)
+        same(stage.agent.exchange("PUT", "snapshot", archive, token="").status, 403)
 
 
 TRANSPORT_TESTS = [a_burst_of_blocking_queries_holds_up_no_write, long_values_and_snapshots_arrive_whole]

@@ -12,7 +12,7 @@ told to hold another.
 
 Client agents cache tokens. So no accessor or secret is used twice in a run, but each is the same on both sides.
 
-With CONSUL_SERVERS, `server` is a client agent too, so that every request goes through the program under test.
+With CONSUL_SERVERS or CONSUL_AGENTS, `server` is a client agent too, so that every request goes through both programs.
 """
 
 import itertools
@@ -27,7 +27,7 @@ from compare import ACCESSOR_PREFIX, SECRET_PREFIX, Normalizer
 from laws import IndexLaws
 from lib import reference
 from lib.wire import Connection
-from server import CONSUL_SERVERS, Agent, ServerError, free_port, role
+from server import CONSUL_AGENTS, CONSUL_SERVERS, IS_MIXED, Agent, ServerError, free_port, role
 from sides import clear, done
 from story import Both, Side
 
@@ -38,7 +38,7 @@ ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 SERVER, CLIENT = "leader", "client"
 PLACES = [SERVER, CLIENT]
 # The agent that has the state.
-BACKEND = "backend" if CONSUL_SERVERS else SERVER
+BACKEND = "backend" if IS_MIXED else SERVER
 # With this, a client agent sees changed permissions at once, as a server does.
 UNCACHED = '-hcl=acl { token_ttl = "1ns", policy_ttl = "1ns", role_ttl = "1ns" }'
 
@@ -92,13 +92,13 @@ class Cluster:
 
     def __init__(self, directory: pathlib.Path, is_consul: bool, settings: dict, places: list[str]):
         self.is_consul, self.directory = is_consul, directory
-        if is_consul or CONSUL_SERVERS:
+        if is_consul or IS_MIXED:
             settings = settings | {"telemetry": {"prometheus_retention_time": "1h", "disable_hostname": True}}
         directory.mkdir()
         (directory / "acl.json").write_text(json.dumps(settings))
-        if CONSUL_SERVERS:
+        if IS_MIXED:
             places = [BACKEND, *places]
-            (directory / "backend.json").write_text(with_older_names(json.dumps(settings)))
+            (directory / "older.json").write_text(with_older_names(json.dumps(settings)))
         self.agents: dict[str, Agent] = {}
         self.ports: set[int] = set()
         leader_port = free_port()
@@ -107,16 +107,16 @@ class Cluster:
             arguments = self._arguments(place, leader_port)
             self.ports |= {int(argument.partition("=")[2]) for argument in arguments if "-port=" in argument}
             arguments.append(f"-node-id=5d8c6f2e-0d6b-4a51-9d0e-{number:012}")
-            version = CONSUL_SERVERS if place == BACKEND else None
+            version = CONSUL_SERVERS if place == BACKEND else CONSUL_AGENTS
             runs_consul = is_consul or bool(version)
             self.agents[place] = Agent(str(directory / place), place, runs_consul, arguments, version or reference.VERSION)
 
     def _arguments(self, place: str, leader_port: int) -> list[str]:
-        file = f"-config-file={self.directory}/acl.json"
-        if not CONSUL_SERVERS:
+        file = f"-config-file={self.directory}/{'older' if CONSUL_AGENTS else 'acl'}.json"
+        if not IS_MIXED:
             return [*role(place, leader_port), file]
         if place == BACKEND:
-            return [*role(SERVER, leader_port), f"-config-file={self.directory}/backend.json"]
+            return [*role(SERVER, leader_port), f"-config-file={self.directory}/older.json"]
         return [*role(CLIENT, leader_port), file, *([UNCACHED] if place == SERVER else [])]
 
     def wait_until_ready(self, secret: str | None) -> None:

@@ -4,6 +4,9 @@ An entry names where (`case`, `request`, `place`) and what (`reference`, `subjec
 stands for any text, and why (`reason`). Fields left out match anything. An entry that matches nothing in a full run
 is an error: it is no longer true. Entries with `in_a_cluster` matter only there, and those with `long` only
 with LONG=1. Those with `race` depend on a race in Consul, and may stay unused.
+
+`answer` is a pattern for the subject's whole answer: status line, headers and body. A list of patterns stands for any
+one of them.
 """
 
 import os
@@ -13,7 +16,7 @@ from dataclasses import dataclass
 
 from compare import Disagreement
 
-FIELDS = ("case", "request", "place", "reference", "subject")
+FIELDS = ("case", "request", "place", "reference", "subject", "answer")
 
 
 class BadList(Exception):
@@ -31,8 +34,8 @@ class Difference:
     race: bool
     uses: int = 0
 
-    def covers(self, case: str, request: str, found: Disagreement) -> bool:
-        actual = (case, request, found.place, found.reference, found.subject)
+    def covers(self, case: str, request: str, found: Disagreement, answer: str = "") -> bool:
+        actual = (case, request, found.place, found.reference, found.subject, answer)
         return all(self.patterns[name].fullmatch(value) for name, value in zip(FIELDS, actual) if name in self.patterns)
 
 
@@ -44,9 +47,9 @@ class OnPurpose:
         # These may be unused: the runs for which they were written check that.
         self.inherited = [entry for other in inherited for entry in read_list(other)]
 
-    def covers(self, case: str, request: str, found: Disagreement) -> bool:
+    def covers(self, case: str, request: str, found: Disagreement, answer: str = "") -> bool:
         """Whether a disagreement is on the list; every matching entry counts as used."""
-        matching = [entry for entry in self.entries + self.inherited if entry.covers(case, request, found)]
+        matching = [entry for entry in self.entries + self.inherited if entry.covers(case, request, found, answer)]
         for entry in matching:
             entry.uses += 1
         return bool(matching)
@@ -71,6 +74,7 @@ def read_entry(entry: dict) -> Difference:
     return Difference(patterns, entry["reason"], title, entry.get("in_a_cluster", False), entry.get("race", False))
 
 
-def pattern(text: str) -> re.Pattern:
+def pattern(text: str | list[str]) -> re.Pattern:
     """A pattern in which only `*` is special."""
-    return re.compile(".*".join(re.escape(part) for part in text.split("*")), re.DOTALL)
+    choices = [text] if isinstance(text, str) else text
+    return re.compile("|".join(".*".join(map(re.escape, choice.split("*"))) for choice in choices), re.DOTALL)

@@ -11,6 +11,8 @@ layout share its agents. Only one layout runs at a time.
 
 Each datacenter counts its own indices, so the order of index fields is not compared here. Distances on loopback are
 noise, so no case may depend on which remote datacenter is nearer.
+
+With CONSUL_PRIMARY, dc1 runs this release of Consul on both sides. With CONSUL_SECONDARY, dc2 does.
 """
 
 import json
@@ -25,17 +27,29 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
+from closed import with_older_names
 from compare import Disagreement, Normalizer
 from laws import IndexLaws
 from lib import reference
 from lib.wire import Answer, Connection
-from server import CONSUL_SERVERS, DIE_WITH_PARENT, QUORATE_BIN, Agent, ServerError, free_port
+from server import (
+    CONSUL_AGENTS,
+    CONSUL_SERVERS,
+    DIE_WITH_PARENT,
+    QUORATE_BIN,
+    SERVES_CONSUL_DATACENTERS,
+    Agent,
+    ServerError,
+    free_port,
+)
 from sides import clear
 from story import UNTIL_SECONDS_MAX, Both, Outcome, Side, case, exchange
 
 Json = Any
 Story = Callable[[Both], None]
 
+CONSUL_DATACENTERS = {"dc1": os.environ.get("CONSUL_PRIMARY"), "dc2": os.environ.get("CONSUL_SECONDARY")}
+IS_MIXED_FEDERATION = any(CONSUL_DATACENTERS.values())
 GOSSIP_KEY = "ZGlmZmVyZW50aWFsLWdvc3NpcC1rZXktbnVtYmVyLTE="
 # A dead server is noticed after some 7 s instead of 42, and a busy one still has time to answer.
 GOSSIP_WAN = {"probe_interval": "1s", "probe_timeout": "500ms", "gossip_interval": "100ms", "suspicion_mult": 5}
@@ -74,6 +88,11 @@ def is_server(name: str) -> bool:
     return name.startswith("s")
 
 
+def fixed_release(name: str) -> str | None:
+    """The release of Consul that this agent runs on both sides, if any."""
+    return CONSUL_DATACENTERS.get(f"dc{name[1]}") or (CONSUL_SERVERS if is_server(name) else CONSUL_AGENTS)
+
+
 def wan_address(server: str) -> str:
     """A placeholder for the address at which a server gossips on the WAN."""
     return f"⟦wan {server}⟧"
@@ -94,14 +113,19 @@ class Federation:
     def _agent(self, name: str, number: int) -> Agent:
         settings = {"datacenter": f"dc{name[1]}", "primary_datacenter": "dc1", "encrypt": GOSSIP_KEY}
         settings |= {"node_id": f"00000000-0000-0000-0000-a{number:011}"} | self._role(name) | self.layout.agents[name]
+        release = self.release(name)
+        if IS_MIXED_FEDERATION and is_server(name) and not release:
+            settings |= SERVES_CONSUL_DATACENTERS
         below = self.directory / name
         below.mkdir(parents=True)
-        (below / "agent.json").write_text(json.dumps(settings))
+        (below / "agent.json").write_text(with_older_names(json.dumps(settings)) if release else json.dumps(settings))
         arguments = [f"-{kind}-port={port}" for kind, port in self.ports[name].items()]
         arguments.append(f"-config-file={below}/agent.json")
-        if CONSUL_SERVERS and is_server(name):
-            return Agent(str(below), name, True, arguments, CONSUL_SERVERS)
-        return Agent(str(below), name, self.is_consul, arguments, reference.VERSION)
+        return Agent(str(below), name, bool(release), arguments, release or reference.VERSION)
+
+    def release(self, name: str) -> str | None:
+        """The release of Consul that an agent runs. None stands for Quorate."""
+        return fixed_release(name) or (reference.VERSION if self.is_consul else None)
 
     def _role(self, name: str) -> Json:
         """The first server of a datacenter leads it and joins s1. Other servers depend on flood-join."""
@@ -145,9 +169,9 @@ class Federation:
                 self.wait_for(name, f"/v1/status/leader?dc=dc{other[1]}")
 
     def run(self, name: str, words: tuple[str, ...]) -> tuple[str, str, str]:
-        """Runs the program's own command at an agent, and returns its exit code, output and errors."""
-        side = self.sides[name]
-        program = os.path.abspath(reference.binary(reference.VERSION) if self.is_consul else QUORATE_BIN)
+        """Runs a command of the agent's own program, and returns its exit code, output and errors."""
+        side, release = self.sides[name], self.release(name)
+        program = os.path.abspath(reference.binary(release) if release else QUORATE_BIN)
         environment = {"PATH": os.environ["PATH"], "CONSUL_HTTP_ADDR": self.agents[name].address}
         try:
             ended = subprocess.run(

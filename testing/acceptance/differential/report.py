@@ -35,7 +35,7 @@ class Report:
                 self.shown.append(described(name, outcome, open_ones, listed))
 
     def _is_listed(self, name, outcome, found) -> bool:
-        return self.on_purpose is not None and self.on_purpose.covers(name, outcome.what, found)
+        return self.on_purpose is not None and self.on_purpose.covers(name, outcome.what, found, outcome.subject)
 
     def finish(self) -> int:
         """Prints the report and returns the exit code."""

@@ -143,11 +143,11 @@ def leader_of(servers: Collection[Agent]) -> Agent:
     return next(server for server in servers if server.name in names)
 
 
-def wait_until(condition, seconds: float, what: str):
+def wait_until(condition, seconds: float, what: str, poll_seconds: float = POLL_SECONDS):
     """Repeats `condition` until it is true, and returns its value."""
     give_up = time.monotonic() + seconds
     while time.monotonic() < give_up:
         if value := condition():
             return value
-        time.sleep(POLL_SECONDS)
+        time.sleep(poll_seconds)
     raise ServerError(f"after {seconds} s, still waiting until {what}")

@@ -29,15 +29,26 @@ def call(port: int, path: str, body: Any = None, token: str = "") -> Any:
 
 def run_all(tests: Iterable[Callable[..., None]], *arguments: object) -> int:
     """Calls each test with the arguments, prints 'N passed, M failed', and returns the exit code."""
+    return summary(run_each(tests, *arguments))
+
+
+def run_each(tests: Iterable[Callable[..., None]], *arguments: object) -> list[bool]:
+    """Calls each test with the arguments, and returns whether it passed."""
     verdicts = []
     for test in tests:
         started = time.monotonic()
         try:
             test(*arguments)
-            verdicts.append("ok")
+            verdict = "ok"
         except Exception:  # noqa: BLE001
             print(traceback.format_exc())
-            verdicts.append("FAILED")
-        print(f"{verdicts[-1]}: {test.__name__.replace('_', ' ')}, {time.monotonic() - started:.0f} s", flush=True)
-    print(f"{verdicts.count('ok')} passed, {verdicts.count('FAILED')} failed")
-    return int("FAILED" in verdicts)
+            verdict = "FAILED"
+        print(f"{verdict}: {test.__name__.replace('_', ' ')}, {time.monotonic() - started:.0f} s", flush=True)
+        verdicts.append(verdict == "ok")
+    return verdicts
+
+
+def summary(verdicts: list[bool]) -> int:
+    """Prints 'N passed, M failed', and returns the exit code."""
+    print(f"{verdicts.count(True)} passed, {verdicts.count(False)} failed")
+    return int(not all(verdicts))
