@@ -28,6 +28,7 @@ mod examine;
 mod fields;
 mod message;
 mod pool;
+mod protobuf;
 mod servers;
 mod snapshot;
 pub mod yamux;

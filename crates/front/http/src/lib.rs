@@ -20,7 +20,6 @@ mod body;
 mod call;
 mod catalog_log;
 mod central;
-mod combined;
 mod config_form;
 mod connection;
 mod content_hash;

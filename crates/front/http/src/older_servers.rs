@@ -1,13 +1,13 @@
 //! Servers of a release without a mesh can't be asked about its config entries and instances. Clients are told that
 //! there are none.
 
-use quorate_protocol::{Ask, Body, FilterText, HealthQuery, NodeMeta, Query, Request, Served, Tags};
+use quorate_protocol::{Ask, Body, FilterText, Query, Request, Served};
 
 use crate::call::Call;
 
-/// Asks as usual, and for [`nothing`] if the servers don't know the query. That has an index, and waits.
+/// Asks as usual, and for [`Query::nothing`] if the servers don't know the query. That has an index, and waits.
 pub(crate) async fn serve_or_nothing(call: &Call, ask: Ask) -> Served {
-    let body = Body::Ask(Ask { query: nothing(FilterText::default()), ..ask.clone() });
+    let body = Body::Ask(Ask { query: Query::nothing(FilterText::default()), ..ask.clone() });
     let instead =
         Request { datacenter: call.parameters.first("dc").into(), caller: call.caller(), client: call.peer, body };
     let node = call.server.node.clone();
@@ -21,16 +21,4 @@ pub(crate) async fn serve_or_nothing(call: &Call, ask: Ask) -> Served {
             }
         })),
     }
-}
-
-/// A query whose answer is always an empty list, because nothing is ever imported. The filter is only validated.
-pub(crate) fn nothing(filter: FilterText) -> Query {
-    Query::Health(Box::new(HealthQuery {
-        service: "".into(),
-        tags: Tags::default(),
-        only_passing: false,
-        is_imported: true,
-        meta: NodeMeta::default(),
-        filter,
-    }))
 }

@@ -209,7 +209,7 @@ const NODE_PARTS: &[&[&str]] = &[
     &["config", "node"],
     &["identities"],
     &["handle"],
-    &["enrolment", "restore", "start"],
+    &["central", "enrolment", "restore", "start"],
     &["cluster", "migrator"],
 ];
 

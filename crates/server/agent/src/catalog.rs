@@ -53,11 +53,6 @@ pub trait Catalog: Send + Sync + 'static {
     }
 }
 
-/// Whether the servers refused because they have no service identities: those are off, or the servers are too old.
-pub fn is_without_mesh(refusal: &Refusal) -> bool {
-    *refusal == Refusal::connect_disabled() || refusal.needs_newer_format()
-}
-
 /// The catalog as the node of the agent knows it.
 #[derive(Clone)]
 pub struct NodeCatalog(pub Handle);

@@ -27,6 +27,7 @@
 mod acl;
 mod ca;
 mod calls;
+mod central;
 mod client;
 mod cluster;
 mod config;

@@ -117,6 +117,11 @@ impl Refusal {
         Self::Other("Connect must be enabled in order to use this endpoint".to_owned())
     }
 
+    /// Whether the servers refused because they have no service identities: those are off, or the servers are too old.
+    pub fn is_without_mesh(&self) -> bool {
+        *self == Self::connect_disabled() || self.needs_newer_format()
+    }
+
     /// Whether the request could not be sent or stored, because some server is of an older release.
     pub fn needs_newer_format(&self) -> bool {
         matches!(self, Self::Other(reason) if reason.starts_with("this needs format "))

@@ -38,6 +38,7 @@ mod status;
 pub mod tags;
 pub mod translate;
 mod txn;
+pub mod validate;
 
 pub use caller::Caller;
 pub use certificates::{Applicant, CaRequest, CertificateNames, ForeignRegistrar, Grant, LocalKey};
@@ -57,9 +58,9 @@ pub use permissions::{
 pub use placement::{FORMAT_OF_ZONES, Placement};
 pub use pool::{KeyRequest, PoolKeys, PoolReply, PoolRequest, PoolStatistics};
 pub use query::{
-    AclQuery, Answer, Evaluator, Execution, FilterText, HealthQuery, Indexed, Instance, LONG_BYTES, NodeEntries,
-    NodeMeta, NodeServices, Overview, Query, ServiceSummary, Summary, SummaryQuery, TAGS_MAX, Tags, Tally, TokenFilter,
-    TooCostly, Usage, Wanted, bytes_of, is_health_long,
+    AclQuery, Answer, Evaluator, Execution, FilterText, HealthQuery, Indexed, Instance, LONG_BYTES, NODE_META_MAX,
+    NodeEntries, NodeMeta, NodeServices, Overview, Query, ServiceSummary, Summary, SummaryQuery, TAGS_MAX, Tags, Tally,
+    TokenFilter, TooCostly, Usage, Wanted, bytes_of, instances_on, is_health_long,
 };
 pub use quorate_consensus::{BoxFuture, LogId, Member, NodeId, Progress, Role};
 pub use quorate_gossip::KeyReport;
@@ -74,4 +75,4 @@ pub use served::{Served, Waiting, unexpected, unexpected_reply};
 pub use service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
 pub use tags::{ForeignServer, Member as PoolMember, Presence, Tags as PoolTags};
-pub use txn::{Txn, TxnAnswer};
+pub use txn::{InvalidStep, Txn, TxnAnswer};

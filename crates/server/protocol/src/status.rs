@@ -84,6 +84,30 @@ pub struct ServerHealth {
     pub placement: Placement,
 }
 
+impl ServerHealth {
+    /// What a server is meant to be. In a zone without a voter, each server is meant to become it.
+    pub fn node_type(&self, servers: &[&Self]) -> &'static str {
+        let voters = servers.iter().filter(|other| other.voter && other.placement == self.placement);
+        let first = voters.max_by_key(|other| (other.leader, other.healthy, other.id));
+        match self.placement {
+            Placement::Voter => "voter",
+            Placement::ReadReplica => "read-replica",
+            Placement::Zone(_) if first.is_none_or(|first| first.id == self.id) => "zone-voter",
+            Placement::Zone(_) if self.voter => "zone-extra-voter",
+            Placement::Zone(_) => "zone-standby",
+        }
+    }
+
+    /// Its part in Raft, in autopilot's words.
+    pub fn raft_state(&self) -> &'static str {
+        match (self.leader, self.voter) {
+            (true, _) => "leader",
+            (false, true) => "voter",
+            (false, false) => "non-voter",
+        }
+    }
+}
+
 /// The overall health of the servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClusterHealth {

@@ -29,6 +29,15 @@ pub struct Txn {
     pub consistency: Consistency,
 }
 
+/// Why a part of a transaction is not a valid operation.
+#[derive(Debug)]
+pub enum InvalidStep {
+    /// It lacks something that every verb needs.
+    Incomplete(String),
+    /// The verb does not exist.
+    UnknownVerb(String),
+}
+
 /// The answer to a transaction.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TxnAnswer {
@@ -88,6 +97,19 @@ fn reads_catalog(step: &TxnOperation) -> bool {
 }
 
 impl Txn {
+    /// Adds the next step of the client's list.
+    pub fn push(&mut self, step: Result<TxnOperation, InvalidStep>) {
+        let operation = self.operations.len() + self.incomplete.len() + self.unknown_verbs.len();
+        match step {
+            Ok(step) => {
+                self.operations.push(step);
+                self.places.push(operation);
+            }
+            Err(InvalidStep::Incomplete(reason)) => self.incomplete.push(TxnError { operation, reason }),
+            Err(InvalidStep::UnknownVerb(reason)) => self.unknown_verbs.push(TxnError { operation, reason }),
+        }
+    }
+
     /// Whether all steps of the client's list are valid.
     pub fn is_understood(&self) -> bool {
         self.incomplete.is_empty() && self.unknown_verbs.is_empty()

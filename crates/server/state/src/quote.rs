@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 /// The bytes in double quotes. Unprintable characters are escaped, and invalid UTF-8 is escaped byte by byte.
-pub(crate) fn quote(bytes: impl AsRef<[u8]>) -> String {
+pub fn quote(bytes: impl AsRef<[u8]>) -> String {
     let mut out = String::from("\"");
     for chunk in bytes.as_ref().utf8_chunks() {
         chunk.valid().chars().for_each(|character| push(character, &mut out));

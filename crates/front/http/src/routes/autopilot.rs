@@ -11,7 +11,7 @@ use quorate_protocol::{
 use quorate_state::{Autopilot, Operation, Response, Stamp};
 use serde::Serialize;
 
-use super::autopilot_zones::{Zone, node_type, optimistic_failure_tolerance, read_replicas, zones};
+use super::autopilot_zones::{Zone, optimistic_failure_tolerance, read_replicas, zones};
 use super::pool::member_named;
 use super::{Action, HandlerFuture};
 use crate::ask;
@@ -204,14 +204,9 @@ fn view(
         healthy: server.healthy,
         stable_since: date::json_text(server.stable_since_ms).into(),
         read_replica: server.placement == Placement::ReadReplica,
-        status: match (server.leader, server.voter) {
-            (true, _) => "leader",
-            (false, true) => "voter",
-            (false, false) => "non-voter",
-        }
-        .into(),
+        status: server.raft_state().into(),
         meta: meta.into_iter().map(|(key, value)| (key.into(), value.into())).collect(),
-        node_type: node_type(server, all).into(),
+        node_type: server.node_type(all).into(),
     }
 }
 

@@ -39,16 +39,3 @@ pub(super) fn optimistic_failure_tolerance(servers: &[&ServerHealth]) -> usize {
     let able = servers.iter().filter(|server| server.healthy && (server.voter || server.placement.zone().is_some()));
     able.count().saturating_sub(majority)
 }
-
-/// What a server is meant to be. In a zone without a voter, each server is meant to become it.
-pub(super) fn node_type(server: &ServerHealth, servers: &[&ServerHealth]) -> &'static str {
-    let voters = servers.iter().filter(|other| other.voter && other.placement == server.placement);
-    let first = voters.max_by_key(|other| (other.leader, other.healthy, other.id));
-    match server.placement {
-        Placement::Voter => "voter",
-        Placement::ReadReplica => "read-replica",
-        Placement::Zone(_) if first.is_none_or(|first| first.id == server.id) => "zone-voter",
-        Placement::Zone(_) if server.voter => "zone-extra-voter",
-        Placement::Zone(_) => "zone-standby",
-    }
-}

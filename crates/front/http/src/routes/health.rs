@@ -1,7 +1,7 @@
 //! Checks and healthy instances: `/v1/health/`.
 
 use quorate_protocol::{HealthQuery, Query, Wanted};
-use quorate_state::{CheckStatus, Reach};
+use quorate_state::Reach;
 
 use super::Action;
 use super::narrowing::{self, Instances};
@@ -36,11 +36,7 @@ fn ask_checks(call: &Call) -> Result<Ask, Refused> {
 fn ask_state(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
-    // States are matched without regard to case, but `any` is not.
-    let status = match &*call.named("Missing check state")? {
-        "any" => Wanted::Any,
-        word => CheckStatus::from_word(&word.to_lowercase()).map_or(Wanted::Unknown, Wanted::In),
-    };
+    let status = Wanted::from_word(&call.named("Missing check state")?);
     let query = Query::ChecksIn { status, meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { query, options, form: Form::Checks })
 }

@@ -10,7 +10,6 @@ use quorate_protocol::{self as protocol, Body, Consistency, FilterText, Query};
 use super::{Action, HandlerFuture};
 use crate::ask::Ask;
 use crate::call::Call;
-pub(super) use crate::older_servers::nothing;
 use crate::options::Options;
 use crate::render::Form;
 use crate::reply::{Outcome, Refused};
@@ -48,5 +47,5 @@ fn ask_gateway_services(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_for_nothing(call: &Call, options: Options, form: Form) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    Ok(Ask { query: nothing(FilterText::default()), options, form })
+    Ok(Ask { query: Query::nothing(FilterText::default()), options, form })
 }

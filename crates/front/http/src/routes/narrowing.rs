@@ -2,13 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_protocol::{FilterText, NodeMeta, TAGS_MAX, Tags};
+use quorate_protocol::{FilterText, NODE_META_MAX, NodeMeta, TAGS_MAX, Tags};
 
 use crate::call::Call;
 use crate::reply::Refused;
-
-/// The most `node-meta` parameters in one request.
-const NODE_META_MAX: usize = 64;
 
 /// Which instances of a service are asked for.
 #[derive(Clone, Copy, PartialEq, Eq)]

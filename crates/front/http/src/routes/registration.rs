@@ -1,15 +1,13 @@
 //! Converts the bodies of registrations and transactions to what the state takes.
 
 use quorate_api as api;
+use quorate_protocol::validate;
 use quorate_state as state;
 use quorate_state::{CheckStatus, Stamp};
 use serde::de::DeserializeOwned;
 
 use crate::call::{Call, DECODE_FAILED, without_namespace};
 use crate::reply::Refused;
-
-/// The most checks in one registration: about a thousand times as many as a service has. Consul has no limit.
-const CHECKS_MAX: usize = 1_024;
 
 /// Reads the body of a registration and converts it.
 pub(super) async fn decode<T: DeserializeOwned + 'static, M: Send + 'static>(
@@ -22,11 +20,7 @@ pub(super) async fn decode<T: DeserializeOwned + 'static, M: Send + 'static>(
 
 /// Converts a registration.
 pub(super) fn registration(body: api::Registration) -> Result<state::Registration, Refused> {
-    let checks = body.checks.len();
-    if checks > CHECKS_MAX {
-        let text = format!("{checks} checks in one registration exceed the limit of {CHECKS_MAX}");
-        return Err(Refused::bad_request(text));
-    }
+    validate::check_count(body.checks.len()).map_err(Refused::bad_request)?;
     let node = state::Node {
         id: body.id,
         name: body.node,
@@ -36,50 +30,23 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
         locality: body.locality.into_text(),
         stamp: Stamp::default(),
     };
-    let service = body.service.map(|body| {
-        validate_service(&body).map_err(Refused::internal)?;
-        Ok::<_, Refused>(service(&node.name, body))
-    });
+    let service = body.service.map(|body| service(&node.name, body));
+    service.iter().try_for_each(validate_service).map_err(Refused::internal)?;
     let checks = body.check.into_iter().chain(body.checks);
     Ok(state::Registration {
         skip_node_update: body.skip_node_update,
-        service: service.transpose()?,
+        service,
         checks: checks.map(checked_kind).collect::<Result<_, _>>()?,
         node,
     })
 }
 
 /// Refuses a service that contradicts itself.
-pub(super) fn validate_service(service: &api::NodeService<'_>) -> Result<(), String> {
-    let ports = service.ports.part().map_err(|error| error.to_string())?;
+pub(super) fn validate_service(service: &state::Service) -> Result<(), String> {
+    let ports =
+        api::Kept::<Vec<api::ServicePort>>::from_text(&service.ports).part().map_err(|error| error.to_string())?;
     api::ServicePort::check(&ports).map_err(|error| error.to_string())?;
-    validate_proxy(service)
-}
-
-/// Refuses a proxy without a destination, with Consul's list of errors.
-fn validate_proxy(service: &api::NodeService<'_>) -> Result<(), String> {
-    if service.kind != "connect-proxy" {
-        return Ok(());
-    }
-    let mut errors = Vec::new();
-    if service.port == 0 && service.socket_path.is_empty() {
-        errors.push("Port or SocketPath must be set for a connect-proxy");
-    }
-    let destination = service.proxy.part().map(|proxy| proxy.destination_service_name).unwrap_or_default();
-    match destination.trim() {
-        "" => errors.push("Proxy.DestinationServiceName must be non-empty for Connect proxy services"),
-        "*" => errors.push("Proxy.DestinationServiceName must not be a wildcard for Connect proxy services"),
-        _ => {}
-    }
-    if errors.is_empty() {
-        return Ok(());
-    }
-    let count = match errors.len() {
-        1 => "1 error".to_owned(),
-        more => format!("{more} errors"),
-    };
-    let list: String = errors.iter().map(|error| format!("\n\t* {error}")).collect();
-    Err(format!("{count} occurred:{list}\n\n"))
+    validate::proxy(service)
 }
 
 /// Converts a service. Its stamp has the index that `cas` compares.

@@ -3,10 +3,9 @@
 use quorate_api::session::LockDelay;
 use quorate_api::{ServiceCheck, SessionCreate, SessionCreated};
 use quorate_base::duration::GoDuration;
-use quorate_protocol::{Body, Consistency, Query, Reply};
+use quorate_protocol::{Body, Consistency, Query, Reply, validate};
 use quorate_state::{
-    MEMBERSHIP_CHECK, Operation, Response, ServiceCheckReference, Session, SessionBehavior, SessionId,
-    SessionReference, Stamp,
+    MEMBERSHIP_CHECK, Operation, Response, ServiceCheckReference, Session, SessionId, SessionReference, Stamp,
 };
 
 use super::{Action, HandlerFuture};
@@ -87,12 +86,10 @@ fn session_of(
     if node.is_empty() {
         return Err(Refused::internal("Must provide Node"));
     }
-    let behavior = match wanted.behavior.as_deref() {
-        None | Some("" | "release") => SessionBehavior::Release,
-        Some("delete") => SessionBehavior::Delete,
-        Some(other) => return Err(Refused::internal(format!("Invalid Behavior setting '{other}'"))),
-    };
-    let ttl = time_to_live(&wanted.ttl, ttl_min.map(|min| (min, settings.session_ttl_max)))?;
+    let behavior =
+        validate::session_behavior(wanted.behavior.as_deref().unwrap_or_default()).map_err(Refused::internal)?;
+    let bounds = ttl_min.map(|min| (min, settings.session_ttl_max));
+    let ttl = validate::session_ttl(&wanted.ttl, bounds).map_err(Refused::internal)?;
     let LockDelay(lock_delay) = wanted.lock_delay.unwrap_or(LockDelay(DEFAULT_LOCK_DELAY));
     let reference = |check: ServiceCheck| ServiceCheckReference { id: check.id, namespace: check.namespace };
     let (node_checks, checks) = node_checks(wanted.node_checks, wanted.checks);
@@ -126,22 +123,6 @@ fn node_checks(
     let is_none = node_checks.as_ref().is_none_or(Vec::is_empty);
     let is_default = checks == [MEMBERSHIP_CHECK];
     (node_checks, if is_none || is_default { Vec::new() } else { checks })
-}
-
-fn time_to_live(text: &str, bounds: Option<(GoDuration, GoDuration)>) -> Result<GoDuration, Refused> {
-    if text.is_empty() {
-        return Ok(GoDuration(0));
-    }
-    let ttl =
-        GoDuration::parse(text).map_err(|error| Refused::internal(format!("Session TTL '{text}' invalid: {error}")))?;
-    if let Some((min, max)) = bounds
-        && ttl != GoDuration(0)
-        && !(min..=max).contains(&ttl)
-    {
-        let text = format!("Invalid Session TTL '{}', must be between [{min}={max}]", ttl.0);
-        return Err(Refused::internal(text));
-    }
-    Ok(ttl)
 }
 
 async fn destroy(call: Call) -> Result<Outcome, Refused> {

@@ -39,7 +39,7 @@ fn ask(query: SummaryQuery, options: Options, form: SummaryForm) -> Ask {
 }
 
 fn ask_for_nothing(options: Options, form: SummaryForm) -> Ask {
-    Ask { query: mesh::nothing(FilterText::default()), options, form: Form::Summary(form) }
+    Ask { query: Query::nothing(FilterText::default()), options, form: Form::Summary(form) }
 }
 
 /// The options of a route that takes a namespace in Consul Enterprise.
@@ -66,7 +66,7 @@ fn ask_services(call: &Call) -> Result<Ask, Refused> {
     let (options, filter) = (options(call)?, narrowing::filter(call));
     let query = match narrowing::instances(call) {
         Instances::Own => Query::Summary(SummaryQuery::Services(filter)),
-        Instances::Unserved => mesh::nothing(filter),
+        Instances::Unserved => Query::nothing(filter),
     };
     Ok(Ask { query, options, form: Form::Summary(SummaryForm::List) })
 }

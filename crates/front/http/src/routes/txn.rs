@@ -7,10 +7,8 @@ use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use quorate_api as api;
 use quorate_api::go_json;
-use quorate_protocol::{Body, Freshness, Reply as NodeReply, Txn, TxnAnswer};
-use quorate_state::{
-    CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, SessionReference, TxnError, TxnOperation, TxnResult,
-};
+use quorate_protocol::{Body, Freshness, InvalidStep, Reply as NodeReply, Txn, TxnAnswer, validate};
+use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
 use serde::{Serialize, Serializer};
 
 use super::{Action, HandlerFuture, registration};
@@ -154,18 +152,8 @@ async fn take_body(call: &mut Call) -> Result<Bytes, Refused> {
     call.take_body(bytes_max, too_large).await
 }
 
-/// Why a part of a transaction is not a valid operation.
-#[derive(Debug)]
-enum InvalidOperation {
-    /// It lacks something that every verb needs.
-    Incomplete(String),
-    /// The verb does not exist.
-    UnknownVerb(String),
-}
-
 fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused> {
     let mut converted = Txn::default();
-    let mut place = 0;
     // If an operation has several parts, the first is used. An empty operation is skipped and not numbered.
     for wanted in wanted {
         let (operation, writes) = if let Some(kv) = wanted.kv {
@@ -175,12 +163,13 @@ fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused
                 let key = go_quoted(&kv.key);
                 return Err(Refused::too_large(format!("Value for key {key} is too large ({length} > {most} bytes)")));
             }
-            let (verb, writes) = key_verb(&kv);
+            let verb = key_verb(&kv);
+            let writes = verb.as_ref().is_ok_and(KeyVerb::writes);
             let operation = verb.map(|verb| TxnOperation::Key(KeyOperation { key: (&*kv.key).into(), verb }));
             (operation, writes)
         } else if let Some(node) = wanted.node {
             let writes = node.verb != "get";
-            (node_operation(node), writes)
+            (validate::node_step(&node.verb, registration::node(node.node)), writes)
         } else if let Some(service) = wanted.service {
             let writes = service.verb != "get";
             (service_operation(service), writes)
@@ -191,88 +180,31 @@ fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused
             continue;
         };
         converted.writes |= writes;
-        match operation {
-            Ok(operation) => {
-                converted.operations.push(operation);
-                converted.places.push(place);
-            }
-            Err(InvalidOperation::Incomplete(reason)) => {
-                converted.incomplete.push(TxnError { operation: place, reason })
-            }
-            Err(InvalidOperation::UnknownVerb(reason)) => {
-                converted.unknown_verbs.push(TxnError { operation: place, reason })
-            }
-        }
-        place += 1;
+        converted.push(operation);
     }
     Ok(converted)
 }
 
-fn node_operation(wanted: api::TxnNode) -> Result<TxnOperation, InvalidOperation> {
-    let verb = catalog_verb("Node", &wanted.verb, wanted.node.modify_index);
-    if verb.is_err() && wanted.node.node.is_empty() {
-        return Err(InvalidOperation::Incomplete("Must provide node".to_owned()));
-    }
-    Ok(TxnOperation::Node(verb?, Box::new(registration::node(wanted.node))))
-}
-
-fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, InvalidOperation> {
-    let verb = catalog_verb("Service", &wanted.verb, wanted.service.modify_index)?;
-    let service = wanted.service.into_node_service();
+fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, InvalidStep> {
+    let verb = validate::catalog_verb("Service", &wanted.verb, wanted.service.modify_index)?;
+    let service = registration::service(&wanted.node, wanted.service.into_node_service());
     if matches!(verb, CatalogVerb::Set | CatalogVerb::Cas(_)) {
-        registration::validate_service(&service).map_err(InvalidOperation::Incomplete)?;
+        registration::validate_service(&service).map_err(InvalidStep::Incomplete)?;
     }
-    Ok(TxnOperation::Service(verb, Box::new(registration::service(&wanted.node, service))))
+    Ok(TxnOperation::Service(verb, Box::new(service)))
 }
 
-fn check_operation(wanted: api::TxnCheck) -> Result<Result<TxnOperation, InvalidOperation>, Refused> {
-    let verb = catalog_verb("Check", &wanted.verb, wanted.check.modify_index);
+fn check_operation(wanted: api::TxnCheck) -> Result<Result<TxnOperation, InvalidStep>, Refused> {
+    let verb = validate::catalog_verb("Check", &wanted.verb, wanted.check.modify_index);
     // Unlike a registration, a transaction does not derive the type of a check from its definition.
     let check = wanted.check.into_check().map_err(|error| Refused::internal(error.to_string()))?;
     let service_name = if check.service_id.is_empty() { String::new() } else { check.service_name.to_string() };
     Ok(verb.map(|verb| TxnOperation::Check(verb, Box::new(Check { service_name, ..registration::check(check) }))))
 }
 
-/// What to do with a key, and whether that is a write.
-fn key_verb(kv: &api::txn::TxnKv) -> (Result<KeyVerb, InvalidOperation>, bool) {
-    let bytes = kv.value.as_ref().map_or(&[][..], |value| &value.0);
-    let value = || KeyValue { value: bytes.into(), flags: kv.flags };
-    let session = || SessionReference(kv.session.clone());
-    let (verb, writes) = match &*kv.verb {
-        "set" => (KeyVerb::Set(value()), true),
-        "cas" => (KeyVerb::Cas(value(), kv.index), true),
-        "lock" => (KeyVerb::Lock(value(), session()), true),
-        "unlock" => (KeyVerb::Unlock(value(), session()), true),
-        "delete" => (KeyVerb::Delete, true),
-        "delete-cas" => (KeyVerb::DeleteCas(kv.index), true),
-        "delete-tree" => (KeyVerb::DeleteTree, true),
-        "get" => (KeyVerb::Get, false),
-        "get-or-empty" => (KeyVerb::GetOrEmpty, false),
-        "get-tree" => (KeyVerb::GetTree, false),
-        "check-index" => (KeyVerb::CheckIndex(kv.index), false),
-        "check-session" => (KeyVerb::CheckSession(session()), false),
-        "check-not-exists" => (KeyVerb::CheckNotExists, false),
-        _ if kv.key.is_empty() => return (Err(InvalidOperation::Incomplete("Must provide key".to_owned())), false),
-        other => {
-            let reason = format!("unknown KV verb {}", go_quoted(other));
-            return (Err(InvalidOperation::UnknownVerb(reason)), false);
-        }
-    };
-    (Ok(verb), writes)
-}
-
-fn catalog_verb(family: &str, verb: &str, index: u64) -> Result<CatalogVerb, InvalidOperation> {
-    Ok(match verb {
-        "set" => CatalogVerb::Set,
-        "cas" => CatalogVerb::Cas(index),
-        "get" => CatalogVerb::Get,
-        "delete" => CatalogVerb::Delete,
-        "delete-cas" => CatalogVerb::DeleteCas(index),
-        other => {
-            let reason = format!("unknown {family} verb {}", go_quoted(other));
-            return Err(InvalidOperation::UnknownVerb(reason));
-        }
-    })
+fn key_verb(kv: &api::txn::TxnKv) -> Result<KeyVerb, InvalidStep> {
+    let value = KeyValue { value: kv.value.as_ref().map_or(&[][..], |value| &value.0).into(), flags: kv.flags };
+    validate::key_verb(&kv.verb, kv.key.as_bytes(), value, kv.index, &kv.session)
 }
 
 /// The results of a transaction, converted one at a time: all of them together would take several times the memory of

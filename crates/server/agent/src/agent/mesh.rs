@@ -6,7 +6,6 @@ use quorate_protocol::Refusal;
 use tokio::sync::oneshot;
 
 use super::Agent;
-use crate::catalog::is_without_mesh;
 use crate::definition::{ServiceDefinition, Sidecar};
 use crate::error::{AgentError, DefinitionError};
 use crate::machine::{DefaultsQuery, Id, Machine};
@@ -26,7 +25,7 @@ impl Agent {
         self.look(|machine| self.may_register_service(machine, parent))?;
         let error = |refusal: Refusal| match refusal {
             Refusal::Denied(reason) => AgentError::Denied(reason),
-            _ if is_without_mesh(&refusal) => DefinitionError(format!("Connect.SidecarService: {NO_MESH}")).into(),
+            _ if refusal.is_without_mesh() => DefinitionError(format!("Connect.SidecarService: {NO_MESH}")).into(),
             _ => AgentError::Servers(refusal.to_string()),
         };
         self.find_mesh().await.map_err(error)?;
@@ -60,7 +59,7 @@ impl Agent {
                 // The sender is in `self`, so this is never an error.
                 let _ = changes.changed().await;
             } else if let Err(refusal) = self.find_mesh().await {
-                if is_without_mesh(&refusal) && !std::mem::replace(&mut has_warned, true) {
+                if refusal.is_without_mesh() && !std::mem::replace(&mut has_warned, true) {
                     tracing::warn!("services are registered without their proxies: {NO_MESH}");
                 }
                 back_off(&mut delay).await;
@@ -104,7 +103,7 @@ impl Agent {
                 Err(error) => {
                     seen = 0;
                     // Short failures are normal while the agent joins, or the servers elect.
-                    let lasts = delay == RETRY_MAX && !is_without_mesh(&error);
+                    let lasts = delay == RETRY_MAX && !error.is_without_mesh();
                     if lasts && !std::mem::replace(&mut has_warned, true) {
                         tracing::warn!(service = id, %error, "the central defaults of a proxy can't be read");
                     }

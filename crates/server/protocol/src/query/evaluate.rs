@@ -159,7 +159,7 @@ pub(crate) fn instances_where(
     service: &str,
     is_wanted: impl Fn(&Instance) -> bool,
 ) -> Result<Vec<Instance>, TooCostly> {
-    let mut room = Room(INSTANCES_BYTES_MAX);
+    let mut room = Room::ALL;
     let all = state.instances_of(reach, service).map(|(node, service)| Instance {
         node: node.clone(),
         service: service.clone(),
@@ -203,7 +203,7 @@ impl Evaluator {
             datacenter: site.datacenter,
             acl_filter: &acl_filter,
             filter: self.filter.run(),
-            room: Room(INSTANCES_BYTES_MAX),
+            room: Room::ALL,
             selected: DefaultHasher::new(),
         };
         let answer = self.answer(&mut evaluation, site)?;
@@ -300,11 +300,13 @@ struct Evaluation<'a> {
 }
 
 /// How many more bytes a list of instances may have.
-struct Room(usize);
+pub(super) struct Room(usize);
 
 impl Room {
+    pub(super) const ALL: Self = Self(INSTANCES_BYTES_MAX);
+
     /// Counts an instance towards the size of the answer.
-    fn count(&mut self, node: &Node, service: &Service, checks: &[Arc<Check>]) -> Result<(), TooCostly> {
+    pub(super) fn count(&mut self, node: &Node, service: &Service, checks: &[Arc<Check>]) -> Result<(), TooCostly> {
         let bytes = bytes_of(&(node, service, checks)) + FIELDS_BYTES * (2 + checks.len());
         self.0 = self.0.checked_sub(bytes).ok_or(TooCostly::TooLarge)?;
         Ok(())

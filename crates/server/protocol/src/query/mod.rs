@@ -9,6 +9,7 @@
 //! more than the answer shows, because programs use them as signals (`signals`).
 
 mod acl;
+mod dump;
 mod evaluate;
 mod indexed;
 mod select;
@@ -30,11 +31,12 @@ use uuid::Uuid;
 use crate::service_ca::ServiceRoots;
 
 pub use acl::{AclQuery, TokenFilter};
+pub use dump::instances_on;
 pub(crate) use evaluate::instances_where;
 pub use evaluate::{Evaluator, TooCostly, is_health_long};
 pub(crate) use indexed::is_long;
 pub use indexed::{Indexed, LONG_BYTES, bytes_of};
-pub use select::{FilterText, NodeMeta, TAGS_MAX, Tags};
+pub use select::{FilterText, NODE_META_MAX, NodeMeta, TAGS_MAX, Tags};
 pub use summary::{Overview, ServiceSummary, Summary, SummaryQuery, Tally, Usage};
 
 /// A query about the state.
@@ -171,7 +173,7 @@ impl From<ConfigQuery> for Query {
 }
 
 /// Asks for the instances of a service with their checks.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct HealthQuery {
     /// The service.
     pub service: Box<str>,
@@ -196,6 +198,16 @@ pub enum Wanted {
     In(CheckStatus),
     /// Those with a status that doesn't exist, which means none.
     Unknown,
+}
+
+impl Wanted {
+    /// States are matched without regard to case, but `any` is not.
+    pub fn from_word(word: &str) -> Self {
+        match word {
+            "any" => Self::Any,
+            word => CheckStatus::from_word(&word.to_lowercase()).map_or(Self::Unknown, Self::In),
+        }
+    }
 }
 
 /// The answer to a query.
@@ -294,6 +306,11 @@ pub struct NodeEntries {
 }
 
 impl Query {
+    /// A query whose answer is always an empty list, because nothing is ever imported. The filter is only validated.
+    pub fn nothing(filter: FilterText) -> Self {
+        Self::Health(Box::new(HealthQuery { is_imported: true, filter, ..HealthQuery::default() }))
+    }
+
     /// The topics that the answer depends on. Which ones these are may itself depend on the state.
     pub fn topics(&self, state: &State) -> Vec<Topic> {
         match self {

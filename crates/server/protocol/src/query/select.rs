@@ -78,6 +78,9 @@ impl Run<'_> {
     }
 }
 
+/// The most pairs of node metadata that one query may ask for.
+pub const NODE_META_MAX: usize = 64;
+
 /// Metadata that a node must have: all of these keys with these values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeMeta(pub BTreeMap<String, String>);

@@ -5,8 +5,8 @@ use quorate_state::Secret;
 use serde_json::{Value as Json, json};
 
 use super::grant;
-use super::protobuf::Type::{Flag, Message, Repeated, Text};
-use super::protobuf::{self, Schema};
+use crate::protobuf::Type::{Flag, Message, Repeated, Text};
+use crate::protobuf::{self, Schema};
 
 /// The longest response. One with ten roots has about 20 KB.
 const RESPONSE_BYTES_MAX: usize = 256 << 10;
@@ -50,7 +50,7 @@ const SETTINGS: [(&str, &str); 12] = [
 ];
 
 pub(super) fn request(datacenter: &str, node: &str, intro_token: &Secret, signing_request: &str) -> Vec<u8> {
-    protobuf::encode(&[(1, datacenter), (2, node), (5, &intro_token.exposed), (7, signing_request)])
+    protobuf::encode_texts(&[(1, datacenter), (2, node), (5, &intro_token.exposed), (7, signing_request)])
 }
 
 pub(super) fn response(bytes: &[u8]) -> Result<Grant, String> {

@@ -3,7 +3,6 @@
 mod agents;
 mod auto_config;
 mod grant;
-mod protobuf;
 mod services;
 
 pub use self::agents::Registrar;

@@ -1,25 +1,24 @@
 //! Answers that combine several queries. Their index is the largest of those, and a wait ends when any of them changes.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures_util::future::select_all;
 use quorate_mesh::ConfigQuery;
-use quorate_node::Handle;
-use quorate_protocol::{Answer, Answered, Ask, Body, Caller, Consistency, Query, Refusal, Reply, Request, Wait};
+use quorate_protocol::{Answer, Answered, Ask, Consistency, Query, Refusal, Reply, Wait, Waiting};
 use quorate_state::Index;
 
-use crate::call::Call;
+use crate::handle::Handle;
 
 /// The most queries for one answer: four times as many as a node has ports for sidecars.
 const QUERIES_MAX: usize = 1_024;
 
+/// Makes the request for one query.
+pub(super) type Sender = Box<dyn Fn(Ask) -> Waiting + Send + Sync>;
+
 /// The queries of one request.
-pub(crate) struct Reads {
+pub(super) struct Reads {
     node: Handle,
-    caller: Caller,
-    client: Option<IpAddr>,
-    datacenter: String,
+    sender: Sender,
     consistency: Consistency,
     near: Option<Box<str>>,
     answered: Vec<Query>,
@@ -29,12 +28,10 @@ pub(crate) struct Reads {
 
 impl Reads {
     /// All queries are as consistent as this one.
-    pub(crate) fn new(call: &Call, like: &Ask) -> Self {
+    pub(super) fn new(node: Handle, like: &Ask, sender: Sender) -> Self {
         Self {
-            node: call.server.node.clone(),
-            caller: call.caller(),
-            client: call.peer,
-            datacenter: call.parameters.first("dc").into_owned(),
+            node,
+            sender,
             consistency: like.consistency,
             near: like.near.clone(),
             answered: Vec::new(),
@@ -43,16 +40,16 @@ impl Reads {
         }
     }
 
-    pub(crate) fn node(&self) -> &Handle {
+    pub(super) fn node(&self) -> &Handle {
         &self.node
     }
 
     /// The index of all answers so far.
-    pub(crate) fn index(&self) -> Index {
+    pub(super) fn index(&self) -> Index {
         self.index
     }
 
-    pub(crate) async fn ask(&mut self, query: Query) -> Result<Answered, Refusal> {
+    pub(super) async fn ask(&mut self, query: Query) -> Result<Answered, Refusal> {
         self.sent += 1;
         if self.sent > QUERIES_MAX {
             return Err(Refusal::TooCostly(format!("the answer involves more than {QUERIES_MAX} services")));
@@ -63,7 +60,7 @@ impl Reads {
         Ok(answered)
     }
 
-    pub(crate) async fn json(&mut self, query: ConfigQuery) -> Result<Arc<str>, Refusal> {
+    pub(super) async fn json(&mut self, query: ConfigQuery) -> Result<Arc<str>, Refusal> {
         match &self.ask(query.into()).await?.answer.answer {
             Answer::Json(json) => Ok(json.clone()),
             _ => Err(Refusal::wrong_reply()),
@@ -71,7 +68,7 @@ impl Reads {
     }
 
     /// Waits until one of the answers changes or the time is up, and starts over.
-    pub(crate) async fn changed(&mut self, wait: Wait) -> Result<(), Refusal> {
+    pub(super) async fn changed(&mut self, wait: Wait) -> Result<(), Refusal> {
         let queries = std::mem::take(&mut self.answered);
         (self.sent, self.index) = (0, 0);
         let waits: Vec<_> = queries.into_iter().map(|query| Box::pin(self.send(query, Some(wait)))).collect();
@@ -79,14 +76,7 @@ impl Reads {
     }
 
     async fn send(&self, query: Query, wait: Option<Wait>) -> Result<Answered, Refusal> {
-        let body = Body::Ask(Ask { query, consistency: self.consistency, wait, near: self.near.clone() });
-        let request = Request {
-            datacenter: self.datacenter.as_str().into(),
-            caller: self.caller.clone(),
-            client: self.client,
-            body,
-        };
-        match self.node.serve(request).await.reply().await? {
+        match (self.sender)(Ask { query, consistency: self.consistency, wait, near: self.near.clone() }).await? {
             Reply::Answered(answered) => Ok(answered),
             _ => Err(Refusal::wrong_reply()),
         }
