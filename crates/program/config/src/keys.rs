@@ -94,6 +94,8 @@ const fn key(path: &'static str, kind: Kind, treatment: Treatment) -> Key {
 /// The keys that are in none of the other tables.
 static KEYS: &[Key] = &[
     // Our own.
+    key("allow_consul_agents", Bool, Served),
+    key("allow_consul_datacenters", Bool, Served),
     key("limits.txn_max_ops", Int, Served),
     key("migrate_from_consul", Bool, Served),
     key("performance.http_thread", Bool, Served),

@@ -13,6 +13,7 @@ use quorate_gossip::keyring::{self, Keyring};
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
 use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NotJoined, WanConfig};
 use quorate_peer::Tls;
+use quorate_protocol::tags::USES_TLS;
 use quorate_protocol::{NodeId, PoolTags};
 
 use super::cloud_join::{self, Port};
@@ -163,5 +164,8 @@ fn own_tags(settings: &Settings) -> PoolTags {
     let tags = [(quorate_protocol::ACLS_TAG, acls), ("ft_fs", "1"), ("ft_si", "1")]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
     let is_server = settings.cluster.is_server;
-    timeout.into_iter().chain(tags.into_iter().filter(|_| is_server)).collect()
+    // Without this tag, Consul opens its subscriptions in plaintext.
+    let is_called_by_consul = settings.cluster.allows_consul_agents || settings.cluster.allows_consul_datacenters;
+    let tls = (is_called_by_consul && settings.peers.tls.is_accepted()).then(|| (USES_TLS.to_owned(), "1".to_owned()));
+    timeout.into_iter().chain(tags.into_iter().filter(|_| is_server)).chain(tls).collect()
 }

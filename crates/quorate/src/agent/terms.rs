@@ -71,6 +71,7 @@ pub(super) fn node_config(
         peers: None,
         foreign: None,
         migrates_from_consul: settings.cluster.migrates_from_consul,
+        allows_consul_agents: settings.cluster.allows_consul_agents,
         primary_datacenter: settings.federation.primary.clone(),
         wan: None,
         issuing: None,

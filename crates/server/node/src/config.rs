@@ -44,6 +44,8 @@ pub struct Config {
     pub foreign: Option<Arc<dyn ForeignServers>>,
     /// Whether this server joins a pool of Consul, and serves programs only once it has taken over from Consul's servers.
     pub migrates_from_consul: bool,
+    /// Whether Consul's client agents may join this server's pool, and use it.
+    pub allows_consul_agents: bool,
     /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
     pub gossip: Option<Gossip>,
     /// How this server issues certificates to client agents. Without it, it issues none and trusts none that were
@@ -126,6 +128,7 @@ impl Config {
             peers: None,
             foreign: None,
             migrates_from_consul: false,
+            allows_consul_agents: false,
             primary_datacenter: None,
             wan: None,
             gossip: None,

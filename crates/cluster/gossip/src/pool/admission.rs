@@ -44,13 +44,20 @@ fn id(meta: &[u8]) -> Option<String> {
 /// Compares with the first member of its datacenter that names its cluster. The rest were already compared with that
 /// member.
 fn check_cluster(cluster: &str, datacenter: Option<&String>, others: Others<'_>) -> Result<(), String> {
-    let mut neighbours = others.filter(|other| find_tag(&other.meta, DATACENTER_TAG).as_ref() == datacenter);
+    let datacenter = without_remark(datacenter);
+    let mut neighbours =
+        others.filter(|other| without_remark(find_tag(&other.meta, DATACENTER_TAG).as_ref()) == datacenter);
     match neighbours.find_map(|other| Some((other, find_tag(&other.meta, CLUSTER_TAG)?))) {
         Some((Profile { node, address, .. }, here)) if here != cluster => {
             Err(format!("it belongs to a different cluster ({cluster}) than {node:?} at {address} ({here})"))
         }
         _ => Ok(()),
     }
+}
+
+/// Some members of a datacenter may put a remark after its name.
+fn without_remark(datacenter: Option<&String>) -> Option<&str> {
+    datacenter?.split(' ').next()
 }
 
 impl Pool {
@@ -68,8 +75,8 @@ impl Pool {
             let (name, address) = (member.name(), member.address());
             if let Some((id, clone)) = id(&member.profile.meta).and_then(|id| newcomers.get_key_value(&id))
                 && clone.address != address
-// The same server has a second port, in a pool of a different kind. That is the better reason.
-&& self.swim.admit(clone).is_ok()
+                // The same server has a second port, in a pool of a different kind. That is the better reason.
+                && self.swim.admit(clone).is_ok()
             {
                 let reason = format!("its id {id} is taken by {name:?} at {address}; give each node an id of its own");
                 return Err(Refused { node: clone.node.clone(), address: clone.address, reason });

@@ -19,6 +19,10 @@ pub struct ClusterSettings {
     pub is_read_replica: bool,
     /// Whether this server joins a pool of Consul, to take over from its servers.
     pub migrates_from_consul: bool,
+    /// Whether Consul's client agents may use this server; not by default.
+    pub allows_consul_agents: bool,
+    /// Whether this server federates with datacenters of Consul; not by default.
+    pub allows_consul_datacenters: bool,
     /// How many new servers form a cluster together: 1 starts one alone, 0 waits to be added to one. A server that
     /// belongs to a cluster already stays in it, whatever this says.
     pub servers_expected: usize,
@@ -84,7 +88,9 @@ impl Resolver<'_> {
         let mut cluster = ClusterSettings {
             is_server: self.is_server(),
             is_read_replica: false,
-            migrates_from_consul: false,
+            migrates_from_consul: self.is_on_for_server("migrate_from_consul"),
+            allows_consul_agents: self.is_on_for_server("allow_consul_agents"),
+            allows_consul_datacenters: self.is_on_for_server("allow_consul_datacenters"),
             servers_expected: self.servers_expected(),
             ports: self.ports_needed(),
             start_join: self.members_to_join("start_join"),
@@ -96,20 +102,20 @@ impl Resolver<'_> {
             allows_remote_exec: !self.flag("disable_remote_exec").unwrap_or(true),
             autopilot: self.autopilot(),
         };
-        match self.is_on("migrate_from_consul") {
-            true if !cluster.is_server => {
-                self.warn("migrate_from_consul", "it has no effect: this agent is not a server")
-            }
-            is_on => cluster.migrates_from_consul = is_on,
-        }
-        match self.is_on("read_replica") {
-            true if !cluster.is_server => self.warn("read_replica", "it has no effect: this agent is not a server"),
+        match self.is_on_for_server("read_replica") {
             true if is_alone || !cluster.has_other_servers() => {
                 self.warn("read_replica", "it has no effect: this server starts a cluster alone, so it must vote");
             }
             is_on => cluster.is_read_replica = is_on,
         }
         cluster
+    }
+
+    fn is_on_for_server(&self, path: &str) -> bool {
+        if self.is_on(path) && !self.is_server() {
+            self.warn(path, "it has no effect: this agent is not a server");
+        }
+        self.is_on(path) && self.is_server()
     }
 
     pub(super) fn retry_interval(&self, path: &str) -> Duration {

@@ -34,6 +34,11 @@ pub struct NodeTls {
 }
 
 impl NodeTls {
+    /// Whether other nodes can connect with TLS.
+    pub fn is_accepted(&self) -> bool {
+        self.certificate.is_some()
+    }
+
     /// Describes how TLS is used in each direction.
     pub fn summary(&self) -> String {
         let incoming = match (&self.certificate, self.verify_incoming) {

@@ -12,7 +12,7 @@ use quorate_consensus::BoxFuture;
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::swim::Refused;
 use quorate_gossip::{JoinProblem, Owner, Preview, Previewed};
-use quorate_protocol::tags::{PoolKind, is_in_consuls_wan};
+use quorate_protocol::tags::{PoolKind, Welcome, is_in_consuls_wan};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -81,7 +81,7 @@ impl Admission {
                 "{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"
             ));
         }
-        self.own.admit(kind, name, address, tags, self.cluster.get())
+        self.own.admit((kind, Welcome::Nobody), name, address, tags, self.cluster.get())
     }
 
     /// The kind of a pool that this agent can join, if any of its members has decided.

@@ -156,6 +156,7 @@ pub(super) mod tests {
             expected,
             format_newest: 3,
             is_read_replica: false,
+            allows_consul_agents: false,
         }
     }
 

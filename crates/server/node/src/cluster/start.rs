@@ -304,6 +304,8 @@ fn own(config: &Config, cluster: &ClusterConfig) -> Own {
             is_read_replica,
         }),
         standing: config.migrates_from_consul.then_some(Standing::Empty),
+        has_served: false,
+        allows_consul_agents: config.allows_consul_agents,
         others: cluster.tags.clone(),
     }
 }

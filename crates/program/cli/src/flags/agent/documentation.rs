@@ -10,6 +10,8 @@ use quorate_config::{Kind, Treatment};
 
 /// Keys that Consul does not have.
 const OWN: &[&str] = &[
+    "allow_consul_agents",
+    "allow_consul_datacenters",
     "http_config.allowed_origins",
     "limits.txn_max_ops",
     "migrate_from_consul",
@@ -20,6 +22,8 @@ const OWN: &[&str] = &[
 /// What one may not expect of a key, or of all keys in a group.
 const REMARKS: &[(&str, &str)] = &[
     ("advertise_reconnect_timeout", "on client agents"),
+    ("allow_consul_agents", "[Consul's client agents](consul-agents.md) may use this server"),
+    ("allow_consul_datacenters", "this server may federate with datacenters of Consul"),
     ("auto_config.authorization.", "on servers; see [securing a cluster](security.md#auto_config)"),
     ("auto_encrypt.allow_tls", "on servers"),
     ("auto_encrypt.tls", "on client agents; it implies `verify_server_hostname`"),

@@ -1,0 +1,196 @@
+//! What the tags say about a member.
+
+use std::net::SocketAddr;
+
+use quorate_gossip::wire::serf::Status;
+use quorate_state::Format;
+use uuid::Uuid;
+
+use super::lan::{allows_consul_agents, is_of_consul, is_of_quorate, is_server};
+use super::names::{
+    ALONE, BUILD, CLUSTER, DATACENTER, EXPECTED, FORMAT, ID, IN_WAN, NOT_CONSUL, PORT, READ_REPLICA, ROLE,
+    ROLE_AMONG_CONSUL, SERVER, STANDING, Tags, USES_TLS,
+};
+use super::standing::Standing;
+use super::{builds, shield};
+
+/// The liveness of a pool member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// It is alive.
+    Alive,
+    /// It has announced that it is leaving.
+    Leaving,
+    /// It has left.
+    Left,
+    /// It does not answer.
+    Failed,
+}
+
+/// A member of the gossip pool.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    /// Its name.
+    pub name: String,
+    /// Its gossip address.
+    pub address: SocketAddr,
+    /// Its liveness.
+    pub presence: Presence,
+    /// What it advertises about itself.
+    pub tags: Tags,
+    /// The protocol versions that it speaks: minimum, maximum and current for memberlist, then for serf.
+    pub versions: [u8; 6],
+}
+
+impl From<&quorate_gossip::pool::Member> for Member {
+    fn from(member: &quorate_gossip::pool::Member) -> Self {
+        let mut tags = member.tags();
+        for (name, suffix) in [(DATACENTER, NOT_CONSUL), (ROLE, IN_WAN)] {
+            if let Some(value) = tags.get_mut(name) {
+                value.truncate(value.trim_end_matches(suffix).len());
+            }
+        }
+        if let Some(role) = tags.remove(ROLE_AMONG_CONSUL) {
+            tags.insert(ROLE.to_owned(), role);
+        }
+        if allows_consul_agents(&tags) {
+            shield::lower(&mut tags);
+        }
+        Self {
+            name: member.name().to_string(),
+            address: member.address(),
+            presence: member.status.into(),
+            tags,
+            versions: member.versions(),
+        }
+    }
+}
+
+impl From<Status> for Presence {
+    fn from(status: Status) -> Self {
+        match status {
+            Status::Alive => Self::Alive,
+            Status::Leaving => Self::Leaving,
+            Status::Left => Self::Left,
+            Status::Failed => Self::Failed,
+        }
+    }
+}
+
+impl Member {
+    /// Whether it is a Quorate agent, rather than Consul's or a plain serf agent.
+    pub fn is_agent(&self) -> bool {
+        is_of_quorate(&self.tags)
+    }
+
+    /// Whether it is a client agent of Consul.
+    pub fn is_consul_agent(&self) -> bool {
+        is_of_consul(&self.tags) && !is_server(&self.tags)
+    }
+
+    /// What it announces, if it is one of our servers in a pool of Consul.
+    pub fn standing(&self) -> Option<Standing> {
+        Some(Standing::from_tag(self.tags.get(STANDING)?))
+    }
+
+    /// Its datacenter.
+    pub fn datacenter(&self) -> &str {
+        self.tags.get(DATACENTER).map_or("", String::as_str)
+    }
+
+    /// The version of Consul whose API it serves.
+    pub fn consul_version(&self) -> Option<&str> {
+        Some(builds::version(self.tags.get(BUILD)?))
+    }
+
+    /// The same as major, minor and patch.
+    pub fn release(&self) -> Option<[u32; 3]> {
+        builds::release(self.consul_version()?)
+    }
+
+    /// Its id, if it has a valid one.
+    pub fn id(&self) -> Option<Uuid> {
+        Uuid::try_parse(self.tags.get(ID)?).ok()
+    }
+
+    /// Its server details; `None` if it is not a server.
+    pub fn server(&self) -> Option<Server> {
+        let tag = |name| self.tags.get(name);
+        if !self.is_agent() || tag(ROLE)? != SERVER {
+            return None;
+        }
+        Some(Server {
+            id: self.id()?,
+            name: self.name.clone(),
+            address: SocketAddr::new(self.address.ip(), tag(PORT)?.parse().ok()?),
+            presence: self.presence,
+            cluster: tag(CLUSTER).and_then(|id| Uuid::try_parse(id).ok()),
+            expected: match tag(EXPECTED) {
+                Some(number) => number.parse().ok()?,
+                None => usize::from(tag(ALONE).is_some()),
+            },
+            format_newest: tag(FORMAT)?.parse().ok()?,
+            is_read_replica: READ_REPLICA.into_iter().any(|name| tag(name).is_some()),
+            allows_consul_agents: allows_consul_agents(&self.tags),
+        })
+    }
+
+    /// Its details if it is a server of Consul.
+    pub fn foreign_server(&self) -> Option<ForeignServer> {
+        if self.is_agent() || self.tags.get(ROLE)? != SERVER {
+            return None;
+        }
+        Some(ForeignServer {
+            id: self.id()?,
+            name: self.name.clone(),
+            address: SocketAddr::new(self.address.ip(), self.tags.get(PORT)?.parse().ok()?),
+            version: self.release()?,
+            uses_tls: self.tags.contains_key(USES_TLS),
+        })
+    }
+}
+
+/// A server, as gossip knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Server {
+    /// Its id.
+    pub id: Uuid,
+    /// Its name.
+    pub name: String,
+    /// Where it listens for other nodes.
+    pub address: SocketAddr,
+    /// Its liveness.
+    pub presence: Presence,
+    /// The cluster that it belongs to. A new server belongs to none.
+    pub cluster: Option<Uuid>,
+    /// How many servers it expects before they form a new cluster; 0 if it only joins an existing one.
+    pub expected: usize,
+    /// The newest format that it can read.
+    pub format_newest: Format,
+    /// Whether it asks not to vote.
+    pub is_read_replica: bool,
+    /// Whether Consul's client agents may use it.
+    pub allows_consul_agents: bool,
+}
+
+impl Server {
+    /// Its entry in the Raft configuration.
+    pub fn raft_member(&self) -> quorate_consensus::Member {
+        quorate_consensus::Member { name: self.name.clone(), address: self.address.to_string() }
+    }
+}
+
+/// A foreign server, as gossip knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignServer {
+    /// Its id.
+    pub id: Uuid,
+    /// Its name.
+    pub name: String,
+    /// Where it listens for calls.
+    pub address: SocketAddr,
+    /// Its release: major, minor and patch.
+    pub version: [u32; 3],
+    /// Whether it announces that it accepts TLS.
+    pub uses_tls: bool,
+}

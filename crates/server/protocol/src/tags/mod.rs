@@ -1,0 +1,23 @@
+//! The roles of the gossip pool's members, according to their tags.
+//!
+//! The tags have Consul's names, so that people and tools can read them as usual. They also say which
+//! [kind of pool](PoolKind) a member belongs in.
+
+mod builds;
+mod lan;
+mod member;
+mod names;
+mod own;
+mod shield;
+mod standing;
+#[cfg(test)]
+mod tests;
+mod wan;
+
+pub use builds::{check_build, check_release};
+pub use lan::{PoolKind, Welcome, allows_consul_agents, is_of_consul, is_server, refuses_consul_agents};
+pub use member::{ForeignServer, Member, Presence, Server};
+pub use names::{ROLE, ROLE_AMONG_CONSUL, SERVER, Tags, USES_TLS, is_datacenter_name};
+pub use own::{Own, OwnServer};
+pub use standing::Standing;
+pub use wan::{FEDERATION, WAN_PORT, is_in_consuls_wan, wan_datacenter};
