@@ -5,7 +5,7 @@ use quorate_protocol::{Ask, Body, BoxFuture, Consistency, FederationRequest, Que
 
 use crate::call::Call;
 use crate::error::Error;
-use crate::{access, data, pool, snapshot};
+use crate::{access, data, pool, replica, snapshot};
 
 /// Each is boxed separately, so that a parked query doesn't take the memory of the largest.
 type Serving<'a> = BoxFuture<'a, Result<Reply, Error>>;
@@ -31,7 +31,9 @@ pub(crate) fn serve<'a>(call: &'a Call, body: &'a Body) -> Serving<'a> {
         Body::Acl(request) => via_primary(access::change_acl(call, request)),
         Body::Login(login) => via_primary(access::log_in(call, login)),
         Body::Logout => via_primary(access::log_out(call)),
-        Body::Config(request) => via_primary(access::configure(call, request)),
+        Body::Config(request) => {
+            via_primary(async { Ok(replica::with_index(call, access::configure(call, request).await?).await) })
+        }
         Body::Ca(request) => Box::pin(access::agent_ca(call, request)),
         Body::ServiceCa(request) => Box::pin(access::service_ca(call, request)),
         Body::Fire(event) => Box::pin(pool::fire(call, event)),
@@ -51,11 +53,14 @@ pub(crate) fn serve<'a>(call: &'a Call, body: &'a Body) -> Serving<'a> {
     }
 }
 
-fn federation<'a>(call: &'a Call, request: &FederationRequest) -> Serving<'a> {
+fn federation<'a>(call: &'a Call, request: &'a FederationRequest) -> Serving<'a> {
     use FederationRequest as Request;
     match request {
         Request::Coordinates => Box::pin(data::wan_coordinates(call)),
         Request::Replication => Box::pin(access::replication(call)),
+        Request::Resolve(datacenter) => Box::pin(access::resolve_for(call, datacenter)),
+        Request::Pull(pull) => Box::pin(replica::pull(call, pull)),
+        Request::LastDeletion => Box::pin(replica::last_deletion(call)),
         Request::Overview => refuse("the overview of datacenters"),
         Request::Amend(_) | Request::Promote | Request::ForcePromote | Request::Accept(_) => {
             refuse("changing the federation")
@@ -64,9 +69,6 @@ fn federation<'a>(call: &'a Call, request: &FederationRequest) -> Serving<'a> {
         Request::Heartbeat(_)
         | Request::Keys { .. }
         | Request::Execute(..)
-        | Request::Resolve(_)
-        | Request::Pull(_)
-        | Request::LastDeletion
         | Request::Revoke(_)
         | Request::IsRevoked(_) => refuse("this request"),
     }

@@ -29,6 +29,7 @@ mod fields;
 mod message;
 mod pool;
 mod protobuf;
+mod replica;
 mod servers;
 mod snapshot;
 pub mod yamux;

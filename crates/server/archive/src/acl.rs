@@ -50,7 +50,7 @@ pub(crate) fn write(out: &mut Vec<u8>, entry: &AclEntry) {
             times.into_iter().filter_map(|(name, ns)| Some((name, time::bytes(ns?)))).collect()
         }
         AclEntry::Policy(_) | AclEntry::Role(_) => {
-            vec![("Hash", digest(&SHA256, fields.to_string().as_bytes()).as_ref().to_vec())]
+            vec![("Hash", acl_hash(entry))]
         }
         AclEntry::AuthMethod(_) | AclEntry::BindingRule(_) => Vec::new(),
     };
@@ -69,6 +69,16 @@ pub(crate) fn write_bootstrap(out: &mut Vec<u8>, index: Index) {
 /// The fields of an entry, except for its times, its hash and its indexes.
 pub fn acl_fields(entry: &AclEntry) -> Json {
     kind_and_fields(entry).1
+}
+
+/// What Consul compares to see whether an entry has changed. It says nothing about a token's secret.
+pub fn acl_hash(entry: &AclEntry) -> Vec<u8> {
+    let mut fields = acl_fields(entry);
+    if let AclEntry::Token(token) = entry {
+        // A token that reuses an accessor is a different one.
+        fields["SecretID"] = token.created_ns.into();
+    }
+    digest(&SHA256, fields.to_string().as_bytes()).as_ref().to_vec()
 }
 
 fn kind_and_fields(entry: &AclEntry) -> (Kind, Json) {

@@ -35,6 +35,17 @@ pub(crate) fn read(reader: &mut archived::Reader, bytes: &[u8]) -> Result<Record
     }
 }
 
+/// The config entries that stand for all intentions of a Consul from before 1.9.
+pub fn read_old_intentions(intentions: &[Value<'_>]) -> Result<Vec<ConfigEntry>, String> {
+    let (mut old, mut reader) = (OldIntentions::default(), archived::Reader::default());
+    for intention in intentions {
+        if let Err(Unfit::LeftOut(what)) = old.add(intention) {
+            return Err(format!("it has {what}"));
+        }
+    }
+    std::iter::from_fn(|| old.take(0)).filter_map(|entry| reader.read(&entry).transpose()).collect()
+}
+
 /// Intentions from before Consul 1.9. They arrive in no useful order, and all of one destination become one entry.
 #[derive(Default)]
 pub(crate) struct OldIntentions {

@@ -7,7 +7,7 @@ use yasna::{Tag, construct_der};
 
 use crate::error::Error;
 use crate::key::Key;
-use crate::template::{ALTERNATIVE_NAMES, NO_NAME, bits, octets, oid, sequence, tagged, uri_name};
+use crate::template::{ALTERNATIVE_NAMES, NO_NAME, bits, ca_name, octets, oid, sequence, tagged, uri_name};
 use crate::{spiffe, text};
 
 const EXTENSION_REQUEST: &[u64] = &[1, 2, 840, 113_549, 1, 9, 14];
@@ -16,21 +16,28 @@ const EXTENSION_REQUEST: &[u64] = &[1, 2, 840, 113_549, 1, 9, 14];
 const DNS_NAME: u64 = 2;
 const IP_ADDRESS: u64 = 7;
 
-/// A request before it is signed. It has no subject, only alternative names.
+/// A request before it is signed.
 pub struct SigningRequest {
-    /// In DER.
+    /// In DER. Only a CA has one.
+    subject: Option<Vec<u8>>,
+    /// The alternative names, in DER.
     pub(crate) names: Vec<u8>,
 }
 
 impl SigningRequest {
     /// For a service.
     pub fn of_service(cluster_id: &str, datacenter: &str, service: &str) -> Self {
-        Self { names: uri_name(&spiffe::of_service(cluster_id, datacenter, service)) }
+        Self { subject: None, names: uri_name(&spiffe::of_service(cluster_id, datacenter, service)) }
     }
 
     /// For a client agent.
     pub fn of_agent(cluster_id: &str, datacenter: &str, node: &str) -> Self {
-        Self { names: uri_name(&spiffe::of_agent(cluster_id, datacenter, node)) }
+        Self { subject: None, names: uri_name(&spiffe::of_agent(cluster_id, datacenter, node)) }
+    }
+
+    /// For the CA of a secondary datacenter.
+    pub fn of_intermediate(cluster_id: &str) -> Result<Self, Error> {
+        Ok(Self { subject: Some(ca_name("sec", cluster_id)?), names: uri_name(&spiffe::of_ca(cluster_id)) })
     }
 
     /// Asks for a DNS name too.
@@ -54,7 +61,7 @@ impl SigningRequest {
         let attribute = sequence(&[&oid(EXTENSION_REQUEST), &extensions]);
         let content = sequence(&[
             &construct_der(|version| version.write_u8(0)),
-            NO_NAME,
+            self.subject.as_deref().unwrap_or(NO_NAME),
             &key.public,
             &construct_der(|out| out.write_tagged(Tag::context(0), |out| out.write_der(&attribute))),
         ]);

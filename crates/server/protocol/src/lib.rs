@@ -24,6 +24,7 @@ mod freshness;
 pub mod inspect;
 pub mod message;
 pub mod migration;
+mod origin;
 mod permissions;
 mod placement;
 mod pool;
@@ -51,6 +52,7 @@ pub use federation::{
 };
 pub use foreign::{ForeignError, ForeignServers};
 pub use freshness::{Consistency, Freshness};
+pub use origin::Origin;
 pub use permissions::{
     ACLS_TAG, Access, AclFilter, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Permissions, Resource,
     rules_of_identities,

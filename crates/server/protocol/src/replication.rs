@@ -29,13 +29,14 @@ pub struct Pull {
 pub struct Delta {
     /// That state.
     pub cursor: Cursor,
-    /// See [`Replica::lineage`](quorate_state::Replica::lineage).
+    /// See [`Replica::lineage`](quorate_state::Replica::lineage). Nil if it comes straight from Consul.
     pub lineage: Uuid,
     /// See [`FederationMember::restores`](quorate_state::FederationMember::restores).
     pub restores: u64,
     /// Whether the changes list everything, so that anything else must go.
     pub is_full: bool,
-    /// All policies and roles, if any has changed. Deleted ones leave no trace.
+    /// All policies and roles, if any has changed. Deleted ones leave no trace. In Consul tokens leave none either, so
+    /// a delta from there also names those that are not copied.
     pub rules: Option<Vec<AclId>>,
     /// The changes. Entries come after those that they link to.
     pub changes: Vec<Change>,

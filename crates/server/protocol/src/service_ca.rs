@@ -27,6 +27,8 @@ pub enum ServiceCaRequest {
         datacenter: String,
         /// Its public key.
         public_key: Box<[u8]>,
+        /// The other half.
+        private_key: LocalKey,
     },
 }
 

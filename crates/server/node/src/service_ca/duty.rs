@@ -6,8 +6,8 @@ use std::time::Duration;
 use quorate_ca::{Error, Key, KeyKind, Settings, primary, secondary, signing_certificate};
 use quorate_consensus::BoxFuture;
 use quorate_protocol::{
-    Answer, Ask, Body, Consistency, Query, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest, ServiceRoots,
-    Wait,
+    Answer, Ask, Body, Consistency, LocalKey, Query, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest,
+    ServiceRoots, Wait,
 };
 use quorate_state::{FORMAT_OF_MESH, ServiceCa, Topic};
 use tokio::time::{Instant, sleep};
@@ -135,7 +135,7 @@ impl ServiceIssuer {
             Some((kept, key)) if kept == kind => key,
             _ => self.workers.run(move || Key::generate(kind)).await?.map_err(refused)?,
         };
-        let signed = match self.request_intermediate(primary, key.public.clone()).await {
+        let signed = match self.request_intermediate(primary, &key).await {
             Ok(certificate) => (certificate, key),
             Err(refusal) => {
                 *unsigned = Some((kind, key));
@@ -147,8 +147,12 @@ impl ServiceIssuer {
         self.workers.run(install).await?.map_err(refused)
     }
 
-    async fn request_intermediate(&self, primary: &str, public_key: Box<[u8]>) -> Result<String, Refusal> {
-        let sign = ServiceCaRequest::SignIntermediate { datacenter: self.local.datacenter.clone(), public_key };
+    async fn request_intermediate(&self, primary: &str, key: &Key) -> Result<String, Refusal> {
+        let sign = ServiceCaRequest::SignIntermediate {
+            datacenter: self.local.datacenter.clone(),
+            public_key: key.public.clone(),
+            private_key: LocalKey(key.pem.clone()),
+        };
         let request = Request::by(self.acl.tokens.get(AgentToken::Replication), Body::ServiceCa(Box::new(sign)));
         let reply = self.ask_in(primary, request).await.map_err(|refusal| match refusal {
             Refusal::Denied(reason) => Refusal::Denied(format!("acl.tokens.replication: {reason}")),

@@ -74,7 +74,7 @@ impl ServiceIssuer {
             ServiceCaRequest::Configuration(_) => ServiceCaReply::Configuration(ca.config.clone()),
             ServiceCaRequest::Configure(config) => return self.configure(config, wait).await.map(|()| Reply::Done),
             ServiceCaRequest::SignLeaf { service, public_key, .. } => self.sign_leaf(ca, service, public_key).await?,
-            ServiceCaRequest::SignIntermediate { datacenter, public_key } => {
+            ServiceCaRequest::SignIntermediate { datacenter, public_key, .. } => {
                 self.sign_intermediate(ca, &datacenter, public_key).await?
             }
         })))

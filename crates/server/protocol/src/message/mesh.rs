@@ -32,7 +32,7 @@ wire_enum!(ServiceCaRequest {
     1 = Configuration(consistency),
     2 = Configure(config),
     3 = SignLeaf { service, public_key, private_key },
-    4 = SignIntermediate { datacenter, public_key },
+    4 = SignIntermediate { datacenter, public_key, private_key },
 });
 wire_enum!(ServiceCaReply { 1 = Configuration(config), 2 = Signed { chain, roots_index }, 3 = RateLimited });
 wire_struct!(ServiceRoots { cluster_id, roots });

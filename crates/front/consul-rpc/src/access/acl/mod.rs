@@ -7,5 +7,5 @@ mod resolve;
 mod write;
 
 pub(crate) use self::read::{ask_acl, replication};
-pub(crate) use self::resolve::resolve;
+pub(crate) use self::resolve::{resolve, resolve_for};
 pub(crate) use self::write::{change_acl, log_in, log_out};

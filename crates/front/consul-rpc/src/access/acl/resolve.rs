@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use quorate_archive::structs::field;
-use quorate_protocol::{Caller, Consistency, Holder, Refusal, Reply};
-use quorate_state::{ANONYMOUS_SECRET, AclEntry, Policy, Token};
+use quorate_protocol::{Caller, Consistency, FederationReply, Holder, Refusal, Reply};
+use quorate_state::{ANONYMOUS_SECRET, AclEntry, Policy, Revocation, Token};
 use uuid::Uuid;
 
 use super::default_policy::allows_by_default;
@@ -37,6 +37,24 @@ pub(crate) async fn resolve(call: &Call) -> Result<Reply, Error> {
         holder => holder,
     };
     holder.map(Reply::Holder)
+}
+
+/// The rules that the caller's token has in a secondary datacenter, if the primary shows it all of its policies.
+pub(crate) async fn resolve_for(call: &Call, datacenter: &str) -> Result<Reply, Error> {
+    const WITHHELD: &str =
+        "this token has policies that don't count in the primary; reading them needs acl.tokens.replication";
+    let resolver = Resolver { call, consistency: Consistency::Default };
+    let token = resolver.token().await?;
+    let entries = resolver.with_roles(token.clone()).await?;
+    let ids = policy_ids(&entries);
+    let policies = match resolver.policies(&ids).await {
+        Ok(policies) if policies.len() == ids.len() => policies,
+        Err(error) if !error.says(NOT_LINKED) => return Err(error),
+        _ => return Err(Refusal::denied(WITHHELD).into()),
+    };
+    let rules = Holder::rules_in(policies, &Vec::from_iter(entries.iter().filter_map(AclEntry::grants)), datacenter);
+    let holder = Holder { accessor: token.accessor, expires_ms: token.expires_ms(), rules, allows_by_default: false };
+    Ok(FederationReply::Resolve(holder, token.grants.clone().into(), Revocation::of(&token), None).into())
 }
 
 fn is_denial(error: &Error) -> bool {

@@ -57,9 +57,17 @@ pub(crate) async fn service_ca(call: &Call, request: &ServiceCaRequest) -> Resul
                 chain => ServiceCaReply::Signed { chain: chain?, roots_index: meta.index },
             }
         }
-        ServiceCaRequest::SignIntermediate { .. } => return Err(Error::needs_quorate("signing for a datacenter")),
+        ServiceCaRequest::SignIntermediate { private_key, .. } => sign_intermediate(call, private_key).await?,
     };
     Ok(Reply::ServiceCa(Box::new(reply)))
+}
+
+async fn sign_intermediate(call: &Call, key: &LocalKey) -> Result<ServiceCaReply, Error> {
+    let (meta, roots) = roots(call, Consistency::Default, None).await?;
+    let request =
+        SigningRequest::of_intermediate(&roots.cluster_id).map_err(|error| Refusal::Other(error.to_string()))?;
+    let returned = call.read("ConnectCA.SignIntermediate", Fields::new().with("CSR", signed(&request, key)?)).await?;
+    Ok(ServiceCaReply::Signed { chain: returned.value()?.text(), roots_index: meta.index })
 }
 
 fn config_fields(config: &ServiceCaConfig) -> Fields {

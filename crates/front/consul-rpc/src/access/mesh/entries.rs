@@ -57,7 +57,7 @@ async fn evaluate(call: &Call, method: &'static str, arguments: Fields, query: &
         if let Consistency::Stale(Some(_)) = ask.consistency { Consistency::Default } else { ask.consistency };
     let (returned, query) = (call.query(method, arguments, consistency, ask.wait).await?, query.clone());
     let evaluated = call.decode(returned, move |result| {
-        let (meta, entries) = read(result.bytes())?;
+        let (meta, entries) = read_entries(result.bytes())?;
         let context = Context { datacenter: "", trust_domain: "", allows_by_default: false, allows: &|_, _, _| true };
         Ok((meta, remote::evaluate(&query, entries, &context)))
     });
@@ -65,7 +65,7 @@ async fn evaluate(call: &Call, method: &'static str, arguments: Fields, query: &
 }
 
 /// Reads any of the three results.
-fn read(mut bytes: &[u8]) -> Result<(QueryMeta, Vec<ConfigEntry>), Error> {
+pub(crate) fn read_entries(mut bytes: &[u8]) -> Result<(QueryMeta, Vec<ConfigEntry>), Error> {
     let (mut reader, mut entries, mut kind) = (Reader::default(), Vec::new(), None);
     let mut add = |kind: &str, entry: &Value<'_>| {
         reader.read_packed(kind, entry).map(|entry| entries.extend(entry)).map_err(Error::malformed)

@@ -9,6 +9,7 @@ use quorate_mesh::remote;
 use quorate_protocol::{Answer, Ask, ConfigQuery, Reply};
 use serde_json::Value as Json;
 
+pub(crate) use self::entries::read_entries;
 pub(crate) use self::write::configure;
 use super::results::answered;
 use crate::call::Call;

@@ -133,7 +133,11 @@ pub(crate) fn requests() -> Vec<(String, Body)> {
         ),
         (
             "sign-intermediate",
-            to_ca(ServiceCaRequest::SignIntermediate { datacenter: "west".into(), public_key: [255].into() }),
+            to_ca(ServiceCaRequest::SignIntermediate {
+                datacenter: "west".into(),
+                public_key: [255].into(),
+                private_key: LocalKey::default(),
+            }),
         ),
         ("put", ConfigRequest::Put { entry: "{}".into(), cas: Some(300) }.into()),
         ("delete", ConfigRequest::Delete { kind: "kind".into(), name: "web".into(), cas: None }.into()),
