@@ -94,6 +94,8 @@ pub enum MigrationStep {
     Upload(Option<Uuid>),
     /// Send the agents to Consul's servers, which all have the state.
     HandBack,
+    /// Give up the way back. Exists since format 12.
+    Finish,
 }
 
 /// A change of the documents, in which the failover controller keeps its data. The state doesn't look into them.

@@ -84,7 +84,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 11;
+pub const FORMAT_NEWEST: Format = 12;
 
 /// The first format that can express config entries, the CA of services, and queries about the mesh.
 pub const FORMAT_OF_MESH: Format = 9;

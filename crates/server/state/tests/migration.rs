@@ -84,3 +84,12 @@ fn the_record_survives_restores_and_snapshots() {
     log.state.records().for_each(|record| copy.push(record));
     assert_eq!(copy.finish().migration().cloned(), before);
 }
+
+#[test]
+fn a_migration_is_finished_only_at_quorate_and_for_good() {
+    assert!(!Log::default().takes(0, MigrationStep::Finish));
+    let mut log = Log::switched();
+    assert!(log.enters(2, Phase::ToConsul) && !log.takes(3, MigrationStep::Finish));
+    assert!(log.enters(3, Phase::Quorate) && log.takes(4, MigrationStep::Finish));
+    assert!(!log.enters(5, Phase::ToConsul) && !log.is_fenced());
+}

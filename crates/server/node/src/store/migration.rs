@@ -27,6 +27,11 @@ impl Store {
         self.migration.is_on.load(Ordering::Acquire)
     }
 
+    /// The same, or whether its cluster has finished one.
+    pub(crate) fn came_from_consul(&self) -> bool {
+        self.is_migrating() || self.published().migration().is_some()
+    }
+
     /// The record of a server that takes part in a migration.
     pub(crate) fn migration(&self) -> Arc<Migration> {
         self.published().migration().cloned().unwrap_or_default()
@@ -39,7 +44,7 @@ impl Store {
 
     /// Wakes those watchers after a batch was published.
     pub(crate) fn follow_migration(&self, record: &Arc<Migration>) {
-        self.expect_migration();
+        self.migration.is_on.store(!record.is_finished, Ordering::Release);
         self.migration.record.send_if_modified(|known| std::mem::replace(known, record.clone()) != *record);
     }
 

@@ -6,5 +6,11 @@ use super::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_s
 
 wire_enum!(Phase { 1 = Consul, 2 = ToQuorate, 3 = Quorate, 4 = ToConsul });
 wire_struct!(Course { epoch, phase, hold_ms, floor });
-wire_struct!(Migration { course, note, restored_in, unconfirmed });
-wire_enum!(MigrationStep { 1 = Enter { phase, hold_ms, note }, 2 = Restore(step), 3 = Upload(server), 4 = HandBack });
+wire_struct!(Migration { course, note, restored_in, unconfirmed, is_finished since 12 else false });
+wire_enum!(MigrationStep {
+    1 = Enter { phase, hold_ms, note },
+    2 = Restore(step),
+    3 = Upload(server),
+    4 = HandBack,
+    5 = Finish since 12,
+});

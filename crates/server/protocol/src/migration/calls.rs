@@ -4,11 +4,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_state::{Course, FORMAT_OF_MIGRATION};
+use quorate_state::{Course, FORMAT_OF_MIGRATION, Format};
 
 use super::operator::Report;
 use crate::codec::known;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
+
+/// The first format in which a migration can be finished.
+pub const FORMAT_OF_FINISH: Format = 12;
 
 /// A call to one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,16 +34,18 @@ pub enum MigrationReply {
     Course(Course),
     /// The reports, by the agent's name.
     Reports(BTreeMap<String, Report>),
+    /// In place of the course: Quorate's servers have the data for good.
+    Finished,
 }
 
 wire_enum!(MigrationRequest { 1 = Follow { seen, report }, 2 = Reports });
-wire_enum!(MigrationReply { 1 = Course(course), 2 = Reports(reports) });
+wire_enum!(MigrationReply { 1 = Course(course), 2 = Reports(reports), 3 = Finished since 12 });
 wire_struct!(Report { epoch, is_drained, consul_servers });
 
 impl MigrationRequest {
     /// Its bytes.
     pub fn encode(&self) -> Bytes {
-        encode(self)
+        encode(self, FORMAT_OF_MIGRATION)
     }
 
     /// Reads those.
@@ -52,7 +57,7 @@ impl MigrationRequest {
 impl MigrationReply {
     /// Its bytes.
     pub fn encode(&self) -> Bytes {
-        encode(self)
+        encode(self, if *self == Self::Finished { FORMAT_OF_FINISH } else { FORMAT_OF_MIGRATION })
     }
 
     /// Reads those.
@@ -61,9 +66,9 @@ impl MigrationReply {
     }
 }
 
-fn encode(message: &impl Wire) -> Bytes {
-    let mut bytes = vec![FORMAT_OF_MIGRATION];
-    message.put(&mut Writer::new(&mut bytes, FORMAT_OF_MIGRATION));
+fn encode(message: &impl Wire, format: Format) -> Bytes {
+    let mut bytes = vec![format];
+    message.put(&mut Writer::new(&mut bytes, format));
     bytes.into()
 }
 

@@ -5,5 +5,5 @@ mod operator;
 
 pub use quorate_state::Phase;
 
-pub use self::calls::{MigrationReply, MigrationRequest};
+pub use self::calls::{FORMAT_OF_FINISH, MigrationReply, MigrationRequest};
 pub use self::operator::*;

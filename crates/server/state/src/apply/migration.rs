@@ -22,6 +22,9 @@ impl State {
 
     pub(super) fn migrate(&mut self, epoch: u64, step: MigrationStep, effects: &mut Effects) -> Outcome {
         let mut record = self.migration.as_deref().cloned().unwrap_or_default();
+        if record.is_finished {
+            return Err("the migration is finished".to_owned());
+        }
         if epoch != record.course.epoch {
             return Err(format!("the migration is in epoch {}, not {epoch}", record.course.epoch));
         }
@@ -42,6 +45,10 @@ impl State {
             MigrationStep::HandBack => {
                 (record.course.phase, record.course.floor, record.unconfirmed) = (Phase::Consul, self.index(), None);
             }
+            MigrationStep::Finish if record.course.phase != Phase::Quorate => {
+                return Err("a migration can be finished only while Quorate's servers serve".to_owned());
+            }
+            MigrationStep::Finish => record.is_finished = true,
         }
         record.course.epoch = epoch.saturating_add(1);
         self.staging = None;

@@ -63,4 +63,6 @@ pub struct Migration {
     pub restored_in: Option<u64>,
     /// A server of Consul that was sent this state and has not confirmed it. It might still restore it at any time.
     pub unconfirmed: Option<Uuid>,
+    /// Whether the way back was given up. No step follows that.
+    pub is_finished: bool,
 }

@@ -123,7 +123,7 @@ impl Follower {
         let request = MigrationRequest::Follow { seen: self.seen, report };
         let problem = match self.connections.ask_about_migration(id, &server, request, at_most).await {
             Ok(MigrationReply::Course(course)) => return Ok(course),
-            Ok(MigrationReply::Reports(_)) => "it answered something else".to_owned(),
+            Ok(MigrationReply::Reports(_) | MigrationReply::Finished) => "it answered something else".to_owned(),
             Err(problem) => problem,
         };
         self.connections.choice.avoid(id, Fault::Silent);

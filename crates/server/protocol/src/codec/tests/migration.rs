@@ -1,4 +1,4 @@
-//! What format 11 has added: the record of a migration, and the calls about it. The values never change.
+//! What formats 11 and 12 have added: the record of a migration, and the calls about it. The values never change.
 
 use quorate_state::{Course, Migration, MigrationStep, Operation, Phase, Record, RestoreStep};
 use uuid::Uuid;
@@ -22,8 +22,17 @@ pub(crate) fn operations() -> Vec<(&'static str, Operation)> {
 
 pub(crate) fn records() -> Vec<(&'static str, Record)> {
     let unconfirmed = Some(Uuid::from_u128(2));
-    let record = Migration { course: COURSE, note: "note".into(), restored_in: Some(3), unconfirmed };
+    let record =
+        Migration { course: COURSE, note: "note".into(), restored_in: Some(3), unconfirmed, is_finished: false };
     vec![("migration", Record::Migration(record.into()))]
+}
+
+pub(crate) fn finish() -> (&'static str, Operation) {
+    ("finish-migration", Operation::Migrate(7, MigrationStep::Finish.into()))
+}
+
+pub(crate) fn finished() -> (&'static str, Record) {
+    ("finished-migration", Record::Migration(Migration { is_finished: true, ..Migration::default() }.into()))
 }
 
 #[test]
@@ -39,6 +48,7 @@ fn calls_keep_their_bytes() {
     for (reply, bytes) in [
         (MigrationReply::Course(COURSE), &[11, 1, 7, 4, 8, 9][..]),
         (MigrationReply::Reports([("a".to_owned(), report)].into()), &[11, 2, 1, 1, b'a', 6, 1, 3]),
+        (MigrationReply::Finished, &[12, 3]),
     ] {
         assert_eq!(reply.encode(), bytes);
         assert_eq!(MigrationReply::decode(bytes), Ok(reply));
