@@ -11,6 +11,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -51,8 +52,14 @@ pub trait Registrar: Send + Sync + 'static {
 }
 
 /// Sends a request to the [`Registrar`] of whichever server is at `address`, which is `host:port`. Nothing is sent
-/// before the server has proved that it is one.
-pub async fn enrol(host: &Host, tls: &Tls, address: &str, request: &[u8]) -> Result<Bytes, DialError> {
+/// before the server has proved that it is one. `greeted` is set as soon as the server has answered in this protocol.
+pub async fn enrol(
+    host: &Host,
+    tls: &Tls,
+    address: &str,
+    request: &[u8],
+    greeted: &AtomicBool,
+) -> Result<Bytes, DialError> {
     let tls = tls.current();
     let exchange = async {
         if !tls.verifies_servers() {
@@ -60,6 +67,7 @@ pub async fn enrol(host: &Host, tls: &Tls, address: &str, request: &[u8]) -> Res
         }
         let (stream, _) = connect(host, &resolve(host, address).await?).await?;
         let stream = request_tls(stream, ENROLMENT).await?;
+        greeted.store(true, Ordering::Relaxed);
         let mut stream = tls.connect(stream, None, None).await.map_err(GreetError::from)?;
         write(&mut stream, CONTENT, request).await.map_err(GreetError::from)?;
         match read(&mut stream).await? {

@@ -209,7 +209,9 @@ async fn without_a_certificate_a_node_can_enrol_and_do_nothing_else() {
     let (ours, issuer, host) = (Ca::new("ours"), Ca::new("issuer"), Host::real());
     let (_server, to) = serve_issuing(ours.strict(SERVER_NAME), &issuer);
     let caller = without_certificate(&ours);
-    let problem = async |to: &Target, request| enrol(&host, &caller, &to.address, request).await.unwrap_err().problem;
+    let problem = async |to: &Target, request| {
+        enrol(&host, &caller, &to.address, request, &false.into()).await.unwrap_err().problem
+    };
     assert_eq!(enrol(&host, &caller, &to.address, b"please").await.unwrap(), "please");
     assert_eq!(problem(&to, b"").await, DialProblem::Denied("no".to_owned()));
 

@@ -2,10 +2,11 @@
 
 use std::io;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_peer::DialProblem;
 use quorate_protocol::{Applicant, CaRequest, Caller, ForeignRegistrar, Grant, message};
 use quorate_state::{Format, Secret};
@@ -75,10 +76,15 @@ impl Enrolment {
     ) -> Option<Decision> {
         // An introduction may create a token, so only one is under way.
         let may_overlap = self.credential == Credential::AgentToken;
-        let (mut addresses, mut attempts) = (addresses.iter(), FuturesUnordered::new());
+        let greetings = Vec::from_iter(addresses.iter().map(|_| AtomicBool::new(false)));
+        let (mut addresses, mut attempts) = (addresses.iter().zip(&greetings), FuturesUnordered::new());
         loop {
-            if let Some(address) = addresses.next() {
-                attempts.push(self.ask_at(address, request, caller));
+            // A server that has greeted is only slow. Asking another would have the leader sign twice.
+            if !greetings.iter().any(|greeted| greeted.load(Ordering::Relaxed))
+                && let Some((address, greeted)) = addresses.next()
+            {
+                let attempt = self.ask_at(address, request, caller, greeted);
+                attempts.push(attempt.inspect(|_| greeted.store(false, Ordering::Relaxed)));
             }
             tokio::select! {
                 biased;
@@ -91,25 +97,35 @@ impl Enrolment {
         }
     }
 
-    async fn ask_at(&self, address: &str, request: &CaRequest, caller: &Caller) -> Result<Decision, String> {
+    async fn ask_at(
+        &self,
+        address: &str,
+        request: &CaRequest,
+        caller: &Caller,
+        greeted: &AtomicBool,
+    ) -> Result<Decision, String> {
         let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_OF_CERTIFICATES);
         let encoded = encoded.map_err(|error| error.to_string())?;
-        let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded));
+        let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted));
         let Some(registrar) = self.foreign.as_deref() else {
             return own.await.map(|reply| decision(&reply)).map_err(|error| error.to_string());
         };
         let mut foreign = pin!(self.ask_foreign(registrar, address, request, caller));
+        let if_silent = async {
+            sleep(FOREIGN_DELAY).await;
+            if greeted.load(Ordering::Relaxed) { None } else { Some(foreign.as_mut().await) }
+        };
         let (answer, foreign_problem) = tokio::select! {
             biased;
             answer = &mut own => (answer, None),
-            granted = &mut foreign => match granted {
+            Some(granted) = if_silent => match granted {
                 Ok(grant) => return Ok(Ok(grant)),
                 Err(problem) => (own.await, Some(problem)),
             },
         };
         match answer {
             Ok(reply) => Ok(decision(&reply)),
-            Err(error) if matches!(error.problem, DialProblem::NotGreeted(_)) => {
+            Err(error) if matches!(error.problem, DialProblem::NotGreeted(_)) && !greeted.load(Ordering::Relaxed) => {
                 let granted = if let Some(problem) = foreign_problem { Err(problem) } else { foreign.await };
                 granted.map(Ok).map_err(|problem| format!("{error}; asked as a Consul server: {problem}"))
             }
@@ -124,7 +140,6 @@ impl Enrolment {
         request: &CaRequest,
         caller: &Caller,
     ) -> Result<Grant, String> {
-        sleep(FOREIGN_DELAY).await;
         let mut problems = Vec::new();
         for server in quorate_peer::resolve(&self.host, address).await.map_err(|problem| problem.to_string())? {
             match registrar.enrol(server, caller, request).await {

@@ -123,7 +123,7 @@ impl Closed {
     /// Why a request is refused on a connection without a certificate. The caller claims to be a node itself.
     async fn refusal(&self, body: Body) -> String {
         let request = message::encode_request(&Request::by(Caller::itself(), body), FORMAT_NEWEST).unwrap();
-        let answer = quorate_peer::enrol(&self.host, &self.tls, "10.0.0.1:8300", &request).await;
+        let answer = quorate_peer::enrol(&self.host, &self.tls, "10.0.0.1:8300", &request, &false.into()).await;
         answer.expect_err("it is refused").to_string()
     }
 }
