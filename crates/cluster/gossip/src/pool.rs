@@ -31,6 +31,7 @@ mod reaping;
 mod recent;
 mod report;
 mod saved;
+mod serf_snapshot;
 mod vivaldi;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -61,6 +62,7 @@ pub use member::Member;
 pub use query::{Ask, Asked, QUERY_TIMEOUT_MAX, QueryId};
 pub use report::Report;
 pub use saved::{SAVED_MEMBERS_MAX, SavedState, SavedStateError};
+pub use serf_snapshot::SerfSnapshot;
 
 /// Something to do outside of the pool.
 pub type Effect = swim::Effect<Report>;

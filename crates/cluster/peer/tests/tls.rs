@@ -212,7 +212,7 @@ async fn without_a_certificate_a_node_can_enrol_and_do_nothing_else() {
     let problem = async |to: &Target, request| {
         enrol(&host, &caller, &to.address, request, &false.into()).await.unwrap_err().problem
     };
-    assert_eq!(enrol(&host, &caller, &to.address, b"please").await.unwrap(), "please");
+    assert_eq!(enrol(&host, &caller, &to.address, b"please", &false.into()).await.unwrap(), "please");
     assert_eq!(problem(&to, b"").await, DialProblem::Denied("no".to_owned()));
 
     let client = node(Identity { role: Role::Client, ..identity(1) }, caller.clone());

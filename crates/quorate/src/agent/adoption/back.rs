@@ -44,7 +44,7 @@ pub(crate) fn hand_back(directory: &Path, is_forced: bool) -> anyhow::Result<Han
     if let Some(keys) = keys {
         keys.save(&*host.disk, &serf_directory(directory)).context("the gossip keys")?;
     }
-    snapshot.continued(&members).write(host, directory).context("the list of members")?;
+    Snapshot(snapshot.continued(&members)).write(host, directory).context("the list of members")?;
     Ok(HandedBack {
         services: registrations.services(),
         checks: registrations.checks(),
