@@ -101,6 +101,11 @@ impl Gossip {
         self.join(address).await
     }
 
+    /// Lists some live members of the pool at this address, which learns nothing about this one.
+    pub fn preview(&self, address: SocketAddr) -> Preview<'_> {
+        Box::pin(self.shared.preview(address))
+    }
+
     /// Leaves the pool, and waits until the others know. It takes about two seconds. The member still has to be
     /// [stopped](Self::stop).
     pub async fn leave(&self, limit: Duration) -> Result<(), LeaveTimeout> {

@@ -79,7 +79,9 @@ pub enum TlsError {
 
 /// How TLS is used between nodes, now.
 pub struct Tls {
-    current: RwLock<Arc<Current>>,
+    current: Arc<RwLock<Arc<Current>>>,
+    /// The datacenter whose servers [`connect`](Self::connect) expects, unless that is this one.
+    remote: Option<String>,
     /// The certificate that the servers have issued to this client agent. It outlasts changes of the settings.
     issued: RwLock<Option<Arc<SingleCertAndKey>>>,
     /// Notified when a server refuses this node's certificate.
@@ -108,8 +110,14 @@ struct Incoming {
 impl Tls {
     /// Checks the settings. `host` says when certificates expire.
     pub fn new(host: &Host, settings: TlsSettings) -> Result<Self, TlsError> {
-        let current = Current::new(&host.wall, settings)?;
-        Ok(Self { current: RwLock::new(Arc::new(current)), issued: RwLock::default(), refusals: Notify::new() })
+        let current = Arc::new(RwLock::new(Arc::new(Current::new(&host.wall, settings)?)));
+        Ok(Self { current, remote: None, issued: RwLock::default(), refusals: Notify::new() })
+    }
+
+    /// The same settings, now and after each change, to [connect](Self::connect) to a different datacenter's servers.
+    pub fn for_datacenter(&self, datacenter: &str) -> Self {
+        let remote = Some(datacenter.to_owned());
+        Self { current: self.current.clone(), remote, issued: RwLock::default(), refusals: Notify::new() }
     }
 
     /// Uses the settings of `fresh` for new connections.
@@ -133,14 +141,14 @@ impl Tls {
         self.current().is_used()
     }
 
-    /// Does the handshake with a server of this datacenter, for a different protocol. Fails unless TLS is used.
+    /// Does the handshake with a server, for a different protocol. Fails unless TLS is used.
     pub fn connect(&self, stream: Box<dyn Stream>) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
             let current = self.current();
             if !current.is_used() {
                 return Err(io::Error::other("this needs TLS; set verify_outgoing, and ca_file or ca_path"));
             }
-            current.connect(stream, self.issued(), None).await
+            current.connect(stream, self.issued(), self.remote.as_deref()).await
         })
     }
 

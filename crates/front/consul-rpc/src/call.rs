@@ -36,9 +36,9 @@ struct Attempt {
 }
 
 impl Call {
-    /// An empty datacenter is the agent's own.
+    /// An empty datacenter is the server's.
     pub(crate) fn new(endpoint: &Arc<Endpoint>, server: &ForeignServer, datacenter: &str, caller: Caller) -> Self {
-        let datacenter = if datacenter.is_empty() { endpoint.datacenter.clone() } else { datacenter.into() };
+        let datacenter = if datacenter.is_empty() { endpoint.servers_datacenter.clone() } else { datacenter.into() };
         let attempt = Attempt { endpoint: endpoint.clone(), server: server.clone(), writes: AtomicUsize::new(0) };
         Self { attempt: Arc::new(attempt), datacenter, caller }
     }
@@ -141,7 +141,7 @@ impl Call {
     pub(crate) fn conclude(&self, error: Error) -> ForeignError {
         error.conclude(Circumstances {
             may_have_written: self.attempt.writes.load(Ordering::Relaxed) > 0,
-            is_remote: self.datacenter() != self.local_datacenter(),
+            is_remote: self.datacenter != self.attempt.endpoint.servers_datacenter,
         })
     }
 

@@ -65,12 +65,16 @@ fn federation<'a>(call: &'a Call, request: &'a FederationRequest) -> Serving<'a>
         Request::Amend(_) | Request::Promote | Request::ForcePromote | Request::Accept(_) => {
             refuse("changing the federation")
         }
-        // An agent in Consul's pool never sends these.
-        Request::Heartbeat(_)
-        | Request::Keys { .. }
-        | Request::Execute(..)
-        | Request::Revoke(_)
-        | Request::IsRevoked(_) => refuse("this request"),
+        // Only servers send the rest, to a different datacenter.
+        Request::Heartbeat(_) => Box::pin(data::heartbeat(call)),
+        Request::Keys { is_wan: false, request, relay_factor } => {
+            Box::pin(pool::lan_keys(call, request, *relay_factor))
+        }
+        Request::Execute(query, execute, consistency) => {
+            Box::pin(data::execute_remote(call, query, execute, *consistency))
+        }
+        Request::Keys { is_wan: true, .. } => refuse("asking the WAN pool alone"),
+        Request::Revoke(_) | Request::IsRevoked(_) => refuse("this request"),
     }
 }
 

@@ -13,13 +13,28 @@ pub(crate) struct Endpoint {
     pub(crate) host: Host,
     pub(crate) tls: Arc<Tls>,
     pub(crate) datacenter: Arc<str>,
+    /// That of the servers, which differs across the WAN.
+    pub(crate) servers_datacenter: Arc<str>,
     pub(crate) node_name: Box<str>,
     connections: Mutex<BTreeMap<SocketAddr, Arc<Connection>>>,
 }
 
 impl Endpoint {
     pub(crate) fn new(host: Host, tls: Arc<Tls>, datacenter: &str, node_name: &str) -> Self {
-        Self { host, tls, datacenter: datacenter.into(), node_name: node_name.into(), connections: Mutex::default() }
+        Self {
+            host,
+            tls,
+            datacenter: datacenter.into(),
+            servers_datacenter: datacenter.into(),
+            node_name: node_name.into(),
+            connections: Mutex::default(),
+        }
+    }
+
+    /// An endpoint with connections of its own, to the servers of a different datacenter.
+    pub(crate) fn for_datacenter(&self, name: &str) -> Self {
+        let tls = Arc::new(self.tls.for_datacenter(name));
+        Self { servers_datacenter: name.into(), ..Self::new(self.host.clone(), tls, &self.datacenter, &self.node_name) }
     }
 
     /// The connection to a server, which is opened if necessary.

@@ -50,6 +50,8 @@ async fn view(call: &Call, depth: Depth) -> Result<RaftView, Error> {
         view.has_data =
             !keys.is_empty() || !list(call, "Session.List", Fields::new(), "Sessions", |_| ()).await?.is_empty();
         view.datacenters = call.read("Catalog.ListDatacenters", Fields::new()).await?.value()?.texts();
+        let replication = call.read("ACL.ReplicationStatus", Fields::new()).await?;
+        view.acl_source = Some(field(&replication.value()?, "SourceDatacenter").text()).filter(|it| !it.is_empty());
     }
     Ok(view)
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_protocol::events::to_gossip;
-use quorate_protocol::{Event, KeyReport, KeyRequest, PoolKeys, PoolReply, PoolRequest, Refusal, Reply};
+use quorate_protocol::{
+    Event, FederationReply, KeyReport, KeyRequest, PoolKeys, PoolReply, PoolRequest, Refusal, Reply,
+};
 
 use crate::call::Call;
 use crate::error::Error;
@@ -23,20 +25,27 @@ pub(crate) async fn ask(call: &Call, request: &PoolRequest) -> Result<Reply, Err
     let (request, is_local) =
         if let PoolRequest::Wan(request) = request { (&**request, false) } else { (request, true) };
     let PoolRequest::Keys { request, relay_factor } = request else { return Err(Refusal::no_pool().into()) };
+    let pools = keyring(call, request, *relay_factor, Fields::new().with("LocalOnly", is_local)).await?;
+    Ok(Reply::Pool(PoolReply::KeysByPool(pools)))
+}
+
+/// Asks about the keys of the server's LAN pool, for a server that asks all pools.
+pub(crate) async fn lan_keys(call: &Call, request: &KeyRequest, relay_factor: u8) -> Result<Reply, Error> {
+    let pools = keyring(call, request, relay_factor, Fields::new().with("Forwarded", true)).await?;
+    let [pool] = <[PoolKeys; 1]>::try_from(pools).map_err(|_| Error::malformed("it must report one LAN pool"))?;
+    Ok(FederationReply::Keys(pool.report.map_err(Refusal::Other)?).into())
+}
+
+async fn keyring(call: &Call, request: &KeyRequest, relay_factor: u8, scope: Fields) -> Result<Vec<PoolKeys>, Error> {
     let (operation, key) = match request {
         KeyRequest::List => ("list", ""),
         KeyRequest::Install(key) => ("install", key.as_str()),
         KeyRequest::Use(key) => ("use", key.as_str()),
         KeyRequest::Remove(key) => ("remove", key.as_str()),
     };
-    let arguments = Fields::new()
-        .with("Operation", operation)
-        .with("Key", key)
-        .with("RelayFactor", u64::from(*relay_factor))
-        .with("LocalOnly", is_local);
+    let arguments = scope.with("Operation", operation).with("Key", key).with("RelayFactor", u64::from(relay_factor));
     let returned = call.write("Internal.KeyringOperation", arguments).await?;
-    let pools = field(&returned.value()?, "Responses").items().iter().map(pool_keys).collect();
-    Ok(Reply::Pool(PoolReply::KeysByPool(pools)))
+    Ok(field(&returned.value()?, "Responses").items().iter().map(pool_keys).collect())
 }
 
 fn pool_keys(response: &Value<'_>) -> PoolKeys {

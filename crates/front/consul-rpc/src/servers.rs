@@ -21,6 +21,11 @@ impl ConsulServers {
     pub fn new(host: Host, tls: Arc<Tls>, datacenter: &str, node_name: &str) -> Self {
         Self(Arc::new(Endpoint::new(host, tls, datacenter, node_name)))
     }
+
+    /// The servers of a different datacenter, as one of our servers reaches them.
+    pub fn for_datacenter(&self, name: &str) -> Self {
+        Self(Arc::new(self.0.for_datacenter(name)))
+    }
 }
 
 impl ForeignServers for ConsulServers {

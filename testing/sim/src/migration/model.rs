@@ -120,6 +120,7 @@ impl Consul {
             nodes: self.members.clone(),
             has_data: state.key_count() > 0,
             datacenters: vec!["dc1".to_owned()],
+            acl_source: None,
         })
     }
 }

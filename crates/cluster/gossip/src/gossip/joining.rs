@@ -44,7 +44,7 @@ impl Shared {
     }
 
     /// An exchange in which this side lists no members, so the other side learns nothing.
-    async fn preview(&self, with: SocketAddr) -> Result<Vec<Previewed>, JoinProblem> {
+    pub(super) async fn preview(&self, with: SocketAddr) -> Result<Vec<Previewed>, JoinProblem> {
         let nothing = Exchange { is_join: false, nodes: Vec::new(), user_state: Bytes::new() };
         let states = self.send_exchange(with, nothing).await?.nodes.into_iter();
         let living = states.filter(|state| state.condition == Condition::Alive).map(|state| state.node);

@@ -13,6 +13,7 @@ use crate::wire::Options;
 use crate::wire::serf::Tags;
 
 /// What a member needs to know to start.
+#[derive(Clone)]
 pub struct Settings {
     /// Its name, which no other member of the pool may have.
     pub name: String,

@@ -22,8 +22,8 @@ mod txn;
 mod writes;
 
 pub(crate) use self::coordinates::{report_coordinate, wan_coordinates};
-pub(crate) use self::operator::{datacenters, govern, servers, status};
-pub(crate) use self::prepared::{execute, explain};
+pub(crate) use self::operator::{datacenters, govern, heartbeat, servers, status};
+pub(crate) use self::prepared::{execute, execute_remote, explain};
 pub(crate) use self::queries::ask;
 pub(crate) use self::sessions::renew_session;
 pub(crate) use self::txn::transact;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use quorate_archive::structs::{autopilot_fields, field, read_autopilot, read_time};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{
-    Answer, Consistency, Govern, LogId, NodeId, Placement, Progress, ReadError, Refusal, Reply, Role, Server,
-    ServerHealth, Status,
+    Answer, Consistency, FederationReply, Govern, Heartbeat, LogId, NodeId, Placement, Progress, ReadError, Refusal,
+    Reply, Role, Server, ServerHealth, Status,
 };
 use quorate_state::{Autopilot, FORMAT_NEWEST, Index, Response, parse_id};
 use tokio::time::timeout;
@@ -51,6 +51,12 @@ pub(crate) async fn status(call: &Call, consistency: Consistency) -> Result<Repl
         fatal: None,
         disk_full: false,
     })))
+}
+
+/// Whether the server knows a leader. Only a token could show that it has no config entries.
+pub(crate) async fn heartbeat(call: &Call) -> Result<Reply, Error> {
+    let has_leader = !call.read("Status.Leader", Fields::new()).await?.value()?.bytes().is_empty();
+    Ok(FederationReply::Heartbeat(Heartbeat { has_leader, has_config: true, ..Heartbeat::default() }).into())
 }
 
 /// The servers in Raft's configuration; `None` if the caller may not read it.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_archive::structs::{field, query_fields, read_query};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Answer, Answered, Ask, Consistency, Execute, Execution, Freshness, Indexed, Refusal, Reply};
-use quorate_state::{PreparedQuery, Response, parse_id};
+use quorate_state::{Failover, PreparedQuery, Response, parse_id};
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
@@ -44,6 +44,23 @@ pub(crate) async fn execute(call: &Call, execute: &Execute, consistency: Consist
         .with("Source", source(call.datacenter(), near).with("Ip", address))
         .with("Agent", source(call.local_datacenter(), agent));
     or_missing(read.send(call, consistency, None).await, Answer::Execution(None)).map(Reply::Answered)
+}
+
+/// Runs a query that has failed over from a different datacenter.
+pub(crate) async fn execute_remote(
+    call: &Call,
+    query: &PreparedQuery,
+    execute: &Execute,
+    consistency: Consistency,
+) -> Result<Reply, Error> {
+    let mut query = query.clone();
+    // It fails over no further, and older releases lack some of these fields.
+    query.selector.failover = Failover::default();
+    let read = Read::new("PreparedQuery.ExecuteRemote", |it| Ok(Answer::Execution(Some(Arc::new(execution(it))))))
+        .with("Query", checked(call, &query)?)
+        .with("Limit", execute.limit)
+        .with("Connect", execute.only_mesh);
+    read.send(call, consistency, None).await.map(Reply::Answered)
 }
 
 fn execution(result: &Value<'_>) -> Execution {

@@ -1,6 +1,6 @@
 //! Which call carries out which operation.
 
-use quorate_protocol::Reply;
+use quorate_protocol::{Refusal, Reply};
 use quorate_state::Operation;
 
 use super::{coordinates, keys, operator, prepared, registration, sessions, txn};
@@ -21,9 +21,12 @@ pub(crate) async fn propose(call: &Call, operation: &Operation) -> Result<Reply,
         Operation::QueryCreate(query) => return prepared::create(call, query).await,
         Operation::QueryUpdate(query) => prepared::update(call, query).await,
         Operation::QueryDelete(id) => prepared::delete(call, *id).await,
+        Operation::Restore(_) => Err(Refusal::Other(
+            "to restore a snapshot into a datacenter of Consul, ask one of its agents, or a server".to_owned(),
+        )
+        .into()),
         // Servers propose these for themselves.
         Operation::Reap(_)
-        | Operation::Restore(_)
         | Operation::ActivateFormat(_)
         | Operation::SetCa(_)
         | Operation::Acl(_)

@@ -20,6 +20,7 @@ impl Migrator {
             Ok(Overview {
                 epoch: record.course.epoch,
                 phase: record.course.phase,
+                wan: Default::default(),
                 note: record.note.clone(),
                 unconfirmed: record.unconfirmed.map(|id| id.to_string()),
                 is_rehearsed: record.restored_in.is_some(),

@@ -29,6 +29,25 @@ pub struct Overview {
     pub lock_delay_ms: u64,
     /// The members of the pool that have not left.
     pub members: Vec<Participant>,
+    /// What the server that answers knows about other datacenters.
+    #[serde(default)]
+    pub wan: WanView,
+}
+
+/// What a server knows about other datacenters.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct WanView {
+    /// The datacenters that answer it, and its own.
+    pub reached: Vec<String>,
+    /// Those that don't, each with the reason.
+    pub unreached: Vec<(String, String)>,
+    /// The datacenter whose ACLs it copies.
+    pub acl_source: Option<String>,
+    /// The servers, here or elsewhere, that can't be in a WAN pool with Consul's.
+    pub unfit: Vec<String>,
+    /// This datacenter's servers of Consul that are in its WAN pool.
+    pub rivals: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -137,12 +156,14 @@ pub struct RaftView {
     pub last_index: Index,
     /// Its Raft configuration.
     pub peers: Vec<RaftPeer>,
-    /// The nodes in its catalog; only at [`Depth::Contents`], like the next two.
+    /// The nodes in its catalog; only at [`Depth::Contents`], like the rest.
     pub nodes: Vec<String>,
     /// Whether it has keys or sessions.
     pub has_data: bool,
     /// The datacenters that it knows.
     pub datacenters: Vec<String>,
+    /// The datacenter whose ACLs it copies.
+    pub acl_source: Option<String>,
 }
 
 /// An entry of Consul's Raft configuration.
