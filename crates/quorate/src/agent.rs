@@ -17,6 +17,7 @@ mod cloud_join;
 mod cluster;
 mod cluster_ports;
 mod config_entries;
+mod consul_port;
 mod data_directory;
 mod events;
 mod failover;

@@ -4,13 +4,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use quorate_base::network::Stream;
+use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::enrol::{self, Registrar};
 use crate::foreign;
 use crate::greet::{self, GreetError};
+use crate::guest::{GuestConnection, GuestHandler, Opening};
 use crate::identity::{Identity, Role};
 use crate::inbound::{Handler, Peer};
 use crate::local::Local;
@@ -22,6 +26,11 @@ use crate::wire::{ENROLMENT, Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSIO
 /// How long a refused caller may take to read why.
 const DENIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
+const NO_TLS: &str = "this server has no certificate and accepts only connections without TLS";
+const ONLY_TLS: &str = "this server accepts only connections with TLS (its verify_incoming is set); set verify_outgoing on the calling node";
+const NO_ENROLMENT: &str =
+    "this server issues no certificates; set auto_encrypt.allow_tls or auto_config.authorization";
+
 /// What this node needs to greet others.
 pub(crate) struct Greeter {
     local: Arc<Local>,
@@ -32,6 +41,33 @@ pub(crate) struct Greeter {
     /// For the servers of other datacenters; `None` if they are refused.
     remote_servers: Option<Arc<Quota>>,
     registrar: Option<Arc<dyn Registrar>>,
+    guests: Option<Guests>,
+}
+
+/// What serves the callers of a different protocol, and their quota of connections.
+struct Guests {
+    handler: Arc<dyn GuestHandler>,
+    quota: Quota,
+}
+
+/// A connection that will be served.
+pub(crate) enum Greeted {
+    Node(Accepted),
+    Guest(Visit, Place),
+}
+
+/// A guest that is being served.
+pub(crate) struct Visit {
+    pub(crate) serving: BoxFuture<'static, ()>,
+    /// See [`GuestConnection::closing`].
+    pub(crate) closing: watch::Sender<bool>,
+}
+
+impl Guests {
+    fn visit(&self, stream: Box<dyn Stream>, address: SocketAddr, protocol: u8) -> Visit {
+        let (sender, closing) = watch::channel(false);
+        Visit { serving: self.handler.serve(GuestConnection { stream, address, protocol, closing }), closing: sender }
+    }
 }
 
 /// A connection whose other side belongs here.
@@ -89,39 +125,88 @@ impl Greeter {
             clients,
             remote_servers,
             registrar: handler.registrar(),
+            guests: handler.guests().map(|handler| Guests { handler, quota: Quota::new(limits) }),
         }
     }
 
     /// Identifies the caller and checks that it may connect.
-    pub(crate) async fn greet(
+    pub(crate) async fn greet(&self, mut stream: Box<dyn Stream>, address: SocketAddr) -> Result<Greeted, NotAccepted> {
+        let first = stream.read_u8().await?;
+        match self.guests.as_ref().and_then(|guests| Some((guests, guests.handler.opening(first)?))) {
+            Some((guests, opening)) => self.greet_guest(guests, (first, opening), stream, address).await,
+            None => self.greet_node(first, stream, address).await.map(Greeted::Node),
+        }
+    }
+
+    /// A guest's protocol has no way to say why it is refused, so only the log does.
+    async fn greet_guest(
         &self,
+        guests: &Guests,
+        (mut first, opening): (u8, Opening),
+        mut stream: Box<dyn Stream>,
+        address: SocketAddr,
+    ) -> Result<Greeted, NotAccepted> {
+        let tls = self.local.tls.current();
+        let denied = |text: &str| Err(NotAccepted::Denied(text.to_owned()));
+        match opening {
+            Opening::Requests if tls.is_required => return denied(ONLY_TLS),
+            Opening::Tls | Opening::Enrolment if !tls.is_offered() => return denied(NO_TLS),
+            Opening::Enrolment if self.registrar.is_none() => return denied(NO_ENROLMENT),
+            Opening::Requests => {}
+            Opening::Tls => {
+                (stream, _) = self.secure(&tls, stream).await?;
+                first = stream.read_u8().await?;
+                if guests.handler.opening(first) != Some(Opening::Requests) {
+                    return denied(&format!("it sent byte {first} inside TLS, which announces nothing that is served"));
+                }
+            }
+            Opening::Enrolment => {
+                let stream = self.turns.run(tls.accept_anybody(stream)).await?;
+                let Visit { serving, closing: _closing } = guests.visit(stream, address, first);
+                serving.await;
+                return Err(NotAccepted::Enrolled);
+            }
+        }
+        let place = guests.quota.connect(address.ip()).map_err(NotAccepted::Denied)?;
+        Ok(Greeted::Guest(guests.visit(stream, address, first), place))
+    }
+
+    /// Does the TLS handshake. Also returns the caller's certificates, which were issued to a node.
+    async fn secure(
+        &self,
+        tls: &Current,
+        stream: Box<dyn Stream>,
+    ) -> std::io::Result<(Box<dyn Stream>, Vec<CertificateDer<'static>>)> {
+        let issuers = self.registrar.as_ref().map(|registrar| registrar.issuers()).unwrap_or_default();
+        let (stream, chain) = self.turns.run(tls.accept(stream, issuers)).await?;
+        if self.registrar.as_ref().zip(chain.first()).is_some_and(|(registrar, own)| !registrar.is_for_agent(own)) {
+            tls.require_configured_ca(&chain)?;
+        }
+        Ok((stream, chain))
+    }
+
+    async fn greet_node(
+        &self,
+        mut first: u8,
         mut stream: Box<dyn Stream>,
         address: SocketAddr,
     ) -> Result<Accepted, NotAccepted> {
         let tls = self.local.tls.current();
         let mut chain = Vec::new();
-        let mut first = stream.read_u8().await?;
         if first == ENROLMENT {
             return self.enrol(&tls, stream, address).await;
         }
         if first == SECURED {
             if !tls.is_offered() {
-                let text = "this server has no certificate and accepts only connections without TLS";
-                return deny(stream, text.to_owned()).await;
+                return deny(stream, NO_TLS.to_owned()).await;
             }
             greet::write(&mut stream, &[], &Greeting::Secured).await?;
-            let issuers = self.registrar.as_ref().map(|registrar| registrar.issuers()).unwrap_or_default();
-            (stream, chain) = self.turns.run(tls.accept(stream, issuers)).await?;
-            if self.registrar.as_ref().zip(chain.first()).is_some_and(|(registrar, own)| !registrar.is_for_agent(own)) {
-                tls.require_configured_ca(&chain)?;
-            }
+            (stream, chain) = self.secure(&tls, stream).await?;
             first = stream.read_u8().await?;
         } else if first == PROTOCOL && tls.is_required {
             // Read first: unread bytes would reset the connection, and the caller would never see the reason.
             greet::read(&mut stream).await?;
-            let text = "this server accepts only connections with TLS (its verify_incoming is set); \
-                        set verify_outgoing on the calling node";
-            return deny(stream, text.to_owned()).await;
+            return deny(stream, ONLY_TLS.to_owned()).await;
         }
         if first != PROTOCOL {
             return Err(NotAccepted::Foreign(foreign::name(first).unwrap_or("TLS within TLS")));
@@ -160,8 +245,7 @@ impl Greeter {
     /// Answers a request for a certificate. That ends the connection, whatever the answer.
     async fn enrol<T>(&self, tls: &Current, stream: Box<dyn Stream>, address: SocketAddr) -> Result<T, NotAccepted> {
         let Some(registrar) = self.registrar.as_deref().filter(|_| tls.is_offered()) else {
-            let text = "this server issues no certificates; set auto_encrypt.allow_tls or auto_config.authorization";
-            return deny(stream, text.to_owned()).await;
+            return deny(stream, NO_ENROLMENT.to_owned()).await;
         };
         let stream = self.turns.run(enrol::secure(tls, stream)).await?;
         Err(enrol::answer(registrar, stream, address).await?.map_or(NotAccepted::Enrolled, NotAccepted::Denied))

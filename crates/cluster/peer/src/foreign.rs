@@ -7,13 +7,9 @@ pub(crate) fn name(first: u8) -> Option<&'static str> {
     Some(match first {
         PROTOCOL | SECURED | ENROLMENT => return None,
         // The kinds of connection between Consul's own nodes.
-        0 => "a Consul agent (RPC); Consul and Quorate can't be members of one cluster",
-        1 => "a Consul server (Raft); Consul and Quorate can't be members of one cluster",
-        2 | 4 => "a Consul agent (multiplexed RPC); Consul and Quorate can't be members of one cluster",
-        3 | 7 => "a Consul agent (RPC over TLS); Consul and Quorate can't be members of one cluster",
-        5 => "a Consul agent (snapshot); Consul and Quorate can't be members of one cluster",
-        6 => "a Consul agent (gossip); Consul and Quorate can't be members of one cluster",
-        8 | 9 => "a Consul agent (gRPC or forwarded Raft); Consul and Quorate can't be members of one cluster",
+        0 | 3 | 4 | 5 | 7 | 8 => "a Consul agent, which needs allow_consul_agents or allow_consul_datacenters here",
+        1 | 9 => "a Consul server (Raft); Consul's servers and Quorate's can't be members of one cluster",
+        2 | 6 => "a Consul agent that is very old or uses network areas; neither is supported",
         0x16 => "a TLS client, such as Consul's or a browser; this port is only for Quorate's own nodes",
         b'A'..=b'Z' => "perhaps an HTTP client; HTTP has a port of its own (8500 by default)",
         _ => "unknown; this port is only for Quorate's own nodes",

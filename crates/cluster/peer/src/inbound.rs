@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::drive::End;
 use crate::enrol::Registrar;
 use crate::error::{CallError, Refusal};
+use crate::guest::GuestHandler;
 use crate::identity::Identity;
 use crate::local::Local;
 use crate::machine::answerer::Event;
@@ -69,6 +70,11 @@ pub trait Handler: Send + Sync + 'static {
 
     /// What issues certificates to client agents, if this server does that. It is asked once, when listening begins.
     fn registrar(&self) -> Option<Arc<dyn Registrar>> {
+        None
+    }
+
+    /// What serves callers of a different protocol, if they are allowed. It is asked once, when listening begins.
+    fn guests(&self) -> Option<Arc<dyn GuestHandler>> {
         None
     }
 }

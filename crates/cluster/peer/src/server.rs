@@ -13,7 +13,7 @@ use quorate_base::throttle::LogThrottle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::accept::{Accepted, Greeter, NotAccepted};
+use crate::accept::{Accepted, Greeted, Greeter, NotAccepted, Visit};
 use crate::drive::drive;
 use crate::identity::{Identity, Role};
 use crate::inbound::{Handler, Inbound, Shared};
@@ -168,7 +168,11 @@ impl Inner {
                 accepted = self.greet(stream, address, greeting) => accepted,
             }
         });
-        let Some(accepted) = accepted.await else { return };
+        let accepted = match accepted.await {
+            Some(Greeted::Node(accepted)) => accepted,
+            Some(Greeted::Guest(visit, _place)) => return self.host(visit, stages).await,
+            None => return,
+        };
         if accepted.peer.identity.role == Role::Server {
             self.links.returned(accepted.peer.identity.id);
         }
@@ -187,7 +191,7 @@ impl Inner {
         stream: Box<dyn network::Stream>,
         address: SocketAddr,
         _greeting: OwnedSemaphorePermit,
-    ) -> Option<Accepted> {
+    ) -> Option<Greeted> {
         let greeting = async {
             let Some(_place) = self.greeting_addresses.enter(Some(address.ip())) else {
                 return Err(NotAccepted::Denied("too many connections from there have said nothing yet".to_owned()));
@@ -238,6 +242,21 @@ impl Inner {
         };
         inbound.end();
         ended
+    }
+
+    /// Serves a guest until its connection ends.
+    async fn host(&self, Visit { serving, closing }: Visit, mut stages: watch::Receiver<Stage>) {
+        let _open = self.local.metrics.incoming.enter();
+        let stopped = async {
+            reached(&mut stages, Stage::Closing).await;
+            closing.send_replace(true);
+            reached(&mut stages, Stage::Over).await;
+        };
+        tokio::select! {
+            biased;
+            () = stopped => {}
+            () = serving => {}
+        }
     }
 
     /// Writes a line about an address to the log, but not too often.

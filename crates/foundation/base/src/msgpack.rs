@@ -248,6 +248,11 @@ impl Scan {
         }
         Ok(Some(self.at))
     }
+
+    /// How many values it has found so far, at any depth.
+    pub fn values(&self) -> usize {
+        self.values as usize
+    }
 }
 
 /// Writes a truth value.

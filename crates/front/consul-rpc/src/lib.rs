@@ -1,4 +1,5 @@
-//! Consul's RPC protocol, through which a client agent uses Consul's servers. No other crate knows it.
+//! Consul's RPC protocol, which no other crate knows. The module `serve` answers Consul's calls, with `request`. The
+//! others call Consul's servers:
 //!
 //! ```text
 //! servers                        one attempt of a request at one server
@@ -30,9 +31,13 @@ mod message;
 mod pool;
 mod protobuf;
 mod replica;
+mod request;
+mod serve;
 mod servers;
 mod snapshot;
 pub mod yamux;
 
 pub use self::access::{Registrar, saved_auto_config};
+pub use self::request::{Budget, Request, Unread};
+pub use self::serve::{ConsulPort, PortSettings};
 pub use self::servers::ConsulServers;

@@ -25,8 +25,8 @@ use crate::error::Error;
 use crate::fields::Fields;
 use crate::message::{self, QueryMeta};
 
-const SAVE: u8 = 0;
-const RESTORE: u8 = 1;
+pub(crate) const SAVE: u8 = 0;
+pub(crate) const RESTORE: u8 = 1;
 
 /// How much of an archive is read at once.
 const PIECE_BYTES: usize = 64 << 10;

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_agent::Agent;
+use quorate_consul_rpc::ConsulPort;
 use quorate_dns::Zone;
 use quorate_http::Server;
 use quorate_http::tls::Tls;
@@ -17,6 +18,7 @@ use quorate_node::Handle;
 use tokio::sync::{oneshot, watch};
 use tracing::{error, info, warn};
 
+use super::consul_port::port_settings;
 use super::listening;
 use super::terms::{proposal_bytes_max, terms};
 use super::tokens::Tokens;
@@ -117,6 +119,8 @@ pub(super) struct Parts {
     pub(super) tls: Option<Arc<Tls>>,
     /// TLS for connections between nodes.
     pub(super) node_tls: Arc<quorate_peer::Tls>,
+    /// Consul's protocol on the server port, if that is served.
+    pub(super) consul_port: Option<ConsulPort>,
     /// The API of failover, if that runs.
     pub(super) failover: Option<failover::Api>,
     /// DNS, if that is served.
@@ -282,9 +286,12 @@ impl Reloader {
 
     /// Has all parts use the current settings.
     fn apply(&self) {
-        let Parts { log, server, agent, node, telemetry, .. } = &self.parts;
+        let Parts { log, server, agent, node, consul_port, telemetry, .. } = &self.parts;
         log.set_level(self.current.log.level);
         server.set_terms(terms(&self.current));
+        if let Some(port) = consul_port {
+            port.set_settings(port_settings(&self.current));
+        }
         node.set_request_limits(self.current.limits.requests);
         node.set_registration(registration::of_agent(&self.current, node.status().id));
         agent.set_settings(local::agent_settings(&self.current, node));

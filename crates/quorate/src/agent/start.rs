@@ -14,7 +14,7 @@ use anyhow::Context as _;
 use quorate_agent::Agent;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
-use quorate_consul_rpc::ConsulServers;
+use quorate_consul_rpc::{ConsulPort, ConsulServers};
 use quorate_http::{Local, Server};
 use quorate_node::{Cluster, Config, Handle};
 use quorate_protocol::{Body, Consistency, NodeId, Reply, Request, StatusFreshness};
@@ -33,8 +33,8 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, cluster, config_entries, data_directory, events, failover, files, last_seen, lease,
-    listening, local, measure, open_files, peers_file, preflight, reload, telemetry,
+    Askers, banner, certificates, cluster, config_entries, consul_port, data_directory, events, failover, files,
+    last_seen, lease, listening, local, measure, open_files, peers_file, preflight, reload, telemetry,
 };
 use quorate_config::settings::Mode;
 use quorate_config::version;
@@ -119,7 +119,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     info!(version = version::QUORATE, node = settings.node.name, %id, data = banner::data(settings), "starting");
     let metrics = Registry::new(host.wall.now_ms());
     let tokens = Tokens::load(&settings.acl, &host, &directory)?;
-    let (node, cluster) =
+    let (node, cluster, consul_port) =
         start_node(settings, id, &directory, &host, &metrics, (&ports, node_tls.clone()), &tokens).await?;
     if let Some(enrolled) = enrolled {
         enrolled.keep(&node, tls.clone());
@@ -157,6 +157,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         watches,
         tls,
         node_tls,
+        consul_port,
         failover: failover_api,
         dns,
         telemetry,
@@ -249,7 +250,7 @@ async fn start_node(
     metrics: &Registry,
     (ports, tls): (&ClusterPorts, Arc<quorate_peer::Tls>),
     tokens: &Tokens,
-) -> anyhow::Result<(Handle, Cluster)> {
+) -> anyhow::Result<(Handle, Cluster, Option<ConsulPort>)> {
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
     let consul = Arc::new(ConsulServers::new(host.clone(), tls.clone(), &settings.datacenter, &settings.node.name));
@@ -257,6 +258,7 @@ async fn start_node(
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }
+    let consul_port = consul_port::of(settings, metrics);
     let cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
     let host = &Host { network: ports.network.clone(), ..host.clone() };
     let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
@@ -271,7 +273,7 @@ async fn start_node(
     if has_log {
         host.spawn(say_what_was_recovered(node.clone()));
     }
-    Ok((node, cluster))
+    Ok((node, cluster, consul_port))
 }
 
 /// Says how much the data directory held. A server can't know that before there is a leader, because only the leader

@@ -7,6 +7,13 @@
 const VERSION: u8 = 0;
 const HEADER_BYTES: usize = 12;
 
+/// How much each side may send on a new stream, by the specification.
+pub(super) const WINDOW_BYTES: usize = 256 << 10;
+/// The longest body that is sent. Long messages take turns with others after each.
+pub(super) const BODY_BYTES_MAX: usize = 16 << 10;
+/// About how much is handed out for one write. A ping waits behind no more than this.
+pub(super) const BATCH_BYTES: usize = 64 << 10;
+
 /// Opens a stream, or asks for the answer to a ping.
 pub const SYN: u16 = 1;
 /// Accepts a stream, or answers a ping.

@@ -15,8 +15,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use super::frame::{ACK, Chunk, FIN, FrameReader, Header, Kind, RST, SYN, StreamId};
-use super::stream::{Framing, Phase, Progress, Stream, WINDOW_BYTES};
+use super::frame::{ACK, BATCH_BYTES, Chunk, FIN, FrameReader, Header, Kind, RST, SYN, StreamId, WINDOW_BYTES};
+use super::stream::{Framing, Phase, Progress, Stream};
 
 /// How many streams may wait to be accepted. Consul resets those beyond its backlog, which has this size.
 pub(super) const UNACCEPTED_MAX: usize = 256;
@@ -24,8 +24,6 @@ pub(super) const UNACCEPTED_MAX: usize = 256;
 const IDLE_STREAMS_MAX: usize = 64;
 /// How long they are kept. Some releases of Consul close them after 5 s, which would lose a call that is on its way.
 pub(super) const STREAM_IDLE_MAX: Duration = Duration::from_secs(2);
-/// About how much is handed out for one write. A ping waits behind no more than this.
-const BATCH_BYTES: usize = 64 << 10;
 /// A server is pinged after this much silence.
 pub(super) const PING_AFTER: Duration = Duration::from_secs(3);
 /// It is given up after this much more. Together they stay below the 10 s that holders of locks usually have.

@@ -1,11 +1,6 @@
 //! One stream of the calling side. It carries one call at a time.
 
-use super::frame::{Header, Kind, StreamId};
-
-/// How much each side may send on a new stream, by the specification.
-pub(super) const WINDOW_BYTES: usize = 256 << 10;
-/// The longest body that is sent. Long requests take turns with others after each.
-const BODY_BYTES_MAX: usize = 16 << 10;
+use super::frame::{BODY_BYTES_MAX, Header, Kind, StreamId, WINDOW_BYTES};
 
 /// Finds the end of one answer, which yamux does not mark.
 pub trait Framing: Default {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::frame::WINDOW_BYTES;
 use super::session::{PING_AFTER, PING_TIMEOUT, STREAM_IDLE_MAX, UNACCEPTED_MAX};
-use super::stream::WINDOW_BYTES;
 use super::*;
 
 type Session = super::Session<Sentence>;

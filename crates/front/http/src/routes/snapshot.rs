@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use quorate_node::{Restore, Restored};
+use quorate_node::Restore;
 use quorate_protocol::{Archive, Body, Consistency, Reply, RestoreError};
 use tokio::sync::mpsc;
 
@@ -82,16 +82,7 @@ pub(super) async fn receive(
         restore.feed(&piece).await.map_err(refused)?;
         pace.extend(arrived.elapsed());
     }
-    let Restored { index, left_out, unusable_count, first_unusable } = restore.finish().await.map_err(refused)?;
-    let client = ClientAddress(call.peer);
-    tracing::info!(index, %client, "snapshot restored");
-    for (what, count) in left_out {
-        tracing::warn!(what, count, "left out of the restored snapshot, since Quorate has no place for it yet");
-    }
-    if unusable_count > 0 {
-        let first = first_unusable.join("; ");
-        tracing::warn!(count = unusable_count, first, "restored entries that can't be used");
-    }
+    restore.finish().await.map_err(refused)?.log(&ClientAddress(call.peer));
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }
 

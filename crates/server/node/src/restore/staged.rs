@@ -57,6 +57,20 @@ pub struct Restored {
     pub first_unusable: Vec<String>,
 }
 
+impl Restored {
+    /// Logs that a client has restored this, and what could not be used.
+    pub fn log(&self, client: &dyn std::fmt::Display) {
+        tracing::info!(index = self.index, %client, "snapshot restored");
+        for (&what, &count) in &self.left_out {
+            tracing::warn!(what, count, "left out of the restored snapshot, since Quorate has no place for it yet");
+        }
+        if self.unusable_count > 0 {
+            let first = self.first_unusable.join("; ");
+            tracing::warn!(count = self.unusable_count, first, "restored entries that can't be used");
+        }
+    }
+}
+
 /// If a record has a template that can't be filled in or rules that can't be read: what it is, and the reason. Only a
 /// snapshot of Consul can bring such a record. This may take long.
 pub fn unusable(record: &Record) -> Option<String> {

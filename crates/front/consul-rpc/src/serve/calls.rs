@@ -1,0 +1,106 @@
+//! One call, from the bytes of its request to those of its answer.
+
+use std::sync::Arc;
+
+use bytes::{Buf as _, Bytes};
+use quorate_archive::structs::field;
+use quorate_base::account::Charge;
+use quorate_base::msgpack::Value;
+use quorate_node::Asker;
+use quorate_protocol::Refusal;
+
+use super::context::{Context, Output};
+use super::guest::Guest;
+use super::method::Method;
+use super::{refusal, table};
+use crate::fields::Fields;
+use crate::request::{CALL_BYTES, Request, Unread};
+use crate::yamux::Answer;
+
+/// Where an error is cut off, since it may quote a request. The call's own charge must cover it.
+const ERROR_CHARACTERS_MAX: usize = 2_000;
+/// The same for the name of a method.
+const NAME_CHARACTERS_MAX: usize = 100;
+
+/// What a connection may be used for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// The calls of a member of a pool.
+    Member,
+    /// Asking for a certificate. An agent does that before it joins.
+    Enrolment,
+}
+
+/// A result, with its own charge if it is long; or the text of an error.
+type Concluded = Result<(Output, Option<Charge>), String>;
+
+pub(super) async fn answer(guest: &Arc<Guest>, scope: Scope, request: Result<Request, Unread>) -> Answer {
+    let request = match request {
+        Ok(request) => request,
+        Err(unread) => return refuse(guest, unread),
+    };
+    let answer = match request.decode() {
+        Ok((header, arguments)) => {
+            let name = format!("{:.NAME_CHARACTERS_MAX$}", field(&header, "ServiceMethod").text());
+            let concluded = run(guest, scope, &name, &arguments).await;
+            encode(guest, &name, field(&header, "Seq").unsigned(), concluded)
+        }
+        Err(unread) => refuse(guest, unread),
+    };
+    Answer { charge: answer.charge.or(Some(request.into_charge())), ..answer }
+}
+
+/// Consul doesn't look at the method and the number in an answer, which are unknown here.
+fn refuse(guest: &Guest, unread: Unread) -> Answer {
+    guest.warn(&unread);
+    let text = if let Unread::NoRoom(no_room) = unread { refusal::text(&no_room.into()) } else { unread.to_string() };
+    encode(guest, "", 0, Err(text))
+}
+
+async fn run(guest: &Arc<Guest>, scope: Scope, name: &str, arguments: &Value<'_>) -> Concluded {
+    let (method, context) = admit(guest, scope, name, arguments).await.map_err(|refusal| refusal::text(&refusal))?;
+    let outcome = (method.handler)(&context, arguments).await;
+    let text = if context.may_have_written() { refusal::text_after_write } else { refusal::text };
+    outcome.and_then(|output| charged(guest, output)).map_err(|refusal| text(&refusal))
+}
+
+async fn admit(
+    guest: &Arc<Guest>,
+    scope: Scope,
+    name: &str,
+    arguments: &Value<'_>,
+) -> Result<(&'static Method, Context), Refusal> {
+    let context = match scope {
+        Scope::Member => Context::admit(guest).await?,
+        Scope::Enrolment => Context::new(guest, Asker::Client(guest.address)),
+    };
+    let method = table::find(name).filter(|_| table::ENROLMENTS.contains(&name) == (scope == Scope::Enrolment));
+    // After these words, agents fall back to older methods.
+    let method = method.ok_or_else(|| Refusal::Other(format!("rpc: can't find method {name}")))?;
+    method.check(arguments)?;
+    Ok((method, context.with_options(arguments)))
+}
+
+fn charged(guest: &Guest, output: Output) -> Result<(Output, Option<Charge>), Refusal> {
+    if output.0.len() <= CALL_BYTES {
+        return Ok((output, None));
+    }
+    let mut charge = guest.charge();
+    charge.add(output.0.len())?;
+    Ok((output, Some(charge)))
+}
+
+fn encode(guest: &Guest, method: &str, sequence: u64, concluded: Concluded) -> Answer {
+    guest.shared.calls_served.increment();
+    let (error, (output, charge)) = match concluded {
+        Ok(result) => (String::new(), result),
+        // An empty text would mean success.
+        Err(text) if text.is_empty() => ("the request failed".to_owned(), (Output::empty(), None)),
+        Err(text) => (format!("{text:.ERROR_CHARACTERS_MAX$}"), (Output::empty(), None)),
+    };
+    if !error.is_empty() {
+        guest.shared.calls_failed.increment();
+    }
+    let header = Fields::new().with("ServiceMethod", method).with("Seq", sequence).with("Error", error);
+    Answer { bytes: Bytes::from(header.to_bytes()).chain(output.0.into()), charge }
+}

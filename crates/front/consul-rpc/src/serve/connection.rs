@@ -1,0 +1,117 @@
+//! A connection with many calls at once: the socket and the calls around an [`Answerer`], all in one task.
+
+use std::collections::BTreeMap;
+use std::io::{self, Cursor};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{AbortHandle, Abortable, Aborted, abortable};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use quorate_base::network::Stream;
+use quorate_protocol::BoxFuture;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, WriteHalf};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+
+use super::calls::{self, Scope};
+use super::guest::Guest;
+use crate::yamux::{Answer, Answerer, Event, StreamId};
+
+/// The most that is read at once. Thousands of idle connections each hold this much.
+const READ_BYTES: usize = 8 << 10;
+/// How many calls may end between two turns of the socket and of other tasks. One write can wake thousands.
+const ANSWERS_PER_TURN: usize = 32;
+/// How often deadlines are checked.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
+/// How long a server that stops goes on sending agents to the next one. They don't retry after a refused connection.
+const LINGER: Duration = Duration::from_millis(250);
+
+pub(super) async fn serve(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
+    let (mut reader, mut writer) = tokio::io::split(stream);
+    let (mut input, mut output) = (Vec::with_capacity(READ_BYTES), Cursor::new(Vec::new()));
+    let mut connection = Connection::new(guest);
+    let mut sweeps = interval(SWEEP_INTERVAL);
+    sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut lingered, mut is_ending) = (pin!(guest.closing().then(|()| sleep(LINGER))), false);
+    loop {
+        if output.get_ref().is_empty() {
+            connection.session.poll_output(output.get_mut());
+        }
+        let has_output = !output.get_ref().is_empty();
+        if is_ending && !has_output && connection.session.is_idle() {
+            return writer.shutdown().await;
+        }
+        tokio::select! {
+            sent = send(&mut writer, &mut output), if has_output => sent?,
+            read = reader.read_buf(&mut input), if connection.session.wants_input() => match read? {
+                0 => return Ok(()),
+                _ => connection.receive(&mut input)?,
+            },
+            Some(first) = connection.calls.next() => connection.answer_ready(first).await,
+            _ = sweeps.tick() => connection.sweep()?,
+            () = &mut lingered, if !is_ending => is_ending = true,
+        }
+    }
+}
+
+/// Sends a batch and frees it. If this is cancelled, the next call goes on where it stopped.
+async fn send(writer: &mut WriteHalf<Box<dyn Stream>>, batch: &mut Cursor<Vec<u8>>) -> io::Result<()> {
+    writer.write_all_buf(batch).await?;
+    writer.flush().await?;
+    *batch = Cursor::default();
+    Ok(())
+}
+
+struct Connection<'a> {
+    guest: &'a Arc<Guest>,
+    session: Answerer,
+    started_at: Instant,
+    calls: FuturesUnordered<Abortable<BoxFuture<'a, (StreamId, Answer)>>>,
+    aborts: BTreeMap<StreamId, AbortHandle>,
+}
+
+impl<'a> Connection<'a> {
+    fn new(guest: &'a Arc<Guest>) -> Self {
+        let session = Answerer::new(guest.budget());
+        Self { guest, session, started_at: Instant::now(), calls: FuturesUnordered::new(), aborts: BTreeMap::new() }
+    }
+
+    fn receive(&mut self, input: &mut Vec<u8>) -> io::Result<()> {
+        // A connection outlasts reloads.
+        self.session.set_request_bytes_max(self.guest.settings().request_bytes_max);
+        let handled = self.session.handle_input(self.started_at.elapsed(), input);
+        handled.inspect_err(|reason| self.guest.warn(reason)).map_err(io::Error::other)?;
+        input.clear();
+        while let Some((id, event)) = self.session.poll_event() {
+            match event {
+                Event::Called(request) => {
+                    let call = calls::answer(self.guest, Scope::Member, request).map(move |answer| (id, answer));
+                    let (call, abort) = abortable(call.boxed());
+                    self.calls.push(call);
+                    self.aborts.insert(id, abort);
+                }
+                Event::Abandoned => self.aborts.remove(&id).iter().for_each(AbortHandle::abort),
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the calls that have ended, so that their answers share a packet. Abandoned ones are only dropped.
+    async fn answer_ready(&mut self, first: Result<(StreamId, Answer), Aborted>) {
+        let (now, mut count) = (self.started_at.elapsed(), 0);
+        let others = std::iter::from_fn(|| self.calls.next().now_or_never().flatten());
+        for (id, answer) in std::iter::once(first).chain(others).flatten().take(ANSWERS_PER_TURN) {
+            self.aborts.remove(&id);
+            self.session.answer(now, id, answer);
+            count += 1;
+        }
+        if count == ANSWERS_PER_TURN {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    fn sweep(&mut self) -> io::Result<()> {
+        self.session.handle_timeout(self.started_at.elapsed()).map_err(io::Error::other)
+    }
+}

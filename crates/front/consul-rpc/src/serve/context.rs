@@ -1,0 +1,268 @@
+//! What a method gets besides its arguments: the caller, the datacenter, the options of a query, and the node.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_node::{Asker, Handle};
+use quorate_protocol::{
+    Answer, Answered, Ask, Body, BoxFuture, Caller, Consistency, Freshness, Proposal, Query, Refusal, Reply, Request,
+    Wait, is_write, unexpected_reply,
+};
+use quorate_state::{Operation, Response};
+
+use super::guest::{Guest, PortSettings};
+use super::refusal;
+use crate::fields::{Encode, Fields};
+
+/// A wait is up to this fraction longer, so that agents that came together don't come back together. They allow for it.
+const JITTER_SHARE: u32 = 16;
+
+/// How a method ends.
+pub(crate) type Outcome = Result<Output, Refusal>;
+
+/// The encoded result of a method. It may hold secrets, so it can't be printed.
+pub(crate) struct Output(pub(super) Vec<u8>);
+
+impl Output {
+    pub(crate) fn of(value: impl Encode) -> Self {
+        let mut bytes = Vec::new();
+        value.encode(&mut bytes);
+        Self(bytes)
+    }
+
+    /// Go's `struct{}`.
+    pub(crate) fn empty() -> Self {
+        Fields::new().into()
+    }
+}
+
+impl From<Fields> for Output {
+    fn from(fields: Fields) -> Self {
+        Self(fields.to_bytes())
+    }
+}
+
+/// The fields by which the result of a query describes itself.
+pub(crate) fn query_meta(index: u64, freshness: Freshness, is_filtered: bool) -> Fields {
+    Fields::new()
+        .with("Index", index)
+        .with("KnownLeader", freshness.known_leader)
+        .with("LastContact", Duration::from_millis(freshness.last_contact_ms))
+        .with("ResultsFilteredByACLs", is_filtered)
+}
+
+/// One call.
+#[derive(Clone)]
+pub(crate) struct Context {
+    call: Arc<Call>,
+    options: Options,
+}
+
+/// What all requests of a call share.
+struct Call {
+    guest: Arc<Guest>,
+    asker: Asker,
+    settings: Arc<PortSettings>,
+    /// How many of them may have changed something.
+    writes: AtomicUsize,
+}
+
+#[derive(Clone, Default)]
+struct Options {
+    /// Empty for this one.
+    datacenter: Box<str>,
+    caller: Caller,
+    consistency: Consistency,
+    wait: Option<Wait>,
+    /// The datacenter and the name of the node to sort by.
+    source: [Box<str>; 2],
+}
+
+/// Making one.
+impl Context {
+    /// An anonymous call to this datacenter, if the guest may call at all.
+    pub(crate) async fn admit(guest: &Arc<Guest>) -> Result<Self, Refusal> {
+        Ok(Self::new(guest, guest.standing().await?))
+    }
+
+    pub(super) fn new(guest: &Arc<Guest>, asker: Asker) -> Self {
+        let call = Call { guest: guest.clone(), asker, settings: guest.settings(), writes: AtomicUsize::new(0) };
+        Self { call: Arc::new(call), options: Options::default() }
+    }
+
+    /// The same call with the datacenter, the token and the query options of these arguments.
+    pub(crate) fn with_options(&self, arguments: &Value<'_>) -> Self {
+        let consistency = match ["RequireConsistent", "AllowStale"].map(|name| field(arguments, name).is_true()) {
+            [true, _] => Consistency::Consistent,
+            [false, true] => Consistency::STALE,
+            [false, false] => Consistency::Default,
+        };
+        let seen = field(arguments, "MinQueryIndex").unsigned();
+        let asked_for = Duration::from_nanos(field(arguments, "MaxQueryTime").unsigned());
+        self.with(Options {
+            datacenter: field(arguments, "Datacenter").text().into(),
+            caller: Caller::with_token(&field(arguments, "Token").text()),
+            consistency,
+            wait: (seen > 0).then(|| Wait { seen, at_most: self.longest_wait(asked_for) }),
+            source: ["Datacenter", "Node"].map(|name| field(field(arguments, "Source"), name).text().into()),
+        })
+    }
+
+    pub(crate) fn by(&self, caller: Caller) -> Self {
+        self.with(Options { caller, ..self.options.clone() })
+    }
+
+    pub(crate) fn to(&self, datacenter: &str) -> Self {
+        self.with(Options { datacenter: datacenter.into(), ..self.options.clone() })
+    }
+
+    pub(crate) fn without_wait(&self) -> Self {
+        self.with(Options { wait: None, ..self.options.clone() })
+    }
+
+    fn with(&self, options: Options) -> Self {
+        Self { call: self.call.clone(), options }
+    }
+
+    fn longest_wait(&self, asked_for: Duration) -> Duration {
+        let settings = self.settings();
+        let wait = if asked_for.is_zero() { settings.wait_default } else { asked_for.min(settings.wait_max) };
+        let jitter_us_max = (wait / JITTER_SHARE).as_micros() as u64;
+        wait + Duration::from_micros(self.node().host().random.below(jitter_us_max + 1))
+    }
+}
+
+/// What it says.
+impl Context {
+    pub(crate) fn node(&self) -> &Handle {
+        &self.call.guest.node
+    }
+
+    pub(crate) fn address(&self) -> IpAddr {
+        self.call.guest.address
+    }
+
+    pub(crate) fn asker(&self) -> Asker {
+        self.call.asker
+    }
+
+    pub(crate) fn settings(&self) -> &PortSettings {
+        &self.call.settings
+    }
+
+    pub(crate) fn caller(&self) -> &Caller {
+        &self.options.caller
+    }
+
+    /// The datacenter that is asked. It is never empty.
+    pub(crate) fn datacenter(&self) -> &str {
+        if self.options.datacenter.is_empty() { self.node().datacenter() } else { &self.options.datacenter }
+    }
+
+    pub(crate) fn is_remote(&self) -> bool {
+        self.node().is_remote(self.datacenter())
+    }
+
+    pub(crate) fn consistency(&self) -> Consistency {
+        self.options.consistency
+    }
+
+    pub(crate) fn wait(&self) -> Option<Wait> {
+        self.options.wait
+    }
+
+    /// The node to sort by. Coordinates of different datacenters can't be compared.
+    pub(crate) fn near(&self) -> Option<Box<str>> {
+        let [datacenter, node] = &self.options.source;
+        (!node.is_empty() && **datacenter == *self.datacenter()).then(|| node.clone())
+    }
+
+    pub(super) fn may_have_written(&self) -> bool {
+        self.call.writes.load(Ordering::Relaxed) > 0
+    }
+}
+
+/// Asking the node.
+impl Context {
+    pub(crate) fn serve(&self, body: Body) -> BoxFuture<'_, Result<Reply, Refusal>> {
+        let (writes, waits) = (is_write(&body), matches!(body, Body::Ask(Ask { wait: Some(_), .. })));
+        let request = Request { client: Some(self.address()), ..Request::by(self.caller().clone(), body) };
+        let served = self.node().serve_foreign(request.to(self.datacenter()), self.asker());
+        match (writes, waits) {
+            (true, _) => Box::pin(self.count_write(served)),
+            (false, true) => Box::pin(self.until_closing(served)),
+            (false, false) => served,
+        }
+    }
+
+    /// Answers a query with the call's consistency and wait.
+    pub(crate) fn ask(&self, query: Query) -> BoxFuture<'_, Result<Answered, Refusal>> {
+        self.ask_sorted(query, None)
+    }
+
+    /// The same, sorted by the distance from the call's source.
+    pub(crate) fn ask_near(&self, query: Query) -> BoxFuture<'_, Result<Answered, Refusal>> {
+        self.ask_sorted(query, self.near())
+    }
+
+    pub(crate) fn propose(&self, operation: Operation) -> BoxFuture<'_, Result<Response, Refusal>> {
+        let served = self.serve(Body::Propose(Proposal { operation, term: None }));
+        Box::pin(async {
+            match served.await? {
+                Reply::Written(response) => Ok(response),
+                other => Err(unexpected_reply(&other)),
+            }
+        })
+    }
+
+    /// Makes the result of a query from its own fields, a long one on another thread.
+    pub(crate) fn encode(
+        &self,
+        answered: Answered,
+        fields: impl FnOnce(&Answer) -> Result<Fields, Refusal> + Send + 'static,
+    ) -> BoxFuture<'_, Outcome> {
+        self.encode_boxed(answered, Box::new(fields))
+    }
+
+    /// Not generic, so that there is one copy of its code.
+    fn encode_boxed(&self, answered: Answered, fields: Box<FieldsOf>) -> BoxFuture<'_, Outcome> {
+        let Answered { answer, freshness, .. } = answered;
+        let (is_long, meta) = (answer.answer.is_long(), query_meta(answer.index, freshness, answer.is_filtered));
+        let encode = move || fields(&answer.answer).map(|fields| fields.and(&meta).into());
+        Box::pin(async move { self.node().offload_if_long(is_long, encode).await? })
+    }
+
+    fn ask_sorted(&self, query: Query, near: Option<Box<str>>) -> BoxFuture<'_, Result<Answered, Refusal>> {
+        let served = self.serve(Body::Ask(Ask { query, consistency: self.consistency(), wait: self.wait(), near }));
+        Box::pin(async {
+            match served.await? {
+                Reply::Answered(answered) => Ok(answered),
+                other => Err(unexpected_reply(&other)),
+            }
+        })
+    }
+
+    async fn count_write(&self, served: BoxFuture<'_, Result<Reply, Refusal>>) -> Result<Reply, Refusal> {
+        self.call.writes.fetch_add(1, Ordering::Relaxed);
+        let reply = served.await;
+        if reply.as_ref().is_err_and(refusal::is_not_taken) {
+            self.call.writes.fetch_sub(1, Ordering::Relaxed);
+        }
+        reply
+    }
+
+    /// The error sends the agent to the next server. After an answer it would come back, and find the port closed.
+    async fn until_closing(&self, served: BoxFuture<'_, Result<Reply, Refusal>>) -> Result<Reply, Refusal> {
+        tokio::select! {
+            biased;
+            reply = served => reply,
+            () = self.call.guest.closing() => Err(Refusal::stopping()),
+        }
+    }
+}
+
+type FieldsOf = dyn FnOnce(&Answer) -> Result<Fields, Refusal> + Send;

@@ -1,0 +1,161 @@
+//! The caller of one connection: its standing, and the memory that it may hold.
+
+use std::fmt::Display;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use quorate_base::account::Charge;
+use quorate_base::metrics::{Counter, Registry};
+use quorate_base::throttle::LogThrottle;
+use quorate_base::{Account, printable};
+use quorate_node::{Asker, Handle};
+use quorate_protocol::{ReadError, Refusal};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use crate::request::{Budget, CALL_BYTES};
+
+/// The memory for all open streams: about 500,000. It is apart from that for calls, so that a call without room still
+/// has a stream for its refusal.
+const STREAMS_BYTES_MAX: usize = 256 << 20;
+/// The memory for all calls in progress: 131,072 small ones, as for our own agents. One address may take a quarter.
+const CALLS_BYTES_MAX: usize = 512 << 20;
+/// How long a caller keeps its standing before the pool is asked again.
+const STANDING_TTL: Duration = Duration::from_secs(1);
+/// How long the first calls of a connection wait for gossip to bring word of a new member, and how often they look.
+const GOSSIP_WAIT: Duration = Duration::from_secs(2);
+const GOSSIP_POLL: Duration = Duration::from_millis(100);
+/// The minimum interval between warnings about one address.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The settings by which Consul's calls are answered.
+#[derive(Clone)]
+pub struct PortSettings {
+    /// How long a blocking query waits if it doesn't say.
+    pub wait_default: Duration,
+    /// How long it may wait at most.
+    pub wait_max: Duration,
+    /// The longest request. It should have room for the largest write.
+    pub request_bytes_max: usize,
+}
+
+/// What all guests share.
+pub(super) struct Shared {
+    pub(super) settings: watch::Sender<Arc<PortSettings>>,
+    pub(super) calls_served: Counter,
+    pub(super) calls_failed: Counter,
+    streams: Arc<Account>,
+    calls: Arc<Account>,
+    warnings: LogThrottle<IpAddr>,
+    started_at: Instant,
+}
+
+impl Shared {
+    pub(super) fn new(settings: PortSettings, metrics: &Registry) -> Self {
+        let accounts = [STREAMS_BYTES_MAX, CALLS_BYTES_MAX].map(|bytes| Account::new(bytes, &Registry::default()));
+        let ([streams, calls], held) = (accounts.clone(), metrics.gauge("quorate.consul_rpc.held_bytes"));
+        metrics.before_reading(move || held.set(accounts.iter().map(|account| account.bytes() as f64).sum()));
+        Self {
+            settings: watch::Sender::new(Arc::new(settings)),
+            calls_served: metrics.counter("quorate.consul_rpc.calls"),
+            calls_failed: metrics.counter("quorate.consul_rpc.calls_failed"),
+            streams,
+            calls,
+            warnings: LogThrottle::new(WARNING_INTERVAL),
+            started_at: Instant::now(),
+        }
+    }
+}
+
+/// The node's last word about a caller, and when that expires.
+type Verdict = (Result<Asker, Refusal>, Instant);
+
+pub(crate) struct Guest {
+    pub(crate) node: Handle,
+    pub(crate) address: IpAddr,
+    pub(super) shared: Arc<Shared>,
+    closing: watch::Receiver<bool>,
+    connected_at: Instant,
+    verdict: Mutex<Option<Verdict>>,
+}
+
+impl Guest {
+    pub(super) fn new(node: Handle, shared: Arc<Shared>, address: IpAddr, closing: watch::Receiver<bool>) -> Self {
+        let address = address.to_canonical();
+        Self { node, address, shared, closing, connected_at: Instant::now(), verdict: Mutex::default() }
+    }
+
+    /// Who the caller is, by the pools.
+    pub(super) async fn standing(&self) -> Result<Asker, Refusal> {
+        // Even a ping must fail, or agents would choose this server.
+        if self.node.is_on_standby() {
+            return Err(ReadError::Stopped("Consul's servers have the data".to_owned()).into());
+        }
+        while !self.is_closing() {
+            match self.standing_now() {
+                Err(_) if self.connected_at.elapsed() < GOSSIP_WAIT => sleep(GOSSIP_POLL).await,
+                standing => return standing.inspect_err(|refusal| self.warn(refusal)),
+            }
+        }
+        Err(Refusal::stopping())
+    }
+
+    /// Opens a charge for long answers, in the node's account.
+    pub(crate) fn charge(&self) -> Charge {
+        self.node.account().open(Some(self.address))
+    }
+
+    /// Makes room for a call, until the returned value is dropped.
+    pub(crate) fn enter_call(&self) -> Result<Charge, Refusal> {
+        let mut charge = self.shared.calls.open(Some(self.address));
+        charge.add(CALL_BYTES)?;
+        Ok(charge)
+    }
+
+    /// Waits until the server begins to stop.
+    pub(crate) async fn closing(&self) {
+        // An error means that it has stopped.
+        let _ = self.closing.clone().wait_for(|is_closing| *is_closing).await;
+    }
+
+    pub(super) fn is_closing(&self) -> bool {
+        *self.closing.borrow()
+    }
+
+    pub(super) fn settings(&self) -> Arc<PortSettings> {
+        self.shared.settings.borrow().clone()
+    }
+
+    pub(super) fn budget(&self) -> Budget {
+        Budget {
+            streams: self.shared.streams.clone(),
+            calls: self.shared.calls.clone(),
+            client: Some(self.address),
+            request_bytes_max: self.settings().request_bytes_max,
+        }
+    }
+
+    /// Logs why the caller was refused, but not too often.
+    pub(super) fn warn(&self, reason: &dyn Display) {
+        self.shared.warnings.write(self.shared.started_at.elapsed(), self.address, |_| {
+            let reason = reason.to_string();
+            tracing::warn!(address = %self.address, "refused a call of Consul: {:.500}", printable::line(&reason));
+        });
+    }
+
+    fn standing_now(&self) -> Result<Asker, Refusal> {
+        let now = Instant::now();
+        if let Some((standing, _)) = self.verdict().as_ref().filter(|(_, expiry)| now < *expiry) {
+            return standing.clone();
+        }
+        let standing = self.node.admit_foreign(self.address);
+        let ttl = if standing.is_ok() { STANDING_TTL } else { GOSSIP_POLL };
+        *self.verdict() = Some((standing.clone(), now + ttl));
+        standing
+    }
+
+    fn verdict(&self) -> MutexGuard<'_, Option<Verdict>> {
+        self.verdict.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

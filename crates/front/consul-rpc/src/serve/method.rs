@@ -1,0 +1,78 @@
+//! What a method is: a name, the fields that it knows, and a handler.
+
+use quorate_base::msgpack::Value;
+use quorate_protocol::{BoxFuture, Refusal};
+
+use super::context::{Context, Outcome};
+
+/// The fields that any arguments may have. Those from `UseCache` on concern only the agent, or merely allow something.
+const COMMON_FIELDS: [&str; 14] = [
+    "Datacenter",
+    "Token",
+    "Source",
+    "Filter",
+    "MinQueryIndex",
+    "MaxQueryTime",
+    "AllowStale",
+    "RequireConsistent",
+    "UseCache",
+    "MaxStaleDuration",
+    "MaxAge",
+    "MustRevalidate",
+    "StaleIfError",
+    "AllowNotModifiedResponse",
+];
+
+pub(crate) struct Method {
+    pub(crate) name: &'static str,
+    /// The other fields that the handler reads, or that Consul ignores too.
+    pub(crate) fields: &'static [&'static str],
+    pub(crate) handler: for<'a> fn(&'a Context, &'a Value<'a>) -> BoxFuture<'a, Outcome>,
+}
+
+/// A table of methods, with lines like `"KVS.Get" ["Key"] => get`.
+macro_rules! methods {
+    ($($name:literal $fields:tt => $handler:path),* $(,)?) => {
+        &[$($crate::serve::method::Method {
+            name: $name,
+            fields: &$fields,
+            handler: |context, arguments| Box::pin($handler(context, arguments)),
+        }),*]
+    };
+}
+pub(crate) use methods;
+
+impl Method {
+    /// Refuses arguments of which the handler would ignore a part.
+    pub(super) fn check(&self, arguments: &Value<'_>) -> Result<(), Refusal> {
+        match arguments {
+            // Some structs encode themselves, as bytes.
+            Value::Map(_) | Value::Bytes(_) | Value::Nil => refuse_others(arguments, &[self.fields, &COMMON_FIELDS]),
+            _ => Err(Refusal::Other(format!("the arguments of {} must be a struct", self.name))),
+        }
+    }
+}
+
+/// Refuses a struct in which any other field is set.
+pub(crate) fn only_fields(of: &Value<'_>, known: &[&str]) -> Result<(), Refusal> {
+    refuse_others(of, &[known])
+}
+
+fn refuse_others(of: &Value<'_>, known: &[&[&str]]) -> Result<(), Refusal> {
+    let is_known = |name: &[u8]| known.iter().copied().flatten().any(|known| known.as_bytes() == name);
+    let Some((name, _)) = of.fields().find(|(name, value)| is_set(value) && !is_known(name)) else { return Ok(()) };
+    let name = String::from_utf8_lossy(name);
+    Err(Refusal::Other(format!("Quorate's servers do not support the field {name:?} in this request")))
+}
+
+/// Whether it differs from Go's zero value.
+fn is_set(value: &Value<'_>) -> bool {
+    match value {
+        Value::Nil => false,
+        Value::Bool(flag) => *flag,
+        Value::Unsigned(_) | Value::Signed(_) | Value::Float(_) => value.float() != 0.0,
+        Value::Bytes(bytes) => !bytes.is_empty(),
+        Value::List(items) => !items.is_empty(),
+        Value::Map(pairs) => pairs.iter().any(|(_, value)| is_set(value)),
+    }
+}

@@ -1,0 +1,29 @@
+//! The serving side: Consul's agents, and the servers of its datacenters, call our server port.
+//!
+//! ```text
+//! port                          which first bytes are served, and by which module
+//! connection  plain  snapshot   the sockets: yamux, one call at a time, an archive
+//! calls  table                  a request's bytes to its method, and the outcome to bytes
+//! data  access  replica         the methods: arguments to requests, and replies to results
+//! method  context  refusal      what a method is, what it gets, and the words of its errors
+//! guest                         who is calling, and what it may hold
+//! ```
+//!
+//! **Invariants**
+//! - A caller never has the standing of a server of this datacenter. The node checks its token, as anybody's.
+//! - A field that a method doesn't know must be empty.
+//! - An error makes Consul repeat a call only if the call has changed nothing.
+
+mod calls;
+mod connection;
+mod context;
+mod guest;
+mod method;
+mod plain;
+mod port;
+mod refusal;
+mod snapshot;
+mod table;
+
+pub use self::guest::PortSettings;
+pub use self::port::ConsulPort;

@@ -1,0 +1,74 @@
+//! Which first bytes the server port accepts from Consul, and which module serves each. Raft is not among them.
+
+use std::sync::Arc;
+
+use quorate_base::metrics::Registry;
+use quorate_node::{ForeignPort, Handle};
+use quorate_peer::{GuestConnection, GuestHandler, Opening};
+use quorate_protocol::BoxFuture;
+
+use super::guest::{Guest, PortSettings, Shared};
+use super::{connection, plain, snapshot};
+use crate::dial::Protocol;
+
+const PLAIN: u8 = 0;
+const TLS: u8 = Protocol::Tls as u8;
+const YAMUX: u8 = Protocol::Yamux as u8;
+const SNAPSHOT: u8 = Protocol::Snapshot as u8;
+const ENROLMENT: u8 = Protocol::Insecure as u8;
+const GRPC: u8 = 8;
+
+/// Consul's protocol on a server's port. Clones share everything.
+#[derive(Clone)]
+pub struct ConsulPort(Arc<Shared>);
+
+impl ConsulPort {
+    /// It serves nobody until a node opens it.
+    pub fn new(settings: PortSettings, metrics: &Registry) -> Self {
+        Self(Arc::new(Shared::new(settings, metrics)))
+    }
+
+    /// Uses these settings for new calls.
+    pub fn set_settings(&self, settings: PortSettings) {
+        self.0.settings.send_replace(Arc::new(settings));
+    }
+}
+
+impl ForeignPort for ConsulPort {
+    fn open(&self, node: Handle) -> Arc<dyn GuestHandler> {
+        Arc::new(Open { node, shared: self.0.clone() })
+    }
+}
+
+struct Open {
+    node: Handle,
+    shared: Arc<Shared>,
+}
+
+impl GuestHandler for Open {
+    fn opening(&self, first: u8) -> Option<Opening> {
+        match first {
+            PLAIN | YAMUX | SNAPSHOT | GRPC => Some(Opening::Requests),
+            TLS => Some(Opening::Tls),
+            ENROLMENT => Some(Opening::Enrolment),
+            _ => None,
+        }
+    }
+
+    fn serve(&self, GuestConnection { stream, address, protocol, closing }: GuestConnection) -> BoxFuture<'static, ()> {
+        let guest = Arc::new(Guest::new(self.node.clone(), self.shared.clone(), address.ip(), closing));
+        Box::pin(async move {
+            // Each is boxed, so that a connection doesn't take the memory of the largest.
+            let ended = match protocol {
+                PLAIN => Box::pin(plain::serve(&guest, stream)).await,
+                YAMUX => Box::pin(connection::serve(&guest, stream)).await,
+                SNAPSHOT => Box::pin(snapshot::serve(&guest, stream)).await,
+                ENROLMENT => Box::pin(plain::enrol(&guest, stream)).await,
+                _ => return,
+            };
+            if let Err(error) = ended {
+                tracing::debug!(%address, %error, "a connection from Consul ended");
+            }
+        })
+    }
+}

@@ -1,0 +1,120 @@
+//! Saves or restores one snapshot. The calling side's module of this name draws the bytes.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_base::network::Stream;
+use quorate_node::{Asker, Restore};
+use quorate_protocol::{Archive, Body, Consistency, Refusal, Reply, RestoreError, unexpected_reply};
+use tokio::io::AsyncReadExt as _;
+use tokio::time::timeout;
+
+use super::context::{Context, query_meta};
+use super::guest::Guest;
+use super::method::only_fields;
+use super::{plain, refusal};
+use crate::dial::{read_value, send};
+use crate::fields::Fields;
+use crate::snapshot::{RESTORE, SAVE};
+
+/// The longest request, which has only a datacenter and a token.
+const REQUEST_BYTES_MAX: u64 = 4 << 10;
+/// An archive moves in pieces of at most this size, each within this time. A transfer holds a whole state in memory.
+const PIECE_BYTES: usize = 256 << 10;
+const PIECE_TIMEOUT: Duration = Duration::from_secs(15);
+
+pub(super) async fn serve(guest: &Arc<Guest>, mut stream: Box<dyn Stream>) -> io::Result<()> {
+    let mut start = Vec::new();
+    let request = timeout(PIECE_TIMEOUT, read_value(&mut (&mut stream).take(REQUEST_BYTES_MAX), &mut start)).await??;
+    let request = Value::read(&request).map_err(io::Error::other)?;
+    guest.shared.calls_served.increment();
+    match carry_out(guest, &request, &mut stream, start).await {
+        Ok(Some(archive)) => {
+            let (index, client) = (archive.index, guest.address);
+            let failed = |error: &io::Error| tracing::warn!(index, %client, %error, "a snapshot was cut short");
+            send_archive(&mut stream, archive).await.inspect_err(failed)?;
+            tracing::info!(index, %client, "snapshot saved");
+        }
+        Ok(None) => send_in_time(&mut stream, &Fields::new().with("Error", "").to_bytes()).await?,
+        // Consul never repeats these requests, whatever the words.
+        Err(refusal) => {
+            guest.shared.calls_failed.increment();
+            send_in_time(&mut stream, &Fields::new().with("Error", refusal::text(&refusal)).to_bytes()).await?;
+        }
+    }
+    plain::close(stream).await
+}
+
+/// Returns the archive to send, if there is one. `start` was read together with the request.
+async fn carry_out(
+    guest: &Arc<Guest>,
+    request: &Value<'_>,
+    stream: &mut Box<dyn Stream>,
+    start: Vec<u8>,
+) -> Result<Option<Archive>, Refusal> {
+    let context = Context::admit(guest).await?.with_options(request);
+    let Value::Map(_) = request else { return Err(Refusal::Other("the request must be a struct".to_owned())) };
+    only_fields(request, &["Datacenter", "Token", "AllowStale", "Op"])?;
+    let mut charge = guest.enter_call()?;
+    charge.add(PIECE_BYTES)?;
+    let operation = field(request, "Op").signed();
+    match u8::try_from(operation) {
+        Ok(SAVE) => match context.serve(Body::Save(context.consistency())).await? {
+            Reply::Archive(archive) => Ok(Some(archive)),
+            other => Err(unexpected_reply(&other)),
+        },
+        Ok(RESTORE) => restore(&context, stream, start).await.map(|()| None),
+        _ => Err(Refusal::Other(format!("{operation} is not an operation on snapshots"))),
+    }
+}
+
+async fn restore(context: &Context, stream: &mut Box<dyn Stream>, mut piece: Vec<u8>) -> Result<(), Refusal> {
+    match context.asker() {
+        Asker::Client(_) => {}
+        Asker::Remote(_) if !context.is_remote() => {}
+        Asker::Remote(_) | Asker::Removed | Asker::Server => return Err(Refusal::NoPath),
+    }
+    if context.consistency() == Consistency::STALE {
+        return Err(Refusal::Other("stale not allowed for restore".to_owned()));
+    }
+    let client = context.address();
+    let mut restore = Restore::begin(context.node(), context.datacenter(), context.caller().clone(), Some(client))?;
+    loop {
+        let read = read_piece(stream, &mut piece).await;
+        read.map_err(|error| Refusal::Other(format!("the snapshot did not arrive: {error}")))?;
+        if piece.is_empty() {
+            return restore.finish().await.map(|restored| restored.log(&client)).map_err(not_restored);
+        }
+        restore.feed(&piece).await.map_err(not_restored)?;
+        piece.clear();
+    }
+}
+
+fn not_restored(error: RestoreError) -> Refusal {
+    match error {
+        RestoreError::Propose(refusal) => refusal,
+        other => Refusal::Other(format!("failed to restore the snapshot: {other}")),
+    }
+}
+
+async fn read_piece(stream: &mut Box<dyn Stream>, piece: &mut Vec<u8>) -> io::Result<usize> {
+    timeout(PIECE_TIMEOUT, stream.take(PIECE_BYTES as u64).read_to_end(piece)).await?
+}
+
+async fn send_archive(stream: &mut Box<dyn Stream>, mut archive: Archive) -> io::Result<()> {
+    send_in_time(stream, &query_meta(archive.index, archive.freshness, false).with("Error", "").to_bytes()).await?;
+    while let Some(bytes) = archive.pieces.recv().await {
+        send_in_time(stream, &bytes).await?;
+    }
+    Ok(())
+}
+
+async fn send_in_time(stream: &mut Box<dyn Stream>, bytes: &[u8]) -> io::Result<()> {
+    for piece in bytes.chunks(PIECE_BYTES) {
+        timeout(PIECE_TIMEOUT, send(stream, piece)).await??;
+    }
+    Ok(())
+}

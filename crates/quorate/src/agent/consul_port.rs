@@ -1,0 +1,24 @@
+//! Opens the server port to Consul's protocol, if the settings allow that.
+
+use quorate_base::metrics::Registry;
+use quorate_config::Settings;
+use quorate_consul_rpc::{ConsulPort, PortSettings};
+
+use super::terms::proposal_bytes_max;
+
+pub(super) fn of(settings: &Settings, metrics: &Registry) -> Option<ConsulPort> {
+    is_open(settings).then(|| ConsulPort::new(port_settings(settings), metrics))
+}
+
+fn is_open(settings: &Settings) -> bool {
+    settings.cluster.allows_consul_agents || settings.cluster.allows_consul_datacenters
+}
+
+pub(super) fn port_settings(settings: &Settings) -> PortSettings {
+    let limits = &settings.limits;
+    PortSettings {
+        wait_default: limits.wait_default,
+        wait_max: limits.wait_max,
+        request_bytes_max: proposal_bytes_max(limits),
+    }
+}
