@@ -4,7 +4,7 @@ mod wire;
 
 use uuid::Uuid;
 
-pub use self::wire::{Unreadable, from_gossip, to_gossip};
+pub use self::wire::{Unreadable, from_gossip, from_payload, to_gossip};
 
 /// A user event.
 #[derive(Clone, Debug, PartialEq, Eq)]

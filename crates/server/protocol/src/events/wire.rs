@@ -60,7 +60,12 @@ pub fn to_gossip(event: &Event) -> Result<serf::Event, String> {
 /// The event that the pool reports, with its Lamport time.
 pub fn from_gossip(lamport_time: u64, event: &serf::Event) -> Result<Event, Unreadable> {
     let name = event.name.strip_prefix(PREFIX).ok_or(Unreadable::OtherKind)?;
-    let value = Value::read(&event.payload)?;
+    Ok(Event { lamport_time, ..from_payload(name, &event.payload)? })
+}
+
+/// An event that is encoded for the pool, but not fired yet.
+pub fn from_payload(name: &str, payload: &[u8]) -> Result<Event, Unreadable> {
+    let value = Value::read(payload)?;
     let field = |wanted: &str| value.fields().find_map(|(name, value)| (name == wanted.as_bytes()).then_some(value));
     let text = |wanted| field(wanted).map(Value::text).unwrap_or_default();
     Ok(Event {
@@ -70,7 +75,7 @@ pub fn from_gossip(lamport_time: u64, event: &serf::Event) -> Result<Event, Unre
         node_filter: text("nf"),
         service_filter: text("sf"),
         tag_filter: text("tf"),
-        lamport_time,
+        lamport_time: 0,
     })
 }
 
