@@ -105,7 +105,9 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         )),
     };
     let base = (local.clone(), store.clone(), workers.clone());
-    let acl = Acl::new(base.clone(), role.clone(), gossip.clone(), config.wan.clone(), config.acl, config.tokens);
+    let (wan, predecessors) = (config.wan.clone(), config.foreign.filter(|_| config.migrates_from_consul));
+    let acl =
+        Acl::new(base.clone(), role.clone(), gossip.clone(), wan, predecessors.clone(), config.acl, config.tokens);
     let (acl, parked) = (Arc::new(acl), Arc::new(Parked::new(config.parked_max, config.account)));
     let cache = AnswerCache::new(config.cached_answer_bytes_max);
     let reads = Arc::new(Reads::new(base.clone(), role.clone(), acl.clone(), parked.clone(), cache, autopilot.clone()));
@@ -144,7 +146,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         pool,
         datacenters,
         service_ca: Arc::new(service_ca),
-        predecessors: config.foreign.filter(|_| config.migrates_from_consul),
+        predecessors,
         restore_step_bytes: config.restore_step_bytes,
         local,
         store,

@@ -151,7 +151,7 @@ impl Acl {
             CheckedBy::Leader => {
                 let led = if let Body::Acl(_) = body { self.lead(wait).await } else { self.role.lead(wait).await };
                 led.map_err(|error| if let Body::Propose(_) = body { not_written(error) } else { error.into() })?;
-                self.permissions_in_state(caller).await?
+                self.unless_rehearsed(self.permissions_in_state(caller).await?).await?
             }
         };
         self.check_body(&permissions, body)?;

@@ -17,6 +17,7 @@ mod explain;
 mod login;
 mod lookup;
 mod needs;
+mod rehearsed;
 mod resolve;
 mod secondary;
 mod token_name;
@@ -28,6 +29,7 @@ use std::sync::Arc;
 
 use quorate_auth::{Methods, Web};
 use quorate_gossip::Gossip;
+use quorate_protocol::ForeignServers;
 
 use self::cache::Cache;
 pub use self::config::{AclConfig, DownPolicy};
@@ -50,6 +52,8 @@ pub(crate) struct Acl {
     role: Role,
     gossip: Option<Gossip>,
     wan: Option<Arc<Wan>>,
+    /// Consul's servers, if this server is to take over from them.
+    predecessors: Option<Arc<dyn ForeignServers>>,
     /// `None` if this node enforces no ACLs.
     config: Option<AclConfig>,
     /// The agent's own tokens.
@@ -65,6 +69,7 @@ impl Acl {
         role: Role,
         gossip: Option<Gossip>,
         wan: Option<Arc<Wan>>,
+        predecessors: Option<Arc<dyn ForeignServers>>,
         config: Option<AclConfig>,
         tokens: Arc<AgentTokens>,
     ) -> Self {
@@ -75,6 +80,7 @@ impl Acl {
             role,
             gossip,
             wan,
+            predecessors,
             config,
             tokens,
             cache: Cache::default(),

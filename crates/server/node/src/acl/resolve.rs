@@ -28,7 +28,7 @@ impl Acl {
         if self.distrusts_its_state() && !caller.is_itself() && !self.is_recovery_token(caller) {
             return self.unless_expired(caller, self.without_rules(DefaultPolicy::Deny));
         }
-        self.last_known_permissions(caller).await
+        self.unless_rehearsed(self.last_known_permissions(caller).await?).await
     }
 
     /// The same, even on a server that [distrusts its state](Self::distrusts_its_state).
