@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_archive::{ArchiveError, ArchiveReader, Next};
 use quorate_protocol::migration::{Kind, Overview, Participant};
-use quorate_state::{AclEntry, Record};
+use quorate_state::{AclEntry, CheckStatus, MEMBERSHIP_CHECK, Record};
 
 use crate::cluster::listed;
 use crate::obstacles::is_live;
@@ -37,6 +37,8 @@ pub(crate) struct Survey {
     named: BTreeMap<&'static str, BTreeSet<String>>,
     /// The same for entries that can only be counted.
     counted: BTreeMap<&'static str, u64>,
+    /// The failed members that only Consul knows.
+    unseen: Vec<String>,
 }
 
 impl Survey {
@@ -47,10 +49,15 @@ impl Survey {
         unusable: &dyn Fn(&Record) -> Option<String>,
     ) -> Self {
         let retiring = nodes(overview, Kind::ConsulServer);
-        Self::of(archive, &|survey, record| {
+        let members = overview.members.iter().map(|member| &member.name).collect();
+        let mut survey = Self::of(archive, &|survey, record| {
+            survey.unseen.extend(failed_outside(record, &members));
             survey.obstacles.extend(unusable(record).map(|problem| format!("in Quorate, {problem}")));
             survey.add(on_retiring_server(record, &retiring).or_else(|| unserved_by_quorate(record)));
-        })
+        });
+        let problem = "these hosts failed before Quorate's servers joined; start them, or force-leave them at Consul";
+        survey.obstacles.extend(listed(&survey.unseen).map(|names| format!("{names}: {problem}")));
+        survey
     }
 
     /// Of Quorate's snapshot.
@@ -116,6 +123,14 @@ fn nodes(overview: &Overview, kind: Kind) -> Vec<&String> {
 fn release(server: &Participant) -> Option<Release> {
     let mut numbers = server.version.split('.').map(|number| number.parse().ok());
     Some((numbers.next()??, numbers.next()??))
+}
+
+/// Gossip tells a newcomer nothing of members that failed earlier. Quorate's leader would remove their nodes, and they
+/// may return with an agent that can't use its servers.
+fn failed_outside(record: &Record, members: &BTreeSet<&String>) -> Option<String> {
+    let Record::Check(check) = record else { return None };
+    let has_failed = check.id == MEMBERSHIP_CHECK && check.status == CheckStatus::Critical;
+    (has_failed && !members.contains(&check.node)).then(|| check.node.clone())
 }
 
 /// The programs that use a server as their agent lose that agent.

@@ -1,32 +1,80 @@
 //! A snapshot has the tokens, but not the settings that give them their meaning. A move must not change those.
 
-use std::net::SocketAddr;
+use std::time::Duration;
 
+use futures_util::future::{join, join_all};
 use quorate_acl::DefaultPolicy;
-use quorate_protocol::{Body, ForeignError, Refusal, Reply, Request, unexpected_reply};
+use quorate_protocol::migration::RaftPeer;
+use quorate_protocol::{Body, Caller, ForeignError, Refusal, Reply, Request, message, unexpected_reply};
+use quorate_state::FORMAT_OF_MIGRATION;
+use tokio::time::timeout;
 
 use super::Migrator;
+use crate::members::{Presence, Server, servers};
+
+/// How long a server may take to report its settings.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Whether a server allows by default; `None` if it has no ACLs.
+type Settings = Option<bool>;
 
 impl Migrator {
-    /// Fails unless a server of Consul has the same default policy as this one.
-    pub(super) async fn compare_acls(&self, server: SocketAddr) -> Result<(), String> {
-        let resolved = self.consul.ask(&self.consul_server(server), Request::local(Body::Resolve));
-        let resolved = tokio::time::timeout(self.node.0.leader_wait().0, resolved).await;
-        let theirs = match resolved.map_err(|_| "it did not report its ACL settings in time")? {
-            Ok(Reply::Holder(holder)) => Some(holder.allows_by_default),
-            Err(ForeignError::Refused(Refusal::AclsDisabled)) => None,
-            Ok(other) => return Err(unexpected_reply(&other).to_string()),
-            Err(error) => return Err(error.to_string()),
+    /// Fails unless all servers of both sides have the same settings as this one.
+    pub(super) async fn compare_acls(&self, consul: &[RaftPeer]) -> Result<(), String> {
+        let mut quorate = servers(&self.gossip).to_vec();
+        quorate.retain(|server| server.presence == Presence::Alive && server.id != self.node.id());
+        let theirs = join_all(consul.iter().map(|server| self.compare_with_consul(server)));
+        let ours = join_all(quorate.iter().map(|server| self.compare_with_quorate(server)));
+        let (theirs, ours) = join(theirs, ours).await;
+        theirs.into_iter().chain(ours).collect()
+    }
+
+    async fn compare_with_consul(&self, server: &RaftPeer) -> Result<(), String> {
+        let asked = self.consul.ask(&self.consul_server(server.address), Request::local(Body::Resolve));
+        let reply = match timeout(TIMEOUT, asked).await {
+            Ok(Ok(reply)) => Ok(reply),
+            Ok(Err(ForeignError::Refused(refusal))) => Err(refusal),
+            // Whether a server may be down is for the command to say.
+            Ok(Err(ForeignError::NotSent(_))) => return Ok(()),
+            Ok(Err(ForeignError::Lost(reason))) => Err(Refusal::Other(reason)),
+            Err(_) => Err(Refusal::Other(format!("no answer within {TIMEOUT:?}"))),
         };
-        let ours = self.node.0.acl.config().map(|config| config.default_policy == DefaultPolicy::Allow);
-        if ours == theirs {
+        self.compare(&server.name, reply)
+    }
+
+    async fn compare_with_quorate(&self, server: &Server) -> Result<(), String> {
+        self.compare(&server.name, self.resolve_at(server).await)
+    }
+
+    async fn resolve_at(&self, server: &Server) -> Result<Reply, Refusal> {
+        let failed = |error: &dyn ToString| Refusal::Other(error.to_string());
+        let request = message::encode_request(&Request::by(Caller::itself(), Body::Resolve), FORMAT_OF_MIGRATION);
+        let peers = self.node.0.role.router().peers().ok_or_else(Refusal::stopping)?;
+        let reply = peers.ask(server.id, &server.raft_member(), request.map_err(|it| failed(&it))?, TIMEOUT).await;
+        message::decode_reply(&reply.map_err(|it| failed(&it))?).map_err(|it| failed(&it))?
+    }
+
+    /// `reply` is what a server says about the anonymous token.
+    fn compare(&self, name: &str, reply: Result<Reply, Refusal>) -> Result<(), String> {
+        let there = match reply {
+            Ok(Reply::Holder(holder)) => Some(holder.allows_by_default),
+            Err(Refusal::AclsDisabled) => None,
+            Ok(other) => return Err(unexpected_reply(&other).to_string()),
+            Err(error) => return Err(format!("{name} did not report its ACL settings: {error}")),
+        };
+        let here = self.node.0.acl.config().map(|config| config.default_policy == DefaultPolicy::Allow);
+        if here == there {
             return Ok(());
         }
-        let [ours, theirs] = [ours, theirs].map(|allows| match allows {
-            None => "no ACLs",
-            Some(true) => "the default policy allow",
-            Some(false) => "the default policy deny",
-        });
-        Err(format!("Consul has {theirs}, but Quorate has {ours}; give all servers the same acl settings"))
+        let (own, here, there) = (self.node.0.local.name(), words(here), words(there));
+        Err(format!("{name} has {there}, but {own} has {here}; give all servers the same acl settings"))
+    }
+}
+
+fn words(settings: Settings) -> &'static str {
+    match settings {
+        None => "no ACLs",
+        Some(true) => "the default policy allow",
+        Some(false) => "the default policy deny",
     }
 }

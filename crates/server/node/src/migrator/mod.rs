@@ -79,13 +79,13 @@ impl Migrator {
         Ok(epoch)
     }
 
-    /// What a server of Consul says about itself. Its contents are reported only if its ACL settings match ours.
+    /// What a server of Consul says about itself. Its contents are reported only if all ACL settings match.
     pub fn examine(&self, server: SocketAddr, depth: Depth) -> BoxFuture<'static, Finding> {
         let this = self.clone();
         Box::pin(async move {
             match this.consul.examine(&this.consul_server(server), &this.caller, depth).await {
                 Finding::Running(view) if depth == Depth::Contents => {
-                    this.compare_acls(server).await.map_or_else(Finding::Unknown, |()| Finding::Running(view))
+                    this.compare_acls(&view.peers).await.map_or_else(Finding::Unknown, |()| Finding::Running(view))
                 }
                 finding => finding,
             }

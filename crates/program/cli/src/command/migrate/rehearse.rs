@@ -1,6 +1,7 @@
 //! `migrate rehearse`: the copy of a switch, while Consul goes on serving.
 
 use quorate_api::client::{Client, Query};
+use quorate_mesh::Kind;
 use quorate_migration::{Cluster as _, consul_leader};
 use quorate_state::Phase;
 use serde_json::{Value, json};
@@ -15,16 +16,6 @@ use crate::flags::{HttpFlags, RehearseFlags};
 
 /// How many differences of one sort are printed. More of them usually have the same cause.
 const DIFFERENCES_SHOWN_MAX: usize = 10;
-
-/// The kinds of config entries that are compared, if Consul's release has them.
-const CONFIG_KINDS: [&str; 6] = [
-    "proxy-defaults",
-    "service-defaults",
-    "service-intentions",
-    "service-resolver",
-    "service-router",
-    "service-splitter",
-];
 
 /// Returns how many entries differ.
 pub(super) async fn rehearse(flags: &RehearseFlags) -> Result<usize, Failure> {
@@ -87,7 +78,7 @@ async fn lists(consul: &Client) -> Result<Vec<(&'static str, Vec<String>)>, Fail
         ("checks", one("health/state/any")),
         ("prepared queries", one("query")),
         ("ACLs", policies.chain(acls).collect()),
-        ("config entries", CONFIG_KINDS.map(|kind| format!("config/{kind}")).to_vec()),
+        ("config entries", Kind::all().map(|kind| format!("config/{}", kind.word())).collect()),
     ])
 }
 
