@@ -13,6 +13,7 @@
 use std::net::SocketAddr;
 
 use quorate_protocol::migration::{RaftPeer, RaftView};
+use quorate_state::Index;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Error;
@@ -23,6 +24,9 @@ pub(crate) struct Fence {
     pub(crate) survivor: RaftPeer,
     /// The term in which the survivor led.
     term: u64,
+    /// Where its log ended then.
+    #[serde(default)]
+    index: Index,
     pub(crate) partners: Vec<RaftPeer>,
     /// The servers that had stopped by then.
     pub(crate) spare: Vec<RaftPeer>,
@@ -48,7 +52,7 @@ impl Fence {
         };
         let is_partner = |peer: &&RaftPeer| *peer != survivor && spare.iter().all(|it| it.address != peer.address);
         let partners = view.peers.iter().filter(is_partner).cloned().collect();
-        let fence = Self { survivor: survivor.clone(), term: view.last_term, partners, spare };
+        let fence = Self { survivor: survivor.clone(), term: view.last_term, index: view.last_index, partners, spare };
         fence.verify(view)?;
         Ok(fence)
     }
@@ -68,6 +72,18 @@ impl Fence {
             return Ok(());
         };
         Err(Error::Failed(problem))
+    }
+
+    /// Checks the index of a snapshot that ends before the survivor's log. After a restart without a quorum, a server
+    /// has its whole log, but doesn't know how much of that it may apply.
+    pub(crate) fn verify_snapshot(&self, index: Index) -> Result<(), Error> {
+        if index >= self.index {
+            return Ok(());
+        }
+        Err(Error::Failed(format!(
+            "{} has applied its log only up to index {index}, and had {} while it led; abort this switch",
+            self.survivor.name, self.index
+        )))
     }
 
     /// All servers except the survivor.

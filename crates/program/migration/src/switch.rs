@@ -24,7 +24,7 @@ impl<C: Cluster> Run<'_, C> {
         let overview = self.cluster.overview().await?;
         match overview.phase {
             Phase::Consul | Phase::ToQuorate => {}
-            Phase::Quorate => return self.finish(overview.epoch, Fence::from_note(&overview.note), None).await,
+            Phase::Quorate => return self.conclude(overview.epoch, Fence::from_note(&overview.note), None).await,
             Phase::ToConsul => {
                 return Err(Error::Obstacles(vec![
                     "the cluster is moving back; finish or abort that first".to_owned(),
@@ -58,7 +58,7 @@ impl<C: Cluster> Run<'_, C> {
 
         self.cluster.show(Step::Release);
         let epoch = self.advance(epoch, Phase::Quorate, fence.to_note()).await?;
-        self.finish(epoch, Some(fence), Some(began.elapsed())).await
+        self.conclude(epoch, Some(fence), Some(began.elapsed())).await
     }
 
     /// The fence of an earlier run, if it still stands.
@@ -107,8 +107,8 @@ impl<C: Cluster> Run<'_, C> {
         let RaftPeer { name, address, .. } = &fence.survivor;
         self.cluster.show(Step::Save(name.clone()));
         let before = self.prove(fence).await?;
-        let snapshot = self.cluster.save_consul(*address).await?;
-        if snapshot.index >= before.last_index || !before.leads {
+        let mut snapshot = self.cluster.save_consul(*address).await?;
+        if snapshot.index >= before.last_index {
             return Ok(snapshot);
         }
         // A partner's last answer may still be on its way, and commit the rest of the log.
@@ -120,7 +120,14 @@ impl<C: Cluster> Run<'_, C> {
             }
             sleep(POLL_INTERVAL).await;
         }
-        self.cluster.save_consul(*address).await
+        // What was committed last is acknowledged when it is applied, which a snapshot can overtake. The log is finite.
+        loop {
+            let earlier = snapshot.index;
+            snapshot = self.cluster.save_consul(*address).await?;
+            if snapshot.index <= earlier || snapshot.index >= before.last_index {
+                return fence.verify_snapshot(snapshot.index).map(|()| snapshot);
+            }
+        }
     }
 
     /// Checks that the fence is closed, and returns what the survivor says after that.
@@ -135,7 +142,12 @@ impl<C: Cluster> Run<'_, C> {
     }
 
     /// Stops the survivor, which would go on answering stale reads.
-    async fn finish(&mut self, mut epoch: u64, fence: Option<Fence>, held: Option<Duration>) -> Result<Outcome, Error> {
+    async fn conclude(
+        &mut self,
+        mut epoch: u64,
+        fence: Option<Fence>,
+        held: Option<Duration>,
+    ) -> Result<Outcome, Error> {
         if let Some(fence) = fence {
             self.stop(slice::from_ref(&fence.survivor)).await?;
             epoch = self.advance(epoch, Phase::Quorate, String::new()).await?;
@@ -172,3 +184,6 @@ impl<C: Cluster> Run<'_, C> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
