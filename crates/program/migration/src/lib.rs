@@ -1,7 +1,7 @@
 //! The steps that move a live cluster from Consul's servers to Quorate's, and back.
 //!
 //! ```text
-//! switch  back              the steps
+//! switch  back  finish      the steps
 //! run  check                the epoch of one run; what is in the way
 //! fence  losses  obstacles  the verdicts; pure
 //! cluster                   all that the steps do to the world
@@ -16,6 +16,7 @@ mod back;
 mod check;
 mod cluster;
 mod fence;
+mod finish;
 mod losses;
 mod obstacles;
 mod run;
@@ -23,4 +24,5 @@ mod switch;
 
 pub use self::check::{Assessment, check, consul_leader};
 pub use self::cluster::{Cluster, Error, Snapshot, Step};
+pub use self::finish::{examined_overview, ready_to_finish};
 pub use self::run::{Options, Outcome, Run};

@@ -17,6 +17,7 @@ pub(super) const EXAMINE: Action = Action::Do(|call| Box::pin(examine(call)) as 
 pub(super) const SAVE: Action = Action::Do(|call| Box::pin(save(call)) as HandlerFuture);
 pub(super) const RESTORE: Action = Action::Do(|call| Box::pin(restore(call)) as HandlerFuture);
 pub(super) const HAND_BACK: Action = Action::Do(|call| Box::pin(hand_back(call)) as HandlerFuture);
+pub(super) const FINISH: Action = Action::Do(|call| Box::pin(finish(call)) as HandlerFuture);
 
 async fn overview(call: Call) -> Result<Outcome, Refused> {
     let overview = migrator(&call).await?.overview().await?;
@@ -56,6 +57,11 @@ async fn restore(call: Call) -> Result<Outcome, Refused> {
 async fn hand_back(call: Call) -> Result<Outcome, Refused> {
     let epoch = migrator(&call).await?.hand_back(epoch(&call)?, server(&call)?).await?;
     Ok(Outcome::Ready(call.json(&epoch)))
+}
+
+async fn finish(call: Call) -> Result<Outcome, Refused> {
+    migrator(&call).await?.finish(epoch(&call)?).await?;
+    Ok(Outcome::Ready(call.json(&true)))
 }
 
 async fn migrator(call: &Call) -> Result<Migrator, Refused> {

@@ -101,6 +101,7 @@ const SERVED: &[Entry] = &[
     ),
     ("/v1/operator/migration", &[get(To(Acl, Write), migration::OVERVIEW), put(To(Acl, Write), migration::ADVANCE)]),
     ("/v1/operator/migration/consul", &[get(To(Acl, Write), migration::EXAMINE)]),
+    ("/v1/operator/migration/finish", &[put(To(Acl, Write), migration::FINISH)]),
     ("/v1/operator/migration/hand-back", &[put(To(Acl, Write), migration::HAND_BACK)]),
     (
         "/v1/operator/migration/snapshot",

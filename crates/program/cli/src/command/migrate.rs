@@ -9,7 +9,7 @@ mod text;
 use std::time::Duration;
 
 use quorate_migration::{Assessment, Cluster as _, Error, Options, Run};
-use quorate_protocol::migration::{Depth, Finding, HOLD_MS_MAX, Kind};
+use quorate_protocol::migration::{HOLD_MS_MAX, Kind};
 use quorate_scripts::child::Shutdown;
 use quorate_state::Phase;
 
@@ -29,6 +29,7 @@ pub(super) async fn run(command: MigrateCommand) -> Result<(), Failure> {
         MigrateCommand::Abort(flags) => abort(&flags).await,
         MigrateCommand::Back(flags) => move_to(Phase::Consul, &flags, None).await,
         MigrateCommand::Check(flags) => check(&flags).await,
+        MigrateCommand::Finish(flags) => finish(&flags).await,
         MigrateCommand::Rehearse(flags) => match rehearse::rehearse(&flags).await? {
             0 => Ok(()),
             differences => Err(Failure::with_code(format!("Entries that differ: {differences}"), FOUND)),
@@ -44,17 +45,9 @@ pub(super) async fn run(command: MigrateCommand) -> Result<(), Failure> {
 
 async fn status(flags: &MigrateFlags) -> Result<(), Failure> {
     let servers = Servers::connect(flags, None).await?;
-    let mut overview = servers.overview().await?;
-    let mut running = Vec::new();
-    for server in overview.members.iter_mut().filter(|member| member.kind == Kind::ConsulServer) {
-        // Gossip takes seconds to notice a stop, and misses a server that has not rejoined.
-        match servers.examine(server.address, Depth::Local).await? {
-            Finding::Stopped => server.is_alive = false,
-            Finding::Running(_) => server.is_alive = true,
-            Finding::Unknown(_) => {}
-        }
-        running.extend(server.is_alive.then(|| server.name.clone()));
-    }
+    let overview = quorate_migration::examined_overview(&servers).await?;
+    let running = overview.members.iter().filter(|member| member.kind == Kind::ConsulServer && member.is_alive);
+    let running = Vec::from_iter(running.map(|server| server.name.clone()));
     print_block(text::status(&overview))?;
     if overview.phase == Phase::Quorate && !running.is_empty() {
         return Err(Failure::with_code(text::second_cluster(&running), FOUND));
@@ -80,6 +73,14 @@ async fn abort(flags: &MigrateFlags) -> Result<(), Failure> {
             "Nothing to abort: Quorate's servers have the data. To undo that, see `quorate migrate back`.",
         )),
     }
+}
+
+async fn finish(flags: &MigrateFlags) -> Result<(), Failure> {
+    let servers = Servers::connect(flags, None).await?;
+    servers.finish(quorate_migration::ready_to_finish(&servers).await?).await?;
+    print(
+        "The migration is finished. Remove migrate_from_consul from the servers' configuration; no restart is needed.",
+    )
 }
 
 async fn move_to(goal: Phase, flags: &MoveFlags, stop_command: Option<StopCommand>) -> Result<(), Failure> {

@@ -26,6 +26,9 @@ pub(crate) enum MigrateCommand {
     /// Says what is in the way of the next move and what it would lose, and exits with 2 if there is anything.
     #[command(after_help = "Example: quorate migrate check")]
     Check(MigrateFlags),
+    /// Gives up the way back for good, and makes this an ordinary cluster of Quorate.
+    #[command(after_help = "Example: quorate migrate finish")]
+    Finish(MigrateFlags),
     /// Copies Consul's state to the waiting servers, times that, and compares their answers.
     #[command(after_help = "Example: quorate migrate rehearse -compare-addr=10.0.0.1:8500")]
     Rehearse(RehearseFlags),

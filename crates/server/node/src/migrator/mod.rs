@@ -2,6 +2,7 @@
 //! too late. docs/internals/migration.md says why that is safe.
 
 mod acls;
+mod finish;
 mod hand_back;
 mod overview;
 
@@ -52,6 +53,11 @@ impl Migrator {
         permissions.require(Resource::Acl, Access::Write, "")?;
         permissions.require(Resource::Operator, Access::Write, "")?;
         let state = node.0.store.published();
+        if state.migration().is_some_and(|it| it.is_finished) {
+            return Err(Refusal::Other(
+                "the migration is finished; migrate_from_consul is no longer needed".to_owned(),
+            ));
+        }
         let is_in_use = state.key_count() > 0 && state.migration().is_none_or(|it| it.restored_in.is_none());
         match (node.0.role.server().cloned(), node.0.pool.gossip.clone(), node.0.predecessors.clone()) {
             (Some(_), _, Some(_)) if is_in_use => Err(Refusal::Other(

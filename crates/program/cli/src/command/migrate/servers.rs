@@ -40,6 +40,13 @@ impl Servers {
         Ok(Self { client: client(&flags.http, None).await?, stop_command, began: Instant::now() })
     }
 
+    /// Gives up the way back, unless the epoch has ended.
+    pub(super) async fn finish(&self, epoch: u64) -> Result<(), Error> {
+        let (path, parameters) = (format!("{ROUTE}/finish"), [("epoch", &*epoch.to_string())]);
+        let request = self.client.raw_put(&path, &parameters, Vec::new());
+        answer("finishing the migration", ANSWER_TIMEOUT, request).await.map(drop)
+    }
+
     async fn get<T: DeserializeOwned>(&self, path: &str, parameters: &[(&str, &str)], doing: &str) -> Result<T, Error> {
         let answer = answer(doing, ANSWER_TIMEOUT, self.client.raw_get(path, parameters, &Query::default())).await?;
         serde_json::from_slice(&answer.body).map_err(|error| Error::Failed(format!("{doing}: {error}")))
