@@ -1,5 +1,6 @@
 //! The calls that one request makes to one server. The node chooses the server, retries, and sets the time limit.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -25,6 +26,8 @@ pub(crate) struct Call {
     attempt: Arc<Attempt>,
     datacenter: Arc<str>,
     caller: Caller,
+    /// Who is charged for the answers.
+    client: Option<IpAddr>,
 }
 
 /// What all calls of a request share.
@@ -40,7 +43,11 @@ impl Call {
     pub(crate) fn new(endpoint: &Arc<Endpoint>, server: &ForeignServer, datacenter: &str, caller: Caller) -> Self {
         let datacenter = if datacenter.is_empty() { endpoint.servers_datacenter.clone() } else { datacenter.into() };
         let attempt = Attempt { endpoint: endpoint.clone(), server: server.clone(), writes: AtomicUsize::new(0) };
-        Self { attempt: Arc::new(attempt), datacenter, caller }
+        Self { attempt: Arc::new(attempt), datacenter, caller, client: None }
+    }
+
+    pub(crate) fn charged_to(self, client: Option<IpAddr>) -> Self {
+        Self { client, ..self }
     }
 
     /// The same for a different caller.
@@ -147,7 +154,8 @@ impl Call {
 
     async fn exchange(&self, request: Vec<u8>) -> Result<Returned, Error> {
         let connection = self.attempt.endpoint.connection(self.server().address);
-        Returned::from_answer(connection.exchange(request).await?)
+        let charge = || self.attempt.endpoint.account.open(self.client);
+        Returned::from_answer(connection.exchange(request, charge()).await?)?.charged(charge())
     }
 
     async fn exchange_once(&self, request: Vec<u8>) -> Result<Returned, Error> {
@@ -170,7 +178,8 @@ impl Call {
         // The call was carried out, so this must not be a refusal that is retried.
         let stopped = || Refusal::Other("this agent stopped before it could read the server's answer".to_owned());
         let work: Box<dyn FnOnce() -> _ + Send> = Box::new(|| work(returned));
-        self.host().offload(work).await.ok_or_else(stopped)?
+        let permit = self.attempt.endpoint.decoders.wait().await;
+        self.host().offload(permit.during(work)).await.ok_or_else(stopped)?
     }
 }
 

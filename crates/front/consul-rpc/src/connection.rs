@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_base::Host;
+use quorate_base::account::Charge;
 use quorate_base::network::Stream;
 use quorate_peer::Tls;
 use quorate_protocol::Refusal;
@@ -67,9 +68,9 @@ impl Connection {
     }
 
     /// Sends a request and returns its answer. Dropping the future abandons the call.
-    pub(crate) async fn exchange(&self, request: Vec<u8>) -> Result<Vec<u8>, Error> {
+    pub(crate) async fn exchange(&self, request: Vec<u8>, charge: Charge) -> Result<Vec<u8>, Error> {
         let (sender, answer) = oneshot::channel();
-        let stream = self.state().call(request, sender)?;
+        let stream = self.state().call(request, charge, sender)?;
         let _pending = Pending { connection: self, stream };
         self.output.notify_one();
         answer.await.unwrap_or_else(|_| Err(Failure::Reset.into()))
@@ -93,11 +94,17 @@ impl State {
         self.connected_at.map_or(Duration::ZERO, |at| at.elapsed())
     }
 
-    fn call(&mut self, request: Vec<u8>, caller: oneshot::Sender<Result<Vec<u8>, Error>>) -> Result<StreamId, Error> {
+    fn call(
+        &mut self,
+        request: Vec<u8>,
+        charge: Charge,
+        caller: oneshot::Sender<Result<Vec<u8>, Error>>,
+    ) -> Result<StreamId, Error> {
         if let Some(reason) = &self.end {
             return Err(Error::Unsent(reason.clone()));
         }
         let stream = self.session.call(self.now(), request)?;
+        self.session.charge(stream, charge);
         self.callers.insert(stream, caller);
         Ok(stream)
     }
@@ -232,6 +239,7 @@ impl From<Failure> for Error {
         match failure {
             Failure::Draining => Self::Unsent("it stopped taking calls".to_owned()),
             Failure::Reset => Self::Broken("it ended the call without an answer".to_owned()),
+            Failure::NoRoom(no_room) => Self::Refused(no_room.into()),
             Failure::Full => Self::Refused(Refusal::LinkBusy(format!(
                 "{calls_max} calls to Consul's server are already in progress, which is the limit"
             ))),

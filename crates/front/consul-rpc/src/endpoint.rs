@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use quorate_base::Host;
+use quorate_base::{Account, Host};
+use quorate_node::Permits;
 use quorate_peer::Tls;
 
 use crate::connection::Connection;
@@ -12,6 +13,10 @@ use crate::connection::Connection;
 pub(crate) struct Endpoint {
     pub(crate) host: Host,
     pub(crate) tls: Arc<Tls>,
+    /// Where answers are charged.
+    pub(crate) account: Arc<Account>,
+    /// For decoding long answers, which takes several times their memory.
+    pub(crate) decoders: Permits,
     pub(crate) datacenter: Arc<str>,
     /// That of the servers, which differs across the WAN.
     pub(crate) servers_datacenter: Arc<str>,
@@ -20,10 +25,12 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    pub(crate) fn new(host: Host, tls: Arc<Tls>, datacenter: &str, node_name: &str) -> Self {
+    pub(crate) fn new(host: Host, tls: Arc<Tls>, account: Arc<Account>, datacenter: &str, node_name: &str) -> Self {
         Self {
             host,
             tls,
+            account,
+            decoders: Permits::default(),
             datacenter: datacenter.into(),
             servers_datacenter: datacenter.into(),
             node_name: node_name.into(),
@@ -34,7 +41,10 @@ impl Endpoint {
     /// An endpoint with connections of its own, to the servers of a different datacenter.
     pub(crate) fn for_datacenter(&self, name: &str) -> Self {
         let tls = Arc::new(self.tls.for_datacenter(name));
-        Self { servers_datacenter: name.into(), ..Self::new(self.host.clone(), tls, &self.datacenter, &self.node_name) }
+        Self {
+            servers_datacenter: name.into(),
+            ..Self::new(self.host.clone(), tls, self.account.clone(), &self.datacenter, &self.node_name)
+        }
     }
 
     /// The connection to a server, which is opened if necessary.

@@ -121,6 +121,10 @@ impl Error {
             error if is_not_taken && may_have_written => ForeignError::Lost(error.to_string()),
             Self::Unsent(reason) => ForeignError::NotSent(reason),
             Self::Broken(reason) => ForeignError::Lost(reason),
+            // Its status would invite the client to try again.
+            Self::Refused(Refusal::NoRoom(_)) if may_have_written => {
+                Refusal::Other("the write may have taken place, but there is no room for its answer".to_owned()).into()
+            }
             Self::Refused(refusal) => refusal.into(),
             Self::Server(text) if is_remote && (is_not_taken || is_interruption(&text)) => Refusal::Remote(text).into(),
             Self::Server(_) if is_not_taken => Refusal::from(ReadError::NoLeader).into(),

@@ -6,6 +6,7 @@
 //! ```
 
 use quorate_archive::structs::field;
+use quorate_base::account::{COUNTED_BYTES_MIN, Charge};
 use quorate_base::msgpack::{Malformed, Scan, Value};
 use quorate_protocol::{Freshness, Refusal};
 
@@ -58,6 +59,7 @@ impl Framing for AnswerScan {
 pub(crate) struct Returned {
     answer: Vec<u8>,
     header_bytes: usize,
+    _charge: Option<Charge>,
 }
 
 impl Returned {
@@ -69,7 +71,15 @@ impl Returned {
             return Err(Error::malformed("it does not belong to the call"));
         }
         check(&header)?;
-        Ok(Self { answer, header_bytes })
+        Ok(Self { answer, header_bytes, _charge: None })
+    }
+
+    /// The same, charged for as long as it is held, if it is long.
+    pub(crate) fn charged(self, mut charge: Charge) -> Result<Self, Error> {
+        if self.len() >= COUNTED_BYTES_MIN {
+            charge.add(self.len()).map_err(Refusal::from)?;
+        }
+        Ok(Self { _charge: Some(charge), ..self })
     }
 
     pub(crate) fn value(&self) -> Result<Value<'_>, Error> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_base::Host;
+use quorate_base::{Account, Host};
 use quorate_peer::Tls;
 use quorate_protocol::migration::{Depth, Finding};
 use quorate_protocol::{BoxFuture, Caller, ForeignError, ForeignServer, ForeignServers, Reply, Request};
@@ -17,9 +17,9 @@ use crate::{dispatch, examine, snapshot};
 pub struct ConsulServers(Arc<Endpoint>);
 
 impl ConsulServers {
-    /// For the agent with this datacenter and name.
-    pub fn new(host: Host, tls: Arc<Tls>, datacenter: &str, node_name: &str) -> Self {
-        Self(Arc::new(Endpoint::new(host, tls, datacenter, node_name)))
+    /// For the agent with this datacenter and name. Answers are charged to the clients that asked for them.
+    pub fn new(host: Host, tls: Arc<Tls>, account: Arc<Account>, datacenter: &str, node_name: &str) -> Self {
+        Self(Arc::new(Endpoint::new(host, tls, account, datacenter, node_name)))
     }
 
     /// The servers of a different datacenter, as one of our servers reaches them.
@@ -30,7 +30,7 @@ impl ConsulServers {
 
 impl ForeignServers for ConsulServers {
     fn ask(&self, server: &ForeignServer, request: Request) -> BoxFuture<'static, Result<Reply, ForeignError>> {
-        let call = Call::new(&self.0, server, &request.datacenter, request.caller);
+        let call = Call::new(&self.0, server, &request.datacenter, request.caller).charged_to(request.client);
         Box::pin(async move { dispatch::serve(&call, &request.body).await.map_err(|error| call.conclude(error)) })
     }
 

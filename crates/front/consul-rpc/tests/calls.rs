@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use quorate_archive::structs::{put, to_json};
 use quorate_base::msgpack::{Scan, Value};
-use quorate_protocol::{Ask, Body, Consistency, ForeignError, Query, Reply, Retry, Wait};
+use quorate_protocol::{Ask, Body, Consistency, ForeignError, Query, Refusal, Reply, Retry, Wait};
 use serde_json::{Value as Json, json};
 use tokio::time::{Instant, sleep};
 
-use crate::scripted::Agent;
+use crate::scripted::{ACCOUNT_BYTES, Agent};
 
 fn answer(error: &str, result: Json) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
@@ -87,4 +87,17 @@ async fn a_wait_that_has_run_out_does_not_become_five_minutes() {
     agent.ask(read(Consistency::Default, Some(Wait { seen: 5, at_most: Duration::ZERO }))).await.unwrap();
     let expected = json!({"Datacenter": "dc1", "Token": "", "MinQueryIndex": 5, "MaxQueryTime": 1_000_000, "Key": "a"});
     assert_eq!(*received.lock().unwrap(), [expected]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn answers_are_charged_while_they_are_held() {
+    let [fits, too_long] =
+        [ACCOUNT_BYTES / 8, 2 * ACCOUNT_BYTES].map(|bytes| answer("", json!({"": "x".repeat(bytes)})));
+    let (agent, _) = agent([vec![too_long; 2], vec![fits; 10]].concat());
+    let refused = agent.ask(read(Consistency::Default, None)).await;
+    assert!(matches!(refused, Err(ForeignError::Refused(Refusal::NoRoom(_)))), "{refused:?}");
+    assert!(agent.ask(Body::Logout).await.unwrap_err().to_string().contains("may have taken place"));
+    for _ in 0..10 {
+        agent.ask(read(Consistency::Default, None)).await.unwrap();
+    }
 }

@@ -5,8 +5,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use quorate_base::Host;
+use quorate_base::metrics::Registry;
 use quorate_base::network::{Datagrams, Listener, Network, Stream};
+use quorate_base::{Account, Host};
 use quorate_consul_rpc::ConsulServers;
 use quorate_consul_rpc::yamux::{ACK, Chunk, FIN, FrameReader, Header, Kind};
 use quorate_peer::{Tls, TlsSettings};
@@ -16,6 +17,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 /// From the bytes of a request to those of its answer. `None` freezes the connection.
 type Script = dyn Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync;
 
+/// What an agent may hold for all of its clients.
+pub(crate) const ACCOUNT_BYTES: usize = 1 << 20;
+
 /// An agent that can reach nothing but such a server.
 pub(crate) struct Agent(ConsulServers);
 
@@ -23,7 +27,7 @@ impl Agent {
     pub(crate) fn new(script: impl Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync + 'static) -> Self {
         let host = Host { network: Arc::new(Scripted(Arc::new(script))), ..Host::seeded(1) };
         let tls = Tls::new(&host, TlsSettings::default()).unwrap();
-        Self(ConsulServers::new(host, Arc::new(tls), "dc1", "web-1"))
+        Self(ConsulServers::new(host, Arc::new(tls), Account::new(ACCOUNT_BYTES, &Registry::default()), "dc1", "web-1"))
     }
 
     pub(crate) async fn ask(&self, body: Body) -> Result<Reply, ForeignError> {

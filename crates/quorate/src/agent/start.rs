@@ -253,7 +253,8 @@ async fn start_node(
 ) -> anyhow::Result<(Handle, Cluster, Option<ConsulPort>)> {
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
-    let consul = Arc::new(ConsulServers::new(host.clone(), tls.clone(), &settings.datacenter, &settings.node.name));
+    let (account, name) = (config.account.clone(), &settings.node.name);
+    let consul = Arc::new(ConsulServers::new(host.clone(), tls.clone(), account, &settings.datacenter, name));
     let config = Config { issuing: certificates::issuing(settings, host)?, foreign: Some(consul), ..config };
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;

@@ -21,6 +21,10 @@ use crate::fields::{Encode, Fields};
 /// A wait is up to this fraction longer, so that agents that came together don't come back together. They allow for it.
 const JITTER_SHARE: u32 = 16;
 
+/// An answer with more entries is encoded on another thread. Each waiting agent gets its own copy, and a thousand of
+/// those must not delay a heartbeat.
+const INLINE_ENTRIES_MAX: usize = 8;
+
 /// How a method ends.
 pub(crate) type Outcome = Result<Output, Refusal>;
 
@@ -231,9 +235,14 @@ impl Context {
     /// Not generic, so that there is one copy of its code.
     fn encode_boxed(&self, answered: Answered, fields: Box<FieldsOf>) -> BoxFuture<'_, Outcome> {
         let Answered { answer, freshness, .. } = answered;
-        let (is_long, meta) = (answer.answer.is_long(), query_meta(answer.index, freshness, answer.is_filtered));
+        let is_short = answer.answer.entries() <= INLINE_ENTRIES_MAX && !answer.answer.is_long();
+        let meta = query_meta(answer.index, freshness, answer.is_filtered);
         let encode = move || fields(&answer.answer).map(|fields| fields.and(&meta).into());
-        Box::pin(async move { self.node().offload_if_long(is_long, encode).await? })
+        if is_short {
+            return Box::pin(std::future::ready(encode()));
+        }
+        // The limit on calls bounds how many wait for a thread.
+        Box::pin(async { self.node().offload_always(encode).await.ok_or_else(Refusal::stopping)? })
     }
 
     fn ask_sorted(&self, query: Query, near: Option<Box<str>>) -> BoxFuture<'_, Result<Answered, Refusal>> {

@@ -15,6 +15,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use quorate_base::account::{Charge, NoRoom};
+
 use super::frame::{ACK, BATCH_BYTES, Chunk, FIN, FrameReader, Header, Kind, RST, SYN, StreamId, WINDOW_BYTES};
 use super::stream::{Framing, Phase, Progress, Stream};
 
@@ -51,6 +53,8 @@ pub enum Failure {
     Reset,
     /// There is no room for the answer.
     TooLong,
+    /// Its client holds too much already.
+    NoRoom(NoRoom),
 }
 
 /// How a call ended.
@@ -121,6 +125,13 @@ impl<F: Framing> Session<F> {
         self.streams.entry(id).or_default().begin(request);
         self.unsent.insert(id);
         Ok(id)
+    }
+
+    /// Has the answer of a call charged until it is complete.
+    pub fn charge(&mut self, id: StreamId, charge: Charge) {
+        if let Some(stream) = self.streams.get_mut(&id) {
+            stream.charge = Some(charge);
+        }
     }
 
     /// Ends a call, once, whether it has an outcome or not. Consul can't cancel one, so a request that has begun is
@@ -285,16 +296,17 @@ impl<F: Framing> Session<F> {
         let Some(stream) = self.streams.get_mut(&id) else { return Ok(()) };
         let has_room = stream.answer.len() + body.len() <= self.limits.answer_bytes_max as usize
             && self.buffered_bytes + body.len() <= self.limits.buffered_bytes_max;
-        match stream.phase {
+        let received = match stream.phase {
             Phase::Unsent | Phase::Answered => return Err("it answered a call that was not made"),
-            Phase::Abandoned => {}
-            Phase::Waiting if has_room => {
-                stream.receive(body);
-                self.buffered_bytes += body.len();
-            }
-            Phase::Waiting => {
+            Phase::Abandoned => return Ok(()),
+            Phase::Waiting if has_room => stream.receive(body).map_err(Failure::NoRoom),
+            Phase::Waiting => Err(Failure::TooLong),
+        };
+        match received {
+            Ok(()) => self.buffered_bytes += body.len(),
+            Err(failure) => {
                 self.endings.push(ending(id, RST));
-                self.end(id, Some(Failure::TooLong));
+                self.end(id, Some(failure));
             }
         }
         Ok(())
@@ -306,7 +318,7 @@ impl<F: Framing> Session<F> {
             Progress::Incomplete => {}
             Progress::UntilClosed => self.close(id),
             Progress::Complete => {
-                stream.phase = Phase::Answered;
+                (stream.phase, stream.charge) = (Phase::Answered, None);
                 self.buffered_bytes -= stream.answer.len();
                 self.outcomes.push_back((id, Ok(std::mem::take(&mut stream.answer))));
             }

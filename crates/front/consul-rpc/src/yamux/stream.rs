@@ -1,5 +1,7 @@
 //! One stream of the calling side. It carries one call at a time.
 
+use quorate_base::account::{COUNTED_BYTES_MIN, Charge, NoRoom};
+
 use super::frame::{BODY_BYTES_MAX, Header, Kind, StreamId, WINDOW_BYTES};
 
 /// Finds the end of one answer, which yamux does not mark.
@@ -41,6 +43,8 @@ pub(super) struct Stream<F> {
     sent_bytes: usize,
     pub(super) window_bytes: usize,
     pub(super) answer: Vec<u8>,
+    /// What pays for a long answer while it arrives.
+    pub(super) charge: Option<Charge>,
     framing: F,
     /// The length of all its answers together.
     received_bytes: usize,
@@ -72,9 +76,13 @@ impl<F: Framing> Stream<F> {
         }
     }
 
-    pub(super) fn receive(&mut self, body: &[u8]) {
+    pub(super) fn receive(&mut self, body: &[u8]) -> Result<(), NoRoom> {
+        if let Some(charge) = self.charge.as_mut().filter(|_| self.answer.len() + body.len() >= COUNTED_BYTES_MIN) {
+            charge.add(body.len())?;
+        }
         self.answer.extend_from_slice(body);
         self.received_bytes += body.len();
+        Ok(())
     }
 
     pub(super) fn progress(&mut self) -> Progress {
