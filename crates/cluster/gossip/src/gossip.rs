@@ -25,7 +25,7 @@ mod streams;
 mod totals;
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -138,6 +138,11 @@ impl Gossip {
         locked(&self.shared.pool).members().cloned().collect()
     }
 
+    /// Those of them that have this address.
+    pub fn members_at(&self, address: IpAddr) -> Vec<Member> {
+        locked(&self.shared.pool).members().filter(|member| member.address().ip() == address).cloned().collect()
+    }
+
     /// A member.
     pub fn member(&self, name: &str) -> Option<Member> {
         locked(&self.shared.pool).member(name).cloned()
@@ -204,6 +209,11 @@ impl Gossip {
     /// one that has died unnoticed will count as having left.
     pub fn force_leave(&self, name: &str, prune: bool) -> Result<(), UnknownMember> {
         self.shared.with_pool(|pool, now| pool.force_leave(now, name, prune))
+    }
+
+    /// Announces that a member has stopped, without waiting for probes to find that out. A live member refutes this.
+    pub fn declare_failed(&self, name: &str) {
+        self.shared.with_pool(|pool, now| pool.declare_failed(now, &name.into()));
     }
 
     /// Forgets a member that the owner no longer admits, even if it is alive. Each of the others has to do the same.

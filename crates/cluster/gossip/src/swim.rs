@@ -250,10 +250,19 @@ impl Swim {
 
     /// Acts as if a member had said that it leaves.
     pub fn declare_left(&mut self, now: Duration, node: &Name) {
+        self.declare_gone(now, node, node.clone());
+    }
+
+    /// Acts as if a suspicion had run out. A live member refutes this.
+    pub fn declare_failed(&mut self, now: Duration, node: &Name) {
+        self.declare_gone(now, node, self.me.node.clone());
+    }
+
+    fn declare_gone(&mut self, now: Duration, node: &Name, from: Name) {
         self.wake(now);
         if let Some(place) = self.table.find(node) {
             let incarnation = self.table.get(place).incarnation;
-            self.hear_dead(&Claim { incarnation, node: node.clone(), from: node.clone() });
+            self.hear_dead(&Claim { incarnation, node: node.clone(), from });
         }
         self.settle();
     }

@@ -19,7 +19,34 @@ pub trait ForeignPort: Send + Sync + 'static {
 impl Handle {
     /// The standing of a caller that speaks Consul's protocol, or why it has none.
     pub fn admit_foreign(&self, address: IpAddr) -> Result<Asker, Refusal> {
-        Ok(Asker::Client(address))
+        self.identify_foreign(address).map(|(asker, _)| asker).map_err(Refusal::Other)
+    }
+
+    /// The release of such a caller; zeros if that is not known.
+    pub fn foreign_release(&self, address: IpAddr) -> [u32; 3] {
+        self.identify_foreign(address).map_or([0; 3], |(_, release)| release)
+    }
+
+    fn identify_foreign(&self, address: IpAddr) -> Result<(Asker, [u32; 3]), String> {
+        if let Some(release) = self.0.pool.consul_agent_at(address)? {
+            return Ok((Asker::Client(address), release));
+        }
+        Err(format!(
+            "this server of Quorate knows no client agent of Consul at {address}; an agent must be in the gossip pool, \
+             and call from the address that it advertises"
+        ))
+    }
+
+    /// Waits until Consul's servers have the data, and returns what callers are told then.
+    pub async fn until_standby(&self) -> Refusal {
+        let mut changes = self.0.store.migration_changes();
+        loop {
+            if let Err(error) = self.0.store.check_has_data() {
+                return error.into();
+            }
+            // The sender is part of `self`, so this can't fail.
+            let _ = changes.changed().await;
+        }
     }
 
     /// Answers such a caller. It never has the standing of a server of this datacenter.
@@ -28,6 +55,8 @@ impl Handle {
             request.caller = Caller::anonymous();
         }
         let (node, wait) = (&self.0, self.0.leader_wait());
+        // Nothing else would end a wait here once the data has gone back to Consul.
+        let may_move = node.store.is_migrating() && matches!(request.body, Body::Ask(_));
         // Without a leader, an agent tries the next server, except for a snapshot. A remote server never does.
         let served = match from {
             Asker::Client(_) if matches!(request.body, Body::Save(_)) => node.serve(request, wait),
@@ -37,7 +66,11 @@ impl Handle {
         };
         Box::pin(async move {
             let served = served.await;
-            served.reply().await
+            tokio::select! {
+                biased;
+                reply = served.reply() => reply,
+                refusal = self.until_standby(), if may_move => Err(refusal),
+            }
         })
     }
 }

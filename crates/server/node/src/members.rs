@@ -7,13 +7,16 @@ use std::time::Duration;
 
 use quorate_gossip::Gossip;
 use quorate_gossip::wire::serf::Status;
+use quorate_protocol::tags::{self, ROLE, ROLE_AMONG_CONSUL, SERVER, Standing};
 pub(crate) use quorate_protocol::tags::{Member, Own, OwnServer, Presence, Server, Tags};
-use quorate_protocol::tags::{ROLE, ROLE_AMONG_CONSUL, SERVER, Standing};
 use quorate_protocol::{ForeignServer, NodeId};
 use tokio::sync::watch;
 
 /// How long to batch changes, per pool member. A large pool changes constantly, and scanning all members takes time.
 const COLLECT_PER_MEMBER: Duration = Duration::from_micros(50);
+
+/// The event that each new leader fires for Consul's agents.
+pub(crate) const NEW_LEADER: &str = "consul:new-leader";
 
 /// What members claim to be servers: see [`claims`].
 pub(crate) type Servers = watch::Receiver<Arc<[Server]>>;
@@ -62,6 +65,11 @@ pub(crate) fn standing(gossip: &Gossip) -> Option<Standing> {
 pub(crate) fn live_servers(gossip: &Gossip) -> BTreeSet<NodeId> {
     let living = claimants(gossip).filter(|member| member.presence == Presence::Alive);
     living.filter(|it| it.server().is_some() || it.foreign_server().is_some()).filter_map(|it| it.id()).collect()
+}
+
+/// Whether this node allows Consul's client agents.
+pub(crate) fn allows_consul_agents(gossip: &Gossip) -> bool {
+    gossip.member(gossip.name()).is_some_and(|me| tags::allows_consul_agents(&me.tags()))
 }
 
 /// Lets changes accumulate before the members are scanned again.

@@ -9,13 +9,11 @@ use tokio::time::Instant;
 
 use super::owner::{JoinProblem, Previewed};
 use super::shared::Shared;
-use crate::swim::InvalidConfig;
-use crate::wire::message::{Condition, Exchange, Name};
-use crate::wire::serf::{Tags, decode_tags};
+use crate::pool::Pool;
+use crate::swim::{InvalidConfig, Refused};
+use crate::wire::message::{Exchange, Name};
+use crate::wire::serf::Tags;
 use crate::wire::stream::Frame;
-
-/// The most members in a preview. A sample says what kind of pool it is, and decoding all tags would take long.
-const PREVIEWED_MAX: usize = 256;
 
 /// Why a pool was not joined.
 #[derive(Debug, thiserror::Error)]
@@ -46,14 +44,12 @@ impl Shared {
     /// An exchange in which this side lists no members, so the other side learns nothing.
     pub(super) async fn preview(&self, with: SocketAddr) -> Result<Vec<Previewed>, JoinProblem> {
         let nothing = Exchange { is_join: false, nodes: Vec::new(), user_state: Bytes::new() };
-        let states = self.send_exchange(with, nothing).await?.nodes.into_iter();
-        let living = states.filter(|state| state.condition == Condition::Alive).map(|state| state.node);
-        let members = living.take(PREVIEWED_MAX).map(|alive| Previewed {
-            tags: decode_tags(&alive.meta).unwrap_or_default(),
-            name: alive.node,
-            address: alive.address,
-        });
-        Ok(members.collect())
+        Ok(Previewed::sample(&self.send_exchange(with, nothing).await?))
+    }
+
+    /// Asks the owner about the other side of an exchange.
+    pub(super) fn admit_pool(&self, pool: &Pool, remote: &Exchange) -> Result<(), Refused> {
+        self.owner.admit_pool(&Previewed::sample(remote), &mut pool.members())
     }
 
     pub(super) fn ensure_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {
@@ -89,7 +85,10 @@ impl Shared {
         if self.is_from_itself(&answer) {
             return Err(JoinProblem::Itself);
         }
-        self.with_pool(|pool, now| if is_join { pool.join(now, &answer) } else { pool.merge(now, &answer) })?;
+        self.with_pool(|pool, now| {
+            self.admit_pool(pool, &answer)?;
+            if is_join { pool.join(now, &answer) } else { pool.merge(now, &answer) }
+        })?;
         self.metrics.exchange_time.record_duration(begun.elapsed());
         Ok(())
     }

@@ -5,10 +5,16 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, ready};
 
-use crate::pool::{Asked, Candidate};
+use crate::pool::{Asked, Candidate, Member};
 use crate::swim::{InvalidConfig, Refused};
-use crate::wire::message::Name;
-use crate::wire::serf::Tags;
+use crate::wire::message::{Condition, Exchange, Name};
+use crate::wire::serf::{Tags, decode_tags, find_tag};
+
+/// The most members in a preview. A sample says what kind of pool it is, and decoding all tags would take long.
+const PREVIEWED_MAX: usize = 256;
+
+/// A tag that only servers have.
+const SERVER_TAG: &str = "port";
 
 /// What the owner of a member decides.
 pub trait Owner: Send + Sync + 'static {
@@ -17,6 +23,12 @@ pub trait Owner: Send + Sync + 'static {
     ///
     /// It is called while the members are locked, so it must not ask for them, and should be quick.
     fn admit(&self, _candidate: Candidate<'_>) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Looks at some members of the other side of an exchange, before any of them is admitted. It is called like
+    /// [`Self::admit`].
+    fn admit_pool(&self, _theirs: &[Previewed], _ours: &mut dyn Iterator<Item = &Member>) -> Result<(), Refused> {
         Ok(())
     }
 
@@ -57,6 +69,26 @@ impl Previewed {
     /// The same as a candidate for admission.
     pub fn candidate(&self) -> Candidate<'_> {
         Candidate { name: &self.name, address: self.address, tags: &self.tags }
+    }
+
+    /// The refusal of its pool because of this member.
+    pub fn refused(&self, reason: impl Into<String>) -> Refused {
+        Refused { node: self.name.clone(), address: self.address, reason: reason.into() }
+    }
+
+    /// A sample of the live members in an exchange. It has all servers, because they say most about a pool.
+    pub(super) fn sample(exchange: &Exchange) -> Vec<Self> {
+        let living = exchange.nodes.iter().filter(|it| matches!(it.condition, Condition::Alive | Condition::Suspect));
+        let mut living: Vec<_> = living.map(|state| &state.node).collect();
+        if living.len() > PREVIEWED_MAX {
+            living.sort_by_cached_key(|alive| find_tag(&alive.meta, SERVER_TAG).is_none());
+        }
+        let members = living.into_iter().take(PREVIEWED_MAX).map(|alive| Self {
+            name: alive.node.clone(),
+            address: alive.address,
+            tags: decode_tags(&alive.meta).unwrap_or_default(),
+        });
+        members.collect()
     }
 }
 

@@ -113,14 +113,17 @@ impl Shared {
                 Message::Ack { sequence, .. } => Some(Frame::Ack { sequence }),
                 _ => None,
             },
-            Frame::Exchange(remote) => Some(self.with_pool(|pool, now| match pool.merge(now, &remote) {
-                // After the merge, so that the other side learns if it is considered dead.
-                Ok(()) => Frame::Exchange(pool.exchange(remote.is_join)),
-                Err(refused) => {
-                    let write =
-                        |suppressed| tracing::warn!("refused to exchange members with {from}: {refused}{suppressed}");
-                    self.warnings.write(now, Warning::Refused, write);
-                    Frame::Error(refused.to_string())
+            Frame::Exchange(remote) => Some(self.with_pool(|pool, now| {
+                match self.admit_pool(pool, &remote).and_then(|()| pool.merge(now, &remote)) {
+                    // After the merge, so that the other side learns if it is considered dead.
+                    Ok(()) => Frame::Exchange(pool.exchange(remote.is_join)),
+                    Err(refused) => {
+                        let write = |suppressed| {
+                            tracing::warn!("refused to exchange members with {from}: {refused}{suppressed}")
+                        };
+                        self.warnings.write(now, Warning::Refused, write);
+                        Frame::Error(refused.to_string())
+                    }
                 }
             })),
             Frame::User(message) => {

@@ -70,6 +70,12 @@ impl Pool {
         self.settle(now);
     }
 
+    /// See [`Gossip::declare_failed`](crate::Gossip::declare_failed).
+    pub fn declare_failed(&mut self, now: Duration, node: &Name) {
+        self.swim.declare_failed(now, node);
+        self.settle(now);
+    }
+
     /// See [`Gossip::expel`](crate::Gossip::expel).
     pub fn expel(&mut self, now: Duration, node: &Name) {
         self.swim.declare_left(now, node);

@@ -1,23 +1,25 @@
 //! Who may be in this node's pool, and which kind of pool that is.
 //!
-//! A server's configuration decides for it. A client agent starts undecided, and keeps its first decision until it
-//! stops, so it never connects the two kinds. docs/internals/gossip.md has the reasons for each rule.
+//! A server's configuration decides for it. A client agent starts undecided, and never connects the two kinds: once it
+//! knows a server, only the end of a migration changes its decision. docs/internals/gossip.md has the reasons for each
+//! rule.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use quorate_consensus::BoxFuture;
-use quorate_gossip::pool::Candidate;
+use quorate_gossip::pool::{Candidate, Member};
 use quorate_gossip::swim::Refused;
 use quorate_gossip::{JoinProblem, Owner, Preview, Previewed};
-use quorate_protocol::tags::{PoolKind, Welcome, is_in_consuls_wan};
+use quorate_protocol::tags::{PoolKind, Welcome, is_in_consuls_wan, is_server};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::identity::ClusterId;
-use crate::members::{Own, Tags};
+use super::stance::{Stance, check_newcomer, refuse_consuls_pool, witness};
+use crate::members::{Own, Presence, Server, Tags};
 
 /// How long a pool of Consul waits for the names of the other join addresses to be resolved.
 const WAIT_FOR_NAMES: Duration = Duration::from_millis(50);
@@ -29,7 +31,7 @@ pub(super) struct Admission {
     own: Own,
     cluster: Arc<ClusterId>,
     is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-    kind: OnceLock<PoolKind>,
+    stance: watch::Sender<Stance>,
     /// Whether a pool of Consul may take this agent in, because the agent doesn't look for a pool itself.
     is_passive: AtomicBool,
     /// Each preview in flight holds a receiver.
@@ -44,18 +46,49 @@ impl Admission {
         is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
         kind: Option<PoolKind>,
     ) -> Self {
-        let kind = kind.map_or_else(OnceLock::new, OnceLock::from);
-        Self { own, cluster, is_allowed, kind, is_passive: AtomicBool::new(false), previews: watch::Sender::new(()) }
+        let stance = watch::Sender::new(Stance::new(kind, own.server.map(|_| own.allows_consul_agents)));
+        Self { own, cluster, is_allowed, stance, is_passive: AtomicBool::new(false), previews: watch::Sender::new(()) }
     }
 
     /// `None` while this agent is undecided.
     pub(super) fn kind(&self) -> Option<PoolKind> {
-        self.kind.get().copied()
+        self.stance().kind
     }
 
-    /// The tags for the current decision.
+    fn stance(&self) -> Stance {
+        *self.stance.borrow()
+    }
+
+    /// Wakes whenever the kind or the tags may have changed.
+    pub(super) fn changes(&self) -> watch::Receiver<Stance> {
+        self.stance.subscribe()
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Stance)) {
+        self.stance.send_if_modified(|stance| {
+            let before = *stance;
+            change(stance);
+            *stance != before
+        });
+    }
+
+    /// The tags for the current decision. A server's hold only at its start.
     pub(super) fn tags(&self) -> Tags {
-        self.own.tags_in(self.kind())
+        let stance = self.stance();
+        let allows_consul_agents = self.own.allows_consul_agents || stance.is_open();
+        Own { allows_consul_agents, ..self.own.clone() }.tags_in(stance.kind)
+    }
+
+    /// From now on, this is a pool of Quorate.
+    pub(super) fn finish_migration(&self) {
+        self.update(Stance::turn);
+    }
+
+    /// A client agent allows Consul's agents as long as any of its servers does.
+    pub(super) fn follow_servers(&self, servers: &[Server]) {
+        let there = servers.iter().filter(|server| server.presence != Presence::Left);
+        let allow = there.map(|server| server.allows_consul_agents).max();
+        self.update(|stance| stance.servers_allow = allow.or(stance.servers_allow));
     }
 
     /// Notes that this node has no addresses left to try.
@@ -65,12 +98,27 @@ impl Admission {
 
     /// Decides for a kind, unless it is too late for that. Returns the kind that holds.
     fn decide(&self, kind: PoolKind) -> PoolKind {
-        *self.kind.get_or_init(|| {
-            if kind == PoolKind::Consul {
+        self.update(|stance| {
+            if stance.kind.is_none() && kind == PoolKind::Consul {
                 tracing::info!("this is a pool of Consul; using Consul's servers");
             }
-            kind
-        })
+            stance.kind.get_or_insert(kind);
+        });
+        self.kind().unwrap_or(kind)
+    }
+
+    /// Whether this is a pool of Quorate that admits Consul's members.
+    fn is_mixed(&self) -> bool {
+        self.kind() == Some(PoolKind::Quorate) && self.stance().welcome() == Welcome::All
+    }
+
+    /// Lets a client agent learn from a pool whether Quorate's servers allow Consul's agents.
+    fn meet(&self, theirs: &[Previewed]) {
+        if let (None, Some((witness, kind))) = (self.own.server, witness(theirs))
+            && self.check(kind, witness.candidate()).is_ok()
+        {
+            self.update(|stance| stance.meet(witness));
+        }
     }
 
     /// Whether a candidate would be admitted if this node were in a pool of this kind.
@@ -81,29 +129,29 @@ impl Admission {
                 "{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"
             ));
         }
-        self.own.admit((kind, Welcome::Nobody), name, address, tags, self.cluster.get())
+        self.own.admit((kind, self.stance().welcome()), name, address, tags, self.cluster.get())
     }
 
     /// The kind of a pool that this agent can join, if any of its members has decided.
     fn kind_of(&self, members: &[Previewed]) -> Result<Option<PoolKind>, Refused> {
-        let decided = members.iter().find_map(|member| Some((member, PoolKind::of(&member.tags)?)));
-        let Some((member, kind)) = decided else { return Ok(None) };
-        let refused = |reason| Refused { node: member.name.clone(), address: member.address, reason };
+        let Some((member, kind)) = witness(members) else { return Ok(None) };
         if members.iter().all(|member| is_in_consuls_wan(&member.name, &member.tags)) {
-            return Err(refused("it is in a WAN pool, and this is a LAN pool; check the port".to_owned()));
+            return Err(member.refused("it is in a WAN pool, and this is a LAN pool; check the port"));
         }
         match (self.check(kind, member.candidate()), kind) {
             (Ok(()), _) => Ok(Some(kind)),
             // The join will fail, and both sides will log why.
             (Err(_), PoolKind::Quorate) => Ok(None),
-            (Err(reason), PoolKind::Consul) => Err(refused(reason)),
+            (Err(reason), PoolKind::Consul) => Err(member.refused(reason)),
         }
     }
 
     /// Decides by a pool that is about to be joined. If the addresses lead to both kinds, Quorate's comes first.
     async fn decide_by(&self, preview: Preview<'_>) -> Result<(), JoinProblem> {
         let in_flight = self.previews.subscribe();
-        let Some(kind) = self.kind_of(&preview.await?)? else { return Ok(()) };
+        let theirs = preview.await?;
+        let Some(kind) = self.kind_of(&theirs)? else { return Ok(()) };
+        self.meet(&theirs);
         if kind == PoolKind::Consul {
             drop(in_flight);
             sleep(WAIT_FOR_NAMES).await;
@@ -112,6 +160,9 @@ impl Admission {
         }
         if self.decide(kind) != kind {
             tracing::warn!("found both a pool of Quorate and a pool of Consul; check the addresses to join");
+        }
+        if self.is_mixed() {
+            refuse_consuls_pool(&theirs)?;
         }
         Ok(())
     }
@@ -134,15 +185,32 @@ impl Owner for Admission {
                 self.decide(theirs)
             }
         };
-        self.check(kind, candidate)
+        self.check(kind, candidate)?;
+        self.update(|stance| stance.knows_server |= is_server(candidate.tags));
+        Ok(())
+    }
+
+    fn admit_pool(&self, theirs: &[Previewed], ours: &mut dyn Iterator<Item = &Member>) -> Result<(), Refused> {
+        self.meet(theirs);
+        if self.is_mixed() {
+            refuse_consuls_pool(theirs)?;
+            check_newcomer(theirs, ours)?;
+        }
+        Ok(())
     }
 
     fn prepare_join<'a>(&'a self, preview: Preview<'a>) -> BoxFuture<'a, Result<Option<Tags>, JoinProblem>> {
         Box::pin(async move {
             match self.kind() {
                 None => self.decide_by(preview).await?,
-                // Only a preview shows that it is the WAN pool.
-                Some(PoolKind::Consul) => _ = self.kind_of(&preview.await?)?,
+                Some(PoolKind::Consul) => {
+                    let theirs = preview.await?;
+                    // Only a preview shows that it is the WAN pool.
+                    self.kind_of(&theirs)?;
+                    self.meet(&theirs);
+                }
+                // Consul would take our members before we could refuse its own.
+                Some(PoolKind::Quorate) if self.is_mixed() => refuse_consuls_pool(&preview.await?)?,
                 Some(PoolKind::Quorate) => {}
             }
             // A server's tags have changed since it started.

@@ -1,7 +1,8 @@
 //! This node's place in the cluster: the gossip pool, the connections to servers, and the cluster that the servers
 //! form.
 //!
-//! - `admission`: who may be in the pool; `foreign`: follows Consul's servers, if it is their pool;
+//! - `admission`: who may be in the pool, by this node's `stance` and its `pool_files`;
+//! - `foreign`: follows Consul's members of the pool;
 //! - `connections`: calls to servers; `choice`: which one a client agent asks; `incoming`: calls from other nodes;
 //! - `addresses`: where the servers are; `moves`: follows those that move;
 //! - `wan`: the pool of the servers of all datacenters;
@@ -22,11 +23,13 @@ mod formation;
 mod identity;
 mod incoming;
 mod moves;
+mod pool_files;
 mod registrar;
+mod stance;
 mod start;
 mod wan;
 
-pub use foreign::OWN_POOL_FILE;
 pub use identity::KeepCluster;
+pub use pool_files::{ANY_POOL_FILE, OWN_POOL_FILE};
 pub use start::{Cluster, ClusterConfig, ClusterError, start};
 pub use wan::WanConfig;

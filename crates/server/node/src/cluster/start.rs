@@ -27,7 +27,7 @@ use super::course::{self, Follower};
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
 use super::wan::{WanConfig, WanMember};
-use super::{coordinates, elections, foreign, moves};
+use super::{coordinates, elections, foreign, moves, pool_files};
 use crate::config::Config;
 use crate::handle::Handle;
 use crate::leader::Duty;
@@ -130,17 +130,16 @@ async fn start_member(
 ) -> Result<(Handle, Cluster), ClusterError> {
     let is_server = config.consensus.is_some();
     let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
-    let mut own = own(&config, &cluster);
     let directory = cluster.gossip.directory.clone();
-    let kind = pool_kind(&config)
-        .or_else(|| foreign::was_in_own_pool(&*host.disk, directory.as_deref()?).then_some(PoolKind::Quorate));
+    let kept = course::at_start(&config, &*host.disk, directory.as_deref()).map_err(ClusterError::Course)?;
+    let mut own = own(&config, &cluster, kept);
+    let kind = pool_kind(&config).or_else(|| pool_files::at_start(&*host.disk, directory.as_deref()?));
     let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), kind));
     let endpoint = Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
-    let kept = course::at_start(&config, &*host.disk, directory.as_deref()).map_err(ClusterError::Course)?;
     let gossip = quorate_gossip::Settings { tags: admission.tags(), ..cluster.gossip };
     let gossip = Gossip::start(host, gossip, admission.clone())?;
     if let (None, Some(directory)) = (kind, directory.clone()) {
-        host.spawn(foreign::note_own_pool(host.clone(), directory, gossip.clone(), admission.clone()));
+        host.spawn(pool_files::note_own_pool(host.clone(), directory, admission.changes()));
     }
     let connections = connect(&config, host, &gossip, endpoint.clone(), admission.clone(), kept);
     config.peers = Some(connections.clone());
@@ -228,6 +227,9 @@ fn connect(
 ) -> Arc<Connections> {
     let (sender, known) = watch::channel(claims(gossip));
     host.spawn(follow_servers(gossip.clone(), sender));
+    if config.consensus.is_none() {
+        host.spawn(foreign::announce(gossip.clone(), admission.clone(), known.clone()));
+    }
     let foreign = config.foreign.clone().filter(|_| config.consensus.is_none());
     let foreign = foreign.map(|transport| Arc::new(Foreign::new(transport, &config.metrics)));
     if let Some(foreign) = &foreign {
@@ -288,7 +290,7 @@ async fn found(
     bootstrap.run(server, gossip, connections).await;
 }
 
-fn own(config: &Config, cluster: &ClusterConfig) -> Own {
+fn own(config: &Config, cluster: &ClusterConfig, kept: Course) -> Own {
     let (port, is_read_replica) = (cluster.bind.port(), cluster.is_read_replica);
     let expected = if is_read_replica { 0 } else { cluster.expected };
     Own {
@@ -304,7 +306,7 @@ fn own(config: &Config, cluster: &ClusterConfig) -> Own {
             is_read_replica,
         }),
         standing: config.migrates_from_consul.then_some(Standing::Empty),
-        has_served: false,
+        has_served: kept.phase.is_at_quorate(),
         allows_consul_agents: config.allows_consul_agents,
         others: cluster.tags.clone(),
     }
@@ -366,7 +368,9 @@ async fn announce(
                 own.server = own.server.map(|server| OwnServer { cluster, ..server });
             }
             Ok(()) = migration.changed(), if own.standing.is_some() => {
-                own.standing = Some(Standing::of(&migration.borrow_and_update()));
+                let record = migration.borrow_and_update();
+                own.standing = (!record.is_finished).then(|| Standing::of(&record));
+                own.has_served |= record.course.phase.is_at_quorate();
             }
             else => return,
         }

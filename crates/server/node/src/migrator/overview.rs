@@ -5,7 +5,7 @@ use quorate_protocol::Refusal;
 use quorate_protocol::migration::{Kind, Overview, Participant, Report};
 
 use super::Migrator;
-use crate::members::{Member, Presence};
+use crate::members::{Member, Presence, servers};
 
 impl Migrator {
     /// How far the migration has come.
@@ -21,6 +21,12 @@ impl Migrator {
                 epoch: record.course.epoch,
                 phase: record.course.phase,
                 wan: Default::default(),
+                open_servers: servers(&self.gossip)
+                    .iter()
+                    .filter(|it| it.allows_consul_agents)
+                    .map(|it| it.name.clone())
+                    .collect(),
+                apart: Vec::new(),
                 note: record.note.clone(),
                 unconfirmed: record.unconfirmed.map(|id| id.to_string()),
                 is_rehearsed: record.restored_in.is_some(),

@@ -1,6 +1,7 @@
 //! What a node does through its gossip pool: `joining` it, operators' `requests`, user `events`, and network
 //! `coordinates`. Each agent answers for itself.
 
+mod consul_agents;
 mod coordinates;
 mod events;
 mod joining;

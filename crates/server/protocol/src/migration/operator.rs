@@ -32,6 +32,12 @@ pub struct Overview {
     /// What the server that answers knows about other datacenters.
     #[serde(default)]
     pub wan: WanView,
+    /// The names of Quorate's servers that allow Consul's client agents.
+    #[serde(default)]
+    pub open_servers: Vec<String>,
+    /// The names of those `members` that are still in a pool of their own, which was named in the request.
+    #[serde(default)]
+    pub apart: Vec<String>,
 }
 
 /// What a server knows about other datacenters.

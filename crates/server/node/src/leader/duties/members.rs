@@ -16,6 +16,7 @@ use futures_util::StreamExt as _;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::pool as gossip;
 use quorate_gossip::wire::message::Name;
+use quorate_protocol::tags::check_build;
 use quorate_state::{
     CatalogVerb, Check, CheckStatus, Deregistration, Key, MEMBERSHIP_CHECK, Node, Operation, Registration, Response,
     SERVER_SERVICE, Service, State, Topic, TxnOperation, VERSION_META, Weights,
@@ -24,7 +25,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::{Duty, Leader, interval, touched};
-use crate::members::{Member, Presence};
+use crate::members::{Member, Presence, allows_consul_agents};
 
 /// How often the leader compares everything even if nothing seems to have changed; the same interval as in Consul.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
@@ -100,8 +101,10 @@ async fn follow(
     let mut changed: Vec<Member> = changed.into_iter().map(Member::from).collect();
     // The pool has forgotten the rest.
     changed.extend(seen.values().map(|member| Member { presence: Presence::Left, ..member.into() }));
-    changed.retain(Member::is_agent);
+    let is_open = leader.gossip.as_ref().is_some_and(allows_consul_agents);
+    changed.retain(|member| member.is_agent() || is_open && member.is_consul_agent());
     drop_superseded(&mut changed, &members);
+    changed.iter_mut().for_each(fail_if_refused);
     *seen = members.into_iter().map(|member| (member.name().clone(), member)).collect();
     let (state, own) = (leader.store.snapshot(), leader.state.registration().node.name.clone());
     let pool = leader.gossip.as_ref().cloned();
@@ -134,6 +137,17 @@ async fn follow(
     proposed.await;
 }
 
+/// An agent whose calls are refused can't update its checks, so its services must not look healthy.
+fn fail_if_refused(member: &mut Member) {
+    if member.presence == Presence::Alive
+        && member.is_consul_agent()
+        && let Err(reason) = check_build(&member.name, &member.tags)
+    {
+        warn!("{reason}");
+        member.presence = Presence::Failed;
+    }
+}
+
 /// Drops former members whose node belongs to a living one. Case matters in the pool's names, but not in the catalog's.
 fn drop_superseded(changed: &mut Vec<Member>, pool: &[gossip::Member]) {
     let is_alive = |member: &Member| member.presence == Presence::Alive;
@@ -143,7 +157,9 @@ fn drop_superseded(changed: &mut Vec<Member>, pool: &[gossip::Member]) {
         return;
     }
     let namesakes = pool.iter().filter(|member| gone.contains(&member.name().to_string().to_lowercase()));
-    let living = namesakes.map(Member::from).filter(|member| is_alive(member) && member.is_agent());
+    let living = namesakes
+        .map(Member::from)
+        .filter(|member| is_alive(member) && (member.is_agent() || member.is_consul_agent()));
     let taken: BTreeSet<_> = living.map(|member| folded(&member)).collect();
     changed.retain(|member| is_alive(member) || !taken.contains(&folded(member)));
 }
@@ -220,8 +236,9 @@ fn join(state: &State, member: &Member) -> Option<Correction> {
         return None;
     }
     let address = member.address.ip().to_string();
-    let meta =
-        member.consul_version().map(|version| (VERSION_META.to_owned(), version.to_owned())).into_iter().collect();
+    // Consul's agents don't register this, and would remove it again.
+    let version = member.consul_version().filter(|_| member.is_agent());
+    let meta = version.map(|version| (VERSION_META.to_owned(), version.to_owned())).into_iter().collect();
     let node = Node { id: id_of(member), name: member.name.clone(), address, meta, ..Node::default() };
     let checks = vec![membership_check(&member.name, CheckStatus::Passing)];
     // The agent registers its own node details, possibly concurrently. So only a node that does not exist, or belonged

@@ -6,13 +6,9 @@ use std::time::Duration;
 use quorate_consensus::BoxFuture;
 use quorate_state::{Course, MigrationStep, Operation, Phase, Response};
 use tokio::time::sleep;
-use tracing::{error, warn};
+use tracing::warn;
 
 use super::{Duty, Leader, RETRY_DELAY};
-use crate::members::{Presence, foreign_servers};
-
-/// How often the leader looks for servers of Consul. Gossip takes less to notice that a switch has stopped them.
-const RIVALS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Calls off a move that has stayed in one epoch for too long: its command has probably died.
 pub(super) struct EndHolds;
@@ -43,29 +39,6 @@ async fn call_off(leader: &Leader, Course { epoch, phase, hold_ms, .. }: Course)
             Err(error) => warn!(%error, "calling off a move failed and will be retried"),
         }
         sleep(RETRY_DELAY).await;
-    }
-}
-
-/// Complains while servers of Consul run although Quorate's have the data.
-pub(super) struct ReportRivals;
-
-impl Duty for ReportRivals {
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let Some(gossip) = leader.gossip.as_ref().filter(|_| leader.store.is_migrating()) else { return };
-            loop {
-                sleep(RIVALS_INTERVAL).await;
-                let alive = foreign_servers(gossip).into_iter().filter(|(_, presence)| *presence == Presence::Alive);
-                let servers: Vec<_> = alive.map(|(server, _)| server.name).collect();
-                if !servers.is_empty() {
-                    error!(
-                        servers = servers.join(", "),
-                        "servers of Consul are running, and whatever is written there will be lost; stop them, unless \
-                         they are waiting for quorate migrate back"
-                    );
-                }
-            }
-        })
     }
 }
 

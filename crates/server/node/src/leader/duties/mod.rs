@@ -6,6 +6,7 @@
 //! know it yet can't interfere with the duties of the next one.
 
 mod acl;
+mod consul;
 mod formats;
 mod members;
 mod migration;
@@ -99,7 +100,8 @@ fn own_duties(state: &LeaderState) -> Vec<Arc<dyn Duty>> {
         Arc::new(acl::KeepAcls),
         Arc::new(formats::ActivateFormats { joining }),
         Arc::new(migration::EndHolds),
-        while_serving(Arc::new(migration::ReportRivals)),
+        while_serving(Arc::new(consul::AnnounceLeader)),
+        while_serving(Arc::new(consul::ReportRivals)),
     ]
 }
 

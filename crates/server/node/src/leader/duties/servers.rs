@@ -474,6 +474,7 @@ mod tests {
             expected: 0,
             format_newest: 3,
             is_read_replica: false,
+            allows_consul_agents: false,
         }
     }
 
