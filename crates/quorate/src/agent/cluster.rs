@@ -43,6 +43,7 @@ pub(super) fn config(
         wan: wan(settings, directory),
         tls,
         limits: settings.peers.limits,
+        foreign_port: None,
         is_allowed: is_allowed(&settings.gossip.member_networks),
         join: cluster.start_join.clone(),
         retry_join: Joining {

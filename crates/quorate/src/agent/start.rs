@@ -260,7 +260,8 @@ async fn start_node(
         peers_file::recover(host, directory, consensus)?;
     }
     let consul_port = consul_port::of(settings, metrics);
-    let cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
+    let mut cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
+    cluster.foreign_port = consul_port.clone().map(|port| Arc::new(port) as _);
     let host = &Host { network: ports.network.clone(), ..host.clone() };
     let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
     node.set_request_limits(settings.limits.requests);

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_consensus::wire;
-use quorate_peer::{CallStream, Handler, Peer, Refusal, Registrar, Request, Role};
+use quorate_peer::{CallStream, GuestHandler, Handler, Peer, Refusal, Registrar, Request, Role};
 use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 use uuid::Uuid;
 
@@ -24,6 +24,7 @@ pub(super) struct Incoming {
     pub(super) server: Arc<Server>,
     pub(super) cluster: Arc<ClusterId>,
     pub(super) bootstrap: Arc<Bootstrap>,
+    pub(super) guests: Option<Arc<dyn GuestHandler>>,
 }
 
 impl Handler for Incoming {
@@ -66,6 +67,10 @@ impl Handler for Incoming {
 
     fn serves_other_datacenters(&self) -> bool {
         self.node.datacenters.wan().is_ok()
+    }
+
+    fn guests(&self) -> Option<Arc<dyn GuestHandler>> {
+        self.guests.clone()
     }
 
     fn registrar(&self) -> Option<Arc<dyn Registrar>> {

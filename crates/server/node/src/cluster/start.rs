@@ -29,6 +29,7 @@ use super::incoming::Incoming;
 use super::wan::{WanConfig, WanMember};
 use super::{coordinates, elections, foreign, moves, pool_files};
 use crate::config::Config;
+use crate::guests::ForeignPort;
 use crate::handle::Handle;
 use crate::leader::Duty;
 use crate::members::{Own, OwnServer, Tags, claims, follow_servers, live_servers};
@@ -60,6 +61,8 @@ pub struct ClusterConfig {
     pub tls: Arc<Tls>,
     /// Limits on the resources that other nodes may use on this server.
     pub limits: Limits,
+    /// What serves Consul's protocol on the server port. Without it, such connections are refused.
+    pub foreign_port: Option<Arc<dyn ForeignPort>>,
     /// Whether members may be at this address.
     pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     /// Addresses of which at least one must answer for the node to start.
@@ -162,6 +165,7 @@ async fn start_member(
             server: server.clone(),
             cluster: id.clone(),
             bootstrap: bootstrap.clone(),
+            guests: cluster.foreign_port.map(|port| port.open(node.clone())),
         };
         let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
         listener = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
