@@ -42,8 +42,8 @@ PLACE = "client" if IS_MIXED else os.environ.get("PLACE")
 PLACES = ["leader", "client"] if IS_MIXED else ["leader", "follower", "second-follower", "client"]
 QUORATE_BIN = os.environ.get("QUORATE_BIN", str(ACCEPTANCE.parents[1] / "target/release/quorate"))
 # The settings with which Quorate's servers speak Consul's protocol.
-SERVES_CONSUL_AGENTS = {"consul_agents": True}
-SERVES_CONSUL_DATACENTERS = {"consul_datacenters": True}
+SERVES_CONSUL_AGENTS = {"allow_consul_agents": True}
+SERVES_CONSUL_DATACENTERS = {"allow_consul_datacenters": True}
 
 # Ports are taken from below Linux's range for outgoing connections (32768 and up), so that none of a test's own
 # connections can sit on a server's port while that server is down.
@@ -103,9 +103,7 @@ class Agent:
         self._command += [f"-data-dir={directory}/data", f"-node={node}", f"-http-port={self.http_port}"]
         self._command += [f"-dns-port={self.dns_port}", "-bind=127.0.0.1", "-client=127.0.0.1", *arguments]
         if CONSUL_AGENTS and not is_consul:
-            file = pathlib.Path(directory, "consul-agents.json")
-            file.write_text(json.dumps(SERVES_CONSUL_AGENTS))
-            self._command.append(f"-config-file={file}")
+            self._command.append("-hcl=allow_consul_agents = true")
         if not os.access(self._command[0], os.X_OK):
             raise ServerError(f"{self._command[0]} is missing; build it, or name it in QUORATE_BIN")
 
