@@ -18,8 +18,8 @@ pub enum DefaultPolicy {
 /// and allocates nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authorizer {
-    rules: Rules,
-    default: DefaultPolicy,
+    pub(crate) rules: Rules,
+    pub(crate) default: DefaultPolicy,
 }
 
 impl Authorizer {

@@ -24,6 +24,7 @@
 //! `tests/consul.jsonl` holds the decisions of Consul 1.13.9, and `tests/rules.rs` the cases where ours differ.
 
 mod authorizer;
+mod flat;
 mod matching;
 pub mod names;
 mod parse;
@@ -33,6 +34,7 @@ mod table;
 mod template;
 
 pub use authorizer::{Authorizer, DefaultPolicy};
+pub use flat::PrefixRule;
 pub use matching::Match;
 pub use parse::{Error, Parsed, Problem, TEXT_BYTES_MAX, parse};
 pub use resource::{Access, Resource};

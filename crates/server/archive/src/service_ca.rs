@@ -48,6 +48,12 @@ pub(crate) fn write(out: &mut Vec<u8>, ca: &ServiceCa, last_index: Index) {
 }
 
 fn write_root(out: &mut Vec<u8>, root: &ServiceRoot) {
+    out.push(Kind::CA_ROOT.number());
+    put_root(out, root);
+}
+
+/// Writes a root of the CA.
+pub fn put_root(out: &mut Vec<u8>, root: &ServiceRoot) {
     let fields = json!({
         "ID": root.id,
         "Name": root.name,
@@ -66,7 +72,6 @@ fn write_root(out: &mut Vec<u8>, root: &ServiceRoot) {
         [("NotBefore", root.not_before_ms), ("NotAfter", root.not_after_ms), ("RotatedOutAt", root.rotated_out_ms)];
     let bytes = |ms: u64| time::bytes(i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(NS_PER_MS));
     let times: Vec<_> = times.into_iter().filter(|(_, ms)| *ms > 0).map(|(name, ms)| (name, bytes(ms))).collect();
-    out.push(Kind::CA_ROOT.number());
     put_struct(out, &fields, &times);
 }
 

@@ -39,3 +39,29 @@ pub(crate) fn of_agent(cluster_id: &str, datacenter: &str, node: &str) -> String
     let [datacenter, node] = [datacenter, node].map(|name| percent::encode(name.as_bytes(), SEGMENT));
     format!("{}/agent/client/dc/{datacenter}/id/{node}", of_ca(cluster_id))
 }
+
+/// Whom a SPIFFE id names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// The service with this name.
+    Service(String),
+    /// The client agent of this node.
+    Agent(String),
+}
+
+impl Subject {
+    /// Reads an id in this datacenter. Its trust domain doesn't count: a new agent can't know it, and the CA writes its own.
+    pub fn of(uri: &str, datacenter: &str) -> Result<Self, Error> {
+        let unusable = |reason: &str| Error::unusable("the SPIFFE id", reason);
+        let decoded = |segment: &str| {
+            let text = percent::decode(segment.as_bytes()).ok().and_then(|it| String::from_utf8(it.into_owned()).ok());
+            text.ok_or_else(|| unusable("it has a malformed escape"))
+        };
+        let (subject, place) = match Vec::from_iter(uri.split('/'))[..] {
+            ["spiffe:", "", _, "ns", "default", "dc", place, "svc", name] => (Self::Service(decoded(name)?), place),
+            ["spiffe:", "", _, "agent", "client", "dc", place, "id", name] => (Self::Agent(decoded(name)?), place),
+            _ => return Err(unusable("it names neither a client agent nor a service in the default namespace")),
+        };
+        if decoded(place)? == datacenter { Ok(subject) } else { Err(unusable("it is for a different datacenter")) }
+    }
+}

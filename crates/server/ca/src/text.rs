@@ -6,7 +6,8 @@ use base64::engine::general_purpose::STANDARD;
 /// The bytes that fill a line of PEM.
 const LINE_BYTES: usize = 48;
 
-pub(crate) fn pem(label: &str, der: &[u8]) -> String {
+/// One block of PEM.
+pub fn pem(label: &str, der: &[u8]) -> String {
     let lines: String = der.chunks(LINE_BYTES).map(|line| STANDARD.encode(line) + "\n").collect();
     format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
 }

@@ -114,10 +114,14 @@ pub fn write(entry: &ConfigEntry) -> Vec<u8> {
 
 /// An entry without a request around it.
 pub(crate) fn pack_entry(entry: &ConfigEntry) -> Vec<u8> {
-    let kind = Kind::parse(&entry.kind).ok();
     let mut tree = tree::stored(&entry.body);
     tree.set("CreateIndex", entry.stamp.created.into());
     tree.set("ModifyIndex", entry.stamp.modified.into());
+    pack_tree(Kind::parse(&entry.kind).ok(), tree)
+}
+
+/// The same for an entry as the API shows it.
+pub(crate) fn pack_tree(kind: Option<Kind>, mut tree: Value) -> Vec<u8> {
     // Consul 1.13 has a different name for this field. Each release skips the one that it doesn't know.
     for consumer in tree.items_mut("Services").iter_mut().flat_map(|service| service.items_mut("Consumers")) {
         let peer = consumer["Peer"].clone();

@@ -87,6 +87,30 @@ pub fn merge_defaults(defaults: &str, proxy: &str) -> String {
     if merged == own || !own.is_object() { proxy.to_owned() } else { merged.to_string() }
 }
 
+/// The defaults for Consul's agent, which merges them itself. `proxy` has only a mode, a gateway's mode and the names of
+/// upstreams, so all else in the merged proxy is a default.
+pub fn resolve_defaults(defaults: &str, proxy: &Value) -> Value {
+    let merged = tree::stored(&merge_defaults(defaults, &proxy.to_string()));
+    let central = &tree::stored(defaults)["Service"]["UpstreamConfig"];
+    let has_gateway = |of: &Value| of["MeshGateway"].has("Mode");
+    let overridden = central.items("Overrides").iter().filter(|it| has_gateway(it)).map(|it| it.text("Name"));
+    let overridden: BTreeSet<_> = overridden.collect();
+    let upstream = |it: &Value| {
+        let (name, mut settings) = (it.text("DestinationName"), it["Config"].clone());
+        // The mode in the entries themselves reaches the agent through the discovery chain.
+        if has_gateway(proxy) || has_gateway(&central["Defaults"]) || overridden.contains(name) {
+            settings.fill("mesh_gateway", it["MeshGateway"].clone());
+        }
+        (!is_zero(&settings) && !it.has("DestinationPeer")).then(|| json!({"Upstream": {"ID": name}, "Config": settings}))
+    };
+    let mut resolved = json!({"ProxyConfig": merged["Config"]});
+    resolved.fill("UpstreamIDConfigs", merged.items("Upstreams").iter().filter_map(upstream).collect());
+    for name in ["Mode", "TransparentProxy", "MeshGateway", "Expose"] {
+        resolved.fill(name, merged[name].clone());
+    }
+    resolved
+}
+
 fn merge_upstreams(upstreams: &mut [Value], proxy: &Value, defaults: &Value) {
     let (service, global) = (&defaults["Service"], &defaults["Global"]);
     let general = &service["UpstreamConfig"]["Defaults"];

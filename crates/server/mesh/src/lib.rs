@@ -36,7 +36,7 @@ mod warnings;
 
 pub use chain::chain_options;
 pub use context::{Context, Error, Need};
-pub use defaults::{merge_defaults, upstream_names};
+pub use defaults::{merge_defaults, resolve_defaults, upstream_names};
 pub use entry::{ENTRY_BYTES_MAX, Entry};
 pub use intentions::{Decision, Identity, Intention, IntentionId, Rules};
 pub use kinds::Kind;

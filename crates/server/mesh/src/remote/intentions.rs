@@ -13,17 +13,16 @@ use crate::intentions::{Intention, OTHER_FIELDS, SOURCE_FIELDS};
 use crate::kinds::Kind;
 use crate::kinds::access::INTENTION;
 use crate::query::{INTENTION_LIST, passes};
-use crate::shape::Shape;
+use crate::shape::{Field, Shape, if_set};
 use crate::tree::{DEFAULT, Tree, WILDCARD};
 
 /// The fields that are texts in JSON, but not in MessagePack. Only servers set them.
-const BINARY_FIELDS: [(&str, Shape); 3] =
-    [("CreatedAt", Shape::Time), ("UpdatedAt", Shape::Time), ("Hash", Shape::Bytes)];
+pub(super) const BINARY_FIELDS: [Field; 3] = [if_set("CreatedAt", Shape::Time), if_set("UpdatedAt", Shape::Time), if_set("Hash", Shape::Bytes)];
 
 /// An intention for a write. An `id` replaces its own.
 pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {
     let (mut tree, mut out) = (intention.0.clone(), Vec::new());
-    for (name, _) in BINARY_FIELDS {
+    for Field { name, .. } in BINARY_FIELDS {
         tree.unset(name);
     }
     if let Some(id) = id {
@@ -37,7 +36,7 @@ pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {
 
 fn read(packed: &Packed<'_>) -> Value {
     let mut tree = unpack(packed, Shape::Record(INTENTION));
-    for (name, shape) in BINARY_FIELDS {
+    for Field { name, shape, .. } in BINARY_FIELDS {
         tree.set(name, unpack(field(packed, name), shape));
     }
     tree

@@ -27,7 +27,8 @@ pub enum CaRequest {
 pub struct Applicant {
     /// The names that it wants.
     pub names: CertificateNames,
-    /// Its public key: a point on P-256, uncompressed.
+    /// Its public key: a point on P-256, uncompressed. Consul's agents may have any key, which comes with its
+    /// algorithm, in DER. Only the CA of services signs for those.
     pub public_key: Box<[u8]>,
     /// The other half.
     pub private_key: LocalKey,

@@ -113,6 +113,17 @@ impl Permissions {
         self.held.as_ref().is_none_or(|held| held.authorizer.allows_all_under(resource, access, prefix))
     }
 
+    /// Decides about an access as a client names it. `None` if the resource has no such access.
+    pub fn allows_word(&self, resource: Resource, access: &str, name: &str) -> Option<bool> {
+        match (resource, &*access.to_lowercase()) {
+            (_, "read") => Some(self.allows(resource, Access::Read, name)),
+            (_, "write") => Some(self.allows(resource, Access::Write, name)),
+            (Resource::Key, "list") => Some(self.allows(resource, Access::List, name)),
+            (Resource::Key, "write-prefix") => Some(self.allows_all_under(resource, Access::Write, name)),
+            _ => None,
+        }
+    }
+
     /// Whether the caller may read a node.
     pub fn sees_node(&self, name: &str) -> bool {
         self.allows(Resource::Node, Access::Read, name)

@@ -7,7 +7,7 @@ use quorate_acl::Template;
 use quorate_api::acl as api;
 use quorate_api::acl::Time;
 use quorate_node::{AgentToken, checked_template};
-use quorate_protocol::{Access, FederationReply, FederationRequest, Permissions, Refusal, Resource};
+use quorate_protocol::{FederationReply, FederationRequest, Permissions, Refusal, Resource};
 use quorate_state::{Feed, Policy};
 
 use crate::acl;
@@ -62,13 +62,7 @@ fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Res
     let api::AuthorizationRequest { resource: word, segment, access } = request;
     let resource = Resource::from_word(word);
     let resource = resource.ok_or_else(|| format!("Invalid ACL resource requested: {}", go::go_quoted(word)))?;
-    match (resource, &*access.to_lowercase()) {
-        (_, "read") => Ok(permissions.allows(resource, Access::Read, segment)),
-        (_, "write") => Ok(permissions.allows(resource, Access::Write, segment)),
-        (Resource::Key, "list") => Ok(permissions.allows(resource, Access::List, segment)),
-        (Resource::Key, "write-prefix") => Ok(permissions.allows_all_under(resource, Access::Write, segment)),
-        _ => Err(format!("Invalid access level for {word} resource: {access}")),
-    }
+    permissions.allows_word(resource, access, segment).ok_or_else(|| format!("Invalid access level for {word} resource: {access}"))
 }
 
 async fn replication(call: Call) -> Result<Outcome, Refused> {
