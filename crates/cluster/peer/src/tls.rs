@@ -159,6 +159,16 @@ impl Tls {
         }
     }
 
+    /// The configured CAs.
+    pub fn authorities(&self) -> Arc<Roots> {
+        self.current().parts.roots.clone()
+    }
+
+    /// Whether a server's certificate must have the name of servers.
+    pub fn verifies_server_name(&self) -> bool {
+        self.current().server_name.is_some()
+    }
+
     pub(crate) fn note_refusal(&self) {
         self.refusals.notify_waiters();
     }

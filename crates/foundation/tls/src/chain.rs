@@ -95,6 +95,11 @@ impl Roots {
         Search { roots: self, intermediates: &intermediates, purpose, now, budget }.extend(&mut vec![&leaf])
     }
 
+    /// Their certificates.
+    pub fn certificates(&self) -> impl Iterator<Item = &CertificateDer<'static>> {
+        self.0.iter().map(|root| &root.der)
+    }
+
     /// For a server to tell its clients which certificates it accepts.
     pub(crate) fn subjects(&self) -> Vec<DistinguishedName> {
         self.0.iter().map(|root| root.subject.clone().into()).collect()

@@ -32,6 +32,7 @@ mod words;
 
 pub use self::certificate::{expires_at, is_self_issued, is_service_identity};
 pub use self::chain::Roots;
+pub use self::names::ip_address;
 pub use self::own::{OwnCertificate, keys_match};
 pub use self::private_key::load as signing_key;
 pub use self::refusal::{Purpose, Refusal, Unusable};

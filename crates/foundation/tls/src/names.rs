@@ -34,7 +34,7 @@ pub(crate) fn check(certificate: &Certificate<'_>, name: &ServerName<'_>) -> Res
 }
 
 /// The address in a name. One of IPv4 within IPv6 counts as IPv4.
-pub(crate) fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
+pub fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
     let v6 = || <[u8; 16]>::try_from(bytes).ok().map(|bytes| IpAddr::from(bytes).to_canonical());
     <[u8; 4]>::try_from(bytes).ok().map(IpAddr::from).or_else(v6)
 }

@@ -21,7 +21,8 @@ pub(super) fn issuing(settings: &Settings, host: &Host) -> anyhow::Result<Option
     let introducer = introductions.as_ref().map(|rules| JwtIntroducer::new(rules, host)).transpose()?;
     let introducer = introducer.map(|introducer| Arc::new(introducer) as Arc<dyn Introducer>);
     let usual = Issuing::new(settings.dns.zone.domain.trim_end_matches('.').to_owned());
-    Ok((accepts_tokens || introducer.is_some()).then_some(Issuing { accepts_tokens, introducer, ..usual }))
+    let (is_on, allows_consul_agents) = (accepts_tokens || introducer.is_some(), settings.cluster.allows_consul_agents);
+    Ok(is_on.then_some(Issuing { accepts_tokens, allows_consul_agents, introducer, ..usual }))
 }
 
 /// A client agent that has a certificate from the servers.

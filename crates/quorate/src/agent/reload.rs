@@ -290,7 +290,7 @@ impl Reloader {
         log.set_level(self.current.log.level);
         server.set_terms(terms(&self.current));
         if let Some(port) = consul_port {
-            port.set_settings(port_settings(&self.current));
+            port.set_settings(port_settings(&self.current, &self.parts.node_tls));
         }
         node.set_request_limits(self.current.limits.requests);
         node.set_registration(registration::of_agent(&self.current, node.status().id));

@@ -259,7 +259,7 @@ async fn start_node(
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }
-    let consul_port = consul_port::of(settings, metrics);
+    let consul_port = consul_port::of(settings, &tls, metrics);
     let mut cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
     cluster.foreign_port = consul_port.clone().map(|port| Arc::new(port) as _);
     let host = &Host { network: ports.network.clone(), ..host.clone() };

@@ -48,7 +48,8 @@ impl Requested {
             GeneralName::URI(uri) if self.uri.is_empty() => self.uri = uri.to_owned(),
             GeneralName::DNSName(name) => self.dns_names.push(name.to_owned()),
             GeneralName::IPAddress(bytes) => {
-                self.ip_addresses.push(quorate_tls::ip_address(bytes).ok_or_else(|| unusable("an address is malformed"))?);
+                self.ip_addresses
+                    .push(quorate_tls::ip_address(bytes).ok_or_else(|| unusable("an address is malformed"))?);
             }
             _ => return Err(unusable("it may only have one URI, DNS names and addresses")),
         }

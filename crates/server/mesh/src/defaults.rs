@@ -101,7 +101,8 @@ pub fn resolve_defaults(defaults: &str, proxy: &Value) -> Value {
         if has_gateway(proxy) || has_gateway(&central["Defaults"]) || overridden.contains(name) {
             settings.fill("mesh_gateway", it["MeshGateway"].clone());
         }
-        (!is_zero(&settings) && !it.has("DestinationPeer")).then(|| json!({"Upstream": {"ID": name}, "Config": settings}))
+        (!is_zero(&settings) && !it.has("DestinationPeer"))
+            .then(|| json!({"Upstream": {"ID": name}, "Config": settings}))
     };
     let mut resolved = json!({"ProxyConfig": merged["Config"]});
     resolved.fill("UpstreamIDConfigs", merged.items("Upstreams").iter().filter_map(upstream).collect());

@@ -35,6 +35,7 @@ mod config_entries;
 mod datacenters;
 mod enrolment;
 mod generations;
+mod guest_access;
 mod guests;
 mod handle;
 mod identities;

@@ -74,6 +74,9 @@ pub enum Operation {
     /// Take a step of a migration, if that is in this epoch. Exists since format 11. Answered with
     /// [`crate::Response::Done`].
     Migrate(u64, Box<MigrationStep>),
+    /// Change nothing but the state's index, which then numbers a certificate for one of Consul's agents. Exists since
+    /// format 12. Answered with [`crate::Response::Done`].
+    AdvanceIndex,
 }
 
 /// A step of a [migration](crate::Migration). All but those of a restore begin the next epoch.

@@ -13,7 +13,7 @@ pub(crate) struct Effects {
     touched: Vec<Topic>,
     /// The nodes with a change that affects all services on them. Those services need no marks of their own.
     nodes: Vec<(NodeChange, Name)>,
-    wrote_document: bool,
+    wrote_unwatched: bool,
     replaced: bool,
 }
 
@@ -28,7 +28,14 @@ struct Savepoint {
 impl Effects {
     /// No effects yet.
     pub(crate) fn new(index: Index) -> Self {
-        Self { index, keys: Vec::new(), touched: Vec::new(), nodes: Vec::new(), wrote_document: false, replaced: false }
+        Self {
+            index,
+            keys: Vec::new(),
+            touched: Vec::new(),
+            nodes: Vec::new(),
+            wrote_unwatched: false,
+            replaced: false,
+        }
     }
 
     /// Records that a key was written or deleted.
@@ -46,9 +53,9 @@ impl Effects {
         self.nodes.push((change, fold(node).into()));
     }
 
-    /// Records that a document was written or deleted. This can't be rolled back.
-    pub(crate) fn document(&mut self) {
-        self.wrote_document = true;
+    /// Records a write that has no topic, such as that of a document. This can't be rolled back.
+    pub(crate) fn unwatched(&mut self) {
+        self.wrote_unwatched = true;
     }
 
     /// Records that the whole state was replaced.
@@ -58,7 +65,7 @@ impl Effects {
 
     /// Whether anything was written.
     fn wrote(&self) -> bool {
-        self.wrote_document || !(self.keys.is_empty() && self.touched.is_empty() && self.nodes.is_empty())
+        self.wrote_unwatched || !(self.keys.is_empty() && self.touched.is_empty() && self.nodes.is_empty())
     }
 
     fn savepoint(&self) -> Savepoint {
@@ -94,7 +101,7 @@ impl State {
         if !effects.wrote() {
             return;
         }
-        let Effects { index, keys, mut touched, nodes, wrote_document: _, replaced: _ } = effects;
+        let Effects { index, keys, mut touched, nodes, wrote_unwatched: _, replaced: _ } = effects;
         self.header.index = index;
         touched.sort_unstable();
         touched.dedup();

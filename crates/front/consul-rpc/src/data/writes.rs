@@ -34,6 +34,7 @@ pub(crate) async fn propose(call: &Call, operation: &Operation) -> Result<Reply,
         | Operation::Federation(_)
         | Operation::Config(_)
         | Operation::SetServiceCa(_)
+        | Operation::AdvanceIndex
         | Operation::Migrate(..) => Err(Error::needs_quorate("this operation")),
     };
     response.map(Reply::Written)

@@ -38,6 +38,8 @@ pub struct PortSettings {
     pub wait_max: Duration,
     /// The longest request. It should have room for the largest write.
     pub request_bytes_max: usize,
+    /// How servers are verified, which new agents learn with their first certificate.
+    pub tls: Arc<quorate_peer::Tls>,
 }
 
 /// What all guests share.

@@ -14,6 +14,7 @@
 //! - A field that a method doesn't know must be empty.
 //! - An error makes Consul repeat a call only if the call has changed nothing.
 
+mod access;
 mod calls;
 mod connection;
 mod context;

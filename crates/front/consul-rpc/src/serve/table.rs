@@ -6,7 +6,9 @@ use super::method::Method;
 const TABLES: &[&[Method]] = &[
     // data
 
-    // access
+    super::access::acl::METHODS,
+    super::access::certificates::METHODS,
+    super::access::mesh::METHODS,
 
     // replica
 

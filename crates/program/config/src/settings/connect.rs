@@ -27,12 +27,14 @@ pub struct ConnectSettings {
     pub rotation_spread: Duration,
 }
 
-/// Consul turns `connect` on where it issues certificates to agents. A server that takes over from it does the same.
+/// Consul turns `connect` on where it issues certificates to agents. A server that takes over from it, or serves
+/// its agents, does the same.
 pub(super) fn is_enabled(merged: &Merged, is_dev: bool) -> bool {
     let flag = |key| merged.get(key).and_then(|entry| entry.value.as_bool());
     let is_on = |key| flag(key) == Some(true);
     flag("connect.enabled").unwrap_or(is_dev)
-        || is_on("migrate_from_consul") && (is_on(ACCEPTS_TOKENS) || is_on(ACCEPTS_INTRO_TOKENS))
+        || (is_on("migrate_from_consul") || is_on("allow_consul_agents"))
+            && (is_on(ACCEPTS_TOKENS) || is_on(ACCEPTS_INTRO_TOKENS))
 }
 
 impl Resolver<'_> {

@@ -17,7 +17,8 @@ use crate::shape::{Field, Shape, if_set};
 use crate::tree::{DEFAULT, Tree, WILDCARD};
 
 /// The fields that are texts in JSON, but not in MessagePack. Only servers set them.
-pub(super) const BINARY_FIELDS: [Field; 3] = [if_set("CreatedAt", Shape::Time), if_set("UpdatedAt", Shape::Time), if_set("Hash", Shape::Bytes)];
+pub(super) const BINARY_FIELDS: [Field; 3] =
+    [if_set("CreatedAt", Shape::Time), if_set("UpdatedAt", Shape::Time), if_set("Hash", Shape::Bytes)];
 
 /// An intention for a write. An `id` replaces its own.
 pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {

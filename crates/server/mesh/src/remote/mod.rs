@@ -11,7 +11,10 @@ use quorate_state::{ConfigEntry, Index, Record, Stamp, State};
 
 pub use self::intentions::{entries_of, intention, intention_list, matches, pack_intention};
 pub use self::releases::{Release, unknown_in_entry, unknown_in_intention};
-pub use self::served::{pack_chain, pack_entries, pack_intentions, pack_matches_by_destination, pack_matches_by_source, sent_entry, sent_intention};
+pub use self::served::{
+    pack_chain, pack_entries, pack_intentions, pack_matches_by_destination, pack_matches_by_source, sent_entry,
+    sent_intention,
+};
 use crate::archived::{pack_entry, unpack};
 use crate::chain::ANSWER;
 use crate::context::Context;

@@ -95,7 +95,11 @@ fn enforceable(intentions: &[Value], destination: &str) -> Vec<Value> {
             continue;
         }
         let is_understood = unknown_in_intention(&Intention(intention.clone()), NEWEST_AGENT).is_none();
-        kept.push(if may_allow && is_understood { intention.clone() } else { denial(intention, intention.text("SourceName")) });
+        kept.push(if may_allow && is_understood {
+            intention.clone()
+        } else {
+            denial(intention, intention.text("SourceName"))
+        });
     }
     kept
 }

@@ -49,6 +49,7 @@ fn checked_by(body: &Body) -> CheckedBy {
             | Operation::Federation(_)
             | Operation::Config(_)
             | Operation::SetServiceCa(_)
+            | Operation::AdvanceIndex
             | Operation::Migrate(..)
             | Operation::SetCa(_) => CheckedBy::OnlyServers,
             Operation::Key(_)

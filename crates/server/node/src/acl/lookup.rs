@@ -131,10 +131,14 @@ impl Acl {
         holder: Option<Holder>,
     ) -> Result<Permissions, Refusal> {
         let Some(holder) = holder else { return Ok(Permissions::all(caller.clone())) };
+        Ok(Permissions::new(caller.clone(), self.compile(holder).await?))
+    }
+
+    pub(crate) async fn compile(self: &Arc<Self>, holder: Holder) -> Result<Arc<Held>, Refusal> {
         let default = if holder.allows_by_default { DefaultPolicy::Allow } else { DefaultPolicy::Deny };
         let (there, is_long) = (self.clone(), holder.bytes() > SHORT_RULES_BYTES_MAX);
         let compile = move || there.cache.compile(Bearer::Token(holder.accessor), &holder.rules, default);
-        Ok(Permissions::new(caller.clone(), self.workers.run_if_long(is_long, compile).await??.into()))
+        Ok(self.workers.run_if_long(is_long, compile).await??.into())
     }
 
     /// Asks a server, and keeps the answer.

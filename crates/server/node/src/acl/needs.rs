@@ -102,11 +102,10 @@ impl Acl {
             Query::ServiceRoots if !self.local.connect => Err(Refusal::connect_disabled()),
             Query::ServiceRoots => Ok(()),
             Query::Config(query) if query.needs_connect() && !self.local.connect => Err(Refusal::connect_disabled()),
-            Query::Config(query) if matches!(**query, ConfigQuery::Rules(_)) && self.lacks_intentions() => {
-                const REASON: &str = "the primary's intentions have not arrived here; see quorate operator datacenters";
-                Err(Refusal::Other(REASON.to_owned()))
-            }
             Query::Config(query) => {
+                if let ConfigQuery::Rules(_) = **query {
+                    self.require_intentions()?;
+                }
                 query.needs().iter().try_for_each(|need| permissions.require(need.resource, need.access, &need.name))
             }
             Query::Acl(_) if self.config().is_none() => Err(Refusal::AclsDisabled),
@@ -136,6 +135,12 @@ impl Acl {
             // The answer is only an index, and every answer has one.
             Query::NodeChange(_) => Ok(()),
         }
+    }
+
+    /// Refuses in a secondary datacenter that has no copy of the intentions yet.
+    pub(crate) fn require_intentions(&self) -> Decision {
+        const REASON: &str = "the primary's intentions have not arrived here; see quorate operator datacenters";
+        if self.lacks_intentions() { Err(Refusal::Other(REASON.to_owned())) } else { Ok(()) }
     }
 
     /// The errors of those steps of a transaction that the caller may not take.
@@ -180,6 +185,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::SetAutopilot(..)
         | Operation::SetCa(_)
         | Operation::SetServiceCa(_)
+        | Operation::AdvanceIndex
         | Operation::Migrate(..)
         | Operation::Config(_)
         | Operation::Acl(_)
@@ -292,6 +298,7 @@ impl Needs<'_> {
             | Operation::Documents(_)
             | Operation::Config(_)
             | Operation::SetServiceCa(_)
+            | Operation::AdvanceIndex
             | Operation::Migrate(..)
             | Operation::SetCa(_) => Err(Refusal::denied_without_reason()),
         }

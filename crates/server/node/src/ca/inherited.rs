@@ -1,5 +1,7 @@
 //! Consul signs for client agents with the CA of services. Servers that take over from Consul get that CA with its
 //! snapshot, and use it in the same way. So an agent's certificate is valid at both kinds of servers.
+//!
+//! Consul's own agents accept no other CA, so it signs for them in any cluster that allows them.
 
 use std::sync::Arc;
 
@@ -11,24 +13,51 @@ use super::{Ca, x509};
 
 impl Ca {
     pub(super) fn inherited(&self) -> Option<Arc<ServiceCa>> {
-        self.store.published().service_ca().filter(|_| self.store.is_migrating()).cloned()
+        self.store.published().service_ca().filter(|_| self.store.came_from_consul()).cloned()
     }
 
-    /// The roots of that CA, with the active one first.
+    fn for_consul_agents(&self) -> Option<Arc<ServiceCa>> {
+        let is_allowed = self.issuing.as_ref().is_some_and(|issuing| issuing.allows_consul_agents);
+        self.store.published().service_ca().filter(|_| is_allowed).cloned()
+    }
+
+    /// The roots of that CA if it signs for any agents, with the active one first.
     pub(crate) fn inherited_roots(&self) -> Vec<Root> {
-        self.inherited().map(|ca| roots(&ca)).unwrap_or_default()
+        self.inherited().or_else(|| self.for_consul_agents()).map(|ca| roots(&ca)).unwrap_or_default()
     }
 
-    /// Signs for names that were checked. `None` if there is no such CA, or it can't sign: its key may be in Vault.
+    /// The roots of both CAs. The first one signs for our own agents.
+    pub(crate) fn all_roots(&self) -> Vec<Root> {
+        let (own, inherited) = (self.trusted_roots(), self.inherited_roots());
+        if self.inherited().is_some() { [inherited, own].concat() } else { [own, inherited].concat() }
+    }
+
+    /// Signs for names that were checked. `None` if the built-in CA should do so.
     pub(super) async fn sign_as_consul(&self, applicant: &Applicant) -> Result<Option<Grant>, Refusal> {
-        let (Some(ca), Some(key)) = (self.inherited(), x509::key_info(&applicant.public_key)) else { return Ok(None) };
+        match (x509::key_info(&applicant.public_key), self.inherited(), self.for_consul_agents()) {
+            // It may be unable to sign, because its key is in Vault.
+            (Some(key), Some(ca), _) => Ok(self.sign_with(ca, applicant, key).await?.ok()),
+            (None, _, Some(ca)) => {
+                let signed = self.sign_with(ca, applicant, applicant.public_key.to_vec()).await?;
+                signed.map(Some).map_err(|error| Refusal::Other(error.to_string()))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    async fn sign_with(
+        &self,
+        ca: Arc<ServiceCa>,
+        applicant: &Applicant,
+        key: Vec<u8>,
+    ) -> Result<Result<Grant, quorate_ca::Error>, Refusal> {
         let (names, now_ms) = (&applicant.names, self.local.host.wall.now_ms());
         let mut request = SigningRequest::of_agent(&ca.cluster_id, self.local.datacenter(), &names.node);
         names.all_dns_names().iter().for_each(|name| request.add_dns_name(name));
         names.all_ip_addresses().into_iter().for_each(|address| request.add_address(address));
         let sign = move || {
-            let certificate = Signer::of(&ca, now_ms).and_then(|signer| signer.sign_request(&request, &key)).ok()?;
-            Some(Grant { certificate, roots: roots(&ca), configuration: None, token: None })
+            let certificate = Signer::of(&ca, now_ms)?.sign_request(&request, &key)?;
+            Ok(Grant { certificate, roots: roots(&ca), configuration: None, token: None })
         };
         self.workers.run(sign).await
     }

@@ -35,7 +35,7 @@ impl Ca {
         Ok(match request {
             CaRequest::Roots => {
                 self.role.ready(Consistency::Default, wait).await?;
-                Reply::Roots(self.trusted_roots())
+                Reply::Roots(self.all_roots())
             }
             CaRequest::Rotate if self.inherited().is_some() => {
                 let text =
@@ -44,7 +44,7 @@ impl Ca {
             }
             CaRequest::Rotate => {
                 self.rotate(self.signer(wait).await?, self.store.published().ca().cloned()).await?;
-                Reply::Roots(self.trusted_roots())
+                Reply::Roots(self.all_roots())
             }
             CaRequest::Sign(applicant) => Reply::Grant(self.sign(self.signer(wait).await?, applicant).await?.into()),
             CaRequest::Introduce(applicant, intro_token) => {

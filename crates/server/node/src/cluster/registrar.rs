@@ -17,8 +17,7 @@ pub(super) struct Issuer(pub(super) Arc<Node>);
 
 impl Registrar for Issuer {
     fn issuers(&self) -> Vec<CertificateDer<'static>> {
-        let roots = [self.0.ca.trusted_roots(), self.0.ca.inherited_roots()].concat();
-        roots.iter().filter_map(|root| x509::decode(&root.certificate)).collect()
+        self.0.ca.all_roots().iter().filter_map(|root| x509::decode(&root.certificate)).collect()
     }
 
     fn is_for_agent(&self, certificate: &CertificateDer<'_>) -> bool {

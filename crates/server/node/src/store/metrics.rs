@@ -132,6 +132,7 @@ impl Metrics {
             | Operation::ActivateFormat(_)
             | Operation::SetCa(_)
             | Operation::SetServiceCa(_)
+            | Operation::AdvanceIndex
             | Operation::Migrate(..)
             | Operation::Config(_)
             | Operation::Federation(_)

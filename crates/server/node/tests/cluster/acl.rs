@@ -493,6 +493,7 @@ async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
     for operation in [
         Operation::ActivateFormat(FORMAT_NEWEST),
         Operation::Reap(u64::MAX),
+        Operation::AdvanceIndex,
         Operation::Txn(Vec::new()),
         Operation::Acl(AclOperation::Expire),
         Operation::SetCa(Box::default()),

@@ -30,6 +30,7 @@ wire_enum!(Operation {
     18 = Config(change) since 9,
     19 = SetServiceCa(ca) since 9,
     20 = Migrate(epoch, step) since 11,
+    21 = AdvanceIndex since 12,
     40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });

@@ -1,9 +1,10 @@
 //! Queries about tokens, policies, roles, auth methods and binding rules.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use quorate_acl::Template;
-use quorate_state::{AclEntry, AclId, Grants, State, Token, Topic, fold};
+use quorate_state::{AclEntry, AclId, Grants, State, Token, Topic, fold, parse_id};
 use uuid::Uuid;
 
 use crate::permissions::AclFilter;
@@ -43,6 +44,23 @@ pub struct TokenFilter {
 }
 
 impl AclQuery {
+    /// The id by which an entry of this kind is looked up. The error doesn't repeat the text, which may be a secret.
+    pub fn parse_id(text: &str, kind: &str) -> Result<Uuid, String> {
+        let problem =
+            if text.len() == uuid::fmt::Hyphenated::LENGTH { "Invalid UUID" } else { "UUID must be 36 characters" };
+        parse_id(text).ok_or_else(|| format!("failed acl {kind} lookup: index error: {problem}"))
+    }
+
+    /// A token, then its roles, then its policies and theirs.
+    pub fn expand(token: &Arc<Token>, state: &State) -> Vec<AclEntry> {
+        let roles: Vec<_> = token.grants.roles.iter().filter_map(|link| state.role(link.id)).collect();
+        let links = token.grants.policies.iter().chain(roles.iter().flat_map(|role| &role.grants.policies));
+        let ids: BTreeSet<Uuid> = links.map(|link| link.id).collect();
+        let policies = ids.into_iter().filter_map(|id| state.policy(id).cloned()).map(AclEntry::Policy);
+        let roles = roles.into_iter().cloned().map(AclEntry::Role);
+        std::iter::once(AclEntry::Token(token.clone())).chain(roles).chain(policies).collect()
+    }
+
     /// Links show the current names of policies and roles, so whatever has links depends on those, too.
     pub(super) fn topics(&self) -> Vec<Topic> {
         match self {
@@ -86,7 +104,7 @@ impl AclQuery {
             Self::Entry(id) => state.acl_entry(id).into_iter().collect(),
             Self::PolicyNamed(name) => state.policy_named(name).cloned().map(AclEntry::Policy).into_iter().collect(),
             Self::RoleNamed(name) => state.role_named(name).cloned().map(AclEntry::Role).into_iter().collect(),
-            Self::Expanded(accessor) => expanded(state, *accessor).unwrap_or_default(),
+            Self::Expanded(accessor) => state.token(*accessor).map(|it| Self::expand(it, state)).unwrap_or_default(),
             Self::Tokens(filter) => {
                 state.tokens().filter(|token| filter.matches(token)).cloned().map(AclEntry::Token).collect()
             }
@@ -124,14 +142,4 @@ impl TokenFilter {
 
 fn has_policy(grants: &Grants, id: Uuid) -> bool {
     grants.policies.iter().any(|link| link.id == id)
-}
-
-fn expanded(state: &State, accessor: Uuid) -> Option<Vec<AclEntry>> {
-    let token = state.token(accessor)?;
-    let roles: Vec<_> = token.grants.roles.iter().filter_map(|link| state.role(link.id)).collect();
-    let links = token.grants.policies.iter().chain(roles.iter().flat_map(|role| &role.grants.policies));
-    let ids: BTreeSet<Uuid> = links.map(|link| link.id).collect();
-    let policies = ids.into_iter().filter_map(|id| state.policy(id).cloned()).map(AclEntry::Policy);
-    let roles = roles.into_iter().cloned().map(AclEntry::Role);
-    Some(std::iter::once(AclEntry::Token(token.clone())).chain(roles).chain(policies).collect())
 }

@@ -20,7 +20,7 @@ impl State {
         for (key, content) in documents {
             if self.documents.set(key, content) {
                 self.documents.changed = Some(effects.index);
-                effects.document();
+                effects.unwatched();
             }
         }
         Response::Flag(true)

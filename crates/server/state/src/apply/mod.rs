@@ -83,6 +83,10 @@ impl State {
             Operation::QueryDelete(id) => done(self.delete_query(id, effects)),
             Operation::Config(change) => self.change_config(&change, effects),
             Operation::SetServiceCa(ca) => Response::Flag(self.set_service_ca(*ca, effects)),
+            Operation::AdvanceIndex => {
+                effects.unwatched();
+                Response::Done
+            }
             Operation::SetCa(ca) => self.set_ca(*ca),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
             Operation::Documents(change) => self.change_documents(*change, effects),

@@ -95,6 +95,7 @@ impl State {
             | Operation::ActivateFormat(_)
             | Operation::SetAutopilot(..)
             | Operation::SetServiceCa(_)
+            | Operation::AdvanceIndex
             | Operation::SetCa(_) => takes(1, left),
         }
     }

@@ -16,7 +16,7 @@ use crate::fields::{Binary, Fields};
 
 /// A kind of entry.
 #[derive(Clone, Copy)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Token,
     Policy,
     Role,
@@ -38,7 +38,7 @@ impl Kind {
         one.into_iter().chain(field(result, many).items()).map(|entry| self.read(entry)).collect()
     }
 
-    pub(super) fn read(self, entry: &Value<'_>) -> Result<AclEntry, Error> {
+    pub(crate) fn read(self, entry: &Value<'_>) -> Result<AclEntry, Error> {
         let read = match self {
             Self::Token => read_token(entry).map(|mut token| {
                 name_links(&mut token.grants, entry);

@@ -17,7 +17,7 @@ const RESPONSE: Schema = &[
     (3, "Certificate", Message(&[(2, "CertPEM", Text)])),
 ];
 
-const ACL: Schema = &[
+pub(crate) const ACL: Schema = &[
     (1, "Enabled", Flag),
     (2, "PolicyTTL", Text),
     (3, "RoleTTL", Text),
@@ -28,13 +28,13 @@ const ACL: Schema = &[
     (8, "Tokens", Message(&[(5, "Agent", Text)])),
 ];
 
-const GOSSIP: Schema = &[
+pub(crate) const GOSSIP: Schema = &[
     (1, "Encryption", Message(&[(1, "Key", Text), (2, "VerifyIncoming", Flag), (3, "VerifyOutgoing", Flag)])),
     (2, "RetryJoinLAN", Repeated(&Text)),
 ];
 
 /// What an agent takes from a response's `Config`, and its key in a configuration file.
-const SETTINGS: [(&str, &str); 12] = [
+pub(crate) const SETTINGS: [(&str, &str); 12] = [
     ("/ACL/Enabled", "acl.enabled"),
     ("/ACL/PolicyTTL", "acl.policy_ttl"),
     ("/ACL/RoleTTL", "acl.role_ttl"),

@@ -70,7 +70,7 @@ async fn sign_intermediate(call: &Call, key: &LocalKey) -> Result<ServiceCaReply
     Ok(ServiceCaReply::Signed { chain: returned.value()?.text(), roots_index: meta.index })
 }
 
-fn config_fields(config: &ServiceCaConfig) -> Fields {
+pub(crate) fn config_fields(config: &ServiceCaConfig) -> Fields {
     Fields::new()
         .with("Provider", &config.provider)
         .with("Config", serde_json::from_str::<Json>(&config.settings.exposed).unwrap_or_default())

@@ -87,7 +87,8 @@ pub(crate) fn read_entries(mut bytes: &[u8]) -> Result<(QueryMeta, Vec<ConfigEnt
     Ok((QueryMeta::of(&last), entries))
 }
 
-fn take<'a>(bytes: &mut &'a [u8]) -> Result<Value<'a>, Malformed> {
+/// Takes the first of several values.
+pub(crate) fn take<'a>(bytes: &mut &'a [u8]) -> Result<Value<'a>, Malformed> {
     let end = Scan::default().end(bytes)?.ok_or(Malformed::Short)?;
     Value::read(bytes.split_off(..end).ok_or(Malformed::Short)?)
 }

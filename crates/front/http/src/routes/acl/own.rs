@@ -62,7 +62,9 @@ fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Res
     let api::AuthorizationRequest { resource: word, segment, access } = request;
     let resource = Resource::from_word(word);
     let resource = resource.ok_or_else(|| format!("Invalid ACL resource requested: {}", go::go_quoted(word)))?;
-    permissions.allows_word(resource, access, segment).ok_or_else(|| format!("Invalid access level for {word} resource: {access}"))
+    permissions
+        .allows_word(resource, access, segment)
+        .ok_or_else(|| format!("Invalid access level for {word} resource: {access}"))
 }
 
 async fn replication(call: Call) -> Result<Outcome, Refused> {

@@ -1,7 +1,7 @@
 //! Reads tokens, policies, roles, auth methods and binding rules. All of these can wait for a change.
 
 use quorate_protocol::{AclQuery, Query, TokenFilter};
-use quorate_state::{AclId, parse_id};
+use quorate_state::AclId;
 use uuid::Uuid;
 
 use crate::acl::AclForm::{self, Expanded, List, One, OneOrRefusal};
@@ -55,11 +55,9 @@ fn ask(call: &Call, query: AclQuery, form: AclForm) -> Result<Ask, Refused> {
     Ok(Ask { query: Query::Acl(query), options, form: Form::Acl(form) })
 }
 
-/// The id by which an entry of this kind is looked up. The error doesn't repeat the text, which may be a secret.
+/// The id by which an entry of this kind is looked up.
 pub(super) fn id(text: &str, kind: &str) -> Result<Uuid, Refused> {
-    let problem =
-        if text.len() == uuid::fmt::Hyphenated::LENGTH { "Invalid UUID" } else { "UUID must be 36 characters" };
-    parse_id(text).ok_or_else(|| Refused::internal(format!("failed acl {kind} lookup: index error: {problem}")))
+    AclQuery::parse_id(text, kind).map_err(Refused::internal)
 }
 
 fn parameter(call: &Call, name: &str) -> Option<String> {

@@ -179,7 +179,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
         ],
         5 => [acl_operations(), vec![("set-authority", Operation::SetCa(ca().into()))]].concat(),
         11 => super::migration::operations(),
-        12 => vec![super::migration::finish()],
+        12 => vec![super::migration::finish(), ("advance-index", Operation::AdvanceIndex)],
         10 => super::token_names::operations(),
         9 => super::mesh::operations(),
         7 => super::federation::operations(),

@@ -1,0 +1,45 @@
+//! The methods of `ACL`, except those of replication.
+
+mod entries;
+mod legacy;
+mod read;
+mod resolve;
+mod write;
+
+pub(crate) use self::entries::entry_fields;
+use crate::serve::method::{Method, methods};
+
+pub(crate) const METHODS: &[Method] = methods! {
+    "ACL.TokenRead" ["TokenID", "TokenIDType", "Expanded"] => read::token,
+    "ACL.TokenList" ["IncludeLocal", "IncludeGlobal", "Policy", "Role", "AuthMethod"] => read::tokens,
+    "ACL.PolicyRead" ["PolicyID", "PolicyName"] => read::policy,
+    "ACL.PolicyList" [] => read::policies,
+    "ACL.RoleRead" ["RoleID", "RoleName"] => read::role,
+    "ACL.RoleList" ["Policy"] => read::roles,
+    "ACL.AuthMethodRead" ["AuthMethodName"] => read::auth_method,
+    "ACL.AuthMethodList" [] => read::auth_methods,
+    "ACL.BindingRuleRead" ["BindingRuleID"] => read::binding_rule,
+    "ACL.BindingRuleList" ["AuthMethod"] => read::binding_rules,
+    "ACL.PolicyResolve" ["PolicyIDs"] => resolve::policies,
+    "ACL.RoleResolve" ["RoleIDs"] => resolve::roles,
+    "ACL.Authorize" ["Requests"] => resolve::authorize,
+    "ACL.BootstrapTokens" [] => write::bootstrap,
+    "ACL.TokenSet" ["ACLToken", "Create"] => write::token,
+    "ACL.TokenClone" ["ACLToken", "Create"] => write::clone_token,
+    "ACL.TokenDelete" ["TokenID"] => write::delete_token,
+    "ACL.PolicySet" ["Policy"] => write::policy,
+    "ACL.PolicyDelete" ["PolicyID"] => write::delete_policy,
+    "ACL.RoleSet" ["Role"] => write::role,
+    "ACL.RoleDelete" ["RoleID"] => write::delete_role,
+    "ACL.AuthMethodSet" ["AuthMethod"] => write::auth_method,
+    "ACL.AuthMethodDelete" ["AuthMethodName"] => write::delete_auth_method,
+    "ACL.BindingRuleSet" ["BindingRule"] => write::binding_rule,
+    "ACL.BindingRuleDelete" ["BindingRuleID"] => write::delete_binding_rule,
+    "ACL.Login" ["Auth"] => write::log_in,
+    "ACL.Logout" [] => write::log_out,
+    "ACL.GetPolicy" ["ACL", "ETag"] => legacy::policy,
+    "ACL.Bootstrap" [] => legacy::refuse,
+    "ACL.Apply" ["Op", "ACL"] => legacy::refuse,
+    "ACL.Get" ["ACL"] => legacy::refuse,
+    "ACL.List" [] => legacy::refuse,
+};

@@ -1,0 +1,136 @@
+//! Reads tokens, policies, roles, auth methods and binding rules.
+
+use std::collections::BTreeSet;
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_protocol::{AclQuery, Answer, Caller, DefaultPolicy, Query, Refusal, TokenFilter, rules_of_identities};
+use quorate_state::{AclEntry, AclId};
+
+use super::entries::{entry_fields, id, stub_fields};
+use super::resolve;
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome};
+
+pub(super) async fn token(context: &Context, arguments: &Value<'_>) -> Outcome {
+    if field(arguments, "TokenIDType").bytes() != b"accessor" {
+        return own_token(&context.by(Caller::with_token(&field(arguments, "TokenID").text()))).await;
+    }
+    let accessor = id(arguments, "TokenID", "token")?;
+    if !field(arguments, "Expanded").is_true() {
+        return one(context, AclQuery::Entry(AclId::Token(accessor)), "Token").await;
+    }
+    let config = context.node().acl().ok_or(Refusal::AclsDisabled)?;
+    let settings = Fields::new()
+        .with("AgentACLDefaultPolicy", if config.default_policy == DefaultPolicy::Allow { "allow" } else { "deny" })
+        .with("AgentACLDownPolicy", config.down_policy.word())
+        .with("ResolvedByAgent", context.node().name());
+    ask(context, AclQuery::Expanded(accessor), Box::new(move |entries| expanded(entries).and(&settings))).await
+}
+
+async fn own_token(context: &Context) -> Outcome {
+    let source = Fields::new().with("SourceDatacenter", context.datacenter());
+    let outcome = if resolve::is_resolving(context) {
+        resolve::token(context).await.map(|token| token.and(&source).into())
+    } else {
+        ask(context, AclQuery::OwnToken, Box::new(|found| source.with("Token", found.first().map(entry_fields)))).await
+    };
+    match outcome {
+        Err(refusal) if refusal == Refusal::unknown_token() => Ok(Fields::new().with("KnownLeader", true).into()),
+        outcome => outcome,
+    }
+}
+
+fn expanded(entries: &[AclEntry]) -> Fields {
+    let mut seen = BTreeSet::new();
+    let of_identities = entries.iter().filter_map(AclEntry::grants).flat_map(rules_of_identities);
+    let of_identities = of_identities.filter(|it| seen.insert(it.rules.clone())).map(|it| AclEntry::Policy(it.into()));
+    let policies = entries.iter().filter(|it| matches!(it, AclEntry::Policy(_))).cloned().chain(of_identities);
+    let roles = entries.iter().filter(|it| matches!(it, AclEntry::Role(_)));
+    let or_nil = |list: Vec<Fields>| Some(list).filter(|list| !list.is_empty());
+    Fields::new()
+        .with("Token", entries.first().map(entry_fields))
+        .with("ExpandedPolicies", or_nil(policies.map(|it| entry_fields(&it)).collect()))
+        .with("ExpandedRoles", or_nil(roles.map(entry_fields).collect()))
+}
+
+pub(super) async fn tokens(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let depending_on = match ["Policy", "Role", "AuthMethod"].map(|name| has(arguments, name)) {
+        [false, false, false] => None,
+        [true, false, false] => Some(AclId::Policy(id(arguments, "Policy", "token")?)),
+        [false, true, false] => Some(AclId::Role(id(arguments, "Role", "token")?)),
+        [false, false, true] => Some(AclId::AuthMethod(field(arguments, "AuthMethod").text())),
+        _ => return Err(Refusal::Other("can only filter by one of policy, role, or auth method at a time".to_owned())),
+    };
+    // Asking for neither is asking for both.
+    let [local, global] = ["IncludeLocal", "IncludeGlobal"].map(|name| field(arguments, name).is_true());
+    let is_wanted = move |it: &&AclEntry| local == global || matches!(it, AclEntry::Token(it) if it.is_local == local);
+    let show = move |all: &[AclEntry]| {
+        Fields::new().with("Tokens", Vec::from_iter(all.iter().filter(is_wanted).map(stub_fields)))
+    };
+    ask(context, AclQuery::Tokens(TokenFilter { depending_on, service: String::new() }), Box::new(show)).await
+}
+
+pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let query = match has(arguments, "PolicyID") {
+        true => AclQuery::Entry(AclId::Policy(id(arguments, "PolicyID", "policy")?)),
+        false => AclQuery::PolicyNamed(field(arguments, "PolicyName").text()),
+    };
+    one(context, query, "Policy").await
+}
+
+pub(super) async fn policies(context: &Context, _: &Value<'_>) -> Outcome {
+    list(context, AclQuery::Policies, "Policies").await
+}
+
+pub(super) async fn role(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let query = match has(arguments, "RoleID") {
+        true => AclQuery::Entry(AclId::Role(id(arguments, "RoleID", "role")?)),
+        false => AclQuery::RoleNamed(field(arguments, "RoleName").text()),
+    };
+    one(context, query, "Role").await
+}
+
+pub(super) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let policy = has(arguments, "Policy").then(|| id(arguments, "Policy", "role")).transpose()?;
+    list(context, AclQuery::Roles(policy), "Roles").await
+}
+
+pub(super) async fn auth_method(context: &Context, arguments: &Value<'_>) -> Outcome {
+    one(context, AclQuery::Entry(AclId::AuthMethod(field(arguments, "AuthMethodName").text())), "AuthMethod").await
+}
+
+pub(super) async fn auth_methods(context: &Context, _: &Value<'_>) -> Outcome {
+    list(context, AclQuery::AuthMethods, "AuthMethods").await
+}
+
+pub(super) async fn binding_rule(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let rule = AclId::BindingRule(id(arguments, "BindingRuleID", "binding rule")?);
+    one(context, AclQuery::Entry(rule), "BindingRule").await
+}
+
+pub(super) async fn binding_rules(context: &Context, arguments: &Value<'_>) -> Outcome {
+    list(context, AclQuery::BindingRules(field(arguments, "AuthMethod").text()), "BindingRules").await
+}
+
+fn has(arguments: &Value<'_>, name: &str) -> bool {
+    !field(arguments, name).bytes().is_empty()
+}
+
+async fn one(context: &Context, query: AclQuery, name: &'static str) -> Outcome {
+    ask(context, query, Box::new(|found| Fields::new().with(name, found.first().map(entry_fields)))).await
+}
+
+async fn list(context: &Context, query: AclQuery, name: &'static str) -> Outcome {
+    ask(context, query, Box::new(|all| Fields::new().with(name, Vec::from_iter(all.iter().map(stub_fields))))).await
+}
+
+type Show = Box<dyn FnOnce(&[AclEntry]) -> Fields + Send>;
+
+async fn ask(context: &Context, query: AclQuery, show: Show) -> Outcome {
+    let fields = |answer: &Answer| match answer {
+        Answer::Acl(entries) => Ok(show(entries)),
+        _ => Err(Refusal::wrong_reply()),
+    };
+    context.encode(context.ask(Query::Acl(query)).await?, fields).await
+}

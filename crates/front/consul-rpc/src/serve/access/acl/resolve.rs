@@ -1,0 +1,145 @@
+//! Tells Consul what a token may do.
+//!
+//! An agent decides about its own routes: it reads the token, fetches what that links to, and compiles the rules. But it
+//! knows no templated policies, and skips some rules that deny here. So its copy of a token links to one made-up policy,
+//! which has the rules as we have merged them.
+//!
+//! That policy's id is the digest of the rules. A server of either kind refuses an id that the token doesn't have, and the
+//! agent then reads the token again. So its cache follows changes, and also a migration in either direction.
+//!
+//! The servers of other datacenters look links up in their own copies, so they get the real ones.
+
+use std::collections::BTreeSet;
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_node::Asker;
+use quorate_protocol::{Body, Consistency, Holder, Permissions, Refusal, Reply, Resource};
+use quorate_state::{AclEntry, Grants, Link, Policy, Token, parse_id};
+use uuid::Uuid;
+
+use super::entries::entry_fields;
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output};
+
+/// The name of the made-up policy.
+const MERGED: &str = "merged-rules";
+/// The most cases in one call, as Consul's agents allow.
+const AUTHORIZATIONS_MAX: usize = 64;
+const NS_PER_MS: i64 = 1_000_000;
+
+/// Whether an agent reads a token to decide by it. `acl/token/self?stale` makes exactly the same call.
+pub(super) fn is_resolving(context: &Context) -> bool {
+    let is_stale = matches!(context.consistency(), Consistency::Stale(_));
+    is_agent(context)
+        && is_stale
+        && !context.is_remote()
+        && context.wait().is_none()
+        && context.caller().token().is_some()
+}
+
+pub(super) fn is_agent(context: &Context) -> bool {
+    matches!(context.asker(), Asker::Client(_))
+}
+
+/// The caller's token, with the made-up policy in place of all that it has.
+pub(super) async fn token(context: &Context) -> Result<Fields, Refusal> {
+    let holder = holder(context).await?;
+    // A secondary datacenter may know only the rules of a global token.
+    let stored = context.node().own_acl_entries(context.caller()).into_iter().next();
+    let mut token = if let Some(AclEntry::Token(token)) = stored { Token::clone(&token) } else { Token::default() };
+    token.accessor = holder.accessor;
+    token.secret = context.caller().token().unwrap_or_default().into();
+    token.expires_ns = holder.expires_ms.map(|ms| (ms as i64).saturating_mul(NS_PER_MS));
+    token.grants = Grants::default();
+    if !holder.rules.is_empty() {
+        token.grants.policies.push(Link { id: merged_id(&holder), name: MERGED.to_owned() });
+    }
+    let meta =
+        Fields::new().with("Index", token.stamp.modified.max(1)).with("KnownLeader", context.node().is_in_touch());
+    Ok(meta.with("Token", entry_fields(&AclEntry::Token(token.into()))))
+}
+
+fn merged_id(holder: &Holder) -> Uuid {
+    let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
+    for text in &holder.rules {
+        digest.update(&(text.len() as u64).to_be_bytes());
+        digest.update(text.as_bytes());
+    }
+    Uuid::from_bytes(digest.finish().as_ref().first_chunk().copied().unwrap_or_default())
+}
+
+pub(super) async fn policies(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let (holder, wanted) = (holder(context).await?, field(arguments, "PolicyIDs"));
+    if !is_agent(context) {
+        return linked(context, wanted, "Policies").await;
+    }
+    let id = merged_id(&holder);
+    if wanted.texts() != [id.to_string()] {
+        return Err(Refusal::denied_without_reason());
+    }
+    let held = context.node().compile_rules(holder).await?;
+    let encode = move || {
+        let policy =
+            Policy { id, name: MERGED.to_owned(), rules: held.authorizer.to_text().into(), ..Policy::default() };
+        Fields::new().with("Policies", vec![entry_fields(&AclEntry::Policy(policy.into()))]).into()
+    };
+    // An agent takes most errors to mean that there is no such policy, and caches that. A denial makes it start again.
+    context.node().offload(encode).await.map_err(|refusal| Refusal::denied(refusal.to_string()))
+}
+
+pub(super) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
+    if is_agent(context) {
+        return Err(Refusal::denied_without_reason());
+    }
+    holder(context).await?;
+    linked(context, field(arguments, "RoleIDs"), "Roles").await
+}
+
+/// The policies or roles with these ids, which the caller's token must have.
+async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outcome {
+    let mut wanted = BTreeSet::from_iter(ids.texts().iter().map(|id| parse_id(id)));
+    let mut entries = context.node().own_acl_entries(context.caller());
+    // A link may outlive what it points to.
+    let links = entries.iter().filter_map(AclEntry::grants).flat_map(|it| it.policies.iter().chain(&it.roles));
+    if context.is_remote() || !wanted.is_subset(&links.map(|link| Some(link.id)).collect()) {
+        return Err(Refusal::denied_without_reason());
+    }
+    entries.retain(|entry| match (entry, name) {
+        (AclEntry::Policy(policy), "Policies") => wanted.remove(&Some(policy.id)),
+        (AclEntry::Role(role), "Roles") => wanted.remove(&Some(role.id)),
+        _ => false,
+    });
+    context
+        .node()
+        .offload(move || Fields::new().with(name, Vec::from_iter(entries.iter().map(entry_fields))).into())
+        .await
+}
+
+pub(super) async fn authorize(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let cases = field(arguments, "Requests").items();
+    if cases.len() > AUTHORIZATIONS_MAX {
+        return Err(Refusal::Other(format!(
+            "Refusing to process more than {AUTHORIZATIONS_MAX} authorizations at once"
+        )));
+    }
+    let permissions =
+        Permissions::new(context.caller().clone(), context.node().compile_rules(holder(context).await?).await?);
+    let decisions: Result<Vec<_>, _> = cases.iter().map(|case| decide(&permissions, case)).collect();
+    decisions.map(Output::of).map_err(Refusal::Other)
+}
+
+fn decide(permissions: &Permissions, case: &Value<'_>) -> Result<Fields, String> {
+    let [word, segment, access] = ["Resource", "Segment", "Access"].map(|name| field(case, name).text());
+    let resource = Resource::from_word(&word).ok_or_else(|| format!("Invalid ACL resource requested: {word:?}"))?;
+    let is_allowed = permissions.allows_word(resource, &access, &segment);
+    let is_allowed = is_allowed.ok_or_else(|| format!("Invalid access level for {word} resource: {access}"))?;
+    Ok(Fields::new().with("Resource", word).with("Segment", segment).with("Access", access).with("Allow", is_allowed))
+}
+
+pub(super) async fn holder(context: &Context) -> Result<Holder, Refusal> {
+    match context.serve(Body::Resolve).await? {
+        Reply::Holder(holder) => Ok(holder),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}

@@ -1,0 +1,89 @@
+//! The CA's roots and its configuration.
+
+use quorate_archive::structs::{field, put_root, read_ca_config};
+use quorate_base::msgpack::Value;
+use quorate_ca::{active_root, trust_domain};
+use quorate_protocol::{
+    Answer, Body, Caller, Freshness, Query, Refusal, Reply, ServiceCaReply, ServiceCaRequest, ServiceRoots,
+};
+use quorate_state::{Index, ServiceRoot};
+use serde_json::Value as Json;
+
+use crate::access::config_fields;
+use crate::fields::{Encode, Fields};
+use crate::serve::context::{Context, Outcome, Output, query_meta};
+
+/// The roots of a CA that exists.
+pub(super) struct Roots {
+    pub(super) all: Vec<ServiceRoot>,
+    pub(super) active_id: String,
+    pub(super) trust_domain: String,
+    pub(super) index: Index,
+    freshness: Freshness,
+}
+
+impl Roots {
+    pub(super) async fn ask(context: &Context) -> Result<Self, Refusal> {
+        // Roots are public, so not even an unknown token is refused.
+        let answered = context.by(Caller::anonymous()).ask(Query::ServiceRoots).await?;
+        let Answer::ServiceRoots(ServiceRoots { cluster_id, roots }) = &answered.answer.answer else {
+            return Err(Refusal::wrong_reply());
+        };
+        let active = active_root(roots).ok_or_else(|| refused(quorate_ca::Error::Uninitialized))?;
+        Ok(Self {
+            all: roots.clone(),
+            active_id: active.id.clone(),
+            trust_domain: trust_domain(cluster_id),
+            index: answered.answer.index,
+            freshness: answered.freshness,
+        })
+    }
+
+    pub(super) fn fields(&self) -> Fields {
+        query_meta(self.index, self.freshness, false)
+            .with("ActiveRootID", &self.active_id)
+            .with("TrustDomain", &self.trust_domain)
+            .with("Roots", &self.all)
+    }
+}
+
+impl Encode for ServiceRoot {
+    fn encode(&self, out: &mut Vec<u8>) {
+        put_root(out, self);
+    }
+}
+
+pub(super) async fn roots(context: &Context, _: &Value<'_>) -> Outcome {
+    Ok(Roots::ask(context).await?.fields().into())
+}
+
+pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
+    match ask(context, ServiceCaRequest::Configuration(context.consistency())).await? {
+        ServiceCaReply::Configuration(config) => Ok(config_fields(&config).into()),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let sent = field(arguments, "Config");
+    if field(sent, "State").fields().next().is_some() {
+        return Err(Refusal::Other("CA Provider State is read-only".to_owned()));
+    }
+    let mut config = read_ca_config(sent).unwrap_or_default();
+    let settings = serde_json::from_str(&config.settings.exposed).unwrap_or_default();
+    config.settings.exposed = Json::from(quorate_ca::normalized(settings)).to_string();
+    context.serve(Body::ServiceCa(ServiceCaRequest::Configure(config).into())).await?;
+    tracing::info!(client = %context.address(), "the services' CA was configured through Consul");
+    Ok(Output::of(Json::Null))
+}
+
+pub(super) async fn ask(context: &Context, request: ServiceCaRequest) -> Result<ServiceCaReply, Refusal> {
+    match context.serve(Body::ServiceCa(request.into())).await? {
+        Reply::ServiceCa(reply) => Ok(*reply),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+pub(super) fn refused(error: quorate_ca::Error) -> Refusal {
+    Refusal::Other(error.to_string())
+}

@@ -1,0 +1,126 @@
+//! Signs for services and for agents. The node decides, by the same rules as for our own agents.
+
+use quorate_archive::structs::{field, time_bytes};
+use quorate_base::msgpack::Value;
+use quorate_ca::{Certificate, Requested, Subject};
+use quorate_protocol::{
+    Applicant, Body, CaRequest, CertificateNames, Grant, LocalKey, Refusal, Reply, ServiceCaReply, ServiceCaRequest,
+};
+use quorate_state::Index;
+
+use super::ca::{self, Roots, refused};
+use crate::fields::{Binary, Fields};
+use crate::serve::context::{Context, Outcome};
+
+/// A new certificate.
+pub(super) struct Issued {
+    /// With its intermediates, in PEM.
+    pub(super) chain: String,
+    pub(super) certificate: Certificate,
+    /// An agent starts to use a renewed certificate only if this has risen, also across a migration.
+    pub(super) index: Index,
+}
+
+impl Issued {
+    pub(super) async fn new(context: &Context, chain: String) -> Result<Self, Refusal> {
+        let certificate = Certificate::read(&chain).map_err(refused)?;
+        Ok(Self { chain, certificate, index: context.node().advance_index().await? })
+    }
+
+    fn fields(&self, subject: &Subject) -> Fields {
+        let Self { chain, certificate, index } = self;
+        let identity = match subject {
+            Subject::Service(name) => Fields::new().with("Service", name).with("ServiceURI", &certificate.uri),
+            Subject::Agent(name) => Fields::new().with("Agent", name).with("AgentURI", &certificate.uri),
+        };
+        identity
+            .with("SerialNumber", certificate.serial_number())
+            .with("CertPEM", chain)
+            .with("ValidAfter", Binary(&time_bytes(ns(certificate.valid_ms.start))))
+            .with("ValidBefore", Binary(&time_bytes(ns(certificate.valid_ms.end))))
+            .with("CreateIndex", index)
+            .with("ModifyIndex", index)
+    }
+}
+
+pub(super) fn ns(ms: u64) -> i64 {
+    ms.saturating_mul(1_000_000).try_into().unwrap_or(i64::MAX)
+}
+
+pub(super) async fn sign(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let (subject, requested) = read_request(context, &field(arguments, "CSR").text())?;
+    let chain = match &subject {
+        Subject::Service(service) => sign_leaf(context, service.clone(), requested).await?,
+        Subject::Agent(node) => grant(context, CaRequest::Sign(applicant(node, requested))).await?.certificate,
+    };
+    Ok(Issued::new(context, chain).await?.fields(&subject).into())
+}
+
+/// An agent's first certificate, with all that it needs to verify the servers.
+pub(super) async fn auto_encrypt(context: &Context, arguments: &Value<'_>) -> Outcome {
+    if !context.node().accepts_tokens_for_certificates() {
+        return Err(Refusal::Other(
+            "a token is not enough for a certificate here; set auto_encrypt.allow_tls".to_owned(),
+        ));
+    }
+    let applicant = newcomer(context, &field(arguments, "CSR").text())?;
+    let (subject, roots) = (Subject::Agent(applicant.names.node.clone()), Roots::ask(&context.without_wait()).await?);
+    let issued = Issued::new(context, grant(context, CaRequest::Sign(applicant)).await?.certificate).await?;
+    let result = Fields::new()
+        .with("IssuedCert", issued.fields(&subject))
+        .with("ConnectCARoots", roots.fields())
+        .with("ManualCARoots", configured_roots(context))
+        .with("VerifyServerHostname", context.settings().tls.verifies_server_name());
+    Ok(result.into())
+}
+
+/// The CAs that sign for the servers, in PEM.
+pub(super) fn configured_roots(context: &Context) -> Vec<String> {
+    context.settings().tls.authorities().certificates().map(|der| quorate_ca::pem("CERTIFICATE", der)).collect()
+}
+
+/// The request of a caller without a certificate, who may only become an agent of this datacenter.
+pub(super) fn newcomer(context: &Context, pem: &str) -> Result<Applicant, Refusal> {
+    if context.is_remote() {
+        return Err(Refusal::Other(format!("this server is not in the datacenter {:?}", context.datacenter())));
+    }
+    match read_request(context, pem)? {
+        (Subject::Agent(node), requested) => Ok(applicant(&node, requested)),
+        (Subject::Service(_), _) => Err(Refusal::Other("the signing request is not for an agent".to_owned())),
+    }
+}
+
+fn read_request(context: &Context, pem: &str) -> Result<(Subject, Requested), Refusal> {
+    let requested = Requested::read(pem).map_err(refused)?;
+    Ok((Subject::of(&requested.uri, context.datacenter()).map_err(refused)?, requested))
+}
+
+fn applicant(node: &str, Requested { public_key, mut dns_names, mut ip_addresses, .. }: Requested) -> Applicant {
+    // Every certificate has these. A renewal asks for them twice, which must not count against the limit.
+    let implied = CertificateNames::default();
+    dns_names.retain(|name| !implied.all_dns_names().contains(name));
+    ip_addresses.retain(|address| !implied.all_ip_addresses().contains(address));
+    let names = CertificateNames { node: node.to_owned(), dns_names, ip_addresses };
+    Applicant { names, public_key, private_key: LocalKey::default() }
+}
+
+pub(super) async fn grant(context: &Context, request: CaRequest) -> Result<Grant, Refusal> {
+    match context.serve(Body::Ca(request)).await? {
+        Reply::Grant(grant) => Ok(*grant),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+async fn sign_leaf(context: &Context, service: String, requested: Requested) -> Result<String, Refusal> {
+    // Consul's agents trust this CA for servers too, so a DNS name could make a service pass for one.
+    if !requested.dns_names.is_empty() || !requested.ip_addresses.is_empty() {
+        return Err(Refusal::Other("a service's certificate can't have DNS names or addresses".to_owned()));
+    }
+    let request =
+        ServiceCaRequest::SignLeaf { service, public_key: requested.public_key, private_key: LocalKey::default() };
+    match ca::ask(context, request).await? {
+        ServiceCaReply::Signed { chain, .. } => Ok(chain),
+        ServiceCaReply::RateLimited => Err(Refusal::Other("Rate limit reached, try again later".to_owned())),
+        ServiceCaReply::Configuration(_) => Err(Refusal::wrong_reply()),
+    }
+}

@@ -1,0 +1,35 @@
+//! Config entries, intentions, and what follows from them. `quorate_mesh::remote` knows their fields.
+
+mod derived;
+mod entries;
+mod intentions;
+mod requests;
+mod unserved;
+
+use crate::serve::method::{Method, methods};
+
+pub(crate) const METHODS: &[Method] = methods! {
+    "ConfigEntry.Get" ["Kind", "Name"] => entries::get,
+    "ConfigEntry.List" ["Kind", "Name"] => entries::list,
+    "ConfigEntry.Apply" [] => entries::apply,
+    "ConfigEntry.Delete" [] => entries::delete,
+    "ConfigEntry.ResolveServiceConfig" ["Name", "Mode", "MeshGateway", "UpstreamIDs"] => derived::defaults,
+    "DiscoveryChain.Get" [
+        "Name", "EvaluateInDatacenter", "EvaluateInNamespace", "EvaluateInPartition",
+        "OverrideMeshGateway", "OverrideProtocol", "OverrideConnectTimeout"
+    ] => derived::chain,
+    "Intention.List" [] => intentions::list,
+    "Intention.Get" ["IntentionID", "Exact"] => intentions::get,
+    "Intention.Match" ["Match"] => intentions::matches,
+    "Intention.Check" ["Check"] => intentions::check,
+    "Intention.Apply" ["Op", "Intention"] => intentions::apply,
+    "Internal.GatewayIntentions" ["Match"] => unserved::gateway_intentions,
+    "Internal.ServiceTopology" ["ServiceName", "ServiceKind"] => unserved::topology,
+    "Internal.ServiceGateways" ["ServiceName", "ServiceKind"] => unserved::envoy,
+    "Internal.IntentionUpstreams" ["ServiceName"] => unserved::envoy,
+    "Internal.IntentionUpstreamsDestination" ["ServiceName"] => unserved::envoy,
+    "Catalog.VirtualIPForService" ["ServiceName", "PeerName"] => unserved::envoy,
+    "Internal.PeeredUpstreams" [] => unserved::peering,
+    "Internal.ExportedPeeredServices" [] => unserved::peering,
+    "Internal.ExportedServicesForPeer" ["PeerName"] => unserved::peering,
+};

@@ -1,0 +1,43 @@
+//! Sends the requests of this part to the node, whose answers are the API's JSON.
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_mesh::Outcome as Meaning;
+use quorate_protocol::{Answer, ConfigQuery, ConfigRequest, Configured, LONG_BYTES, Refusal, Reply};
+use tracing::warn;
+
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output, query_meta};
+
+/// Makes a result of the JSON and the query's metadata.
+pub(super) type Show = Box<dyn FnOnce(&str, Fields) -> Result<Output, String> + Send>;
+
+pub(super) async fn ask(context: &Context, query: ConfigQuery, show: Show) -> Outcome {
+    let answered = context.ask(query.into()).await?;
+    let Answer::Json(json) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
+    let json = match Meaning::of(json) {
+        Meaning::Found(_) | Meaning::Missing => json.clone(),
+        Meaning::Denied => return Err(Refusal::denied_without_reason()),
+        Meaning::Failed(text) => return Err(Refusal::Other(text)),
+    };
+    let meta = query_meta(answered.answer.index, answered.freshness, answered.answer.is_filtered);
+    context.node().offload_if_long(json.len() > LONG_BYTES, move || show(&json, meta)).await?.map_err(Refusal::Other)
+}
+
+pub(super) async fn change(context: &Context, request: ConfigRequest) -> Result<Configured, Refusal> {
+    let Reply::Configured(done) = context.serve(request.into()).await? else { return Err(Refusal::wrong_reply()) };
+    // Consul's results have no place for these.
+    for warning in &done.warnings {
+        warn!("config entry {}", quorate_base::printable::line(warning));
+    }
+    Ok(done)
+}
+
+/// Refuses a namespace or a partition in these fields, other than the default.
+pub(super) fn require_default(of: &Value<'_>, names: &[&str]) -> Result<(), Refusal> {
+    let is_other = |name: &&&str| !["", "default", "*"].contains(&&*field(of, name).text().to_lowercase());
+    match names.iter().find(is_other) {
+        Some(name) => Err(Refusal::Other(format!("Invalid {name}: Namespaces is a Consul Enterprise feature"))),
+        None => Ok(()),
+    }
+}
