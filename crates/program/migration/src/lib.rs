@@ -15,6 +15,7 @@
 mod back;
 mod check;
 mod cluster;
+mod federation;
 mod fence;
 mod finish;
 mod losses;

@@ -45,10 +45,7 @@ fn either_way(overview: &Overview, consul: &RaftView) -> Vec<String> {
         ),
     ];
     let mut obstacles = apply(overview, &rules);
-    if consul.datacenters.len() > 1 {
-        let names = consul.datacenters.join(", ");
-        obstacles.push(format!("Consul is federated ({names}); only a datacenter that stands alone can move"));
-    }
+    obstacles.extend(crate::federation::obstacles(&overview.wan, consul));
     obstacles
 }
 

@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
+use quorate_consul_rpc::ConsulServers;
 use quorate_gossip::keyring::{self, Keyring};
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
 use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NotJoined, WanConfig};
@@ -128,6 +129,13 @@ fn gossip(settings: &Settings, directory: &Path, metrics: &Registry) -> quorate_
     }
 }
 
+/// Lets a server federate with datacenters of Consul, if the settings allow it.
+pub(super) fn allow_consul_datacenters(config: &mut ClusterConfig, settings: &Settings, consul: Arc<ConsulServers>) {
+    if let Some(wan) = config.wan.as_mut().filter(|_| settings.cluster.allows_consul_datacenters) {
+        wan.foreign = Some(Arc::new(move |name| Arc::new(consul.for_datacenter(name))));
+    }
+}
+
 fn wan(settings: &Settings, directory: &Path) -> Option<WanConfig> {
     let pool = settings.federation.pool.as_ref()?;
     // The gossip metrics stay those of the LAN pool.
@@ -142,7 +150,7 @@ fn wan(settings: &Settings, directory: &Path) -> Option<WanConfig> {
     let addresses = [&pool.start_join[..], &pool.retry_join].concat();
     let discovery = cloud_join::discovery(&pool.clouds, Port::Default(pool.bind.port()), pool.retry_interval);
     let join = Joining { addresses, discovery, interval: pool.retry_interval, retries_max: pool.retries_max };
-    Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join })
+    Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join, foreign: None })
 }
 
 fn coordinates(settings: &Settings) -> CoordinateConfig {

@@ -31,6 +31,9 @@ impl Handle {
         if let Some(release) = self.0.pool.consul_agent_at(address)? {
             return Ok((Asker::Client(address), release));
         }
+        if let Some(wan) = self.0.pool.wan.as_ref().filter(|wan| wan.allows_foreign()) {
+            return Ok((Asker::Remote(address), wan.foreign_caller(address.to_canonical())?.unwrap_or_default()));
+        }
         Err(format!(
             "this server of Quorate knows no client agent of Consul at {address}; an agent must be in the gossip pool, \
              and call from the address that it advertises"

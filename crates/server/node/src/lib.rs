@@ -96,5 +96,5 @@ pub use self::server::{Leadership, LeadershipWatch};
 #[cfg(feature = "sabotage")]
 pub use self::store::clocks::history::last_change_of_leader;
 pub use self::store::watch::{Watch, Woken};
-pub use self::wan::Wan;
+pub use self::wan::{ForeignDatacenters, Wan};
 pub use self::workers::{Permit, Permits};

@@ -13,7 +13,7 @@ use quorate_base::Host;
 use quorate_consensus::{BoxFuture, NodeId, StartError};
 use quorate_gossip::Gossip;
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
-use quorate_protocol::tags::{PoolKind, Standing, WAN_PORT};
+use quorate_protocol::tags::{MIXED_WAN_PORT, PoolKind, Standing, WAN_PORT};
 use quorate_protocol::{Body, Caller, Govern, Refusal, Request};
 use quorate_state::{Course, Migration};
 use tokio::sync::{mpsc, watch};
@@ -260,12 +260,14 @@ fn open_wan(
         timeouts: config.links().timeouts,
         endpoint: endpoint.clone(),
         metrics: config.metrics.clone(),
+        foreign: wan.foreign.clone(),
         forwarded: config.metrics.counter("consul.rpc.cross-dc"),
         news: watch::Sender::new(()),
         started: Instant::now(),
     };
     let member = WanMember::start(wan, own, lan, context)?;
-    own.others.insert(WAN_PORT.to_owned(), member.wan.gossip.address().port().to_string());
+    let tag = if member.wan.allows_foreign() { MIXED_WAN_PORT } else { WAN_PORT };
+    own.others.insert(tag.to_owned(), member.wan.gossip().address().port().to_string());
     if let Err(error) = lan.set_tags(own.server_tags()) {
         tracing::error!(%error, "announcing this server's WAN port failed");
     }

@@ -10,7 +10,9 @@ use quorate_consensus::BoxFuture;
 use quorate_protocol::LinkState;
 use quorate_protocol::tags::FEDERATION;
 use quorate_state::{Federation, FederationOperation, Feed, Operation, Response, State, Topic};
+use ring::digest::{SHA256, digest};
 use tokio::time::sleep;
+use uuid::Uuid;
 
 use super::Datacenters;
 use crate::leader::{Duty, Leader};
@@ -67,9 +69,15 @@ impl Datacenters {
         {
             return None;
         }
+        let foreign: Vec<_> = wan.links().into_iter().filter(|link| link.is_foreign()).collect();
+        if let Some(primary) = foreign.iter().find(|it| self.local.configured_primary.as_ref() == Some(&it.datacenter))
+        {
+            return Some(founded_among_consul(&primary.datacenter));
+        }
         let mut all = vec![(self.local.datacenter.clone(), self.local.configured_primary.clone())];
         for link in wan.links() {
             match link.state() {
+                _ if link.is_foreign() => {}
                 LinkState::Up => all.push((link.datacenter.clone(), link.heartbeat()?.configured_primary)),
                 LinkState::Connecting => return None,
                 LinkState::Local | LinkState::NoLeader | LinkState::Down(_) => {}
@@ -79,8 +87,11 @@ impl Datacenters {
         let candidates = all.iter().filter(|(name, primary)| primary.as_ref().is_none_or(|primary| primary == name));
         let (best, _) = candidates.min_by_key(|(name, _)| (Reverse(votes(name)), name))?;
         let host = &self.local.host;
-        (all.len() > 1 && *best == self.local.datacenter)
-            .then(|| Federation::found(host.random.uuid(), host.wall.now_ms(), best))
+        match foreign.is_empty() {
+            _ if *best != self.local.datacenter => None,
+            true => (all.len() > 1).then(|| Federation::found(host.random.uuid(), host.wall.now_ms(), best)),
+            false => Some(founded_among_consul(best)),
+        }
     }
 
     /// If this is the primary, the federation with the datacenters that are new.
@@ -213,4 +224,11 @@ impl Datacenters {
             }
         }
     }
+}
+
+/// Consul passes no record on, and datacenters may come to Quorate and go back without ever meeting each other. So they
+/// all derive the same one from the primary's name.
+fn founded_among_consul(primary: &str) -> Federation {
+    let id = digest(&SHA256, primary.as_bytes()).as_ref().first_chunk().copied().unwrap_or_default();
+    Federation::found(Uuid::from_bytes(id), 0, primary)
 }

@@ -78,6 +78,9 @@ impl Datacenters {
 
     async fn amend_in_primary(&self, old: &Federation, caller: &Caller, amendment: &Amendment) -> Result<(), Refusal> {
         let link = self.wan()?.link(&old.primary)?;
+        if link.is_foreign() {
+            return Err(Refusal::Other(format!("the primary {:?} runs Consul; migrate it first", old.primary)));
+        }
         // A datacenter that doesn't know yet that it is the primary would send it back.
         if link.state() == LinkState::Up
             && link.heartbeat().and_then(|it| it.federation).is_some_and(|it| it.primary == self.local.datacenter)
@@ -111,6 +114,7 @@ impl Datacenters {
                 "the primary is moving to {successor:?}; wait for that, or end it with promote -force"
             ));
         }
+        self.check_suits_consul(amendment)?;
         let exists = |name: &str| match !old.datacenters.iter().any(|it| it == name) && self.lacks(name) {
             true => Err(format!("there is no datacenter {name:?}")),
             false => Ok(()),
@@ -145,6 +149,22 @@ impl Datacenters {
         Ok(new)
     }
 
+    /// Consul's datacenters know nothing of the record, so no change may depend on them.
+    fn check_suits_consul(&self, amendment: &Amendment) -> Result<(), String> {
+        for link in self.links().iter().filter(|link| link.is_foreign()) {
+            let consequence = match amendment {
+                Amendment::HandOver(_) => "which would not follow a new primary; migrate it first",
+                Amendment::Replicate(owned) if owned.owner == link.datacenter => "whose keys can't be replicated",
+                Amendment::Remove(name) if *name == link.datacenter && !matches!(link.state(), LinkState::Down(_)) => {
+                    "which would stay in the WAN pool; stop its servers first"
+                }
+                _ => continue,
+            };
+            return Err(format!("{:?} runs Consul, {consequence}", link.datacenter));
+        }
+        Ok(())
+    }
+
     /// A successor of an older release would take over without the intentions and the CA.
     fn check_knows_mesh(&self, successor: &str) -> Result<(), String> {
         let state = self.store.published();
@@ -162,6 +182,7 @@ impl Datacenters {
             return Ok(());
         }
         if old.successor.as_deref() != Some(own) {
+            self.check_suits_consul(&Amendment::HandOver(own.to_owned())).map_err(Refusal::Other)?;
             self.check_can_be_primary(&old)?;
             if !self.local.connect && self.store.published().config_bytes() > 0 {
                 return Err(Refusal::Other(format!("{own:?} needs connect.enabled to take over the config entries")));
@@ -190,6 +211,12 @@ impl Datacenters {
         if old.is_led_by(own) {
             return Ok(());
         }
+        if self.is_up(&old.primary) && self.wan()?.link(&old.primary)?.is_foreign() {
+            return Err(Refusal::Other(format!(
+                "{:?} runs Consul, which would go on as a second primary; migrate it, or stop its servers",
+                old.primary
+            )));
+        }
         let mut primaries = old.primaries.clone();
         match self.check_can_be_primary(&old) {
             // With ACLs of its own, it takes over the federation only. Everybody's ACLs stay where their configuration
@@ -213,6 +240,7 @@ impl Datacenters {
         let deadline = Instant::now() + SPREADING;
         let knows = |link: &Arc<Link>| {
             link.state() != LinkState::Up
+                || link.is_foreign()
                 || link.heartbeat().and_then(|it| it.federation).is_some_and(|it| it.primary == self.local.datacenter)
         };
         while !self.links().iter().all(knows) && Instant::now() < deadline {

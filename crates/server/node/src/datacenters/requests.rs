@@ -150,7 +150,7 @@ impl Datacenters {
     fn coordinates(&self) -> Result<FederationReply, Refusal> {
         let (wan, mut all) = (self.wan()?, BTreeMap::<_, Vec<_>>::new());
         for member in wan.members().filter(|member| member.presence != Presence::Left) {
-            let Some(coordinate) = wan.gossip.coordinate_of(&member.name) else { continue };
+            let Some(coordinate) = wan.gossip().coordinate_of(&member.name) else { continue };
             let node =
                 member.name.strip_suffix(&format!(".{}", member.datacenter())).unwrap_or(&member.name).to_owned();
             all.entry(member.datacenter().to_owned()).or_default().push(NodeCoordinate {

@@ -2,6 +2,7 @@
 //! too late. docs/internals/migration.md says why that is safe.
 
 mod acls;
+mod federation;
 mod finish;
 mod hand_back;
 mod overview;

@@ -15,24 +15,26 @@ impl Migrator {
             let reports = self.server.gather_reports().await;
             self.catch_up().await?;
             let (node, members) = (&self.node.0, self.gossip.members());
-            let members = members.iter().map(Member::from).filter(|member| member.presence != Presence::Left);
+            let members = Vec::from_iter(members.iter().map(Member::from).filter(|it| it.presence != Presence::Left));
+            self.show_primary(&members).await;
             let record = node.store.migration();
             Ok(Overview {
                 epoch: record.course.epoch,
                 phase: record.course.phase,
-                wan: Default::default(),
                 open_servers: servers(&self.gossip)
                     .iter()
                     .filter(|it| it.allows_consul_agents)
                     .map(|it| it.name.clone())
                     .collect(),
                 apart: Vec::new(),
+                wan: self.wan_view(&members),
                 note: record.note.clone(),
                 unconfirmed: record.unconfirmed.map(|id| id.to_string()),
                 is_rehearsed: record.restored_in.is_some(),
                 lock_delay_ms: node.store.published().lock_delays_end_ms().saturating_sub(node.acl.now_ms()),
                 members: members
-                    .filter_map(|member| participant(&member, reports.get(&member.name).copied()))
+                    .iter()
+                    .filter_map(|member| participant(member, reports.get(&member.name).copied()))
                     .collect(),
             })
         })

@@ -28,7 +28,7 @@ impl Pool {
         if let (PoolRequest::ForceLeave { node, prune }, Some(wan)) = (request, &self.wan)
             && [&format!("{node}.{}", self.local.datacenter), node]
                 .iter()
-                .any(|name| wan.gossip.force_leave(name, *prune).is_ok())
+                .any(|name| wan.gossip().force_leave(name, *prune).is_ok())
         {
             wan.refresh().await;
             return Ok(PoolReply::Done);
@@ -42,7 +42,7 @@ impl Pool {
             PoolRequest::Members => return Ok(acl_filtered(permissions, wan.members())),
             PoolRequest::Keys { .. } if wan.is_removed() => return Err(Refusal::NoPath),
             PoolRequest::Join(_) => {
-                self.ask_in(&wan.gossip, permissions, request).await.map_err(|refusal| match wan.is_removed() {
+                self.ask_in(&wan.gossip(), permissions, request).await.map_err(|refusal| match wan.is_removed() {
                     true => Refusal::Other(format!(
                         "this datacenter was removed; run quorate operator datacenters readmit \
                      in the federation ({refusal})"
@@ -51,8 +51,8 @@ impl Pool {
                 })
             }
             PoolRequest::ForceLeave { node, .. } if wan.forget(|member| member.name == *node) => Ok(PoolReply::Done),
-            PoolRequest::ForceLeave { .. } => self.ask_in(&wan.gossip, permissions, request).await,
-            _ => return self.ask_in(&wan.gossip, permissions, request).await,
+            PoolRequest::ForceLeave { .. } => self.ask_in(&wan.gossip(), permissions, request).await,
+            _ => return self.ask_in(&wan.gossip(), permissions, request).await,
         };
         // The caller's next request must find the links as they are now.
         wan.refresh().await;

@@ -1,5 +1,7 @@
 //! Passes an archive to one of Consul's servers, which reads and checks it. It is not kept, so there is no retry.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::Shared;
@@ -7,6 +9,7 @@ use quorate_protocol::{BoxFuture, Caller, ForeignError, ReadError, Refusal};
 use tokio::sync::mpsc;
 
 use crate::route::Router;
+use crate::wan::Link;
 
 pub(super) struct Upload {
     /// Makes progress only while it is polled. It is dropped first, so an abandoned archive never looks complete.
@@ -22,6 +25,12 @@ impl Upload {
         let (pieces, archive) = mpsc::channel(1);
         let outcome = foreign.transport.restore(&server, datacenter, caller, archive).shared();
         Ok(Self { outcome, pieces: Some(pieces) })
+    }
+
+    /// The same from one of our servers to a datacenter of Consul.
+    pub(super) fn across(link: Arc<Link>, caller: Caller) -> Self {
+        let (pieces, archive) = mpsc::channel(1);
+        Self { outcome: link.restore(caller, archive).boxed().shared(), pieces: Some(pieces) }
     }
 
     pub(super) async fn feed(&mut self, bytes: &[u8]) -> Result<(), Refusal> {

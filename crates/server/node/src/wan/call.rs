@@ -3,15 +3,44 @@
 //! Whatever goes wrong over there comes back as [`Refusal::Remote`], so that no client agent blames its own servers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use bytes::Bytes;
 use quorate_consensus::BoxFuture;
-use quorate_peer::{Call, CallError, Outcome};
-use quorate_protocol::{Archive, Body, ReadError, Refusal, Reply, Request, Retry, Wait, is_write, message};
-use tokio::time::Instant;
+use quorate_peer::{Call, CallError, Outcome, Target};
+use quorate_protocol::{
+    Archive, Body, Caller, ForeignError, ForeignServer, ReadError, Refusal, Reply, Request, Retry, Wait, is_write,
+    message,
+};
+use quorate_state::Format;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until};
 
-use super::link::{Chosen, Link, REQUESTS_MAX, WAITS_MAX};
+use super::link::{Link, REQUESTS_MAX, WAITS_MAX};
+use super::remote::Remote;
 use crate::calls::{REQUEST, fetch_archive};
 use crate::route::{LeaderWait, decode, next_try};
+
+/// How long a query waits at a server of Consul at a time. It can't be cancelled, so long waits would pile up there.
+const FOREIGN_WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// Why one attempt brought no reply.
+enum Failure {
+    Refused(Refusal),
+    Call(CallError),
+    /// A server of Consul can't be used any more, for this reason.
+    Gone(Outcome, String),
+}
+
+impl From<ForeignError> for Failure {
+    fn from(error: ForeignError) -> Self {
+        match error {
+            ForeignError::Refused(refusal) => Self::Refused(refusal),
+            ForeignError::NotSent(reason) => Self::Gone(Outcome::NotTaken, reason),
+            ForeignError::Lost(reason) => Self::Gone(Outcome::Unknown, reason),
+        }
+    }
+}
 
 impl Link {
     /// Sends a client's request, within the link's budget.
@@ -54,10 +83,11 @@ impl Link {
                 wait.at_most = until.saturating_duration_since(sent);
             }
             let deadline = until.unwrap_or(sent) + self.context.timeouts.request;
-            let (refusal, leaderless_since) = match self.call(&server, &request, deadline).await {
-                Ok(Ok(reply)) => return Ok(reply),
-                Ok(Err(refusal)) => (self.after_refusal(refusal)?, self.leaderless_since()),
-                Err(error) => (self.after_failure(&server, &request, &error)?, None),
+            let (refusal, leaderless_since) = match self.attempt(&server, &request, deadline).await {
+                Ok(reply) => return Ok(reply),
+                Err(Failure::Refused(refusal)) => (self.after_refusal(refusal)?, self.leaderless_since()),
+                Err(Failure::Call(error)) => (self.after_failure(&server, &request, &error)?, None),
+                Err(Failure::Gone(outcome, reason)) => (self.after_loss(&server, &request, outcome, &reason)?, None),
             };
             if until.is_some_and(|until| sent < until) && sent.elapsed() >= leader_wait {
                 // It was parked on a server that was up until a moment ago.
@@ -73,14 +103,59 @@ impl Link {
         }
     }
 
+    async fn attempt(&self, server: &Remote, request: &Request, deadline: Instant) -> Result<Reply, Failure> {
+        match server {
+            Remote::Own(target, format) => {
+                self.call(target, *format, request, deadline).await.map_err(Failure::Call)?.map_err(Failure::Refused)
+            }
+            Remote::Foreign(server) => Box::pin(self.call_foreign(server, request.clone(), deadline)).await,
+            Remote::Untested(reason) => Err(Failure::Gone(Outcome::NotTaken, reason.clone())),
+        }
+    }
+
+    async fn call_foreign(
+        &self,
+        server: &ForeignServer,
+        mut request: Request,
+        deadline: Instant,
+    ) -> Result<Reply, Failure> {
+        if let Some(wait) = wait_of(&mut request) {
+            wait.at_most = wait.at_most.min(FOREIGN_WAIT_MAX);
+        }
+        // A snapshot has limits of its own.
+        let has_deadline = !matches!(request.body, Body::Save(_));
+        tokio::select! {
+            biased;
+            reply = self.foreign()?.ask(server, request) => Ok(reply?),
+            () = self.taken_over() => Err(Failure::Gone(Outcome::Unknown, "its servers were replaced".to_owned())),
+            () = sleep_until(deadline), if has_deadline => {
+                Err(Failure::Call(CallError::TimedOut { outcome: Outcome::Unknown }))
+            }
+        }
+    }
+
+    /// Passes an archive to a datacenter of Consul, which replaces its state with it.
+    pub(crate) async fn restore(
+        self: Arc<Self>,
+        caller: Caller,
+        archive: mpsc::Receiver<Bytes>,
+    ) -> Result<(), ForeignError> {
+        let server = self.server().await.map_err(|reason| self.unreachable(reason))?;
+        let Remote::Foreign(server) = &*server else {
+            return Err(self.unreachable("its servers were replaced").into());
+        };
+        self.foreign()?.restore(server, &self.datacenter, &caller, archive).await
+    }
+
     async fn call(
         &self,
-        server: &Chosen,
+        target: &Target,
+        format: Format,
         request: &Request,
         deadline: Instant,
     ) -> Result<Result<Reply, Refusal>, CallError> {
-        let (host, target) = (&self.context.host, &server.target);
-        let bytes = match message::encode_request(request, server.format) {
+        let host = &self.context.host;
+        let bytes = match message::encode_request(request, format) {
             Ok(bytes) => bytes,
             Err(error) => return Ok(Err(Refusal::Other(error.to_string()))),
         };
@@ -109,7 +184,7 @@ impl Link {
     }
 
     /// The same after a call has failed.
-    fn after_failure(&self, server: &Arc<Chosen>, request: &Request, error: &CallError) -> Result<Refusal, Refusal> {
+    fn after_failure(&self, server: &Arc<Remote>, request: &Request, error: &CallError) -> Result<Refusal, Refusal> {
         let text = format!("datacenter {:?}: {error}", self.datacenter);
         match error {
             CallError::Busy(_) => Err(Refusal::LinkBusy(text)),
@@ -122,10 +197,23 @@ impl Link {
                 Ok(Refusal::LinkBusy(text))
             }
             CallError::Unreachable(_) | CallError::TimedOut { .. } | CallError::Lost { .. } => {
-                self.lose(server);
-                let may_repeat = error.outcome() == Outcome::NotTaken || !is_write(&request.body);
-                if may_repeat { Ok(self.unreachable(error)) } else { Err(Refusal::Remote(text)) }
+                self.after_loss(server, request, error.outcome(), &error.to_string())
             }
+        }
+    }
+
+    /// The same when the server is gone.
+    fn after_loss(
+        &self,
+        server: &Arc<Remote>,
+        request: &Request,
+        outcome: Outcome,
+        reason: &str,
+    ) -> Result<Refusal, Refusal> {
+        self.lose(server);
+        match outcome == Outcome::NotTaken || !is_write(&request.body) {
+            true => Ok(self.unreachable(reason)),
+            false => Err(Refusal::Remote(format!("datacenter {:?}: {reason}", self.datacenter))),
         }
     }
 

@@ -12,13 +12,16 @@ use futures_util::stream::FuturesUnordered;
 use quorate_base::Host;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_peer::{Call, CallError, Endpoint, Target};
-use quorate_protocol::{FederationReply, FederationRequest, Heartbeat, LinkState, LinkStatus, Request, message};
+use quorate_protocol::{
+    FederationReply, FederationRequest, ForeignError, ForeignServer, ForeignServers, Heartbeat, LinkState, LinkStatus,
+    Refusal, Request, message,
+};
 use quorate_state::{Federation, Format};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, MissedTickBehavior, sleep_until, timeout_at};
 
+use super::remote::{ForeignDatacenters, Remote};
 use crate::calls::REQUEST;
-use crate::members::{Presence, Server, distinct};
 use crate::route::{Timeouts, decode};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
@@ -54,6 +57,8 @@ pub(crate) struct Context {
     pub(crate) format_newest: Format,
     pub(crate) timeouts: Timeouts,
     pub(crate) endpoint: Endpoint,
+    /// `None` unless datacenters of Consul are allowed.
+    pub(crate) foreign: Option<Arc<ForeignDatacenters>>,
     pub(crate) metrics: Registry,
     /// Counts the requests of clients.
     pub(crate) forwarded: Counter,
@@ -69,10 +74,11 @@ pub(crate) struct Link {
     pub(crate) datacenter: String,
     pub(super) context: Arc<Context>,
     pub(super) endpoint: Endpoint,
+    foreign: Option<Arc<dyn ForeignServers>>,
     pub(super) requests: Semaphore,
     pub(super) waits: Semaphore,
     /// Failed ones included. The link ends when there are none.
-    servers: watch::Sender<Vec<Server>>,
+    servers: watch::Sender<Vec<Remote>>,
     choice: watch::Sender<Choice>,
     heard: Mutex<Heard>,
     /// Starts a new search.
@@ -81,18 +87,10 @@ pub(crate) struct Link {
     round_trip_ms: Gauge,
 }
 
-/// A remote server, ready to be called.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Chosen {
-    pub(super) target: Target,
-    /// A format that both sides know.
-    pub(super) format: Format,
-}
-
 #[derive(Clone, PartialEq, Eq)]
 enum Choice {
     Searching,
-    Server(Arc<Chosen>),
+    Server(Arc<Remote>),
     Nobody(String),
 }
 
@@ -105,12 +103,13 @@ struct Heard {
 }
 
 impl Link {
-    pub(super) fn start(datacenter: &str, servers: Vec<Server>, context: Arc<Context>) -> Arc<Self> {
+    pub(super) fn start(datacenter: &str, servers: Vec<Remote>, context: Arc<Context>) -> Arc<Self> {
         let names = [UP, ROUND_TRIP].map(|name| MetricName::with_labels(name, &[("datacenter", datacenter)]));
         let [up, round_trip_ms] = names.clone().map(|name| context.metrics.gauge(name));
         let link = Arc::new(Self {
             datacenter: datacenter.to_owned(),
             endpoint: context.endpoint.for_datacenter(datacenter),
+            foreign: context.foreign.as_ref().map(|open| open(datacenter)),
             requests: Semaphore::new(REQUESTS_MAX),
             waits: Semaphore::new(WAITS_MAX),
             servers: watch::Sender::new(servers),
@@ -134,8 +133,13 @@ impl Link {
         link
     }
 
-    pub(super) fn set_servers(&self, servers: Vec<Server>) {
+    pub(super) fn set_servers(&self, servers: Vec<Remote>) {
+        let was_foreign = self.is_foreign();
         self.servers.send_replace(servers);
+        if self.is_foreign() != was_foreign {
+            self.choice.send_replace(Choice::Searching);
+            self.doubt();
+        }
     }
 
     /// Resolves when the datacenter has left or was removed.
@@ -145,7 +149,7 @@ impl Link {
     }
 
     /// The server to ask, or why there is none.
-    pub(super) async fn server(&self) -> Result<Arc<Chosen>, String> {
+    pub(super) async fn server(&self) -> Result<Arc<Remote>, String> {
         let mut choices = self.choice.subscribe();
         loop {
             match &*choices.borrow_and_update() {
@@ -159,7 +163,7 @@ impl Link {
     }
 
     /// A server has failed. If it is still the chosen one, requests wait for a new choice.
-    pub(super) fn lose(&self, server: &Arc<Chosen>) {
+    pub(super) fn lose(&self, server: &Arc<Remote>) {
         self.choice.send_if_modified(|choice| {
             let is_chosen = matches!(choice, Choice::Server(chosen) if Arc::ptr_eq(chosen, server));
             if is_chosen {
@@ -182,7 +186,28 @@ impl Link {
 
     /// Whether all its servers can read a format.
     pub(crate) fn knows(&self, format: Format) -> bool {
-        self.candidates().iter().all(|server| server.format >= format)
+        !self.servers.borrow().iter().any(|server| matches!(server, Remote::Own(_, known) if *known < format))
+    }
+
+    /// Whether the datacenter runs Consul.
+    pub(crate) fn is_foreign(&self) -> bool {
+        self.servers.borrow().iter().any(Remote::is_foreign)
+    }
+
+    /// The way to its servers in that case.
+    pub(super) fn foreign(&self) -> Result<&dyn ForeignServers, ForeignError> {
+        let closed = || ForeignError::NotSent("it runs Consul, and allow_consul_datacenters is not set".to_owned());
+        self.foreign.as_deref().ok_or_else(closed)
+    }
+
+    fn has(&self, server: &Remote) -> bool {
+        self.servers.borrow().iter().any(|it| it.is_same_as(server))
+    }
+
+    /// Resolves when Quorate's servers have taken over from Consul's.
+    pub(super) async fn taken_over(&self) {
+        // The sender is in `self`.
+        let _ = self.servers.subscribe().wait_for(|all| !all.iter().any(Remote::is_foreign)).await;
     }
 
     /// What the datacenter said last.
@@ -225,8 +250,11 @@ impl Link {
     async fn run(&self) {
         let (mut pause, mut was_up) = (PAUSES[0], None);
         loop {
-            let searched = Instant::now();
+            let (searched, was_foreign) = (Instant::now(), self.is_foreign());
             let found = self.search().await;
+            if self.is_foreign() != was_foreign {
+                continue;
+            }
             self.choice.send_replace(found.clone().map_or_else(Choice::Nobody, Choice::Server));
             if was_up.replace(found.is_ok()) != Some(found.is_ok()) {
                 self.report(found.as_ref().err());
@@ -252,25 +280,17 @@ impl Link {
         self.context.news.send_replace(());
     }
 
-    /// Each server once. One that was renamed is in the pool twice.
-    fn candidates(&self) -> Vec<Arc<Chosen>> {
-        let mut servers = self.servers.borrow().clone();
-        servers.sort_by_key(|server| (server.id, server.presence != Presence::Alive));
-        let chosen = |server: &Server| {
-            Arc::new(Chosen {
-                target: Target { id: server.id, name: None, address: server.address.to_string() },
-                format: server.format_newest.min(self.context.format_newest),
-            })
-        };
-        distinct(&servers).map(chosen).collect()
+    /// Drops the connection to one of Quorate's servers when it falls silent. Those to Consul's watch themselves.
+    fn monitor(&self, server: &Remote) -> Option<impl Sized> {
+        if let Remote::Own(target, _) = server { Some(self.endpoint.monitor(target, SILENCE)) } else { None }
     }
 
-    async fn search(&self) -> Result<Arc<Chosen>, String> {
-        let probe = |server: Arc<Chosen>| async move {
-            let _monitor = self.endpoint.monitor(&server.target, SILENCE);
-            (self.beat(&server).await, server)
+    async fn search(&self) -> Result<Arc<Remote>, String> {
+        let probe = |server: Arc<Remote>| async move {
+            let _monitor = self.monitor(&server);
+            (self.beat(&server).await, server.clone())
         };
-        let mut probes: FuturesUnordered<_> = self.candidates().into_iter().map(probe).collect();
+        let mut probes: FuturesUnordered<_> = self.servers.borrow().iter().cloned().map(Arc::new).map(probe).collect();
         let (mut best, mut deadline) = (Err("no answer in time".to_owned()), Instant::now() + HEARTBEAT_TIMEOUT);
         while let Ok(Some((answer, server))) = timeout_at(deadline, probes.next()).await {
             match answer {
@@ -289,15 +309,15 @@ impl Link {
     }
 
     /// Sends heartbeats until it is time for a new search.
-    async fn stay_with(&self, server: &Arc<Chosen>) {
-        let _monitor = self.endpoint.monitor(&server.target, SILENCE);
+    async fn stay_with(&self, server: &Arc<Remote>) {
+        let _monitor = self.monitor(server);
         let mut ticks = tokio::time::interval_at(self.context.started, HEARTBEAT_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         // The first tick is in the past.
         ticks.tick().await;
         loop {
             ticks.tick().await;
-            if self.leaderless_since().is_some() || !self.servers.borrow().iter().any(|it| it.id == server.target.id) {
+            if self.leaderless_since().is_some() || !self.has(server) {
                 return;
             }
             match self.beat(server).await {
@@ -309,10 +329,29 @@ impl Link {
     }
 
     /// One heartbeat: the answer, and how long it took.
-    async fn beat(&self, Chosen { target, format }: &Chosen) -> Result<(Heartbeat, Duration), String> {
+    async fn beat(&self, server: &Remote) -> Result<(Heartbeat, Duration), String> {
+        match server {
+            Remote::Own(target, format) => self.beat_own(target, *format).await,
+            Remote::Foreign(server) => {
+                self.beat_foreign(server).await.map_err(|error| format!("{}: {error}", server.address))
+            }
+            Remote::Untested(reason) => Err(reason.clone()),
+        }
+    }
+
+    async fn beat_foreign(&self, server: &ForeignServer) -> Result<(Heartbeat, Duration), ForeignError> {
+        let (sent, request) = (Instant::now(), Request::local(FederationRequest::Heartbeat(0).into()));
+        let reply = timeout_at(sent + HEARTBEAT_TIMEOUT, self.foreign()?.ask(server, request)).await;
+        match reply.map_err(|_| ForeignError::Lost("no answer in time".to_owned()))??.into_federation() {
+            Some(FederationReply::Heartbeat(heartbeat)) => Ok((heartbeat, sent.elapsed())),
+            _ => Err(Refusal::wrong_reply().into()),
+        }
+    }
+
+    async fn beat_own(&self, target: &Target, format: Format) -> Result<(Heartbeat, Duration), String> {
         let last = self.heartbeat().unwrap_or_default();
         let request = Request::local(FederationRequest::Heartbeat(last.fingerprint()).into()).to(&self.datacenter);
-        let request = message::encode_request(&request, *format).map_err(|error| error.to_string())?;
+        let request = message::encode_request(&request, format).map_err(|error| error.to_string())?;
         let failed = |error| match error {
             CallError::TimedOut { .. } => format!("{}: no answer in time", target.address),
             CallError::Lost { reason, .. } => format!("{}: {reason}", target.address),

@@ -5,9 +5,12 @@
 //! decided by its link's heartbeats alone.
 
 mod call;
+mod foreign;
 mod link;
+mod remote;
 mod rules;
 mod saved;
+mod stand_in;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,23 +25,31 @@ use tokio::sync::{mpsc, oneshot, watch};
 use uuid::Uuid;
 
 pub(crate) use self::link::{Context, Link};
-pub(crate) use self::rules::Rules;
+pub use self::remote::ForeignDatacenters;
+use self::remote::Remote;
+pub(crate) use self::rules::{ConsulServers, Rules};
 pub(crate) use self::saved::Saved;
-use crate::members::{Member, Presence, Server};
+use crate::members::{Member, Presence};
 
 /// The most other datacenters that a server links to. Each costs two heartbeats a second.
 pub(crate) const LINKS_MAX: usize = 512;
 
 /// A server's links to other datacenters.
 pub struct Wan {
-    pub(crate) gossip: Gossip,
+    /// A migration replaces it, because a member that has left its pool can't come back.
+    gossip: ArcSwap<Gossip>,
+    pub(crate) settings: quorate_gossip::Settings,
+    pub(crate) rules: Arc<Rules>,
     links: ArcSwap<BTreeMap<String, Arc<Link>>>,
     /// The federation in this server's state.
     federation: ArcSwapOption<Federation>,
     /// The last one that was set to merge into another.
     merged: ArcSwapOption<Federation>,
     /// The servers from before a restart whose datacenter has not been in the pool since. They count as failed.
+    /// While this server waits for a migration: those that it sees from outside.
     remembered: ArcSwap<Vec<Member>>,
+    /// The datacenter for which this server has made up a `stand_in`.
+    stand_in_for: ArcSwapOption<String>,
     context: Arc<Context>,
     /// Asks the task to bring the links up to date.
     refreshes: mpsc::Sender<oneshot::Sender<()>>,
@@ -47,12 +58,31 @@ pub struct Wan {
 
 impl Wan {
     /// Starts following the pool, on the current runtime.
-    pub(crate) fn start(gossip: Gossip, remembered: Vec<Member>, context: Context) -> Arc<Self> {
+    pub(crate) fn start(
+        gossip: Gossip,
+        settings: quorate_gossip::Settings,
+        rules: Arc<Rules>,
+        remembered: Vec<Member>,
+        context: Context,
+    ) -> Arc<Self> {
         let remembered = ArcSwap::from_pointee(remembered);
         let (refreshes, mut wanted) = mpsc::channel::<oneshot::Sender<()>>(1);
-        let (links, federation, merged, is_stopped) = Default::default();
+        let (links, federation, merged, stand_in_for, is_stopped) = Default::default();
         let (mut changes, context) = (gossip.changes(), Arc::new(context));
-        let wan = Arc::new(Self { gossip, links, federation, merged, remembered, context, refreshes, is_stopped });
+        let gossip = ArcSwap::from_pointee(gossip);
+        let wan = Arc::new(Self {
+            gossip,
+            settings,
+            rules,
+            links,
+            federation,
+            merged,
+            stand_in_for,
+            remembered,
+            context,
+            refreshes,
+            is_stopped,
+        });
         let weak = Arc::downgrade(&wan);
         wan.context.host.spawn(async move {
             loop {
@@ -63,10 +93,29 @@ impl Wan {
                     else => return,
                 };
                 let Some(wan) = weak.upgrade() else { return };
+                changes = wan.gossip().changes();
+                changes.mark_unchanged();
                 wan.follow_pool();
             }
         });
         wan
+    }
+
+    /// This server as a member of the pool.
+    pub(crate) fn gossip(&self) -> Arc<Gossip> {
+        self.gossip.load_full()
+    }
+
+    /// Goes on as a new member, after the old one was stopped.
+    pub(crate) async fn set_gossip(&self, gossip: Gossip) {
+        self.gossip.store(Arc::new(gossip));
+        self.refresh().await;
+    }
+
+    /// Links to these servers, although they are not in this server's pool.
+    pub(crate) async fn remember(&self, members: Vec<Member>) {
+        self.remembered.store(Arc::new(members));
+        self.refresh().await;
     }
 
     /// Waits until there is a link for each datacenter in the pool, and for no other.
@@ -79,16 +128,9 @@ impl Wan {
 
     fn follow_pool(&self) {
         let present: BTreeSet<String> =
-            self.gossip.members().iter().map(|it| Member::from(it).datacenter().to_owned()).collect();
+            self.gossip().members().iter().map(|it| Member::from(it).datacenter().to_owned()).collect();
         self.forget(|member| present.contains(member.datacenter()) || self.has_removed(member.datacenter()));
-        let mut found: BTreeMap<String, Vec<Server>> = BTreeMap::new();
-        for member in
-            self.members().filter(|it| it.datacenter() != self.context.datacenter && it.presence != Presence::Left)
-        {
-            if let Some(server) = member.server().filter(|_| !*self.is_stopped.borrow()) {
-                found.entry(member.datacenter().to_owned()).or_default().push(server);
-            }
-        }
+        let found = if *self.is_stopped.borrow() { Vec::new() } else { self.servers_by_datacenter() };
         if found.len() > LINKS_MAX {
             tracing::error!(
                 limit = LINKS_MAX,
@@ -108,9 +150,23 @@ impl Wan {
         self.context.news.send_replace(());
     }
 
+    fn servers_by_datacenter(&self) -> Vec<(String, Vec<Remote>)> {
+        let mut found: BTreeMap<String, Vec<Member>> = BTreeMap::new();
+        for member in self.remote_members() {
+            found.entry(member.datacenter().to_owned()).or_default().push(member);
+        }
+        let found = found.into_iter().map(|(name, all)| (name, Remote::all_among(all, self.context.format_newest)));
+        found.filter(|(_, servers)| !servers.is_empty()).collect()
+    }
+
+    /// The members of other datacenters that have not left.
+    pub(crate) fn remote_members(&self) -> impl Iterator<Item = Member> + use<'_> {
+        self.members().filter(|it| it.datacenter() != self.context.datacenter && it.presence != Presence::Left)
+    }
+
     /// The members of the pool, without those of removed datacenters.
     pub(crate) fn members(&self) -> impl Iterator<Item = Member> + use<'_> {
-        let members = self.gossip.members().into_iter().map(|member| Member::from(&member)).chain(self.remembered());
+        let members = self.gossip().members().into_iter().map(|member| Member::from(&member)).chain(self.remembered());
         members.filter(|it| it.datacenter() == self.context.datacenter || !self.has_removed(it.datacenter()))
     }
 
@@ -127,7 +183,9 @@ impl Wan {
     /// The live members that don't announce this federation. One without the tag counts: its old id may be on the way.
     pub(crate) fn not_announcing(&self, id: Uuid) -> Vec<Member> {
         let differs = |member: &Member| member.tags.get(FEDERATION).is_none_or(|other| *other != id.to_string());
-        self.members().filter(|member| member.presence == Presence::Alive && differs(member)).collect()
+        self.members()
+            .filter(|member| member.presence == Presence::Alive && member.is_agent() && differs(member))
+            .collect()
     }
 
     /// Whether this datacenter was removed.
@@ -184,7 +242,7 @@ impl Wan {
     /// Leaves the pool, so that the others stop looking for this server.
     pub(crate) async fn leave(&self, limit: Duration) {
         if !*self.is_stopped.borrow()
-            && let Err(error) = self.gossip.leave(limit).await
+            && let Err(error) = self.gossip().leave(limit).await
         {
             tracing::warn!(%error, "some members of the WAN pool will list this server as failed instead of left");
         }
@@ -194,7 +252,7 @@ impl Wan {
     pub(crate) async fn stop(&self) {
         self.is_stopped.send_replace(true);
         self.refresh().await;
-        self.gossip.stop().await;
+        self.gossip().stop().await;
     }
 
     /// Resolves once it is stopped.

@@ -1,16 +1,28 @@
-//! Who may be in the WAN pool: servers of Quorate, of this federation, whose datacenter was not removed.
+//! Who may be in the WAN pool: servers of this federation whose datacenter was not removed, and Consul's if allowed.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use quorate_gossip::Owner;
+use quorate_consensus::BoxFuture;
 use quorate_gossip::pool::Candidate;
-use quorate_protocol::tags::{FEDERATION, wan_datacenter};
+use quorate_gossip::swim::Refused;
+use quorate_gossip::{JoinProblem, Owner, Preview};
+use quorate_protocol::tags::{FEDERATION, Tags, is_of_consul, wan_datacenter};
 use uuid::Uuid;
 
 pub(crate) struct Rules {
     is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
+    consul: ConsulServers,
     known: Mutex<Known>,
+}
+
+/// Which of Consul's servers are admitted.
+pub(crate) enum ConsulServers {
+    None,
+    /// Those of other datacenters than this one.
+    Outside(String),
+    /// Also those that this server takes over from.
+    All,
 }
 
 struct Known {
@@ -20,13 +32,38 @@ struct Known {
 }
 
 impl Rules {
-    pub(crate) fn new(is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>, federation: Option<Uuid>) -> Self {
-        Self { is_allowed, known: Mutex::new(Known { ids: Vec::from_iter(federation), removed: Vec::new() }) }
+    pub(crate) fn new(
+        is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
+        consul: ConsulServers,
+        federation: Option<Uuid>,
+    ) -> Self {
+        Self { is_allowed, consul, known: Mutex::new(Known { ids: Vec::from_iter(federation), removed: Vec::new() }) }
     }
 
     /// Sets the federations that are admitted, and the datacenters that are not.
     pub(crate) fn set(&self, ids: Vec<Uuid>, removed: Vec<String>) {
         *self.known() = Known { ids, removed };
+    }
+
+    pub(super) fn check_address(&self, address: IpAddr) -> Result<(), String> {
+        match (self.is_allowed)(address) {
+            true => Ok(()),
+            false => {
+                Err(format!("{address} is in none of the networks that members may be in (serf_wan_allowed_cidrs)"))
+            }
+        }
+    }
+
+    fn check_consul(&self, name: &str, datacenter: &str) -> Result<(), String> {
+        match &self.consul {
+            ConsulServers::None => Err(format!(
+                "Member '{name}' is not a server of Quorate; set allow_consul_datacenters to federate with Consul"
+            )),
+            ConsulServers::Outside(own) if own == datacenter => Err(format!(
+                "Consul's datacenter has the same name as this one, {own:?}; to replace it, see quorate migrate"
+            )),
+            ConsulServers::Outside(_) | ConsulServers::All => Ok(()),
+        }
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -37,13 +74,12 @@ impl Rules {
 
 impl Owner for Rules {
     fn admit(&self, Candidate { name, address, tags }: Candidate<'_>) -> Result<(), String> {
-        if !(self.is_allowed)(address.ip()) {
-            return Err(format!(
-                "{} is in none of the networks that members may be in (serf_wan_allowed_cidrs)",
-                address.ip()
-            ));
+        self.check_address(address.ip())?;
+        let datacenter = wan_datacenter(name, tags)?;
+        if is_of_consul(tags) {
+            self.check_consul(name, datacenter)?;
         }
-        let (datacenter, mut known) = (wan_datacenter(name, tags)?, self.known());
+        let mut known = self.known();
         if known.removed.iter().any(|removed| removed == datacenter) {
             return Err(format!("datacenter {datacenter:?} was removed; see quorate operator datacenters readmit"));
         }
@@ -58,6 +94,18 @@ impl Owner for Rules {
             None => known.ids.push(other),
         }
         Ok(())
+    }
+
+    /// Consul would keep this server and send it requests, even if it were refused here a moment later.
+    fn prepare_join<'a>(&'a self, preview: Preview<'a>) -> BoxFuture<'a, Result<Option<Tags>, JoinProblem>> {
+        Box::pin(async move {
+            let members = if let ConsulServers::None = self.consul { Vec::new() } else { preview.await? };
+            for member in members {
+                let admitted = self.admit(member.candidate());
+                admitted.map_err(|reason| Refused { node: member.name, address: member.address, reason })?;
+            }
+            Ok(None)
+        })
     }
 
     fn name_lost(&self) {

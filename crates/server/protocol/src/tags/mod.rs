@@ -20,4 +20,4 @@ pub use member::{ForeignServer, Member, Presence, Server};
 pub use names::{ROLE, ROLE_AMONG_CONSUL, SERVER, Tags, USES_TLS, is_datacenter_name};
 pub use own::{Own, OwnServer};
 pub use standing::Standing;
-pub use wan::{FEDERATION, WAN_PORT, is_in_consuls_wan, wan_datacenter};
+pub use wan::{FEDERATION, MIXED_WAN_PORT, WAN_PORT, is_in_consuls_wan, open_to_consul, stand_in_tags, wan_datacenter};

@@ -2,14 +2,18 @@
 //!
 //! Nothing here can keep a server from starting or make it stop: local service never depends on the WAN.
 
-use std::net::{IpAddr, SocketAddr};
+mod migration;
+
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join3;
 use quorate_base::Host;
-use quorate_gossip::Gossip;
-use quorate_protocol::tags::WAN_PORT;
+use quorate_consensus::BoxFuture;
+use quorate_gossip::{Gossip, Settings};
+use quorate_protocol::tags::{Tags, open_to_consul};
 use quorate_state::{Federation, Topic};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
@@ -19,7 +23,7 @@ use crate::members::{Member, Own, OwnServer, Presence, Servers};
 use crate::pool::{Joining, join, join_once};
 use crate::server::Server;
 use crate::store::Store;
-use crate::wan::{Context, Rules, Saved, Wan};
+use crate::wan::{ConsulServers, Context, ForeignDatacenters, Rules, Saved, Wan};
 
 /// How often local servers that are missing from the pool are tried again; as in Consul.
 const FLOOD_INTERVAL: Duration = Duration::from_secs(60);
@@ -30,11 +34,13 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
 /// How a server finds those of other datacenters.
 pub struct WanConfig {
     /// How gossip works. Its name, tags and first keys follow from the LAN pool.
-    pub gossip: quorate_gossip::Settings,
+    pub gossip: Settings,
     /// Whether members may be at this address.
     pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     /// The addresses that are tried until one answers.
     pub join: Joining,
+    /// How requests get to datacenters of Consul. Without it, none is admitted.
+    pub foreign: Option<Arc<ForeignDatacenters>>,
 }
 
 /// A server that has opened its port in the WAN pool.
@@ -42,7 +48,8 @@ pub(super) struct WanMember {
     pub(super) wan: Arc<Wan>,
     host: Host,
     own: Own,
-    rules: Arc<Rules>,
+    /// Whether it is in the pool only while Quorate's servers have the data.
+    migrates: bool,
     directory: Option<PathBuf>,
     joining: Joining,
     /// What it knew before the restart, and for how long it looks for those servers.
@@ -56,20 +63,28 @@ impl WanMember {
         let (host, directory) = (context.host.clone(), config.gossip.directory.clone());
         let saved = directory.as_ref().map(|it| Saved::load(&*host.disk, it)).unwrap_or_default();
         let reconnect_timeout = config.gossip.config.reconnect_timeout;
-        let rules = Arc::new(Rules::new(config.is_allowed, saved.federation));
-        let name = format!("{}.{}", lan.name(), own.datacenter);
-        let settings = quorate_gossip::Settings {
-            name,
-            tags: own.wan_tags(saved.federation),
-            key: lan.primary_key(),
-            other_keys: lan.keys(),
+        let consul = match (&config.foreign, own.standing) {
+            (None, _) => ConsulServers::None,
+            (Some(_), None) => ConsulServers::Outside(own.datacenter.clone()),
+            (Some(_), Some(_)) => ConsulServers::All,
+        };
+        let migrates = matches!(consul, ConsulServers::All);
+        let rules = Arc::new(Rules::new(config.is_allowed, consul, saved.federation));
+        let tags = own.wan_tags(saved.federation);
+        let settings = Settings {
+            name: format!("{}.{}", lan.name(), own.datacenter),
+            tags: if config.foreign.is_some() { open_to_consul(tags) } else { tags },
             ..config.gossip
         };
-        let gossip = Gossip::start(&host, settings, rules.clone()).inspect_err(|error| {
+        let gossip = match migrates {
+            true => migration::hold_port(&host, with_keys(&settings, lan)),
+            false => Gossip::start(&host, with_keys(&settings, lan), rules.clone()),
+        };
+        let gossip = gossip.inspect_err(|error| {
             tracing::warn!(%error, "this server runs without other datacenters; give it a free ports.serf_wan, or -1");
         });
-        let wan = Wan::start(gossip.ok()?, saved.members.clone(), context);
-        Some(Self { wan, host, own: own.clone(), rules, directory, joining: config.join, saved, reconnect_timeout })
+        let wan = Wan::start(gossip.ok()?, settings, rules, saved.members.clone(), context);
+        Some(Self { wan, host, own: own.clone(), migrates, directory, joining: config.join, saved, reconnect_timeout })
     }
 
     /// Takes part in the pool until the server stops or its datacenter is removed.
@@ -81,11 +96,26 @@ impl WanMember {
         lan: Gossip,
         servers: Servers,
     ) {
+        let take_part = || -> BoxFuture<'_, ()> {
+            let joins = join3(self.flood(&lan, servers.clone()), self.reconnect(&store), self.join(&server));
+            let announce = self.announce(&store, &cluster);
+            Box::pin(async {
+                tokio::select! {
+                    biased;
+                    () = announce => {}
+                    _ = joins => std::future::pending().await,
+                }
+            })
+        };
+        let until_removed = if self.migrates {
+            Box::pin(self.follow_migration(&server, &store, &lan, &take_part))
+        } else {
+            take_part()
+        };
         tokio::select! {
             biased;
             () = self.wan.stopped() => return,
-            () = self.announce(&store, &cluster) => {}
-            _ = futures_util::future::join3(self.flood(&lan, servers), self.reconnect(&store), self.join(&server)) => return,
+            () = until_removed => {}
         }
         tracing::warn!("this datacenter was removed from the federation; leaving the WAN pool");
         self.wan.leave(LEAVE_TIMEOUT).await;
@@ -96,8 +126,7 @@ impl WanMember {
     async fn announce(&self, store: &Store, cluster: &ClusterId) {
         let mut changes = store.watch(&[Topic::Federation]).ok();
         let (mut clusters, mut news) = (cluster.watch(), self.wan.news());
-        let (mut known, mut id, mut announced) =
-            (None, self.saved.federation, self.own.wan_tags(self.saved.federation));
+        let (mut known, mut id, mut announced) = (None, self.saved.federation, self.wan.settings.tags.clone());
         let mut saved = self.saved.clone();
         loop {
             let current = store.published().federation().cloned();
@@ -105,10 +134,9 @@ impl WanMember {
                 id = Some(self.adopt(&federation).await);
                 known = Some(federation);
             }
-            let server = self.own.server.map(|server| OwnServer { cluster: cluster.get(), ..server });
-            let tags = Own { server, ..self.own.clone() }.wan_tags(id);
+            let tags = self.tags(cluster.get(), id);
             if tags != announced
-                && let Err(error) = self.wan.gossip.set_tags(tags.clone())
+                && let Err(error) = self.wan.gossip().set_tags(tags.clone())
             {
                 tracing::error!(%error, "announcing this server in the WAN pool failed");
             }
@@ -126,6 +154,12 @@ impl WanMember {
         }
     }
 
+    fn tags(&self, cluster: Option<Uuid>, federation: Option<Uuid>) -> Tags {
+        let server = self.own.server.map(|server| OwnServer { cluster, ..server });
+        let tags = Own { server, ..self.own.clone() }.wan_tags(federation);
+        if self.wan.allows_foreign() { open_to_consul(tags) } else { tags }
+    }
+
     fn is_removal_confirmed(&self, own: &Federation) -> bool {
         let heard = self.wan.federations();
         own.has_removed(&self.own.datacenter)
@@ -138,11 +172,11 @@ impl WanMember {
         tracing::info!(id = %federation.id, epoch = federation.epoch, primary = federation.primary, "federation updated");
         let id = federation.merges_into.unwrap_or(federation.id);
         let removed: Vec<_> = federation.removed.iter().filter(|it| **it != self.own.datacenter).cloned().collect();
-        self.rules.set(vec![federation.id, id], removed.clone());
+        self.wan.rules.set(vec![federation.id, id], removed.clone());
         self.wan.set_federation(federation.clone()).await;
-        for member in self.wan.gossip.members().iter().map(Member::from) {
+        for member in self.wan.gossip().members().iter().map(Member::from) {
             if removed.iter().any(|name| name == member.datacenter()) {
-                self.wan.gossip.expel(&member.name);
+                self.wan.gossip().expel(&member.name);
             }
         }
         id
@@ -153,13 +187,10 @@ impl WanMember {
         // A server that leaves doesn't come back by itself.
         let stays = self
             .wan
-            .gossip
-            .member(self.wan.gossip.name())
+            .gossip()
+            .member(self.wan.gossip().name())
             .is_some_and(|own| Presence::from(own.status) == Presence::Alive);
-        let others = self
-            .wan
-            .members()
-            .filter(|it| stays && it.datacenter() != self.own.datacenter && it.presence != Presence::Left);
+        let others = self.wan.remote_members().filter(|_| stays);
         let (now, disk) = (Saved::new(federation, others), self.host.disk.clone());
         if std::mem::replace(saved, now.clone()) != now {
             self.host.offload(move || now.save(&*disk, &directory)).await;
@@ -182,7 +213,7 @@ impl WanMember {
                 .into_iter()
                 .chain(merges_into.into_iter().flat_map(|id| self.wan.not_announcing(id)));
             let addresses: Vec<String> = lost.map(|member| member.address.to_string()).collect();
-            join_once(&self.host, &self.wan.gossip, &addresses).await;
+            join_once(&self.host, &self.wan.gossip(), &addresses).await;
             sleep(PAUSE_MIN).await;
             pause =
                 if timeout(pause, news.changed()).await.is_ok() { PAUSE_MIN } else { FLOOD_INTERVAL.min(pause * 2) };
@@ -194,13 +225,13 @@ impl WanMember {
         loop {
             let alive = servers.borrow_and_update().clone();
             let missing = alive.iter().filter(|server| server.presence == Presence::Alive).filter_map(|server| {
-                let port = lan.member(&server.name)?.tags().get(WAN_PORT)?.parse().ok()?;
-                let member = self.wan.gossip.member(&format!("{}.{}", server.name, self.own.datacenter));
-                member.is_none_or(|it| it.is_gone()).then(|| SocketAddr::new(server.address.ip(), port).to_string())
+                let address = Member::from(&lan.member(&server.name)?).wan_address()?;
+                let member = self.wan.gossip().member(&format!("{}.{}", server.name, self.own.datacenter));
+                member.is_none_or(|it| it.is_gone()).then(|| address.to_string())
             });
             let missing: Vec<String> = missing.collect();
             for (address, problem) in
-                join_once(&self.host, &self.wan.gossip, &missing).await.answered().err().unwrap_or_default()
+                join_once(&self.host, &self.wan.gossip(), &missing).await.answered().err().unwrap_or_default()
             {
                 tracing::warn!(address, problem, "a server of this datacenter can't be joined in the WAN pool");
             }
@@ -225,7 +256,7 @@ impl WanMember {
         let mut pause = LOOK;
         loop {
             sleep(pause).await;
-            if let Err(error) = join(&self.host, &self.wan.gossip, &self.joining).await {
+            if let Err(error) = join(&self.host, &self.wan.gossip(), &self.joining).await {
                 return tracing::error!(%error, "gave up on joining the WAN pool (retry_max_wan); use quorate join -wan");
             }
             while has_others() {
@@ -234,4 +265,9 @@ impl WanMember {
             pause = self.joining.interval.min(pause * 2);
         }
     }
+}
+
+/// The pool's first keys are those of the LAN pool.
+fn with_keys(settings: &Settings, lan: &Gossip) -> Settings {
+    Settings { key: lan.primary_key(), other_keys: lan.keys(), ..settings.clone() }
 }

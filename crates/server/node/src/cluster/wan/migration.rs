@@ -1,0 +1,165 @@
+//! A server that takes over from Consul's is in the WAN pool only while Quorate's servers have the data, because Consul
+//! sends a datacenter's requests to any member with its name.
+//!
+//! Until then it looks at the pool from outside. So its links are up, and it knows whom to tell when the data has moved.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::select_ok;
+use quorate_base::Host;
+use quorate_consensus::BoxFuture;
+use quorate_gossip::pool::Candidate;
+use quorate_gossip::{Gossip, Owner, Previewed, Settings, StartError, keyring};
+use quorate_protocol::tags::Tags;
+use tokio::time::{sleep, timeout};
+
+use super::{LEAVE_TIMEOUT, WanMember, with_keys};
+use crate::members::{Member, Presence, foreign_servers};
+use crate::pool::join_once;
+use crate::server::Server;
+use crate::store::Store;
+
+/// How often a waiting server looks at the pool.
+const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The pause before a step is tried again. Other datacenters may be waiting for it.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// For how long a server tries to bring Consul's into the pool, before it leaves all the same.
+const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Admits nobody.
+struct Closed;
+
+impl Owner for Closed {
+    fn admit(&self, _: Candidate<'_>) -> Result<(), String> {
+        Err("this server stays out of the WAN pool until quorate migrate switch".to_owned())
+    }
+}
+
+/// Opens the port without being a member, so that a conflict shows before the switch. No WAN pool accepts its tags.
+pub(super) fn hold_port(host: &Host, settings: Settings) -> Result<Gossip, StartError> {
+    Gossip::start(host, Settings { tags: Tags::new(), directory: None, ..settings }, Arc::new(Closed))
+}
+
+impl WanMember {
+    /// Enters and leaves the pool as the data moves. Returns when `take_part` does.
+    pub(super) async fn follow_migration<'a>(
+        &self,
+        server: &Server,
+        store: &Store,
+        lan: &Gossip,
+        take_part: &(dyn Fn() -> BoxFuture<'a, ()> + Sync),
+    ) {
+        let settings = || with_keys(&self.wan.settings, lan);
+        // The log may hold earlier moves.
+        while !server.shown.has_caught_up() {
+            sleep(RETRY).await;
+        }
+        loop {
+            tokio::select! {
+                biased;
+                () = until(store, |store| store.check_has_data().is_ok()) => {}
+                () = self.observe(lan) => {}
+            }
+            self.restart(&|| Gossip::start(&self.host, settings(), self.wan.rules.clone())).await;
+            tokio::select! {
+                biased;
+                () = until(store, |store| store.check_has_data().is_err()) => {}
+                () = take_part() => return,
+                () = self.dismiss_rivals() => {}
+            }
+            self.hand_over(lan).await;
+            self.restart(&|| hold_port(&self.host, settings())).await;
+        }
+    }
+
+    async fn observe(&self, lan: &Gossip) {
+        self.forget_keys().await;
+        loop {
+            let previews: Vec<_> = consul_servers(lan).into_iter().map(|address| lan.preview(address)).collect();
+            if previews.is_empty() {
+                sleep(RETRY).await;
+                continue;
+            }
+            match select_ok(previews).await.map(|(members, _)| members) {
+                Ok(members) => {
+                    let members = members.into_iter().filter(|it| self.wan.rules.admit(it.candidate()).is_ok());
+                    let members = members.map(as_member).filter(|it| it.datacenter() != self.own.datacenter);
+                    self.wan.remember(members.collect()).await;
+                }
+                Err(error) => tracing::debug!(%error, "can't look at Consul's WAN pool"),
+            }
+            sleep(OBSERVE_INTERVAL).await;
+        }
+    }
+
+    /// Outside the pool it misses changes to the keys, so it will enter with those of the LAN pool.
+    async fn forget_keys(&self) {
+        let Some(file) = self.directory.as_ref().map(|directory| directory.join(keyring::FILE)) else { return };
+        let disk = self.host.disk.clone();
+        if let Some(Err(error)) = self.host.offload(move || disk.remove(&file)).await
+            && error.kind() != std::io::ErrorKind::NotFound
+        {
+            tracing::warn!(%error, "can't delete the old keys of the WAN pool");
+        }
+    }
+
+    async fn restart(&self, start: &(dyn Fn() -> Result<Gossip, StartError> + Sync)) {
+        self.wan.gossip().stop().await;
+        loop {
+            match start() {
+                Ok(gossip) => return self.wan.set_gossip(gossip).await,
+                Err(error) => tracing::error!(%error, "can't open the port of the WAN pool; retrying"),
+            }
+            sleep(OBSERVE_INTERVAL).await;
+        }
+    }
+
+    async fn dismiss_rivals(&self) {
+        let mut news = self.wan.news();
+        while !self.wan.rivals().is_empty() || news.changed().await.is_ok() {
+            self.wan.dismiss_stopped_rivals().await;
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Brings Consul's servers into the pool, and leaves it.
+    async fn hand_over(&self, lan: &Gossip) {
+        let introduce = async {
+            loop {
+                let servers = consul_servers(lan);
+                // Only a live one is passed on, and only a known one can be dismissed.
+                self.wan.renew_stand_in(&servers).await;
+                let addresses: Vec<_> = servers.iter().map(SocketAddr::to_string).collect();
+                if join_once(&self.host, &self.wan.gossip(), &addresses).await.answered().is_ok_and(|count| count > 0) {
+                    return;
+                }
+                sleep(RETRY).await;
+            }
+        };
+        if !self.wan.links().is_empty() && timeout(INTRODUCTION_TIMEOUT, introduce).await.is_err() {
+            tracing::error!("Consul's servers could not be brought into the WAN pool; run consul join -wan there");
+        }
+        self.wan.dismiss_stand_in();
+        self.wan.leave(LEAVE_TIMEOUT).await;
+    }
+}
+
+fn as_member(Previewed { name, address, tags }: Previewed) -> Member {
+    Member { name: name.to_string(), address, presence: Presence::Alive, tags, versions: [0; 6] }
+}
+
+/// Waits for a condition that only the migration's record affects.
+async fn until(store: &Store, holds: fn(&Store) -> bool) {
+    let mut changes = store.migration_changes();
+    while !holds(store) && changes.changed().await.is_ok() {}
+}
+
+/// Where this datacenter's live servers of Consul listen for the WAN pool.
+fn consul_servers(lan: &Gossip) -> Vec<SocketAddr> {
+    let alive = foreign_servers(lan).into_iter().filter(|(_, presence)| *presence == Presence::Alive);
+    alive.filter_map(|(server, _)| Member::from(&lan.member(&server.name)?).wan_address()).collect()
+}
