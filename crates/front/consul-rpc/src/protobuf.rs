@@ -14,6 +14,8 @@ pub(crate) enum Type {
     Number,
     /// A duration or a timestamp, from nanoseconds. This type and the following ones are only written.
     Duration,
+    /// A message whose fields are those of the object around it, as with a struct that Go embeds.
+    Embedded(Schema),
     /// A map from texts to this.
     Map(&'static Type),
     /// A message with this as its only field.
@@ -40,7 +42,9 @@ pub(crate) fn encode_texts(fields: &[(u64, &str)]) -> Vec<u8> {
 /// A message with those fields of an object that are not null.
 pub(crate) fn encode(message: &Json, schema: Schema) -> Vec<u8> {
     let mut out = Vec::new();
-    schema.iter().for_each(|(number, name, of)| put(&mut out, *number, of, &message[name]));
+    for (number, name, of) in schema {
+        put(&mut out, *number, of, if let Type::Embedded(_) = of { message } else { &message[name] });
+    }
     out
 }
 
@@ -51,7 +55,7 @@ fn put(out: &mut Vec<u8>, number: u64, of: &Type, value: &Json) {
         Type::Flag => put_number(out, number, (*value == true).into()),
         Type::Number => put_number(out, number, value.as_u64().unwrap_or(signed as u64)),
         Type::Text => put_bytes(out, number, value.as_str().unwrap_or_default().as_bytes()),
-        Type::Message(schema) => put_bytes(out, number, &encode(value, schema)),
+        Type::Message(schema) | Type::Embedded(schema) => put_bytes(out, number, &encode(value, schema)),
         Type::Repeated(of) => value.as_array().into_iter().flatten().for_each(|item| put(out, number, of, item)),
         Type::Duration => put_message(out, number, &|out| {
             put_number(out, 1, (signed / NS_PER_SECOND) as u64);
@@ -141,7 +145,7 @@ fn value(of: &Type, number: u64, content: &[u8]) -> Option<Json> {
         Type::Message(schema) => decode(content, schema),
         Type::Repeated(item) => value(item, number, content),
         Type::Number => Some(number.into()),
-        Type::Duration | Type::Map(_) | Type::Wrapped(_) | Type::Struct => None,
+        Type::Duration | Type::Embedded(_) | Type::Map(_) | Type::Wrapped(_) | Type::Struct => None,
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
-use quorate_config::Settings;
+use quorate_config::{Settings, version};
 use quorate_consul_rpc::{ConsulPort, PortSettings};
 use quorate_peer::Tls;
 
@@ -22,6 +23,11 @@ pub(super) fn port_settings(settings: &Settings, tls: &Arc<Tls>) -> PortSettings
     PortSettings {
         wait_default: limits.wait_default,
         wait_max: limits.wait_max,
+        session_ttls: (
+            GoDuration::from_ms(limits.session_ttl_min.as_millis() as u64),
+            quorate_http::Settings::default().session_ttl_max,
+        ),
+        consul_version: version::CONSUL_API,
         request_bytes_max: proposal_bytes_max(limits),
         tls: tls.clone(),
     }

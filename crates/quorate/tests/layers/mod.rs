@@ -70,7 +70,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "tls",
         ],
     ),
-    ("consul-rpc", &["acl", "archive", "base", "ca", "mesh", "node", "peer", "protocol", "state", "tls"]),
+    ("consul-rpc", &["acl", "api", "archive", "base", "ca", "mesh", "node", "peer", "protocol", "state", "tls"]),
     ("agent", &["api", "base", "mesh", "node", "protocol", "state", "tls"]),
     ("dns", &["api", "base", "node", "protocol", "state"]),
     ("failover", &["base", "node", "protocol", "state", "topology"]),

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_base::account::Charge;
+use quorate_base::duration::GoDuration;
 use quorate_base::metrics::{Counter, Registry};
 use quorate_base::throttle::LogThrottle;
 use quorate_base::{Account, printable};
@@ -36,6 +37,10 @@ pub struct PortSettings {
     pub wait_default: Duration,
     /// How long it may wait at most.
     pub wait_max: Duration,
+    /// The shortest and the longest time to live of a session.
+    pub session_ttls: (GoDuration, GoDuration),
+    /// The version of Consul's API that this server reports.
+    pub consul_version: &'static str,
     /// The longest request. It should have room for the largest write.
     pub request_bytes_max: usize,
     /// How servers are verified, which new agents learn with their first certificate.

@@ -3,8 +3,10 @@
 //! ```text
 //! port                          which first bytes are served, and by which module
 //! connection  plain  snapshot   the sockets: yamux, one call at a time, an archive
+//! subscribe                     gRPC, with the health of services
 //! calls  table                  a request's bytes to its method, and the outcome to bytes
 //! data  access  replica         the methods: arguments to requests, and replies to results
+//! entries                       nodes, services and checks as agents get them
 //! method  context  refusal      what a method is, what it gets, and the words of its errors
 //! guest                         who is calling, and what it may hold
 //! ```
@@ -18,12 +20,15 @@ mod access;
 mod calls;
 mod connection;
 mod context;
+mod data;
+mod entries;
 mod guest;
 mod method;
 mod plain;
 mod port;
 mod refusal;
 mod snapshot;
+mod subscribe;
 mod table;
 
 pub use self::guest::PortSettings;

@@ -8,7 +8,7 @@ use quorate_peer::{GuestConnection, GuestHandler, Opening};
 use quorate_protocol::BoxFuture;
 
 use super::guest::{Guest, PortSettings, Shared};
-use super::{connection, plain, snapshot};
+use super::{connection, plain, snapshot, subscribe};
 use crate::dial::Protocol;
 
 const PLAIN: u8 = 0;
@@ -64,6 +64,7 @@ impl GuestHandler for Open {
                 YAMUX => Box::pin(connection::serve(&guest, stream)).await,
                 SNAPSHOT => Box::pin(snapshot::serve(&guest, stream)).await,
                 ENROLMENT => Box::pin(plain::enrol(&guest, stream)).await,
+                GRPC => Box::pin(subscribe::serve(&guest, stream)).await,
                 _ => return,
             };
             if let Err(error) = ended {

@@ -4,7 +4,7 @@ use super::method::Method;
 
 #[rustfmt::skip]
 const TABLES: &[&[Method]] = &[
-    // data
+    super::data::METHODS,
 
     super::access::acl::METHODS,
     super::access::certificates::METHODS,

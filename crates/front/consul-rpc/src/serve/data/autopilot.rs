@@ -1,0 +1,108 @@
+//! Autopilot's configuration, and the health of the servers.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_archive::structs::{autopilot_fields, field, read_autopilot, time_bytes};
+use quorate_base::msgpack::Value;
+use quorate_protocol::{Answer, Body, ClusterHealth, Query, Refusal, Reply, ServerHealth};
+use quorate_state::{Operation, Response};
+
+use super::results::{done, list};
+use crate::fields::{Binary, Fields};
+use crate::serve::context::{Context, Outcome, Output};
+
+/// Serf's numbers for a member that is alive, and for one that has failed.
+const ALIVE: u8 = 1;
+const FAILED: u8 = 4;
+const NS_PER_MS: i64 = 1_000_000;
+
+pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
+    match &context.without_wait().ask(Query::Autopilot).await?.answer.answer {
+        Answer::Autopilot(set) => Ok(Output::of(autopilot_fields(&set.clone().unwrap_or_default()))),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let wanted = read_autopilot(field(arguments, "Config"));
+    let index = field(arguments, "CAS").is_true().then_some(wanted.stamp.modified);
+    match context.propose(Operation::SetAutopilot(wanted, index)).await? {
+        Response::Flag(held) => Ok(Output::of(held)),
+        other => done(other).map(|()| Output::of(true)),
+    }
+}
+
+pub(super) async fn health(context: &Context, _: &Value<'_>) -> Outcome {
+    let servers = servers(context).await?;
+    let flat = |server: &ServerHealth| {
+        identity(context, server)
+            .and(&statistics(server))
+            .and(&stability(server))
+            .with("SerfStatus", if server.alive { ALIVE } else { FAILED })
+            .with("Leader", server.leader)
+            .with("Voter", server.voter)
+    };
+    Ok(overall(&servers).with("Servers", list(&servers, flat)).into())
+}
+
+pub(super) async fn state(context: &Context, _: &Value<'_>) -> Outcome {
+    let servers = servers(context).await?;
+    let (mut all, mut by_id) = (Vec::from_iter(&servers), BTreeMap::new());
+    all.sort_by_key(|server| (!server.leader, server.id));
+    for server in &servers {
+        let described = identity(context, server)
+            .with("NodeStatus", if server.alive { "alive" } else { "failed" })
+            .with("NodeType", server.node_type(&all))
+            .with("IsLeader", server.leader)
+            .with("Meta", metadata(context, &server.name).await?);
+        let state = Fields::new().with("Server", described).with("State", server.raft_state());
+        by_id.insert(server.id, state.with("Stats", statistics(server)).with("Health", stability(server)));
+    }
+    Ok(overall(&servers)
+        .with("Servers", by_id)
+        .with("Leader", all.iter().find(|it| it.leader).map(|it| it.id))
+        .with("Voters", Vec::from_iter(all.iter().filter(|it| it.voter).map(|it| it.id)))
+        .into())
+}
+
+async fn servers(context: &Context) -> Result<Vec<ServerHealth>, Refusal> {
+    match context.serve(Body::Servers).await? {
+        Reply::Servers(servers) => Ok(servers),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+/// The metadata of a node in the catalog, if the caller may read it.
+async fn metadata(context: &Context, node: &str) -> Result<BTreeMap<String, String>, Refusal> {
+    match &context.without_wait().ask(Query::NodeEntries(node.into())).await?.answer.answer {
+        Answer::NodeEntries(entries) => Ok(entries.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default()),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+fn overall(servers: &[ServerHealth]) -> Fields {
+    let ClusterHealth { healthy, failure_tolerance } = ClusterHealth::of(servers);
+    Fields::new().with("Healthy", healthy).with("FailureTolerance", failure_tolerance)
+}
+
+/// Every release of Quorate reports the same version of Consul's API.
+fn identity(context: &Context, server: &ServerHealth) -> Fields {
+    Fields::new()
+        .with("ID", server.id)
+        .with("Name", &server.name)
+        .with("Address", &server.address)
+        .with("Version", context.settings().consul_version)
+}
+
+fn statistics(server: &ServerHealth) -> Fields {
+    Fields::new()
+        .with("LastContact", server.last_contact_ms.map(Duration::from_millis))
+        .with("LastTerm", server.last_log.map(|last| last.term))
+        .with("LastIndex", server.last_log.map(|last| last.index))
+}
+
+fn stability(server: &ServerHealth) -> Fields {
+    let since = time_bytes((server.stable_since_ms as i64).saturating_mul(NS_PER_MS));
+    Fields::new().with("Healthy", server.healthy).with("StableSince", Binary(&since))
+}

@@ -1,0 +1,110 @@
+//! Queries about nodes and services.
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_protocol::{Answer, Answered, Ask, Body, NodeMeta, NodeServices, Query, Refusal, Reply, Tags, Waiting};
+
+use super::arguments::{filter, node_meta, required, tags};
+use super::results::{self, list};
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::entries;
+
+pub(super) async fn datacenters(context: &Context, _: &Value<'_>) -> Outcome {
+    datacenter_names(context).await.map(Output::of)
+}
+
+/// This datacenter, then the others by distance.
+pub(super) async fn datacenter_names(context: &Context) -> Result<Vec<Box<str>>, Refusal> {
+    match context.serve(Body::Datacenters).await? {
+        Reply::Datacenters(names) => Ok(names),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+pub(super) async fn nodes(context: &Context, arguments: &Value<'_>) -> Outcome {
+    results::ask(context, Query::Nodes { meta: node_meta(arguments)?, filter: filter(arguments) }).await
+}
+
+pub(super) async fn services(context: &Context, arguments: &Value<'_>) -> Outcome {
+    results::ask(context, Query::Services { meta: node_meta(arguments)?, filter: filter(arguments) }).await
+}
+
+pub(super) async fn service_names(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let answered = context.ask(Query::Services { meta: NodeMeta::default(), filter: filter(arguments) }).await?;
+    let result = |answer: &Answer| {
+        let Answer::Services(services) = answer else { return Err(Refusal::wrong_reply()) };
+        Ok(Fields::new().with("Services", Vec::from_iter(services.keys().map(|name| Fields::new().with("Name", name)))))
+    };
+    context.encode(answered, result).await
+}
+
+pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outcome {
+    results::encode(context, ask_with_defaults(context, arguments, instances_query(arguments)?).await?).await
+}
+
+fn instances_query(arguments: &Value<'_>) -> Result<Query, Refusal> {
+    let (tags, meta, filter) = (tags(arguments)?, node_meta(arguments)?, filter(arguments));
+    let (service, address) =
+        (required(arguments, "ServiceName", "service name"), field(arguments, "ServiceAddress").text());
+    if field(arguments, "Connect").is_true() {
+        return Ok(Query::MeshInstances { service: service?, tags, meta, filter });
+    }
+    if address.is_empty() {
+        return Ok(Query::Instances { service: service?, tags, meta, filter });
+    }
+    // Only reverse lookups in DNS ask by address.
+    let address = address.parse().ok().filter(|_| tags == Tags::default() && meta.is_empty() && filter.is_empty());
+    let invalid =
+        || Refusal::Other("ServiceAddress must be an IP address, and can't be combined with filters".to_owned());
+    address.map(Query::InstancesAt).ok_or_else(invalid)
+}
+
+pub(super) async fn node_services(context: &Context, arguments: &Value<'_>) -> Outcome {
+    services_of_node(context, arguments, |found| {
+        let by_id = found.services.iter().fold(Fields::new(), |all, it| all.with(&it.id, entries::service(it)));
+        Fields::new().with("Services", by_id)
+    })
+    .await
+}
+
+pub(super) async fn node_service_list(context: &Context, arguments: &Value<'_>) -> Outcome {
+    services_of_node(context, arguments, |found| match found.has_services && found.services.is_empty() {
+        // Clients see the difference between a node without services and one whose services were all left out.
+        true => Fields::new().with("Services", Vec::<Fields>::new()),
+        false => Fields::new().with("Services", list(&found.services, |it| entries::service(it))),
+    })
+    .await
+}
+
+async fn services_of_node(context: &Context, arguments: &Value<'_>, services: fn(&NodeServices) -> Fields) -> Outcome {
+    let query = Query::NodeServices { node: required(arguments, "Node", "node")?, filter: filter(arguments) };
+    let datacenter = context.datacenter().to_owned();
+    let result = move |answer: &Answer| {
+        let Answer::NodeServices(found) = answer else { return Err(Refusal::wrong_reply()) };
+        let found = found.as_ref().map(|found| services(found).with("Node", entries::node(&found.node, &datacenter)));
+        Ok(Fields::new().with("NodeServices", found))
+    };
+    context.encode(ask_with_defaults(context, arguments, query).await?, result).await
+}
+
+/// Asks for instances, and merges the central defaults into proxies if the call wants that.
+pub(super) async fn ask_with_defaults(
+    context: &Context,
+    arguments: &Value<'_>,
+    query: Query,
+) -> Result<Answered, Refusal> {
+    if !field(arguments, "MergeCentralConfig").is_true() {
+        return context.ask_near(query).await;
+    }
+    let ask = Ask { query, consistency: context.consistency(), wait: context.wait(), near: context.near() };
+    let sender = context.clone();
+    let send = move |ask| -> Waiting {
+        let context = sender.clone();
+        Box::pin(async move { context.serve(Body::Ask(ask)).await })
+    };
+    match context.node().ask_with_defaults(ask, Box::new(send)).await.reply().await? {
+        Reply::Answered(answered) => Ok(answered),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}

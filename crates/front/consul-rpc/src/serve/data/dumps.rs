@@ -1,0 +1,76 @@
+//! Answers about the whole catalog, from which agents make the pages of the web UI.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_protocol::{
+    Answer, Answered, FilterText, Indexed, Query, Refusal, Summary, SummaryQuery, Tally, instances_on,
+};
+
+use super::arguments::{filter, names_peer};
+use super::results::{self, list};
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome};
+
+pub(super) async fn nodes(context: &Context, arguments: &Value<'_>) -> Outcome {
+    results::ask(context, Query::Summary(SummaryQuery::Nodes(filter(arguments)))).await
+}
+
+pub(super) async fn node(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let query = match names_peer(arguments) {
+        true => Query::nothing(FilterText::default()),
+        false => Query::Summary(SummaryQuery::Node(field(arguments, "Node").text().into())),
+    };
+    results::ask(context, query).await
+}
+
+/// The services behind a gateway. There are none.
+pub(super) async fn of_gateway(context: &Context, arguments: &Value<'_>) -> Outcome {
+    results::ask(context, Query::Summary(SummaryQuery::Links(field(arguments, "ServiceName").text().into()))).await
+}
+
+/// The instances of all services, or of all of one kind.
+pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let (filter, datacenter) = (filter(arguments), context.datacenter().to_owned());
+    if names_peer(arguments) {
+        return results::ask(context, Query::nothing(filter)).await;
+    }
+    let kind = field(arguments, "UseServiceKind").is_true().then(|| field(arguments, "ServiceKind").text());
+    let Answered { answer: all, freshness, .. } =
+        context.ask(Query::Summary(SummaryQuery::Nodes(FilterText::default()))).await?;
+    let select = move || {
+        let Answer::Summary(Summary::Nodes(nodes)) = &all.answer else { return Err(Refusal::wrong_reply()) };
+        let mut instances = instances_on(nodes, &filter, &datacenter)?;
+        instances.retain(|it| kind.as_ref().is_none_or(|kind| it.service.kind == *kind));
+        Ok(Indexed::new(all.index, Answer::Health(instances)).filtered(all.is_filtered))
+    };
+    let selected = context.node().offload(select).await??.counted(context.node().account());
+    results::encode(context, Answered::new(Arc::new(selected), freshness)).await
+}
+
+pub(super) async fn overview(context: &Context, _: &Value<'_>) -> Outcome {
+    let answered = context.without_wait().ask(Query::Summary(SummaryQuery::Overview)).await?;
+    let result = |answer: &Answer| {
+        let Answer::Summary(Summary::Overview(overview)) = answer else { return Err(Refusal::wrong_reply()) };
+        Ok(Fields::new()
+            .with("Nodes", (overview.nodes.total() > 0).then(|| vec![tally("", overview.nodes)]))
+            .and(&by_name("Services", &overview.services))
+            .and(&by_name("Checks", &overview.checks)))
+    };
+    context.encode(answered, result).await
+}
+
+fn by_name(kind: &str, tallies: &BTreeMap<String, Tally>) -> Fields {
+    Fields::new().with(kind, list(&Vec::from_iter(tallies), |(name, it)| tally(name, **it)))
+}
+
+fn tally(name: &str, tally: Tally) -> Fields {
+    Fields::new()
+        .with("Name", name)
+        .with("Total", tally.total())
+        .with("Passing", tally.passing)
+        .with("Warning", tally.warning)
+        .with("Critical", tally.critical)
+}

@@ -1,0 +1,91 @@
+//! What a server does in the gossip pools on an agent's behalf: it fires user events, and changes or lists the keys.
+
+use futures_util::future::join_all;
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_protocol::events::from_payload;
+use quorate_protocol::{
+    Body, FederationReply, FederationRequest, KeyReport, KeyRequest, PoolReply, PoolRequest, Refusal, Reply,
+};
+use quorate_state::quote;
+
+use super::arguments::refuse_many;
+use super::catalog::datacenter_names;
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output};
+
+/// The most other members that may relay each response; the limit of Consul's agents.
+const RELAY_FACTOR_MAX: usize = 5;
+
+/// The payload repeats the event's name. That copy is dropped, so the name that ACLs allow is the one that agents see.
+pub(super) async fn fire(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let event = from_payload(&field(arguments, "Name").text(), field(arguments, "Payload").bytes());
+    let event = event.map_err(|error| Refusal::Other(format!("the event can't be read: {error}")))?;
+    context.serve(Body::Fire(event)).await.map(|_| Output::empty())
+}
+
+/// Asks the members of all pools. A server of a different datacenter that does the same marks its call as `Forwarded`.
+pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let (request, relay_factor) = key_request(arguments)?;
+    let context = &context.to(context.node().datacenter());
+    let local = match context.serve(Body::Pool(PoolRequest::Keys { request: request.clone(), relay_factor })).await {
+        Ok(Reply::Pool(PoolReply::Keys(report))) => Ok(report),
+        Ok(_) => return Err(Refusal::wrong_reply()),
+        Err(refusal @ Refusal::Other(_)) => Err(refusal),
+        Err(refusal) => return Err(refusal),
+    };
+    let mut responses = vec![Some(response(context, local))];
+    if !field(arguments, "LocalOnly").is_true() && !field(arguments, "Forwarded").is_true() {
+        let mut asked = Vec::new();
+        for datacenter in datacenter_names(context).await? {
+            asked.push(ask_other_pool(context.to(&datacenter), request.clone(), relay_factor));
+        }
+        responses.extend(join_all(asked).await);
+        // The WAN pool is listed first.
+        responses.get_mut(..2).into_iter().for_each(<[_]>::reverse);
+    }
+    Ok(Fields::new().with("Responses", Vec::from_iter(responses.into_iter().flatten())).into())
+}
+
+fn key_request(arguments: &Value<'_>) -> Result<(KeyRequest, u8), Refusal> {
+    let (key, relay_factor) = (field(arguments, "Key").text(), field(arguments, "RelayFactor").unsigned());
+    refuse_many("relays", relay_factor as usize, RELAY_FACTOR_MAX)?;
+    let request = match field(arguments, "Operation").bytes() {
+        b"list" => KeyRequest::List,
+        _ if field(arguments, "LocalOnly").is_true() => {
+            return Err(Refusal::Other("LocalOnly can only be used for listing keys".to_owned()));
+        }
+        b"install" => KeyRequest::Install(key),
+        b"use" => KeyRequest::Use(key),
+        b"remove" => KeyRequest::Remove(key),
+        other => return Err(Refusal::Other(format!("Invalid keyring operation {}", quote(other)))),
+    };
+    Ok((request, relay_factor as u8))
+}
+
+/// Asks a different datacenter about its pool, or this one about the WAN pool. `None` if there is no WAN pool.
+async fn ask_other_pool(context: Context, request: KeyRequest, relay_factor: u8) -> Option<Fields> {
+    let is_wan = !context.is_remote();
+    let reply = context.serve(FederationRequest::Keys { is_wan, request, relay_factor }.into()).await;
+    let report = match reply.map(Reply::into_federation) {
+        Ok(Some(FederationReply::Keys(report))) => Ok(report),
+        Ok(_) => Err(Refusal::wrong_reply()),
+        Err(Refusal::NoPath) if is_wan => return None,
+        Err(refusal) => Err(refusal),
+    };
+    Some(response(&context, report).with("WAN", is_wan))
+}
+
+fn response(context: &Context, report: Result<KeyReport, Refusal>) -> Fields {
+    let pool = Fields::new().with("Datacenter", context.datacenter());
+    let KeyReport { members, failures, remarks, keys, primary_keys, answers: _ } = match report {
+        Ok(report) => report,
+        Err(refusal) => return pool.with("Error", refusal.to_string()),
+    };
+    let error = (!failures.is_empty()).then(|| format!("{}/{members} nodes reported failure", failures.len()));
+    pool.with("Messages", remarks.iter().chain(&failures).fold(Fields::new(), |all, (name, text)| all.with(name, text)))
+        .with("Keys", keys)
+        .with("PrimaryKeys", primary_keys)
+        .with("NumNodes", members)
+        .with("Error", error)
+}

@@ -1,0 +1,125 @@
+//! Prepared queries.
+
+use quorate_archive::structs::{field, query_fields, read_query};
+use quorate_base::msgpack::Value;
+use quorate_protocol::{Answer, Answered, Body, Caller, Execute, FederationRequest, Proposal, Query, Refusal, Reply};
+use quorate_state::{Operation, PreparedQuery, Refusal as StateRefusal, parse_id, quote, validate_query};
+use uuid::Uuid;
+
+use super::arguments::with_id;
+use super::results::{self, done, no_such_query};
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::method::only_fields;
+
+const FIELDS: &[&str] = &["ID", "Name", "Session", "Token", "Template", "Service", "DNS", "CreateIndex", "ModifyIndex"];
+
+#[rustfmt::skip]
+const SELECTOR_FIELDS: &[&str] = &[
+    "Service", "Failover", "OnlyPassing", "IgnoreCheckIDs", "Near", "Tags", "NodeMeta", "ServiceMeta", "Connect",
+    "PeerName",
+];
+
+pub(super) async fn all(context: &Context, _: &Value<'_>) -> Outcome {
+    results::ask(context, Query::AllPrepared).await
+}
+
+pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let answered = context.ask(Query::Prepared(id(field(arguments, "QueryID"))?)).await?;
+    only_query(&answered.answer.answer)?;
+    results::encode(context, answered).await
+}
+
+pub(super) async fn explain(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let body = Body::Explain(field(arguments, "QueryIDOrName").text().into(), context.consistency());
+    let answered = serve(context, body).await?;
+    context.encode(answered, |answer| Ok(Fields::new().with("Query", query_fields(only_query(answer)?)))).await
+}
+
+fn only_query(answer: &Answer) -> Result<&PreparedQuery, Refusal> {
+    let Answer::Queries(queries) = answer else { return Err(Refusal::wrong_reply()) };
+    queries.first().map(AsRef::as_ref).ok_or_else(no_such_query)
+}
+
+pub(super) async fn execute(context: &Context, arguments: &Value<'_>) -> Outcome {
+    // Distances count only within the datacenter of the source, which by default is that of the agent.
+    let origin = ["Source", "Agent"].map(|name| field(field(arguments, name), "Datacenter").bytes());
+    let is_near = origin.into_iter().find(|name| !name.is_empty()) == Some(context.datacenter().as_bytes());
+    let execute = if is_near { execution(arguments) } else { execution(arguments).for_remote() };
+    results::encode(context, serve(context, Body::Execute(execute.into(), context.consistency())).await?).await
+}
+
+/// Runs the query of a different datacenter that is failing over.
+pub(super) async fn execute_remote(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let mut query = read(field(arguments, "Query"), Uuid::nil())?;
+    let runner = Caller::with_token(&std::mem::take(&mut query.token).exposed).or_else(|| context.caller().clone());
+    let request = FederationRequest::Execute(query, execution(arguments).for_remote().into(), context.consistency());
+    results::encode(context, serve(&context.by(runner), request.into()).await?).await
+}
+
+fn execution(arguments: &Value<'_>) -> Execute {
+    let source = field(arguments, "Source");
+    Execute {
+        name: field(arguments, "QueryIDOrName").text().into(),
+        near: field(source, "Node").text().into(),
+        agent: field(field(arguments, "Agent"), "Node").text().into(),
+        address: field(source, "Ip").text().parse().ok(),
+        limit: usize::try_from(field(arguments, "Limit").unsigned()).ok().filter(|limit| *limit > 0),
+        only_mesh: field(arguments, "Connect").is_true(),
+    }
+}
+
+async fn serve(context: &Context, body: Body) -> Result<Answered, Refusal> {
+    match context.serve(body).await? {
+        Reply::Answered(answered) => Ok(answered),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let (verb, sent) = (field(arguments, "Op").text(), field(arguments, "Query"));
+    let id = match (&*verb, field(sent, "ID").bytes()) {
+        ("create", b"") => context.node().host().random.uuid(),
+        ("create", _) => return Err(Refusal::Other("ID must be empty when creating a new prepared query".to_owned())),
+        _ => id(field(sent, "ID"))?,
+    };
+    let operation = match &*verb {
+        "create" => Operation::QueryCreate(with_template_tried(context, read(sent, id)?).await?),
+        "update" => Operation::QueryUpdate(with_template_tried(context, read(sent, id)?).await?),
+        "delete" => Operation::QueryDelete(id),
+        other => return Err(Refusal::Other(format!("Unknown prepared query operation: {other}"))),
+    };
+    match context.serve(Body::Propose(Proposal { operation, term: None })).await? {
+        Reply::Written(response) => done(response).map(|()| Output::of(id)),
+        // A datacenter of Consul chooses the id itself.
+        Reply::Answered(created) => Ok(Output::of(only_query(&created.answer.answer)?.id)),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+fn id(text: &Value<'_>) -> Result<Uuid, Refusal> {
+    let malformed = || Refusal::Other(format!("failed prepared query lookup: {} is not a UUID", quote(text.bytes())));
+    parse_id(&text.text()).ok_or_else(malformed)
+}
+
+/// The query that was sent, unless it is invalid.
+fn read(sent: &Value<'_>, id: Uuid) -> Result<Box<PreparedQuery>, Refusal> {
+    only_fields(sent, FIELDS)?;
+    only_fields(field(sent, "Service"), SELECTOR_FIELDS)?;
+    let session = field(sent, "Session").text();
+    let query = read_query(&with_id(sent, &id.to_string())).filter(|it| it.session.is_some() || session.is_empty());
+    let query =
+        query.ok_or_else(|| Refusal::Other(format!("raft apply failed: {}", StateRefusal::InvalidSession(session))))?;
+    validate_query(&query).map_err(Refusal::Other)?;
+    Ok(Box::new(query))
+}
+
+/// The state doesn't look into templates, so they are tried here.
+async fn with_template_tried(context: &Context, query: Box<PreparedQuery>) -> Result<Box<PreparedQuery>, Refusal> {
+    if !query.is_template() {
+        return Ok(query);
+    }
+    let node = context.node().clone();
+    let tried = context.node().offload(move || node.templates().fill_in(&query, &query.name).map(|_| query)).await?;
+    tried.map_err(|reason| Refusal::Other(format!("raft apply failed: failed compiling template: {reason}")))
+}

@@ -1,0 +1,68 @@
+//! Who leads, and who takes part.
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_protocol::{Body, Consistency, Govern, Query, Refusal, Reply, Server, StatusFreshness};
+use quorate_state::quote;
+
+use super::results::list;
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output};
+
+/// The version of Consul's Raft protocol that ours corresponds to: servers are identified by id.
+const PROTOCOL_VERSION: &str = "3";
+
+pub(super) async fn servers(context: &Context, consistency: Consistency) -> Result<Vec<Server>, Refusal> {
+    match context.serve(Body::Status(StatusFreshness::After(consistency))).await? {
+        Reply::Status(status) => Ok(status.servers),
+        _ => Err(Refusal::wrong_reply()),
+    }
+}
+
+pub(super) async fn ping(_: &Context, _: &Value<'_>) -> Outcome {
+    Ok(Output::empty())
+}
+
+pub(super) async fn leader(context: &Context, _: &Value<'_>) -> Outcome {
+    let servers = servers(context, Consistency::STALE).await?;
+    Ok(Output::of(servers.iter().find(|server| server.leader).map_or("", |leader| &leader.address)))
+}
+
+pub(super) async fn peers(context: &Context, _: &Value<'_>) -> Outcome {
+    Ok(Output::of(list(&servers(context, Consistency::STALE).await?, |server| &server.address)))
+}
+
+pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
+    let peer = |server: &Server| {
+        Fields::new()
+            .with("ID", server.id)
+            .with("Node", &server.name)
+            .with("Address", &server.address)
+            .with("Leader", server.leader)
+            .with("Voter", server.voter)
+            .with("ProtocolVersion", PROTOCOL_VERSION)
+    };
+    Ok(Fields::new().with("Servers", list(&servers_for_operator(context).await?, peer)).into())
+}
+
+/// Anybody may know the addresses, but only operators get names and ids.
+async fn servers_for_operator(context: &Context) -> Result<Vec<Server>, Refusal> {
+    // This query needs `operator:read` and nothing else.
+    context.without_wait().ask(Query::Autopilot).await?;
+    servers(context, context.consistency()).await
+}
+
+pub(super) async fn remove_by_id(context: &Context, arguments: &Value<'_>) -> Outcome {
+    remove(context, "id", &field(arguments, "ID").text(), |server| server.id.to_string()).await
+}
+
+pub(super) async fn remove_by_address(context: &Context, arguments: &Value<'_>) -> Outcome {
+    remove(context, "address", &field(arguments, "Address").text(), |server| server.address.clone()).await
+}
+
+async fn remove(context: &Context, kind: &str, wanted: &str, key: fn(&Server) -> String) -> Outcome {
+    let missing = || Refusal::Other(format!("{kind} {} was not found in the Raft configuration", quote(wanted)));
+    let server = servers_for_operator(context).await?.into_iter().find(|it| key(it) == wanted).ok_or_else(missing)?;
+    tracing::info!(server = server.name, id = %server.id, client = %context.address(), "removal of a server requested");
+    context.serve(Body::Govern(Govern::Remove(server.id))).await.map(|_| Output::empty())
+}

@@ -1,0 +1,68 @@
+//! Writes to the catalog.
+
+use quorate_api::{CheckDefinition, Kept};
+use quorate_archive::structs::{field, given, read_check, read_node, read_service};
+use quorate_base::msgpack::Value;
+use quorate_protocol::{Refusal, validate};
+use quorate_state::{Check, Deregistration, Operation, Registration, Service};
+
+use super::results::done;
+use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::method::only_fields;
+
+/// Only the agent itself needs `LocallyRegisteredAsSidecar`.
+#[rustfmt::skip]
+const SERVICE_FIELDS: &[&str] = &[
+    "Kind", "ID", "Service", "Tags", "Address", "TaggedAddresses", "Meta", "Port", "SocketPath", "Weights",
+    "EnableTagOverride", "Proxy", "Connect", "LocallyRegisteredAsSidecar", "CreateIndex", "ModifyIndex",
+];
+
+#[rustfmt::skip]
+const CHECK_FIELDS: &[&str] = &[
+    "Node", "CheckID", "Name", "Status", "Notes", "Output", "ServiceID", "ServiceName", "ServiceTags", "Type",
+    "Interval", "Timeout", "ExposedPort", "Definition", "CreateIndex", "ModifyIndex",
+];
+
+pub(super) async fn register(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let operation = Operation::Register(Box::new(registration(arguments)?));
+    done(context.propose(operation).await?).map(|()| Output::empty())
+}
+
+pub(super) async fn deregister(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let [node, service_id, check_id] = ["Node", "ServiceID", "CheckID"].map(|name| field(arguments, name).text());
+    let operation = Operation::Deregister(Deregistration { node, service_id, check_id });
+    done(context.propose(operation).await?).map(|()| Output::empty())
+}
+
+fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
+    let (node, checks) = (read_node(arguments), field(arguments, "Checks").items());
+    validate::check_count(checks.len()).map_err(Refusal::Other)?;
+    let service = given(arguments, "Service").map(|it| service(&node.name, it)).transpose()?;
+    service.iter().try_for_each(validate::proxy).map_err(Refusal::Other)?;
+    let checks = checks.iter().chain(given(arguments, "Check")).map(|it| check(it).map(with_kind));
+    let skip_node_update = field(arguments, "SkipNodeUpdate").is_true();
+    Ok(Registration { node, skip_node_update, service, checks: checks.collect::<Result<_, _>>()? })
+}
+
+pub(super) fn service(node: &str, entry: &Value<'_>) -> Result<Service, Refusal> {
+    only_fields(entry, SERVICE_FIELDS)?;
+    Ok(Service { node: node.to_owned(), ..read_service(entry) })
+}
+
+/// The state copies a service's tags to its checks. A node's check must not be listed under any service.
+pub(super) fn check(entry: &Value<'_>) -> Result<Check, Refusal> {
+    only_fields(entry, CHECK_FIELDS)?;
+    let mut check = Check { service_tags: [].into(), ..read_check(entry) };
+    if check.service_id.is_empty() {
+        check.service_name.clear();
+    }
+    Ok(check)
+}
+
+/// Derives a check's type from its definition, if it has none.
+fn with_kind(mut check: Check) -> Check {
+    if check.kind.is_empty() {
+        check.kind = Kept::<CheckDefinition>::from_text(&check.definition).part().map_or("", |it| it.kind()).to_owned();
+    }
+    check
+}

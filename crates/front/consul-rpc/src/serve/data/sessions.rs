@@ -1,0 +1,80 @@
+//! Sessions.
+
+use quorate_archive::structs::{field, read_session, session_fields};
+use quorate_base::msgpack::Value;
+use quorate_protocol::{Body, Query, Refusal, Reply, unexpected, validate};
+use quorate_state::{Operation, Response, SessionId, SessionReference, quote};
+
+use super::arguments::{required, with_id};
+use super::results::{self, done, list};
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::method::only_fields;
+
+#[rustfmt::skip]
+const FIELDS: &[&str] = &[
+    "ID", "Name", "Node", "LockDelay", "Behavior", "TTL", "NodeChecks", "ServiceChecks", "Checks", "CreateIndex",
+    "ModifyIndex",
+];
+
+pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
+    results::ask(context, Query::Session(id(arguments))).await
+}
+
+pub(super) async fn on_node(context: &Context, arguments: &Value<'_>) -> Outcome {
+    results::ask(context, Query::NodeSessions(field(arguments, "Node").text().into())).await
+}
+
+pub(super) async fn all(context: &Context, _: &Value<'_>) -> Outcome {
+    results::ask(context, Query::Sessions).await
+}
+
+pub(super) async fn renew(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let Some(id) = id(arguments) else { return get(&context.without_wait(), arguments).await };
+    let Reply::Session(session) = context.serve(Body::RenewSession(id)).await? else {
+        return Err(Refusal::wrong_reply());
+    };
+    Ok(Fields::new().with("Sessions", list(session.as_slice(), |it| session_fields(it))).into())
+}
+
+/// `None` if no session can have that id. `Session` is the older name of the field.
+fn id(arguments: &Value<'_>) -> Option<SessionId> {
+    let [newer, older] = ["SessionID", "Session"].map(|name| field(arguments, name).text());
+    SessionReference(if newer.is_empty() { older } else { newer }).id()
+}
+
+pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let session = field(arguments, "Session");
+    only_fields(session, FIELDS)?;
+    match field(arguments, "Op").bytes() {
+        b"create" => create(context, session).await,
+        b"destroy" => destroy(context, session).await,
+        other => Err(Refusal::Other(format!("Invalid session operation {}", quote(other)))),
+    }
+}
+
+async fn create(context: &Context, wanted: &Value<'_>) -> Outcome {
+    required(wanted, "Node", "Node")?;
+    validate::session_behavior(&field(wanted, "Behavior").text()).map_err(Refusal::Other)?;
+    validate::session_ttl(&field(wanted, "TTL").text(), Some(context.settings().session_ttls))
+        .map_err(Refusal::Other)?;
+    let session = loop {
+        if let Some(session) = read_session(&with_id(wanted, &context.node().host().random.uuid().to_string())) {
+            break session;
+        }
+    };
+    match context.propose(Operation::SessionCreate(session)).await? {
+        Response::Session(id) => Ok(Output::of(id.get())),
+        Response::Refused(refusal) => Err(Refusal::Other(format!("apply failed: {refusal}"))),
+        other => Err(unexpected(&other)),
+    }
+}
+
+async fn destroy(context: &Context, session: &Value<'_>) -> Outcome {
+    match SessionReference(required(session, "ID", "ID")?.into()).id() {
+        Some(id) => done(context.propose(Operation::SessionDestroy(id)).await?)?,
+        // That is no error, unless the token or the datacenter is unknown.
+        None => drop(context.ask(Query::Session(None)).await?),
+    }
+    Ok(Output::of(""))
+}

@@ -1,0 +1,114 @@
+//! Transactions.
+
+use quorate_archive::structs::{field, given, read_node};
+use quorate_base::msgpack::Value;
+use quorate_protocol::{Body, Freshness, InvalidStep, Refusal, Reply, Txn, TxnAnswer, validate};
+use quorate_state::{CatalogVerb, Service, TxnError, TxnOperation, TxnResult};
+
+use super::arguments::refuse_many;
+use super::results::{self, list};
+use super::{keys, registration};
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output, query_meta};
+use crate::serve::entries;
+use crate::serve::method::only_fields;
+
+/// No agent of Consul sends more than 128. One of ours may be set to more, and reach us through Consul's servers.
+const STEPS_MAX: usize = 4_096;
+
+const NODE_FIELDS: &[&str] =
+    &["ID", "Node", "Address", "Datacenter", "TaggedAddresses", "Meta", "CreateIndex", "ModifyIndex"];
+
+type Step = Result<TxnOperation, InvalidStep>;
+
+pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
+    transact(context, transaction(arguments)?).await
+}
+
+pub(super) async fn read(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let txn = transaction(arguments)?;
+    // Agents repeat this call whenever its answer is lost.
+    if txn.writes {
+        return Err(Refusal::Other("Txn.Read can't write; use Txn.Apply".to_owned()));
+    }
+    transact(context, Txn { consistency: context.consistency(), ..txn }).await
+}
+
+async fn transact(context: &Context, txn: Txn) -> Outcome {
+    let (node, datacenter, writes) = (context.node(), context.datacenter().to_owned(), txn.writes);
+    let Reply::Txn(answer) = context.serve(Body::Txn(txn)).await? else { return Err(Refusal::wrong_reply()) };
+    let (is_long, _waiting) = (answer.is_long(), node.account().count(size_of_val(answer.results())));
+    let encode = move || Output::from(response(&answer, &datacenter));
+    match is_long && writes {
+        // A refusal would look as if the write had not taken place.
+        true => node.offload_always(encode).await.ok_or_else(Refusal::stopping),
+        false => node.offload_if_long(is_long, encode).await,
+    }
+}
+
+fn transaction(arguments: &Value<'_>) -> Result<Txn, Refusal> {
+    const FAMILIES: [&str; 4] = ["KV", "Node", "Service", "Check"];
+    let (mut txn, steps) = (Txn::default(), field(arguments, "Ops").items());
+    refuse_many("operations", steps.len(), STEPS_MAX)?;
+    for wanted in steps {
+        only_fields(wanted, &FAMILIES)?;
+        let first = FAMILIES.into_iter().find_map(|family| Some((family, given(wanted, family)?)));
+        let (family, wanted) = first.ok_or_else(|| Refusal::Other("no operation specified".to_owned()))?;
+        let verb = field(wanted, "Verb").text();
+        let step = step(family, &verb, wanted)?;
+        txn.writes |= match &step {
+            Ok(TxnOperation::Key(operation)) => operation.verb.writes(),
+            _ => family != "KV" && verb != "get",
+        };
+        txn.push(step);
+    }
+    Ok(txn)
+}
+
+fn step(family: &str, verb: &str, wanted: &Value<'_>) -> Result<Step, Refusal> {
+    let entry = field(wanted, if family == "KV" { "DirEnt" } else { family });
+    let catalog_verb = || validate::catalog_verb(family, verb, field(entry, "ModifyIndex").unsigned());
+    Ok(match family {
+        "KV" => {
+            only_fields(entry, keys::ENTRY_FIELDS)?;
+            keys::operation(verb, entry).map(TxnOperation::Key)
+        }
+        "Node" => {
+            only_fields(entry, NODE_FIELDS)?;
+            validate::node_step(verb, read_node(entry))
+        }
+        "Service" => {
+            let service = registration::service(&field(wanted, "Node").text(), entry)?;
+            catalog_verb().and_then(|verb| service_step(verb, service))
+        }
+        _ => {
+            let check = registration::check(entry)?;
+            catalog_verb().map(|verb| TxnOperation::Check(verb, Box::new(check)))
+        }
+    })
+}
+
+fn service_step(verb: CatalogVerb, service: Service) -> Step {
+    if matches!(verb, CatalogVerb::Set | CatalogVerb::Cas(_)) {
+        validate::proxy(&service).map_err(InvalidStep::Incomplete)?;
+    }
+    Ok(TxnOperation::Service(verb, Box::new(service)))
+}
+
+fn response(TxnAnswer { outcome, freshness, is_filtered }: &TxnAnswer, datacenter: &str) -> Fields {
+    let error = |error: &TxnError| Fields::new().with("OpIndex", error.operation).with("What", &error.reason);
+    let meta = query_meta(freshness.is_some().into(), freshness.unwrap_or(Freshness::UNKNOWN), *is_filtered);
+    match outcome {
+        Ok(results) => meta.with("Results", Vec::from_iter(results.iter().map(|it| result(it, datacenter)))),
+        Err(errors) => meta.with("Errors", list(errors, error)),
+    }
+}
+
+fn result(result: &TxnResult, datacenter: &str) -> Fields {
+    match result {
+        TxnResult::Key(key, entry, shown) => Fields::new().with("KV", results::key(key, entry, *shown)),
+        TxnResult::Node(node) => Fields::new().with("Node", entries::node(node, datacenter)),
+        TxnResult::Service(service) => Fields::new().with("Service", entries::service(service)),
+        TxnResult::Check(check) => Fields::new().with("Check", entries::check(check)),
+    }
+}

@@ -1,0 +1,166 @@
+//! One subscription.
+//!
+//! **Invariants**
+//! - The agent gets only what a query with its token returns. When the token loses a permission, the instances behind
+//!   it are deregistered, and when the token ends, the agent is told to drop them all.
+//! - An answer that is older than the agent's is replaced by the leader's.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_protocol::{
+    Answer, Ask, Body, Caller, Consistency, HealthQuery, Indexed, Instance, Query, Refusal, Reply, Wait,
+};
+use quorate_state::Index;
+use tokio::time::{Instant, sleep};
+
+use super::events::Events;
+use super::grpc::{Code, Exchange, Status};
+use super::schema;
+use crate::protobuf;
+use crate::serve::context::Context;
+use crate::serve::guest::Guest;
+use crate::serve::refusal::is_not_taken;
+
+const METHOD: &str = "/subscribe.StateChangeSubscription/Subscribe";
+
+/// The longest wait of one query. Consul's datacenters end no wait when a token changes, so it takes this long there.
+const WAIT: Duration = Duration::from_secs(60);
+/// By this time a query is parked, and watches its token.
+const PARKED_AFTER: Duration = Duration::from_secs(1);
+/// The pause after a query that has failed, or has brought no new index.
+const PAUSE: Duration = Duration::from_millis(250);
+/// How long an election or an overload may last before the agent's clients get an error. It holds calls as long.
+const RETRY_FOR: Duration = Duration::from_secs(7);
+
+/// Serves a stream until it fails or the agent cancels it.
+pub(super) async fn serve(guest: &Arc<Guest>, mut exchange: Exchange) {
+    let Err(status) = follow(guest, &mut exchange).await;
+    exchange.end(status);
+}
+
+async fn follow(guest: &Arc<Guest>, exchange: &mut Exchange) -> Result<Infallible, Status> {
+    let _call = guest.enter_call()?;
+    if exchange.method != METHOD {
+        return Err(Code::Unimplemented.because(format!("Quorate's servers do not serve {}", exchange.method)));
+    }
+    let request = exchange.request().await?;
+    let mut subscription = Subscription::read(&Context::admit(guest).await?, &request)?;
+    loop {
+        let next = tokio::select! {
+            next = subscription.next() => next,
+            status = exchange.cancelled() => return Err(status),
+        };
+        let (answer, messages) = match next {
+            // After any other status, the agent would go on answering from what it has.
+            Err(Refusal::Denied(reason)) if subscription.index > 0 => return Err(Code::Aborted.because(reason)),
+            next => next?,
+        };
+        let mut charge = guest.charge();
+        charge.add(messages.len()).map_err(Refusal::from)?;
+        exchange.send(&messages).await?;
+        if answer.index == subscription.index {
+            sleep(PAUSE).await;
+        }
+        (subscription.index, subscription.sent) = (answer.index, Some(answer));
+    }
+}
+
+struct Subscription {
+    context: Context,
+    query: Query,
+    /// The index of what the agent has, maybe from an earlier stream; 0 if it has nothing.
+    index: Index,
+    /// What it has from this stream.
+    sent: Option<Arc<Indexed>>,
+}
+
+impl Subscription {
+    fn read(context: &Context, request: &[u8]) -> Result<Self, Status> {
+        let invalid = |reason| Code::InvalidArgument.because(reason);
+        let request =
+            protobuf::decode(request, schema::REQUEST).ok_or_else(|| invalid("the request is not protobuf"))?;
+        let subject = if request["Subject"].is_null() { &request } else { &request["Subject"] };
+        let [token, datacenter] = ["Token", "Datacenter"].map(|name| request[name].as_str().unwrap_or_default());
+        let [service, peer, scope @ ..] =
+            ["Key", "PeerName", "Namespace", "Partition"].map(|name| subject[name].as_str().unwrap_or_default());
+        if service.is_empty() || request["Wildcard"] == true {
+            return Err(invalid("a subscription must name one service"));
+        }
+        if scope.iter().any(|name| !matches!(*name, "" | "default")) {
+            return Err(invalid("Quorate's servers have no namespaces or partitions"));
+        }
+        let health = HealthQuery { service: service.into(), is_imported: !peer.is_empty(), ..HealthQuery::default() };
+        let query = match request["Topic"].as_u64() {
+            Some(schema::HEALTH) => Query::Health(health.into()),
+            Some(schema::MESH_HEALTH) => Query::MeshHealth(health.into()),
+            _ => return Err(invalid("Quorate's servers stream only the health of services")),
+        };
+        let context = context.by(Caller::with_token(token)).to(datacenter);
+        Ok(Self { context, query, index: request["Index"].as_u64().unwrap_or(0), sent: None })
+    }
+
+    /// The next answer, and the messages that lead the agent to it.
+    async fn next(&self) -> Result<(Arc<Indexed>, Vec<u8>), Refusal> {
+        let mut failing_since = None;
+        loop {
+            match self.try_next().await {
+                Err(refusal)
+                    if is_not_taken(&refusal)
+                        && failing_since.get_or_insert_with(Instant::now).elapsed() < RETRY_FOR =>
+                {
+                    sleep(PAUSE).await;
+                }
+                next => return next,
+            }
+        }
+    }
+
+    async fn try_next(&self) -> Result<(Arc<Indexed>, Vec<u8>), Refusal> {
+        let mut answer = match &self.sent {
+            None => self.ask(Consistency::STALE, None).await?,
+            Some(sent) => tokio::select! {
+                answer = self.ask(Consistency::STALE, Some(Wait { seen: self.index, at_most: WAIT })) => answer?,
+                answer = self.with_new_permissions(sent) => answer?,
+            },
+        };
+        if answer.index < self.index {
+            answer = self.ask(Consistency::Default, None).await?;
+        }
+        let is_long = self.sent.iter().chain([&answer]).any(|it| it.answer.is_long());
+        let (sent, events) = (self.sent.clone(), Events::new(self.context.datacenter(), self.index, answer.index));
+        let encode = move || {
+            let messages = match sent {
+                None => events.snapshot(instances(&answer)?),
+                Some(sent) => events.changes(instances(&sent)?, instances(&answer)?),
+            };
+            Ok((answer, messages))
+        };
+        self.context.node().offload_if_long(is_long, encode).await?
+    }
+
+    /// A change of permissions between two queries wakes neither and raises no index, so this looks once more.
+    async fn with_new_permissions(&self, sent: &Indexed) -> Result<Arc<Indexed>, Refusal> {
+        if self.context.node().acl().is_some() {
+            sleep(PARKED_AFTER).await;
+            let answer = self.ask(Consistency::STALE, None).await?;
+            if answer.answer != sent.answer {
+                return Ok(answer);
+            }
+        }
+        pending().await
+    }
+
+    async fn ask(&self, consistency: Consistency, wait: Option<Wait>) -> Result<Arc<Indexed>, Refusal> {
+        match self.context.serve(Body::Ask(Ask { query: self.query.clone(), consistency, wait, near: None })).await? {
+            Reply::Answered(answered) => Ok(answered.answer),
+            _ => Err(Refusal::wrong_reply()),
+        }
+    }
+}
+
+fn instances(answer: &Indexed) -> Result<&[Instance], Refusal> {
+    if let Answer::Health(instances) = &answer.answer { Ok(instances) } else { Err(Refusal::wrong_reply()) }
+}

@@ -1,0 +1,148 @@
+//! One call of gRPC with a stream of answers.
+//!
+//! ```text
+//! a message:   compressed (1)   length (4, big-endian)   protobuf
+//! ```
+
+use std::future::poll_fn;
+use std::time::Duration;
+
+use bytes::Bytes;
+use h2::server::SendResponse;
+use h2::{RecvStream, SendStream};
+use http::{HeaderMap, HeaderValue, Request, Response};
+use quorate_base::percent;
+use quorate_protocol::Refusal;
+use tokio::time::timeout;
+
+use crate::request::CALL_BYTES;
+use crate::serve::refusal;
+
+/// How much of a stream may wait for the socket. The charge for its call covers that.
+pub(super) const PIECE_BYTES: usize = CALL_BYTES;
+/// How long an agent may take to send its request, or to make room for the next piece.
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The longest request. It has a token and two names.
+const REQUEST_BYTES_MAX: usize = 4 << 10;
+
+/// gRPC's numbers for how a call has ended.
+#[derive(Clone, Copy)]
+pub(super) enum Code {
+    Cancelled = 1,
+    /// Consul uses this for its ordinary errors.
+    Unknown = 2,
+    InvalidArgument = 3,
+    /// The agent drops what it has, and subscribes again.
+    Aborted = 10,
+    Unimplemented = 12,
+}
+
+pub(super) struct Status(Code, String);
+
+impl Code {
+    pub(super) fn because(self, reason: impl ToString) -> Status {
+        Status(self, reason.to_string())
+    }
+}
+
+impl From<Refusal> for Status {
+    fn from(refusal: Refusal) -> Self {
+        Code::Unknown.because(refusal::text(&refusal))
+    }
+}
+
+impl From<h2::Error> for Status {
+    fn from(error: h2::Error) -> Self {
+        Code::Cancelled.because(error)
+    }
+}
+
+/// Appends a message.
+pub(super) fn put_message(out: &mut Vec<u8>, message: &[u8]) {
+    out.push(0);
+    out.extend((message.len() as u32).to_be_bytes());
+    out.extend(message);
+}
+
+/// Takes a message from the front. `None` if it is incomplete or compressed.
+pub(super) fn take_message<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let (&[0, ref length @ ..], rest) = bytes.split_first_chunk::<5>()? else { return None };
+    *bytes = rest;
+    bytes.split_off(..u32::from_be_bytes(*length) as usize)
+}
+
+pub(super) struct Exchange {
+    pub(super) method: String,
+    request: RecvStream,
+    answers: SendStream<Bytes>,
+}
+
+impl Exchange {
+    /// `None` if the stream has been reset already.
+    pub(super) fn open(request: Request<RecvStream>, mut respond: SendResponse<Bytes>) -> Option<Self> {
+        let head = Response::builder().header("content-type", "application/grpc").body(()).ok()?;
+        let answers = respond.send_response(head, false).ok()?;
+        Some(Self { method: request.uri().path().to_owned(), request: request.into_body(), answers })
+    }
+
+    /// Reads the one message of the request.
+    pub(super) async fn request(&mut self) -> Result<Vec<u8>, Status> {
+        let body = timeout(STALL_TIMEOUT, self.body()).await.map_err(|_| stalled())??;
+        let mut rest = &body[..];
+        match take_message(&mut rest) {
+            Some(message) if rest.is_empty() => Ok(message.to_vec()),
+            _ => Err(Code::InvalidArgument.because("the request must be one message without compression")),
+        }
+    }
+
+    async fn body(&mut self) -> Result<Vec<u8>, Status> {
+        let mut body = Vec::new();
+        while let Some(piece) = self.request.data().await.transpose()? {
+            self.request.flow_control().release_capacity(piece.len())?;
+            if body.len() + piece.len() > REQUEST_BYTES_MAX {
+                return Err(Code::InvalidArgument.because(format!("the request exceeds {REQUEST_BYTES_MAX} bytes")));
+            }
+            body.extend_from_slice(&piece);
+        }
+        Ok(body)
+    }
+
+    /// Sends messages as fast as the agent reads them.
+    pub(super) async fn send(&mut self, mut messages: &[u8]) -> Result<(), Status> {
+        while !messages.is_empty() {
+            self.answers.reserve_capacity(messages.len().min(PIECE_BYTES));
+            while self.answers.capacity() == 0 {
+                let room = timeout(STALL_TIMEOUT, poll_fn(|context| self.answers.poll_capacity(context))).await;
+                room.ok().flatten().ok_or_else(stalled)??;
+            }
+            let (piece, rest) = messages.split_at(self.answers.capacity().min(messages.len()));
+            self.answers.send_data(Bytes::copy_from_slice(piece), false)?;
+            messages = rest;
+        }
+        Ok(())
+    }
+
+    /// Waits until the agent has lost interest.
+    pub(super) async fn cancelled(&mut self) -> Status {
+        let reset = poll_fn(|context| self.answers.poll_reset(context)).await;
+        reset.map_or_else(Status::from, |reason| Code::Cancelled.because(reason))
+    }
+
+    pub(super) fn end(mut self, Status(code, reason): Status) {
+        if let Code::Cancelled = code {
+            // Trailers would wait behind data that nobody reads.
+            return self.answers.send_reset(h2::Reason::CANCEL);
+        }
+        let mut trailers = HeaderMap::new();
+        trailers.insert("grpc-status", (code as u16).into());
+        if let Ok(reason) = HeaderValue::try_from(percent::encode(reason.as_bytes(), percent::COMPONENT).to_string()) {
+            trailers.insert("grpc-message", reason);
+        }
+        // An error means that the agent has gone.
+        let _ = self.answers.send_trailers(trailers);
+    }
+}
+
+fn stalled() -> Status {
+    Code::Cancelled.because("the agent has stalled")
+}
