@@ -15,7 +15,7 @@ from load import Ledger
 from locks import Locks
 from registers import Registers
 
-# The clients wait as long as it takes. The stories judge how long that was.
+# The clients wait as long as it takes. bench/migration/run judges how long that was.
 clients.ANSWER_SECONDS_MAX = SECONDS_MAX
 # For this long after a switch, a lock that is free may be refused.
 LOCK_DELAY_SECONDS = 15
@@ -83,8 +83,6 @@ class Programs:
         self.agents, self.record = agents, Record(refusals=Refusals(), abandoned_at=float("inf"))
         # When each switch began and ended.
         self.switches: list[tuple[float, float]] = []
-        # How long the slowest request of each undisturbed move took.
-        self.waits: list[float] = []
         shared = (agents, self.record, 0)
         self.ledgers = [Ledger(f"ledger-{agent.name}", [agent], self.record, 0) for agent in agents[:3]]
         self.clients = [*self.ledgers, Resolver("resolver", *shared)]

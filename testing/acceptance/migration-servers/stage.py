@@ -61,7 +61,9 @@ class Stage:
             "CONSUL_SERVER": f"{secured.SERVERS[0]}:{HTTP_PORT}",
         }
         server = secured.SERVER | {key: str(directory / secured.SERVER[key]) for key in ("cert_file", "key_file")}
-        waiting = "-hcl=" + quoted("Start Quorate's servers", "hcl")
+        self.waiting = directory / "waiting.hcl"
+        self.waiting.write_text(quoted("Start Quorate's servers", "hcl"))
+        waiting = f"-config-file={self.waiting}"
         self.consul = [self.add(f"s{n}", address, server, is_consul=True) for n, address in enumerate(secured.SERVERS, 1)]
         self.servers = [self.add(f"q{n}", address, server, waiting) for n, address in enumerate(QUORATE_SERVERS, 1)]
 
@@ -96,12 +98,15 @@ class Stage:
 
         wait_until(is_registered, SECONDS_MAX, f"{agent.name} was registered")
 
+    def start_server(self, server: Agent) -> None:
+        server.start()
+        (self.directory / f"{server.address}.pid").write_text(str(server.process.pid))
+
     def start_consul(self) -> None:
         """Starts those of Consul's servers that don't run."""
         for server in self.consul:
             if not server.is_running():
-                server.start()
-                (self.directory / f"{server.address}.pid").write_text(str(server.process.pid))
+                self.start_server(server)
         for server in self.consul:
             wait_until(lambda it=server: get(it.address, "health/node/s1?consistent"), SECONDS_MAX, "Consul had a leader")
 

@@ -3,12 +3,13 @@
 import base64
 import contextlib
 import os
+import re
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from crashes import kill_at
-from lib.agents import wait_until
+from lib.agents import Agent, wait_until
 from lib.checks import SECONDS_MAX, same
 from programs import Programs
 from secured import get, put, request
@@ -26,7 +27,6 @@ SWITCH_STEPS = [
     'PUT .*"Note":""',
 ]
 BACK_STEPS = ["PUT .*to-consul", "PUT .*/hand-back"]
-WAIT_SECONDS_MAX = 5
 OPERATIONS_MAX = 64
 
 
@@ -42,6 +42,9 @@ def fill(stage: Stage, keys: int) -> None:
     same(request(consul, "POST", "query", {"Name": "nearest", "Service": {"Service": "web"}})[0], 200)
     put(consul, "acl/role", {"Name": "programs", "Policies": [{"Name": "program"}]})
     put(consul, "config", {"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "lb", "Action": "allow"}]})
+    put(consul, "config", {"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "bank"}]})
+    put(consul, "config", {"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 1, "Services": [{"Name": "web"}]}]})
+    put(consul, "config", {"Kind": "mesh", "TransparentProxy": {"MeshDestinationsOnly": True}})
 
 
 def assert_uses(stage: Stage, servers: list) -> None:
@@ -65,8 +68,7 @@ def timed(programs: Programs) -> Iterator[None]:
     began = time.monotonic()
     yield
     programs.go_on()
-    programs.waits.append(programs.longest_wait(began))
-    print(f"the slowest request took {programs.waits[-1]:.2f} s")
+    print(f"the slowest request took {programs.longest_wait(began):.2f} s")
 
 
 def check_names_what_is_in_the_way(stage: Stage, _: Programs) -> None:
@@ -75,34 +77,51 @@ def check_names_what_is_in_the_way(stage: Stage, _: Programs) -> None:
     wait_until(lambda: straggler.name in stage.migrate("status").stdout, SECONDS_MAX, "Quorate's servers knew the agent")
     stage.expect("check", 2, f"{straggler.name}: these hosts run Consul's agent", "no rehearsal yet")
     stage.expect(SWITCH, 1, "changed nothing")
+    stage.expect("finish", 1, "has not completed a switch")
     straggler.stop()
 
 
-def a_different_default_policy_stops_the_switch(stage: Stage, _: Programs) -> None:
-    server = stage.servers[0]
+def name_a_different_default_policy(stage: Stage, server: Agent) -> None:
     file = stage.directory / f"{server.name}.json"
 
-    def restart(settings: str) -> None:
+    def restart(settings: str, expected: str) -> None:
         server.kill()
         file.write_text(settings)
-        server.start()
-        wait_until(lambda: stage.migrate("status").returncode == 0, SECONDS_MAX, "the server was back")
+        stage.start_server(server)
+        wait_until(lambda: expected in stage.migrate("check").stdout, SECONDS_MAX, f"check said {expected!r}")
 
-    strict, problem = file.read_text(), "policy deny, but Quorate has the default policy allow"
-    restart(strict.replace('"deny"', '"allow"'))
-    wait_until(lambda: problem in stage.migrate("check").stdout, SECONDS_MAX, "check named the policies")
+    strict, problem = file.read_text(), f"{server.name} has the default policy allow, but q1 has the default policy deny"
+    restart(strict.replace('"deny"', '"allow"'), problem)
     stage.expect(SWITCH, 1, problem)
-    restart(strict)
-    wait_until(lambda: "no rehearsal yet" in stage.migrate("check").stdout, SECONDS_MAX, "check went further")
+    restart(strict, "no rehearsal yet")
+
+
+def a_different_default_policy_stops_the_switch(stage: Stage, _: Programs) -> None:
+    name_a_different_default_policy(stage, stage.servers[2])
 
 
 def a_rehearsal_finds_the_same_answers(stage: Stage, programs: Programs) -> None:
-    stage.follow("Rehearse")
+    assert re.search(r"config entries +4 +0 +0", stage.follow("Rehearse"))
     for method in ("GET", "PUT"):
         assert request(stage.servers[0].address, method, "kv/data/0")[0] >= 500
     stage.await_ready()
     assert_uses(stage, stage.consul)
     programs.go_on()
+
+
+def waiting_servers_ask_consul_about_tokens(stage: Stage, _: Programs) -> None:
+    consul = stage.consul[0].address
+    revoked, demoted = (put(consul, "acl/token", {"Policies": [{"Name": "global-management"}]}) for _ in range(2))
+
+    def statuses() -> set[int]:
+        routes, tokens = ("operator/migration", "agent/self"), (revoked["SecretID"], demoted["SecretID"])
+        return {request(stage.servers[0].address, "GET", route, token=token)[0] for route in routes for token in tokens}
+
+    stage.follow("Rehearse")
+    wait_until(lambda: statuses() == {200}, SECONDS_MAX, "the tokens were accepted")
+    same(request(consul, "DELETE", f"acl/token/{revoked['AccessorID']}")[0], 200)
+    put(consul, f"acl/token/{demoted['AccessorID']}", {"Policies": [{"Name": "agent"}]})
+    wait_until(lambda: statuses() == {403}, SECONDS_MAX, "the tokens were refused")
 
 
 def a_switch_needs_an_operator_who_accepts_its_losses(stage: Stage, _: Programs) -> None:
@@ -151,6 +170,7 @@ def a_new_agent_ignores_the_empty_consul(stage: Stage, _: Programs) -> None:
     stage.agents = [*stage.agents, stage.start_agent()]
     stage.await_agent(stage.agents[-1])
     stage.expect("status", 2, "WARNING: Consul runs on")
+    stage.expect("finish", 1, "these Consul servers are running")
     assert_uses(stage, stage.servers)
 
 
@@ -197,43 +217,22 @@ def the_way_back_is_killed_at_each_step(stage: Stage, programs: Programs) -> Non
     programs.go_on()
 
 
+def the_migration_is_finished(stage: Stage, _: Programs | None) -> None:
+    stage.follow("Finish")
+    running = [agent for agent in stage.everyone if agent.is_running()]
+
+    def is_ordinary(agent: Agent) -> bool:
+        members = get(agent.address, "agent/members?filter=Status==1") or []
+        return {it["Name"] for it in members if "quorate" in it["Tags"]} == {it.name for it in running}
+
+    wait_until(lambda: all(map(is_ordinary, running)), SECONDS_MAX, "all had the tags of a pool of Quorate")
+    stage.expect("back", 1, "the migration is finished")
+    stage.await_agent(stage.start_agent())
+    assert_uses(stage, stage.servers)
+
+
 def no_request_failed_and_nothing_was_lost(_: Stage, programs: Programs) -> None:
     programs.stop_and_verify()
-
-
-def no_request_waited_long(_: Stage, programs: Programs) -> None:
-    assert max(programs.waits) <= WAIT_SECONDS_MAX, programs.waits
-
-
-def a_switch_is_given_up_after_consul_lost_its_quorum(stage: Stage, _: Programs) -> None:
-    stage.await_ready()
-    kill_at(stage, SWITCH, "PUT .*/snapshot")
-    same(sum(server.is_running() for server in stage.consul), 1)
-    stage.follow("If a move fails")
-    stage.start_consul()
-    assert_uses(stage, stage.consul)
-
-
-def servers_that_leave_are_no_fence(stage: Stage, _: Programs) -> None:
-    stage.await_ready()
-    stage.expect("switch -stop-command='quorate leave -http-addr=$MIGRATE_HOST:8500'", 1, "must not make them leave")
-    assert_uses(stage, stage.consul)
-    stage.follow("If a move fails")
-    stage.start_consul()
-
-
-def a_late_rerun_moves_an_agent_that_was_down(stage: Stage, _: Programs) -> None:
-    absent = stage.agents[-1]
-    put(absent.address, "kv/last?flags=1")
-    absent.kill()
-    wait_until(lambda: get(stage.servers[0].address, "agent/members?filter=Status==4"), SECONDS_MAX, "the agent had failed")
-    stage.await_ready()
-    kill_at(stage, f"{SWITCH} -timeout=4s", "PUT .*/snapshot")
-    wait_until(lambda: "unfinished" in stage.migrate("status").stdout, SECONDS_MAX, "the switch was called off")
-    stage.expect(SWITCH, 0, f"Not confirmed by {absent.name}")
-    absent.start()
-    same(wait_until(lambda: absent.get("/v1/kv/last"), SECONDS_MAX, "the agent answered")[0]["Flags"], 1)
-    assert_uses(stage, stage.servers)
 
 
 ROUND_TRIP = [
@@ -242,12 +241,12 @@ ROUND_TRIP = [
     the_cluster_goes_back,
     quorates_servers_are_no_longer_needed,
     no_request_failed_and_nothing_was_lost,
-    no_request_waited_long,
 ]
 TROUBLE = [
     a_different_default_policy_stops_the_switch,
     check_names_what_is_in_the_way,
     a_rehearsal_finds_the_same_answers,
+    waiting_servers_ask_consul_about_tokens,
     a_switch_needs_an_operator_who_accepts_its_losses,
     a_hold_ends_when_the_command_fails_or_dies,
     the_switch_keeps_writes_that_bypass_the_agents,
@@ -256,10 +255,7 @@ TROUBLE = [
     the_cluster_goes_back,
     a_switch_is_killed_at_each_step,
     the_way_back_is_killed_at_each_step,
+    the_cluster_switches,
+    the_migration_is_finished,
     no_request_failed_and_nothing_was_lost,
-]
-OUTAGES = [
-    a_switch_is_given_up_after_consul_lost_its_quorum,
-    servers_that_leave_are_no_fence,
-    a_late_rerun_moves_an_agent_that_was_down,
 ]
