@@ -170,7 +170,7 @@ pub(crate) struct HandBackFlags {
     /// The data directory that was taken over from Consul.
     #[arg(long, default_value = "", hide_default_value = true, value_name = "DIRECTORY")]
     pub(crate) data_dir: String,
-    /// Replace Consul's files even if it has run after Quorate.
+    /// Replace Consul's files even if it has run after Quorate, or the agent uses Quorate's servers.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) force: Option<bool>,
 }

@@ -10,6 +10,7 @@ use quorate_base::{Host, text_file};
 use quorate_cli::HandedBack;
 use quorate_gossip::MEMBERS_FILE;
 use quorate_gossip::pool::SavedState;
+use quorate_node::uses_own_servers;
 
 use super::marker::Marker;
 use super::serf::Snapshot;
@@ -22,7 +23,8 @@ use crate::agent::tokens;
 /// Well above the size of gossip's list of members.
 const MEMBERS_BYTES_MAX: usize = 1 << 20;
 
-/// Hands the directory back. Unless forced, it refuses if Consul has run there since the takeover.
+/// Hands the directory back. Unless forced, it refuses if Consul has run there since the takeover, or if the
+/// agent has moved to Quorate's servers.
 pub(crate) fn hand_back(directory: &Path, is_forced: bool) -> anyhow::Result<HandedBack> {
     let (host, place) = (&Host::real(), directory.display());
     let marker = Marker::read(host, directory)?;
@@ -34,7 +36,12 @@ pub(crate) fn hand_back(directory: &Path, is_forced: bool) -> anyhow::Result<Han
         is_forced || snapshot.digest() == marker.digest || snapshot.is_handed_back(),
         "Consul has run in {place} after Quorate, so its files are newer; to replace them anyway, add -force"
     );
-    let Belongings { registrations, tokens, keys } = read_own(host, directory)?;
+    ensure!(
+        is_forced || !uses_own_servers(&*host.disk, &gossip_directory(directory)).map_err(anyhow::Error::msg)?,
+        "this agent uses Quorate's servers; start it again, and run `quorate migrate back` first. If the servers \
+         have allow_consul_agents, add -force"
+    );
+    let Belongings { mut registrations, tokens, keys } = read_own(host, directory)?;
     let members = read_members(host, directory).unwrap_or_else(|| snapshot.saved_state("", false));
     let defined = defined::read(host, directory)?;
 
@@ -45,10 +52,23 @@ pub(crate) fn hand_back(directory: &Path, is_forced: bool) -> anyhow::Result<Han
         keys.save(&*host.disk, &serf_directory(directory)).context("the gossip keys")?;
     }
     Snapshot(snapshot.continued(&members)).write(host, directory).context("the list of members")?;
+    registrations.warnings.extend(reset_checks(&registrations));
     Ok(HandedBack {
         services: registrations.services(),
         checks: registrations.checks(),
         warnings: registrations.warnings,
+    })
+}
+
+/// The operator can still save the sessions, as long as Consul has not started.
+fn reset_checks(registrations: &Registrations) -> Option<String> {
+    let ids = Vec::from_iter(registrations.reset_by_consul());
+    (!ids.is_empty()).then(|| {
+        format!(
+            "Consul starts these checks as critical, which ends the sessions that depend on them: {}. To avoid \
+             that, define them in its configuration with status = \"passing\"",
+            ids.join(", ")
+        )
     })
 }
 

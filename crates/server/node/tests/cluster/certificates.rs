@@ -1,5 +1,6 @@
 //! Certificates that servers issue to client agents: who gets one, renewal, and rotation.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -219,6 +220,35 @@ async fn the_number_of_roots_is_bounded() {
     }
     let refusal = closed.roots(CaRequest::Rotate).await.unwrap_err();
     assert!(refusal.to_string().starts_with("16 roots are still trusted"), "{refusal}");
+}
+
+/// Stands for Consul's way of asking.
+struct NeverAsked;
+
+impl ForeignRegistrar for NeverAsked {
+    fn enrol<'a>(
+        &'a self,
+        server: SocketAddr,
+        _: &'a Caller,
+        _: &'a CaRequest,
+    ) -> BoxFuture<'a, Result<Grant, String>> {
+        panic!("{server} was asked as a server of Consul")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_server_that_has_greeted_is_the_only_one_asked() {
+    let mut closed = Closed::start(|_| {}).await;
+    // The first server then waits for a leader.
+    for (_, cluster) in &mut closed.servers[1..] {
+        cluster.stop(Duration::ZERO).await;
+    }
+    // Whoever asks here is not greeted, and goes on in Consul's way.
+    let silent = SocketAddr::new(ip(CLIENT), 8300);
+    let _listener = closed.host.network.listen(silent).unwrap();
+    let mut enrolment = Enrolment { foreign: Some(Arc::new(NeverAsked)), ..closed.enrolment(1) };
+    enrolment.servers.push(silent.to_string());
+    assert!(timeout(Duration::from_secs(2), enrolment.begin(&Caller::anonymous())).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]

@@ -18,6 +18,7 @@ use quorate_base::{Host, OpenMode};
 pub use self::decode::decode;
 pub use self::encode::{Defined, encode};
 use super::{DAMAGED, Record, UNFINISHED, Unusable, file_name, hex, read, sha256};
+use crate::definition::{Check, CheckDefinition};
 use crate::machine::StoreKey;
 
 const SERVICES: &str = "services";
@@ -88,6 +89,15 @@ impl Registrations {
     /// How many checks there are, including maintenance modes.
     pub fn checks(&self) -> usize {
         self.records.keys().filter(|key| matches!(key, StoreKey::Check(_))).count()
+    }
+
+    /// The ids of the checks that Consul will start as critical, whatever its files say.
+    pub fn reset_by_consul(&self) -> impl Iterator<Item = String> {
+        self.records.values().filter_map(|record| {
+            let Record::Check { definition, .. } = record else { return None };
+            let CheckDefinition { id, check, .. } = (**definition).clone().try_into().ok()?;
+            (!matches!(check, Check::Ttl(_))).then_some(id)
+        })
     }
 
     /// Makes them the only registrations in our agent's directory.
