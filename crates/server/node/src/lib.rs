@@ -71,7 +71,8 @@ pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_temp
 pub use self::ca::{Introducer, Issuing, Newcomer};
 pub use self::client::{RequestRate, Subject};
 pub use self::cluster::{
-    ANY_POOL_FILE, Cluster, ClusterConfig, ClusterError, KeepCluster, OWN_POOL_FILE, WanConfig, start as start_cluster,
+    ANY_POOL_FILE, COURSE_FILE, Cluster, ClusterConfig, ClusterError, KeepCluster, OWN_POOL_FILE, WanConfig,
+    start as start_cluster, uses_own_servers,
 };
 pub use self::config::{Config, READ_WAIT, ROTATION_SPREAD};
 pub use self::datacenters::Gathered;

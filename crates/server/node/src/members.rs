@@ -11,6 +11,7 @@ use quorate_protocol::tags::{self, ROLE, ROLE_AMONG_CONSUL, SERVER, Standing};
 pub(crate) use quorate_protocol::tags::{Member, Own, OwnServer, Presence, Server, Tags};
 use quorate_protocol::{ForeignServer, NodeId};
 use tokio::sync::watch;
+use uuid::Uuid;
 
 /// How long to batch changes, per pool member. A large pool changes constantly, and scanning all members takes time.
 const COLLECT_PER_MEMBER: Duration = Duration::from_micros(50);
@@ -58,7 +59,18 @@ pub(crate) fn foreign_servers(gossip: &Gossip) -> Vec<(ForeignServer, Presence)>
 
 /// The furthest that any of our servers in a pool of Consul announces.
 pub(crate) fn standing(gossip: &Gossip) -> Option<Standing> {
-    claimants(gossip).filter(|member| member.presence != Presence::Left).filter_map(|member| member.standing()).max()
+    let present = claimants(gossip).filter(|member| member.presence != Presence::Left);
+    furthest(&Vec::from_iter(present.filter_map(|it| Some((it.standing()?, it.server()?.cluster, it.presence)))))
+}
+
+/// Of servers with their clusters. A failed one may be the only sign that Consul no longer has the data. But its epoch
+/// means nothing once a different cluster has rehearsed, which counts from 0 again.
+fn furthest(servers: &[(Standing, Option<Uuid>, Presence)]) -> Option<Standing> {
+    let current =
+        servers.iter().find(|(standing, _, presence)| *presence == Presence::Alive && *standing > Standing::Empty);
+    let is_current = |cluster| current.is_none_or(|(_, current, _)| *current == cluster);
+    let counted = servers.iter().filter(|(_, cluster, presence)| *presence != Presence::Failed || is_current(*cluster));
+    counted.map(|(standing, ..)| *standing).max()
 }
 
 /// The ids of the live servers, of either kind.
@@ -91,5 +103,20 @@ pub(crate) async fn follow_servers(gossip: Gossip, servers: watch::Sender<Arc<[S
             is_new
         });
         collect_changes(&gossip).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_server_counts_until_a_different_cluster_has_rehearsed() {
+        let (old, new, serving) = (Some(Uuid::nil()), Some(Uuid::max()), Standing::Serving(5));
+        let beside =
+            |standing, cluster| furthest(&[(serving, old, Presence::Failed), (standing, cluster, Presence::Alive)]);
+        assert_eq!(beside(Standing::Waiting, old), Some(serving));
+        assert_eq!(beside(Standing::Empty, new), Some(serving));
+        assert_eq!(beside(Standing::Waiting, new), Some(Standing::Waiting));
     }
 }

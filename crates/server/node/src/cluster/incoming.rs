@@ -35,7 +35,9 @@ impl Handler for Incoming {
                 CONSENSUS => this.take_part(&request).await,
                 REQUEST => Ok(serve_bytes(&this.node, &request.body, this.asker(&request.from)).await),
                 BOOTSTRAP => this.agree(&request),
-                MIGRATION if this.node.store.is_migrating() => Box::pin(this.answer_about_migration(&request)).await,
+                MIGRATION if this.node.store.came_from_consul() => {
+                    Box::pin(this.answer_about_migration(&request)).await
+                }
                 kind => Err(Refusal::Refused(format!(
                     "calls of kind {kind} are unknown here; run one release on all nodes"
                 ))),
@@ -108,7 +110,7 @@ impl Incoming {
         let reply = match MigrationRequest::decode(body).map_err(|error| Refusal::Refused(error.to_string()))? {
             MigrationRequest::Follow { seen, report } => {
                 let course = self.server.course_for(&from.identity.name, seen, report).await;
-                MigrationReply::Course(course.map_err(|error| Refusal::Refused(error.to_string()))?)
+                course.map_err(|error| Refusal::Refused(error.to_string()))?
             }
             MigrationRequest::Reports => {
                 self.check_server(from)?;

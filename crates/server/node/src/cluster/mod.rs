@@ -29,6 +29,7 @@ mod stance;
 mod start;
 mod wan;
 
+pub use course::{COURSE_FILE, uses_own_servers};
 pub use identity::KeepCluster;
 pub use pool_files::{ANY_POOL_FILE, OWN_POOL_FILE};
 pub use start::{Cluster, ClusterConfig, ClusterError, start};

@@ -22,10 +22,14 @@ fn exists(disk: &dyn Disk, directory: &Path, name: &str) -> bool {
     !matches!(text_file::read(disk, &directory.join(name), 0), Ok(None))
 }
 
+pub(super) fn was_in_own_pool(disk: &dyn Disk, directory: &Path) -> bool {
+    exists(disk, directory, OWN_POOL_FILE)
+}
+
 /// The kind that the files hold this agent to. Call it before gossip saves any members.
 pub(super) fn at_start(disk: &dyn Disk, directory: &Path) -> Option<PoolKind> {
     let is_current = exists(disk, directory, ANY_POOL_FILE);
-    let is_own = exists(disk, directory, OWN_POOL_FILE) || !is_current && exists(disk, directory, MEMBERS_FILE);
+    let is_own = was_in_own_pool(disk, directory) || !is_current && exists(disk, directory, MEMBERS_FILE);
     if !is_current {
         let mut names = is_own.then_some(OWN_POOL_FILE).into_iter().chain([ANY_POOL_FILE]);
         report(names.try_for_each(|name| text_file::replace(disk, directory, name, "")));

@@ -4,7 +4,6 @@
 //! other nodes. Only then does it look for them, so any node that discovers it can talk to it.
 
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,11 +22,10 @@ use uuid::Uuid;
 use super::admission::Admission;
 use super::bootstrap::Bootstrap;
 use super::connections::Connections;
-use super::course::{self, Follower};
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
 use super::wan::{WanConfig, WanMember};
-use super::{coordinates, elections, foreign, moves, pool_files};
+use super::{coordinates, course, elections, foreign, moves, pool_files};
 use crate::config::Config;
 use crate::guests::ForeignPort;
 use crate::handle::Handle;
@@ -134,7 +132,7 @@ async fn start_member(
     let is_server = config.consensus.is_some();
     let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
     let directory = cluster.gossip.directory.clone();
-    let kept = course::at_start(&config, &*host.disk, directory.as_deref()).map_err(ClusterError::Course)?;
+    let kept = course::at_start(&mut config, &*host.disk, directory.as_deref()).map_err(ClusterError::Course)?;
     let mut own = own(&config, &cluster, kept);
     let kind = pool_kind(&config).or_else(|| pool_files::at_start(&*host.disk, directory.as_deref()?));
     let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), kind));
@@ -156,7 +154,7 @@ async fn start_member(
     node.0.local.cluster.get_or_init(|| id.watch());
 
     host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
-    follow_migration(&node, &connections, &gossip, directory);
+    course::follow(&node, &connections, admission.clone(), &gossip, directory);
 
     let mut listener = None;
     if let Some(server) = node.0.role.server() {
@@ -190,16 +188,6 @@ async fn start_member(
         admission.become_passive();
     }
     Ok((node, Cluster { gossip, wan, listener, not_joined }))
-}
-
-/// Starts what keeps the course of a migration in this directory.
-fn follow_migration(node: &Handle, connections: &Arc<Connections>, gossip: &Gossip, directory: Option<PathBuf>) {
-    let (host, store) = (node.host(), &node.0.store);
-    if let (Some(client), Some(foreign)) = (node.0.role.client(), &connections.foreign) {
-        host.spawn(Follower::new(client, connections.clone(), foreign.clone(), directory).run(gossip.changes()));
-    } else if let Some(directory) = directory.filter(|_| store.is_migrating()) {
-        host.spawn(course::successor::note(host.clone(), directory, store.migration_changes()));
-    }
 }
 
 /// `None` for a client agent that can use either kind.

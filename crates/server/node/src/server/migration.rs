@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_protocol::migration::{MigrationReply, MigrationRequest, Report};
 use quorate_protocol::{Consistency, ReadError};
-use quorate_state::{Course, Phase};
+use quorate_state::Phase;
 use tokio::time::{Instant, timeout};
 
 use super::Server;
@@ -48,7 +48,12 @@ impl Reports {
 
 impl Server {
     /// Answers [`MigrationRequest::Follow`].
-    pub(crate) async fn course_for(&self, agent: &str, seen: Option<u64>, report: Report) -> Result<Course, ReadError> {
+    pub(crate) async fn course_for(
+        &self,
+        agent: &str,
+        seen: Option<u64>,
+        report: Report,
+    ) -> Result<MigrationReply, ReadError> {
         let is_member = self.gossip.as_ref().is_some_and(|gossip| gossip.member(agent).is_some());
         if is_member {
             self.reports.add(agent, report);
@@ -58,7 +63,8 @@ impl Server {
         let wait = course_wait(if is_member { changes.borrow().course.phase } else { Phase::ToQuorate });
         let _ = timeout(wait, changes.wait_for(|record| Some(record.course.epoch) != seen)).await;
         self.ready(Consistency::Default, self.router.timeouts().leader_wait.for_others()).await?;
-        Ok(self.store.migration().course)
+        let record = self.store.migration();
+        Ok(if record.is_finished { MigrationReply::Finished } else { MigrationReply::Course(record.course) })
     }
 
     /// The furthest report of each agent, from all servers that answer.

@@ -8,14 +8,15 @@ use quorate_base::{Disk, text_file};
 use quorate_state::{Course, Phase};
 use serde_json::{Value, json};
 
-const NAME: &str = "migration.json";
+/// The file in the gossip directory that says whose servers a node uses.
+pub const COURSE_FILE: &str = "migration.json";
 const VERSION: u64 = 1;
 /// Ten times what is written.
 const BYTES_MAX: usize = 1 << 10;
 
 /// The stored course, or else the one before any switch.
 pub(super) fn load(disk: &dyn Disk, directory: &Path) -> Result<Course, String> {
-    let path = directory.join(NAME);
+    let path = directory.join(COURSE_FILE);
     let problem = match text_file::read(disk, &path, BYTES_MAX).map(|text| text.as_deref().map(parse)) {
         Ok(None) => return Ok(Course::default()),
         Ok(Some(Some(course))) => return Ok(course),
@@ -28,7 +29,7 @@ pub(super) fn load(disk: &dyn Disk, directory: &Path) -> Result<Course, String> 
 }
 
 pub(super) fn save(disk: &dyn Disk, directory: &Path, course: Course) -> io::Result<()> {
-    text_file::replace(disk, directory, NAME, &text(course))?;
+    text_file::replace(disk, directory, COURSE_FILE, &text(course))?;
     directory.parent().map_or(Ok(()), |parent| disk.sync_directory(parent))
 }
 
