@@ -90,6 +90,8 @@ pub struct Sighting {
     pub error: Option<Arc<ProbeError>>,
     /// Since when no replica acknowledges its commits, although they wait for that.
     pub(crate) unacknowledged_since_ms: Option<u64>,
+    /// When the first probe began that has found it read-only, if it still is.
+    pub(crate) read_only_since_ms: Option<u64>,
     /// When a heartbeat write was last found waiting for a lock, unless one was committed since.
     pub(crate) blocked_ms: Option<u64>,
     /// What it had while it was writable.
@@ -148,6 +150,7 @@ impl Sighting {
             Writes::Untested => {}
             _ => self.blocked_ms = (new.writes == Writes::Blocked).then_some(at_ms),
         }
+        self.read_only_since_ms = self.read_only_since_ms.or(Some(at_ms)).filter(|_| new.is_read_only);
         if !new.is_read_only {
             self.history.add(&new.executed, at_ms);
         }

@@ -7,7 +7,9 @@ use crate::machine::{demote_semi_sync, fence, follow_by_gtids, is_closed, unbloc
 use crate::observations::Verdict;
 use crate::picture::{CONNECTION_ERRORS, REFUSALS};
 use crate::registry::{Cluster, Server, Standing};
-use crate::{Action, Channel, Flavor, Hearing, Instance, InstanceKey, Kind, Picture, Policy, Symptom, Task, Thread};
+use crate::{
+    Action, Channel, Flavor, Hearing, Instance, InstanceKey, Kind, Picture, Policy, Sighting, Symptom, Task, Thread,
+};
 
 /// For how long an old primary refuses privileged writes as a replica. By then its clients have found the new one.
 /// It can't stay so: readers could not create temporary tables, and an applier that is started by hand would fail.
@@ -301,6 +303,13 @@ fn rejoin(
     Some([before, follow_by_gtids(key, name, primary_key, picture)].concat())
 }
 
+/// Older answers can't show that a replica is ahead of a restarted primary, or that somebody has promoted it.
+fn are_replicas_probed_since_read_only(key: &InstanceKey, picture: &Picture) -> bool {
+    let Some(since_ms) = picture.sightings.get(key).and_then(|it| it.read_only_since_ms) else { return false };
+    let is_fresh = |it: &Sighting| it.verdict != Verdict::Unknown && (!it.is_up || it.seen_ms >= since_ms);
+    picture.replicas(key).iter().all(|replica| picture.sightings.get(replica).is_some_and(is_fresh))
+}
+
 fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chore, Task)> {
     let task = |key: &InstanceKey, action| Task { key: key.clone(), actions: vec![action] };
     let is_writable = |key| picture.current(key).is_some_and(|instance| !instance.is_read_only);
@@ -316,7 +325,8 @@ fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chor
             let is_alone = is_alone && !picture.ancestors(&finding.key).into_iter().any(is_top);
             let mut tried = picture.registry.failed_candidates(cluster).into_iter();
             let is_alone = is_alone && tried.all(|(key, member)| is_closed(key, member, picture));
-            (is_alone && cluster.is_confirmed && picture.replica_ahead_of(&finding.key).is_none())
+            let is_informed = cluster.is_left_read_only || are_replicas_probed_since_read_only(&finding.key, picture);
+            (is_alone && is_informed && cluster.is_confirmed && picture.replica_ahead_of(&finding.key).is_none())
                 .then(|| (Chore::MakeWritable, reopen(cluster, picture, policy)))
         }
         Code::SemiSyncLocked if policy.recovers_semi_sync || policy.enforces_semi_sync_count => {
