@@ -113,7 +113,9 @@ def the_inherited_ca_is_listed_and_rotated(stage: Stage, _: None) -> None:
     server = stage.servers[0].address
     assert "rotate it with `connect ca`" in request(server, "POST", "operator/ca/rotate")[1]
     for kind, bits in (("rsa", 2048), ("ec", 384)):
-        put(server, "connect/ca/configuration", {"Provider": "consul", "Config": {"PrivateKeyType": kind, "PrivateKeyBits": bits}})
+        put(
+            server, "connect/ca/configuration", {"Provider": "consul", "Config": {"PrivateKeyType": kind, "PrivateKeyBits": bits}}
+        )
     roots, listed = get(server, "connect/ca/roots")["Roots"], request(server, "GET", "operator/ca/roots")[1]
     same([root["RootCert"].split()[-4] in listed for root in roots], [True] * 3)
     stage.agents.append(stage.start_agent())

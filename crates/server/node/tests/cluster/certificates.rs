@@ -12,6 +12,7 @@ use quorate_peer::{Endpoint, Identity, OwnCertificate, Target, Tls, TlsSettings}
 use quorate_protocol::*;
 use quorate_state::{FORMAT_NEWEST, Operation, Response, Root, ServiceCa, ServiceRoot};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::world::{self, SERVERS, ip, until};
@@ -238,17 +239,23 @@ impl ForeignRegistrar for NeverAsked {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_server_that_has_greeted_is_the_only_one_asked() {
-    let mut closed = Closed::start(|_| {}).await;
-    // The first server then waits for a leader.
-    for (_, cluster) in &mut closed.servers[1..] {
-        cluster.stop(Duration::ZERO).await;
+    let closed = Closed::start(|_| {}).await;
+    let (network, agent) = (&closed.host.network, Caller::anonymous());
+    // This passes on a server's greeting, and nothing more.
+    let mut relay = network.listen((ip(CLIENT), 8300).into()).unwrap();
+    let stalling = async {
+        let (mut caller, _) = relay.accept().await.unwrap();
+        let mut server = network.connect((ip(1), 8300).into()).await.unwrap();
+        server.write_u8(caller.read_u8().await.unwrap()).await.unwrap();
+        timeout(Duration::from_secs(3), tokio::io::copy(&mut server, &mut caller)).await.unwrap_err();
+    };
+    closed.enrolment(2).begin(&agent).await.expect("the next server would answer at once");
+    let mut enrolment = Enrolment { foreign: Some(Arc::new(NeverAsked)), ..closed.enrolment(CLIENT) };
+    enrolment.servers.extend(closed.enrolment(2).servers);
+    tokio::select! {
+        () = stalling => {}
+        _ = enrolment.begin(&agent) => panic!("the next server was asked"),
     }
-    // Whoever asks here is not greeted, and goes on in Consul's way.
-    let silent = SocketAddr::new(ip(CLIENT), 8300);
-    let _listener = closed.host.network.listen(silent).unwrap();
-    let mut enrolment = Enrolment { foreign: Some(Arc::new(NeverAsked)), ..closed.enrolment(1) };
-    enrolment.servers.push(silent.to_string());
-    assert!(timeout(Duration::from_secs(2), enrolment.begin(&Caller::anonymous())).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]
