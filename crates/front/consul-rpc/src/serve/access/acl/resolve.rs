@@ -13,8 +13,8 @@ use std::collections::BTreeSet;
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
-use quorate_node::Asker;
-use quorate_protocol::{Body, Consistency, Holder, Permissions, Refusal, Reply, Resource};
+use quorate_node::{Asker, DownPolicy};
+use quorate_protocol::{Body, Consistency, Holder, LONG_BYTES, Permissions, Refusal, Reply, Resource};
 use quorate_state::{AclEntry, Grants, Link, Policy, Token, parse_id};
 use uuid::Uuid;
 
@@ -70,34 +70,45 @@ fn merged_id(holder: &Holder) -> Uuid {
 }
 
 pub(super) async fn policies(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (holder, wanted) = (holder(context).await?, field(arguments, "PolicyIDs"));
+    let wanted = field(arguments, "PolicyIDs");
     if !is_agent(context) {
         return linked(context, wanted, "Policies").await;
     }
+    // After any error but a denial, an agent that doesn't extend its cache remembers for good that there is no such policy.
+    let extends_cache =
+        context.node().acl().is_none_or(|it| !matches!(it.down_policy, DownPolicy::Allow | DownPolicy::Deny));
+    match merged_policy(context, wanted).await {
+        Err(refusal) if !extends_cache => Err(Refusal::denied(refusal.to_string())),
+        outcome => outcome,
+    }
+}
+
+async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
+    let holder = holder(context).await?;
     let id = merged_id(&holder);
     if wanted.texts() != [id.to_string()] {
         return Err(Refusal::denied_without_reason());
     }
+    let is_long = holder.bytes() > LONG_BYTES;
     let held = context.node().compile_rules(holder).await?;
     let encode = move || {
         let policy =
             Policy { id, name: MERGED.to_owned(), rules: held.authorizer.to_text().into(), ..Policy::default() };
         Fields::new().with("Policies", vec![entry_fields(&AclEntry::Policy(policy.into()))]).into()
     };
-    // An agent takes most errors to mean that there is no such policy, and caches that. A denial makes it start again.
-    context.node().offload(encode).await.map_err(|refusal| Refusal::denied(refusal.to_string()))
+    context.node().offload_if_long(is_long, encode).await
 }
 
 pub(super) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
     if is_agent(context) {
         return Err(Refusal::denied_without_reason());
     }
-    holder(context).await?;
     linked(context, field(arguments, "RoleIDs"), "Roles").await
 }
 
 /// The policies or roles with these ids, which the caller's token must have.
 async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outcome {
+    holder(context).await?;
     let mut wanted = BTreeSet::from_iter(ids.texts().iter().map(|id| parse_id(id)));
     let mut entries = context.node().own_acl_entries(context.caller());
     // A link may outlive what it points to.
