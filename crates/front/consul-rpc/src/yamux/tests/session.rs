@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::frame::WINDOW_BYTES;
-use super::session::{PING_AFTER, PING_TIMEOUT, STREAM_IDLE_MAX, UNACCEPTED_MAX};
 use super::*;
+use crate::yamux::frame::WINDOW_BYTES;
+use crate::yamux::session::{PING_AFTER, PING_TIMEOUT, STREAM_IDLE_MAX, UNACCEPTED_MAX};
 
 type Session = super::Session<Sentence>;
 
@@ -25,28 +25,12 @@ impl Framing for Sentence {
     }
 }
 
-fn frame(kind: Kind, flags: u16, stream: StreamId, length: u32) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    Header { kind, flags, stream, length }.put(&mut bytes);
-    bytes
-}
-
-fn data(stream: StreamId, flags: u16, body: &[u8]) -> Vec<u8> {
-    [&frame(Kind::Data, flags, stream, body.len() as u32), body].concat()
-}
-
 fn feed(session: &mut Session, frames: &[Vec<u8>]) {
     session.handle_input(START, &frames.concat()).unwrap();
 }
 
-/// Everything that the session wants to send now.
 fn output(session: &mut Session) -> Vec<u8> {
-    let batches = std::iter::repeat_with(|| {
-        let mut batch = Vec::new();
-        session.poll_output(&mut batch);
-        batch
-    });
-    batches.take_while(|batch| !batch.is_empty()).flatten().collect()
+    drain(|batch| session.poll_output(batch))
 }
 
 fn headers(session: &mut Session) -> Vec<Header> {
