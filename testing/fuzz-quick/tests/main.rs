@@ -17,8 +17,8 @@ use self::stand_in::fuzz_target;
 
 /// How many mutations each target gets. Most take less than a millisecond for one.
 const MUTATIONS: usize = 1_000;
-/// The same for the target `archive`, which takes a tenth of a second in a debug build.
-const ARCHIVE_MUTATIONS: usize = 30;
+/// The same for the targets that take up to a tenth of a second in a debug build.
+const SLOW_MUTATIONS: usize = 30;
 
 /// Declares a module and a test for each target.
 macro_rules! targets {
@@ -48,6 +48,7 @@ targets! {
     commands in "../../fuzz/targets/commands.rs",
     config_entry in "../../fuzz/targets/config_entry.rs",
     consul_calls in "../../fuzz/targets/consul_calls.rs",
+    consul_methods in "../../fuzz/targets/consul_methods.rs",
     database_answers in "../../fuzz/targets/database_answers.rs",
     definitions in "../../fuzz/targets/definitions.rs",
     dns in "../../fuzz/targets/dns.rs",
@@ -75,6 +76,7 @@ targets! {
     snapshot in "../../fuzz/targets/snapshot.rs",
     target in "../../fuzz/targets/target.rs",
     yamux in "../../fuzz/targets/yamux.rs",
+    yamux_answerer in "../../fuzz/targets/yamux_answerer.rs",
 }
 
 #[test]
@@ -87,7 +89,7 @@ fn check(name: &str, run: fn(&[u8])) {
     let seeds = files_in(&fuzz_folder().join("seeds").join(name));
     let seeds: Vec<_> = seeds.iter().map(|file| std::fs::read(file).unwrap()).chain([Vec::new()]).collect();
     let mut mutator = Mutator::new(&seeds);
-    let count = if name == "archive" { ARCHIVE_MUTATIONS } else { MUTATIONS };
+    let count = if matches!(name, "archive" | "consul_methods") { SLOW_MUTATIONS } else { MUTATIONS };
     for input in seeds.iter().cloned().chain(std::iter::repeat_with(|| mutator.mutation()).take(count)) {
         assert!(catch_unwind(|| run(&input)).is_ok(), "{name} fails on b\"{}\"", input.escape_ascii());
     }

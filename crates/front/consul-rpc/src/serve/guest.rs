@@ -157,9 +157,13 @@ impl Guest {
             return standing.clone();
         }
         let standing = self.node.admit_foreign(self.address);
-        let ttl = if standing.is_ok() { STANDING_TTL } else { GOSSIP_POLL };
-        *self.verdict() = Some((standing.clone(), now + ttl));
+        self.remember(standing.clone());
         standing
+    }
+
+    pub(super) fn remember(&self, standing: Result<Asker, Refusal>) {
+        let ttl = if standing.is_ok() { STANDING_TTL } else { GOSSIP_POLL };
+        *self.verdict() = Some((standing, Instant::now() + ttl));
     }
 
     fn verdict(&self) -> MutexGuard<'_, Option<Verdict>> {

@@ -1,15 +1,20 @@
 //! Which first bytes the server port accepts from Consul, and which module serves each. Raft is not among them.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
+use bytes::{Buf as _, Bytes};
 use quorate_base::metrics::Registry;
-use quorate_node::{ForeignPort, Handle};
+use quorate_node::{Asker, ForeignPort, Handle};
 use quorate_peer::{GuestConnection, GuestHandler, Opening};
 use quorate_protocol::BoxFuture;
+use tokio::sync::watch;
 
+use super::calls::{self, Scope};
 use super::guest::{Guest, PortSettings, Shared};
 use super::{connection, plain, snapshot, subscribe};
 use crate::dial::Protocol;
+use crate::request::Request;
 
 const PLAIN: u8 = 0;
 const TLS: u8 = Protocol::Tls as u8;
@@ -31,6 +36,20 @@ impl ConsulPort {
     /// Uses these settings for new calls.
     pub fn set_settings(&self, settings: PortSettings) {
         self.0.settings.send_replace(Arc::new(settings));
+    }
+
+    /// Answers one whole request as if a client agent in the pool had sent it. For fuzzing, which has no pool.
+    pub fn answer_agent(&self, node: &Handle, address: IpAddr, bytes: &[u8]) -> BoxFuture<'static, Bytes> {
+        let (running, closing) = watch::channel(false);
+        let guest = Arc::new(Guest::new(node.clone(), self.0.clone(), address, closing));
+        let mut request = Request::new(&guest.budget());
+        let request = request.feed(bytes).map(|_| request);
+        Box::pin(async move {
+            guest.remember(Ok(Asker::Client(address)));
+            let mut answer = calls::answer(&guest, Scope::Member, request).await.bytes;
+            drop(running);
+            answer.copy_to_bytes(answer.remaining())
+        })
     }
 }
 
