@@ -14,6 +14,7 @@ mod admission;
 mod cache;
 mod config;
 mod explain;
+mod foreign_primary;
 mod login;
 mod lookup;
 mod needs;
@@ -33,6 +34,7 @@ use quorate_protocol::ForeignServers;
 
 use self::cache::Cache;
 pub use self::config::{AclConfig, DownPolicy};
+pub(crate) use self::foreign_primary::{origin_of, token_of};
 pub use self::tokens::{AgentToken, AgentTokens};
 pub use self::validate::template as checked_template;
 pub(crate) use self::write::commit;

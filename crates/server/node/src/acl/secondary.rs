@@ -8,15 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_protocol::{
-    Caller, Consistency, DefaultPolicy, FederationReply, FederationRequest, Held, Holder, Refusal, Request,
+    Caller, Consistency, DefaultPolicy, FederationReply, FederationRequest, Held, Holder, Refusal, Reply, Request,
 };
-use quorate_state::{ANONYMOUS_TOKEN, Feed, Grants, Revocation, State, Token, Topic};
+use quorate_state::{ANONYMOUS_TOKEN, Feed, Revocation, Token, Topic};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
 use super::Acl;
 use super::cache::{Resolved, Source};
 use super::config::{AclConfig, DownPolicy};
+use super::foreign_primary::has_copies;
 use super::resolve::SHORT_RULES_BYTES_MAX;
 use super::tokens::AgentToken;
 use crate::route::LeaderWait;
@@ -185,9 +186,7 @@ impl Acl {
             (self.wan.as_ref().ok_or(Refusal::NoPath)?.link(primary)?, state.index().max(1))
         };
         let (asked, secret) = (Instant::now(), caller.digest());
-        let request = Request::by(caller.clone(), FederationRequest::Resolve(self.local.datacenter.clone()).into());
-        // A primary that has just handed over still has the tokens, so this names it.
-        let reply = link.ask(request.to(&link.datacenter)).await.inspect_err(|refusal| {
+        let reply = self.send_resolve(&link, caller).await.inspect_err(|refusal| {
             if matches!(refusal, Refusal::Denied(_)) && self.last_resolved(caller).is_some() {
                 self.cache.forget(&secret);
             }
@@ -202,6 +201,15 @@ impl Acl {
         let holder = Holder { allows_by_default: self.default_policy() == DefaultPolicy::Allow, ..holder };
         let had_copies = has_copies(&self.store.published(), &grants);
         self.learn_resolved(caller, Resolved { holder, grants: *grants, had_copies, revocation, asked, index }).await
+    }
+
+    async fn send_resolve(&self, link: &Link, caller: &Caller) -> Result<Reply, Refusal> {
+        if link.is_foreign() {
+            return Box::pin(self.resolve_in_foreign(link, caller)).await;
+        }
+        let request = Request::by(caller.clone(), FederationRequest::Resolve(self.local.datacenter.clone()).into());
+        // A primary that has just handed over still has the tokens, so this names it.
+        link.ask(request.to(&link.datacenter)).await
     }
 
     async fn learn_resolved(self: &Arc<Self>, caller: &Caller, resolved: Resolved) -> Result<Known, Refusal> {
@@ -220,9 +228,7 @@ impl Acl {
             return Ok(());
         }
         let proof = self.for_remote(self.tokens.get(AgentToken::Replication));
-        let request =
-            Request::by(proof, FederationRequest::Resolve(self.local.datacenter.clone()).into()).to(&link.datacenter);
-        if request.caller.token().is_some() && link.ask(request).await.is_ok() {
+        if proof.token().is_some() && self.send_resolve(link, &proof).await.is_ok() {
             Ok(())
         } else {
             Err(Refusal::unknown_token())
@@ -254,10 +260,4 @@ impl Acl {
             state.lineage(&Feed::Acls),
         ))
     }
-}
-
-pub(super) fn has_copies(state: &State, grants: &Grants) -> bool {
-    state.cursor(&Feed::Acls).is_some()
-        && grants.policies.iter().all(|link| state.policy(link.id).is_some())
-        && grants.roles.iter().all(|link| state.role(link.id).is_some())
 }

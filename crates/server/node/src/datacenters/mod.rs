@@ -10,6 +10,7 @@ mod config_entries;
 mod duty;
 mod everywhere;
 mod fail_over;
+mod foreign_source;
 mod govern;
 mod primary;
 mod progress;

@@ -6,10 +6,13 @@ use quorate_protocol::{
     Caller, Delta, FederationReply, FederationRequest, Pull, Refusal, ReplicationStatus, Reply, Request, Update,
     bytes_of,
 };
-use quorate_state::{Change, Cursor, FederationOperation, Feed, Index, Operation, Response, Revocation, State, Topic};
+use quorate_state::{
+    ANONYMOUS_TOKEN, Change, Cursor, FederationOperation, Feed, Index, Operation, Response, Revocation, State, Topic,
+};
 use tokio::time::{Instant, sleep};
 
 use super::Datacenters;
+use super::foreign_source::{ForeignSource, continues_copy, has_deleted};
 use super::progress::Listed;
 use crate::AgentToken;
 use crate::leader::Leader;
@@ -41,6 +44,7 @@ pub(super) struct Replicator<'a> {
     pull: Pull,
     /// The source's state, if the last round was held for consent.
     held_at: Option<Cursor>,
+    foreign: ForeignSource,
     progress: Listed<'a>,
 }
 
@@ -69,6 +73,7 @@ impl Datacenters {
             federation_changed: state.last_change(&Topic::Federation),
             pull,
             held_at: None,
+            foreign: ForeignSource::default(),
             progress,
         }
     }
@@ -112,7 +117,8 @@ impl Replicator<'_> {
     /// Each try downloads a full copy, so this waits for consent, or for a change on either side.
     async fn wait_if_held(&mut self, tried_at: Index) {
         if let Some(cursor) = self.held_at.take().filter(|_| self.progress.update(|it| it.held != it.accepted)) {
-            let topics = self.pull.feed.topics();
+            // The anonymous token may show that both sides have the same origin.
+            let topics = [self.pull.feed.topics(), vec![Topic::Token(ANONYMOUS_TOKEN)]].concat();
             let has_changed = |state: &State| topics.iter().any(|topic| state.last_change(topic) > tried_at);
             tokio::select! {
                 biased;
@@ -177,7 +183,8 @@ impl Replicator<'_> {
         }
         let link = self.node.wan()?.link(&self.source)?;
         self.node.store.published().federation().ok_or(Refusal::NotPrimary)?;
-        let mut delta = self.fetch(&link, self.pull.clone()).await?;
+        self.foreign.prepare(&link).await?;
+        let delta = self.fetch(&link, self.pull.clone()).await?;
         let cursor = delta.cursor.clone();
         if delta.is_empty() {
             return Ok(cursor);
@@ -187,22 +194,7 @@ impl Replicator<'_> {
                 progress.confirmed = Instant::now();
             }
         });
-        let (feed, state) = (self.pull.feed.clone(), self.node.store.snapshot());
-        if state.last_change(&Topic::Federation) != self.federation_changed {
-            return Err(Refusal::NotPrimary);
-        }
-        // A token's name must not stop replication while this datacenter has older servers.
-        for change in &mut delta.changes {
-            if let Change::Acl(entry) = change {
-                entry.fit_into(state.format());
-            }
-        }
-        let update = self
-            .node
-            .workers
-            .run_always(move || Update::plan(&feed, delta, &state))
-            .await
-            .ok_or_else(Refusal::stopping)?;
+        let update = self.plan(&link, delta).await?;
         #[cfg(feature = "sabotage")]
         let update = crate::sabotage::spoil_update(update);
         if let Err(refusal) = self.check_consent(&update) {
@@ -214,16 +206,52 @@ impl Replicator<'_> {
         self.commit(update).await.map(|()| cursor)
     }
 
+    async fn plan(&mut self, link: &Link, mut delta: Delta) -> Result<Update, Refusal> {
+        let is_foreign = delta.lineage.is_nil();
+        if is_foreign {
+            self.foreign.complete(link, &mut delta).await?;
+        }
+        let (feed, state) = (self.pull.feed.clone(), self.node.store.snapshot());
+        if state.last_change(&Topic::Federation) != self.federation_changed {
+            return Err(Refusal::NotPrimary);
+        }
+        // A token's name must not stop replication while this datacenter has older servers.
+        for change in &mut delta.changes {
+            if let Change::Acl(entry) = change {
+                entry.fit_into(state.format());
+            }
+        }
+        let is_continued = continues_copy(link, &feed, &delta, &state).await?;
+        let mut update = self
+            .node
+            .workers
+            .run_always(move || Update::plan(&feed, delta, &state))
+            .await
+            .ok_or_else(Refusal::stopping)?;
+        if is_continued {
+            update.conflicts.clear();
+        }
+        if is_foreign {
+            // Consul keeps no revocations.
+            update.to_revoke.clear();
+        }
+        Ok(update)
+    }
+
     /// The deletion of the replication token itself can't be pulled any more.
     async fn revoke_if_deleted(&self, link: &Link, caller: &Caller) -> Result<(), Refusal> {
         let Some(token) = self.node.store.published().token_by_secret(&caller.digest()).map(|it| Revocation::of(it))
         else {
             return Ok(());
         };
-        let reply = link.send(Request::local(FederationRequest::IsRevoked(token).into()).to(&self.source)).await?;
-        if reply.into_federation() == Some(FederationReply::IsRevoked(true))
-            && self.node.store.published().has_read_only_acls()
-        {
+        let is_deleted = if link.is_foreign() {
+            let lineage = self.node.store.published().lineage(&Feed::Acls);
+            has_deleted(link, caller, lineage).await?
+        } else {
+            let reply = link.send(Request::local(FederationRequest::IsRevoked(token).into()).to(&self.source)).await?;
+            reply.into_federation() == Some(FederationReply::IsRevoked(true))
+        };
+        if is_deleted && self.node.store.published().has_read_only_acls() {
             self.leader.propose(&Operation::Federation(FederationOperation::Revoke(vec![token]).into())).await?;
         }
         Ok(())

@@ -1,0 +1,86 @@
+//! What replication needs besides a pull if the primary is Consul's, or if either side has changed its kind.
+
+use std::collections::BTreeSet;
+
+use quorate_protocol::{Caller, Delta, Origin, Refusal};
+use quorate_state::{AclId, Change, Feed, State, built_in_policy_name};
+use uuid::Uuid;
+
+use crate::acl::{origin_of, token_of};
+use crate::wan::Link;
+
+/// What a replicator remembers about a primary of Consul.
+#[derive(Default)]
+pub(super) struct ForeignSource {
+    /// Its origin before the next pull.
+    origin: Option<Origin>,
+    /// Its tokens at the last pull, if they are not copied.
+    accessors: BTreeSet<Uuid>,
+}
+
+impl ForeignSource {
+    /// Comes before each pull.
+    pub(super) async fn prepare(&mut self, link: &Link) -> Result<(), Refusal> {
+        if link.is_foreign() && self.origin.is_none() {
+            self.origin = Some(origin_of(link).await?);
+        }
+        Ok(())
+    }
+
+    /// Gives a delta from Consul its lineage, and reports the tokens that have gone.
+    pub(super) async fn complete(&mut self, link: &Link, delta: &mut Delta) -> Result<(), Refusal> {
+        let origin = origin_of(link).await?;
+        if self.origin.replace(origin) != Some(origin) {
+            // The primary's data was replaced, and nobody knows whether before or after it was read.
+            return Err(Refusal::NotPrimary);
+        }
+        let is_unused = origin == Origin::UNKNOWN && delta.cursor.index == 1;
+        delta.lineage = if is_unused { Origin::UNUSED.0 } else { origin.0 };
+        let before = std::mem::take(&mut self.accessors);
+        if let Some(ids) = &mut delta.rules {
+            let accessor = |id: &AclId| if let AclId::Token(accessor) = id { Some(*accessor) } else { None };
+            self.accessors = ids.iter().filter_map(accessor).collect();
+            ids.retain(|id| accessor(id).is_none());
+        }
+        delta.changes.extend(before.difference(&self.accessors).copied().map(Change::TokenChanged));
+        Ok(())
+    }
+}
+
+/// Whether a delta continues this datacenter's copy although its lineage differs, because one side has migrated.
+pub(super) async fn continues_copy(link: &Link, feed: &Feed, delta: &Delta, state: &State) -> Result<bool, Refusal> {
+    let own = state.replica(feed).map(|replica| replica.lineage);
+    if !Feed::OF_PRIMARY.contains(feed) || own == Some(delta.lineage) {
+        return Ok(false);
+    }
+    let (stored, sent) = (own.and_then(Origin::of_lineage), Origin::of_lineage(delta.lineage));
+    let has_migrated = match state.cursor(feed) {
+        Some(_) => stored.is_some() != sent.is_some(),
+        None => own.is_none() && state.migration().is_some_and(|it| it.restored_in.is_some()),
+    };
+    if !has_migrated {
+        return Ok(false);
+    }
+    let theirs = if let Some(sent) = sent { sent } else { origin_of(link).await? };
+    Ok(match stored {
+        Some(stored) if stored != Origin::UNKNOWN => stored == theirs,
+        // The CA here follows any primary, even a new and empty one, so it proves less.
+        _ => !delta.changes.is_empty() && theirs.matches(state).unwrap_or_else(|| shares_policy(delta, state)),
+    })
+}
+
+/// Ids are random, so a policy that both sides have was copied.
+fn shares_policy(delta: &Delta, state: &State) -> bool {
+    delta
+        .rules
+        .iter()
+        .flatten()
+        .any(|id| matches!(id, AclId::Policy(id) if built_in_policy_name(*id).is_none() && state.policy(*id).is_some()))
+}
+
+/// Whether Consul has deleted a caller's token, rather than lost all of its data.
+pub(super) async fn has_deleted(link: &Link, caller: &Caller, lineage: Option<Uuid>) -> Result<bool, Refusal> {
+    Ok(Some(origin_of(link).await?.0) == lineage
+        && token_of(link, caller.clone()).await?.is_none()
+        && Some(origin_of(link).await?.0) == lineage)
+}
