@@ -22,6 +22,11 @@ impl Handle {
         state.token_by_secret(&caller.digest()).map(|token| AclQuery::expand(token, &state)).unwrap_or_default()
     }
 
+    /// The index at which a snapshot was last restored; 0 if none was.
+    pub fn last_restore(&self) -> u64 {
+        self.0.store.published().restored()
+    }
+
     /// Refuses in a secondary datacenter that has no copy of the primary's intentions yet.
     pub fn require_intentions(&self) -> Result<(), Refusal> {
         self.0.acl.require_intentions()

@@ -128,6 +128,11 @@ impl Context {
         self.with(Options { wait: None, ..self.options.clone() })
     }
 
+    /// The same call, but not a stale one.
+    pub(crate) fn fresh(&self) -> Self {
+        self.with(Options { consistency: Consistency::Default, ..self.options.clone() })
+    }
+
     fn with(&self, options: Options) -> Self {
         Self { call: self.call.clone(), options }
     }
@@ -211,6 +216,15 @@ impl Context {
     /// The same, sorted by the distance from the call's source.
     pub(crate) fn ask_near(&self, query: Query) -> BoxFuture<'_, Result<Answered, Refusal>> {
         self.ask_sorted(query, self.near())
+    }
+
+    /// Waits like a blocking query whose answer never changes.
+    pub(crate) async fn sleep(&self, wait: Duration) -> Result<(), Refusal> {
+        tokio::select! {
+            () = tokio::time::sleep(wait) => Ok(()),
+            () = self.call.guest.closing() => Err(Refusal::stopping()),
+            refusal = self.node().until_standby() => Err(refusal),
+        }
     }
 
     pub(crate) fn propose(&self, operation: Operation) -> BoxFuture<'_, Result<Response, Refusal>> {

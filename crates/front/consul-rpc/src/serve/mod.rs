@@ -27,6 +27,7 @@ mod method;
 mod plain;
 mod port;
 mod refusal;
+mod replica;
 mod snapshot;
 mod subscribe;
 mod table;

@@ -10,7 +10,7 @@ const TABLES: &[&[Method]] = &[
     super::access::certificates::METHODS,
     super::access::mesh::METHODS,
 
-    // replica
+    super::replica::METHODS,
 
     // wan
 ];

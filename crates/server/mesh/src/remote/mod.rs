@@ -1,5 +1,6 @@
 //! Config entries, intentions and chains that Consul's servers hold: from their MessagePack to the API's JSON, and back.
 
+mod copies;
 mod intentions;
 mod releases;
 mod served;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 use quorate_base::msgpack::Value as Packed;
 use quorate_state::{ConfigEntry, Index, Record, Stamp, State};
 
+pub use self::copies::{pack_copies, pack_old_intentions};
 pub use self::intentions::{entries_of, intention, intention_list, matches, pack_intention};
 pub use self::releases::{Release, unknown_in_entry, unknown_in_intention};
 pub use self::served::{

@@ -17,7 +17,7 @@ use crate::tree::{self, Tree, WILDCARD, is_blank};
 /// The newest agent that is served. Older ones deny every connection whose intention has conditions.
 const NEWEST_AGENT: Release = [1, 13, 9];
 /// All other fields of an intention are written as they are.
-const INTENTIONS: Shape = Shape::List(&Shape::Record(&BINARY_FIELDS));
+pub(super) const INTENTIONS: Shape = Shape::List(&Shape::Record(&BINARY_FIELDS));
 
 /// The entry of a write, and the index that a check-and-set compares.
 pub fn sent_entry(kind: &str, packed: &Packed<'_>) -> Result<(Entry, u64), String> {
@@ -119,7 +119,7 @@ pub fn pack_chain(json: &str) -> Vec<u8> {
     packed(&tree::stored(json)["Chain"], ANSWER[0].shape)
 }
 
-fn one_or_many(json: &str) -> Vec<Value> {
+pub(super) fn one_or_many(json: &str) -> Vec<Value> {
     match tree::stored(json) {
         Value::Array(items) => items,
         Value::Null => Vec::new(),
@@ -127,7 +127,7 @@ fn one_or_many(json: &str) -> Vec<Value> {
     }
 }
 
-fn packed(value: &Value, shape: Shape) -> Vec<u8> {
+pub(super) fn packed(value: &Value, shape: Shape) -> Vec<u8> {
     let mut out = Vec::new();
     pack(&mut out, value, shape);
     out

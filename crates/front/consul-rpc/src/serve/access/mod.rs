@@ -3,5 +3,3 @@
 pub(super) mod acl;
 pub(super) mod certificates;
 pub(super) mod mesh;
-
-pub(super) use self::acl::entry_fields;

@@ -19,7 +19,7 @@ pub(crate) fn entry_fields(entry: &AclEntry) -> Fields {
 }
 
 /// An entry in a list, without its long parts.
-pub(super) fn stub_fields(entry: &AclEntry) -> Fields {
+pub(crate) fn stub_fields(entry: &AclEntry) -> Fields {
     fields_without(entry, &["Rules", "Config"])
 }
 

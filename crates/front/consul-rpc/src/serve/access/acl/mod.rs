@@ -6,16 +6,14 @@ mod read;
 mod resolve;
 mod write;
 
-pub(crate) use self::entries::entry_fields;
+pub(crate) use self::entries::{entry_fields, stub_fields};
+pub(crate) use self::read::{policies, roles, tokens};
 use crate::serve::method::{Method, methods};
 
 pub(crate) const METHODS: &[Method] = methods! {
     "ACL.TokenRead" ["TokenID", "TokenIDType", "Expanded"] => read::token,
-    "ACL.TokenList" ["IncludeLocal", "IncludeGlobal", "Policy", "Role", "AuthMethod"] => read::tokens,
     "ACL.PolicyRead" ["PolicyID", "PolicyName"] => read::policy,
-    "ACL.PolicyList" [] => read::policies,
     "ACL.RoleRead" ["RoleID", "RoleName"] => read::role,
-    "ACL.RoleList" ["Policy"] => read::roles,
     "ACL.AuthMethodRead" ["AuthMethodName"] => read::auth_method,
     "ACL.AuthMethodList" [] => read::auth_methods,
     "ACL.BindingRuleRead" ["BindingRuleID"] => read::binding_rule,

@@ -54,7 +54,7 @@ fn expanded(entries: &[AclEntry]) -> Fields {
         .with("ExpandedRoles", or_nil(roles.map(entry_fields).collect()))
 }
 
-pub(super) async fn tokens(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(crate) async fn tokens(context: &Context, arguments: &Value<'_>) -> Outcome {
     let depending_on = match ["Policy", "Role", "AuthMethod"].map(|name| has(arguments, name)) {
         [false, false, false] => None,
         [true, false, false] => Some(AclId::Policy(id(arguments, "Policy", "token")?)),
@@ -79,7 +79,7 @@ pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome 
     one(context, query, "Policy").await
 }
 
-pub(super) async fn policies(context: &Context, _: &Value<'_>) -> Outcome {
+pub(crate) async fn policies(context: &Context, _: &Value<'_>) -> Outcome {
     list(context, AclQuery::Policies, "Policies").await
 }
 
@@ -91,7 +91,7 @@ pub(super) async fn role(context: &Context, arguments: &Value<'_>) -> Outcome {
     one(context, query, "Role").await
 }
 
-pub(super) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(crate) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
     let policy = has(arguments, "Policy").then(|| id(arguments, "Policy", "role")).transpose()?;
     list(context, AclQuery::Roles(policy), "Roles").await
 }

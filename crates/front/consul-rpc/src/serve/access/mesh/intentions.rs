@@ -10,7 +10,7 @@ use super::requests::{ask, change, require_default};
 use crate::fields::{Encoded, Fields};
 use crate::serve::context::{Context, Outcome, Output};
 
-pub(super) async fn list(context: &Context, arguments: &Value<'_>) -> Outcome {
+pub(crate) async fn list(context: &Context, arguments: &Value<'_>) -> Outcome {
     ask(context, ConfigQuery::Intentions { filter: field(arguments, "Filter").text() }, Box::new(show)).await
 }
 

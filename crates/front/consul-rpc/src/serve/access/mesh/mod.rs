@@ -6,6 +6,8 @@ mod intentions;
 mod requests;
 mod unserved;
 
+pub(crate) use self::intentions::list as list_intentions;
+pub(crate) use self::requests::show_answer;
 use crate::serve::method::{Method, methods};
 
 pub(crate) const METHODS: &[Method] = methods! {
@@ -18,7 +20,6 @@ pub(crate) const METHODS: &[Method] = methods! {
         "Name", "EvaluateInDatacenter", "EvaluateInNamespace", "EvaluateInPartition",
         "OverrideMeshGateway", "OverrideProtocol", "OverrideConnectTimeout"
     ] => derived::chain,
-    "Intention.List" [] => intentions::list,
     "Intention.Get" ["IntentionID", "Exact"] => intentions::get,
     "Intention.Match" ["Match"] => intentions::matches,
     "Intention.Check" ["Check"] => intentions::check,

@@ -3,7 +3,7 @@
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_mesh::Outcome as Meaning;
-use quorate_protocol::{Answer, ConfigQuery, ConfigRequest, Configured, LONG_BYTES, Refusal, Reply};
+use quorate_protocol::{Answer, Answered, ConfigQuery, ConfigRequest, Configured, LONG_BYTES, Refusal, Reply};
 use tracing::warn;
 
 use crate::fields::Fields;
@@ -13,7 +13,10 @@ use crate::serve::context::{Context, Outcome, Output, query_meta};
 pub(super) type Show = Box<dyn FnOnce(&str, Fields) -> Result<Output, String> + Send>;
 
 pub(super) async fn ask(context: &Context, query: ConfigQuery, show: Show) -> Outcome {
-    let answered = context.ask(query.into()).await?;
+    show_answer(context, context.ask(query.into()).await?, show).await
+}
+
+pub(crate) async fn show_answer(context: &Context, answered: Answered, show: Show) -> Outcome {
     let Answer::Json(json) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
     let json = match Meaning::of(json) {
         Meaning::Found(_) | Meaning::Missing => json.clone(),

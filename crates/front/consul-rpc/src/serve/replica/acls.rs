@@ -1,0 +1,131 @@
+//! Serves the replication of ACLs: a secondary lists a table, compares hashes, and reads the entries that differ.
+
+use std::collections::BTreeSet;
+
+use quorate_archive::structs::{field, time_bytes};
+use quorate_base::msgpack::Value;
+use quorate_mesh::remote::Release;
+use quorate_protocol::{
+    AclQuery, Answer, FederationReply, FederationRequest, HIDDEN, Query, Refusal, Reply, TokenFilter,
+};
+use quorate_state::{AclEntry, AclId, Feed, MANAGEMENT_POLICY, Policy, parse_id};
+use uuid::Uuid;
+
+use super::secondary;
+use crate::fields::{Binary, Fields};
+use crate::serve::access::acl::{self as for_clients, entry_fields, stub_fields};
+use crate::serve::context::{Context, Outcome, Output};
+
+/// The lines of the management policy that were added after Consul 1.8, by their release.
+const ADDED_RULES: [(Release, &str); 2] = [([1, 11, 0], "\nmesh = \"write\""), ([1, 13, 0], "\npeering = \"write\"")];
+
+pub(super) async fn list_tokens(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let wants_global = field(arguments, "IncludeGlobal").is_true() && !field(arguments, "IncludeLocal").is_true();
+    match wants_global && lists_for_replication(context, arguments) {
+        true => list(context, AclQuery::Tokens(TokenFilter::default()), "Tokens").await,
+        false => for_clients::tokens(context, arguments).await,
+    }
+}
+
+pub(super) async fn list_policies(context: &Context, arguments: &Value<'_>) -> Outcome {
+    match lists_for_replication(context, arguments) {
+        true => list(context, AclQuery::Policies, "Policies").await,
+        false => for_clients::policies(context, arguments).await,
+    }
+}
+
+pub(super) async fn list_roles(context: &Context, arguments: &Value<'_>) -> Outcome {
+    match lists_for_replication(context, arguments) {
+        true => list(context, AclQuery::Roles(None), "Roles").await,
+        false => for_clients::roles(context, arguments).await,
+    }
+}
+
+fn lists_for_replication(context: &Context, arguments: &Value<'_>) -> bool {
+    secondary::is_replicating(context)
+        && ["Policy", "Role", "AuthMethod"].iter().all(|name| field(arguments, name).bytes().is_empty())
+}
+
+async fn list(context: &Context, query: AclQuery, name: &'static str) -> Outcome {
+    let answered = secondary::ask(context, Query::Acl(query)).await?;
+    let (release, modified_min) = (secondary::release(context), secondary::modified_min(context));
+    let stub = move |entry: &AclEntry| {
+        stub_fields(&as_accepted_by(release, entry)).with("ModifyIndex", entry.stamp().modified.max(modified_min))
+    };
+    let fields = move |answer: &Answer| {
+        Ok(Fields::new().with(name, Vec::from_iter(entries_in(answer)?.iter().filter(|it| it.is_global()).map(stub))))
+    };
+    context.encode(answered, fields).await
+}
+
+pub(super) async fn read_tokens(context: &Context, arguments: &Value<'_>) -> Outcome {
+    read(context, AclQuery::Tokens(TokenFilter::default()), "Tokens", ids(arguments, "AccessorIDs", AclId::Token)?)
+        .await
+}
+
+pub(super) async fn read_policies(context: &Context, arguments: &Value<'_>) -> Outcome {
+    read(context, AclQuery::Policies, "Policies", ids(arguments, "PolicyIDs", AclId::Policy)?).await
+}
+
+pub(super) async fn read_roles(context: &Context, arguments: &Value<'_>) -> Outcome {
+    read(context, AclQuery::Roles(None), "Roles", ids(arguments, "RoleIDs", AclId::Role)?).await
+}
+
+fn ids(arguments: &Value<'_>, name: &str, kind: fn(Uuid) -> AclId) -> Result<BTreeSet<AclId>, Refusal> {
+    let ids = field(arguments, name).items().iter().map(|id| parse_id(&id.text()).map(kind));
+    ids.collect::<Option<_>>().ok_or_else(|| Refusal::Other(format!("{name} may only contain UUIDs")))
+}
+
+async fn read(context: &Context, all: AclQuery, name: &'static str, ids: BTreeSet<AclId>) -> Outcome {
+    let (answered, release) = (secondary::ask(context, Query::Acl(all)).await?, secondary::release(context));
+    let fields = move |answer: &Answer| {
+        let found = entries_in(answer)?.iter().filter(|entry| ids.contains(&entry.id()));
+        let is_redacted =
+            found.clone().any(|it| matches!(it, AclEntry::Token(token) if token.secret.exposed == HIDDEN));
+        let entries = Vec::from_iter(found.map(|entry| entry_fields(&as_accepted_by(release, entry))));
+        Ok(Fields::new().with(name, entries).with("Redacted", is_redacted))
+    };
+    context.encode(answered, fields).await
+}
+
+fn entries_in(answer: &Answer) -> Result<&[AclEntry], Refusal> {
+    if let Answer::Acl(entries) = answer { Ok(entries) } else { Err(Refusal::wrong_reply()) }
+}
+
+/// A secondary stops copying policies if an update of the management policy lacks the exact text of its own release.
+fn as_accepted_by(release: Release, entry: &AclEntry) -> AclEntry {
+    match entry {
+        AclEntry::Policy(policy) if policy.id == MANAGEMENT_POLICY => {
+            let unknown = ADDED_RULES.iter().filter(|(since, _)| release < *since);
+            let rules = unknown.fold(quorate_acl::management_rules(), |rules, (_, line)| rules.replace(line, ""));
+            AclEntry::Policy(Policy { rules: rules.into(), ..Policy::clone(policy) }.into())
+        }
+        _ => entry.clone(),
+    }
+}
+
+/// How this datacenter's own copy is doing.
+pub(super) async fn status(context: &Context, _: &Value<'_>) -> Outcome {
+    let copies = match context.serve(FederationRequest::Replication.into()).await.map(Reply::into_federation) {
+        Ok(Some(FederationReply::Replication(copies))) => copies,
+        Ok(_) => return Err(Refusal::wrong_reply()),
+        Err(Refusal::NoPath) if !context.is_remote() => Vec::new(),
+        Err(refusal) => return Err(refusal),
+    };
+    let Some(copy) = copies.into_iter().find(|copy| copy.feed == Feed::Acls) else { return Ok(Output::empty()) };
+    // Without a fraction, as in Consul.
+    let time = |ms: Option<u64>| ms.map(|ms| time_bytes((ms / 1_000).cast_signed().saturating_mul(1_000_000_000)));
+    let (failed_ms, error) = copy.last_error.unzip();
+    let status = Fields::new()
+        .with("Enabled", true)
+        .with("Running", true)
+        .with("SourceDatacenter", copy.source)
+        .with("ReplicationType", if copy.has_tokens { "tokens" } else { "policies" })
+        .with("ReplicatedIndex", copy.index)
+        .with("ReplicatedRoleIndex", copy.index)
+        .with("ReplicatedTokenIndex", if copy.has_tokens { copy.index } else { 0 })
+        .with("LastSuccess", time(copy.last_success_ms).as_deref().map(Binary))
+        .with("LastError", time(failed_ms).as_deref().map(Binary))
+        .with("LastErrorMessage", error);
+    Ok(status.into())
+}

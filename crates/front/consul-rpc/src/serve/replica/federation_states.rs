@@ -1,0 +1,69 @@
+//! Federation states, in which Consul's datacenters tell each other of their mesh gateways.
+//!
+//! Quorate has no such gateways. So each datacenter has a state without any, and no other state can be written.
+
+use quorate_archive::structs::field;
+use quorate_base::msgpack::Value;
+use quorate_protocol::{Access, Body, Refusal, Reply, Resource};
+use quorate_state::Index;
+
+use crate::fields::Fields;
+use crate::serve::context::{Context, Outcome, Output};
+
+/// A state never changes.
+const INDEX: Index = 1;
+
+pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
+    require_operator(context, Access::Write).await?;
+    let has_gateways = !field(field(arguments, "State"), "MeshGateways").items().is_empty();
+    if has_gateways || field(arguments, "Op").bytes() != b"upsert" {
+        return Err(Refusal::Other("a primary datacenter of Quorate keeps no list of mesh gateways".to_owned()));
+    }
+    Ok(Output::of(true))
+}
+
+pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
+    let (context, wanted) =
+        (&context.to(&field(arguments, "TargetDatacenter").text()), field(arguments, "Datacenter").text());
+    require_operator(context, Access::Read).await?;
+    let meta = after_wait(context).await?;
+    Ok(meta
+        .with("State", datacenters(context).await?.iter().find(|name| ***name == *wanted).map(|it| state(it)))
+        .into())
+}
+
+pub(super) async fn list(context: &Context, _: &Value<'_>) -> Outcome {
+    require_operator(context, Access::Read).await?;
+    let meta = after_wait(context).await?;
+    Ok(meta.with("States", Vec::from_iter(datacenters(context).await?.iter().map(|it| state(it)))).into())
+}
+
+pub(super) async fn gateways(context: &Context, _: &Value<'_>) -> Outcome {
+    context.node().permissions(context.caller()).await?;
+    Ok(after_wait(context).await?.with("DatacenterNodes", Fields::new()).into())
+}
+
+fn state(datacenter: &str) -> Fields {
+    let indexes = ["PrimaryModifyIndex", "CreateIndex", "ModifyIndex"];
+    indexes.iter().fold(Fields::new().with("Datacenter", datacenter), |state, name| state.with(name, INDEX))
+}
+
+async fn require_operator(context: &Context, access: Access) -> Result<(), Refusal> {
+    context.node().permissions(context.caller()).await?.require(Resource::Operator, access, "")
+}
+
+async fn datacenters(context: &Context) -> Result<Vec<Box<str>>, Refusal> {
+    let Reply::Datacenters(mut names) = context.serve(Body::Datacenters).await? else {
+        return Err(Refusal::wrong_reply());
+    };
+    names.sort();
+    Ok(names)
+}
+
+/// The query's metadata, once a caller that has the answer has waited.
+async fn after_wait(context: &Context) -> Result<Fields, Refusal> {
+    if let Some(wait) = context.wait().filter(|wait| wait.seen == INDEX) {
+        context.sleep(wait.at_most).await?;
+    }
+    Ok(Fields::new().with("Index", INDEX).with("KnownLeader", context.node().is_in_touch()))
+}
