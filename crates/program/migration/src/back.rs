@@ -39,6 +39,10 @@ impl<C: Cluster> Run<'_, C> {
         if overview.phase != Phase::Consul {
             return Err(Error::Failed("Consul did not confirm the restore".to_owned()));
         }
+        if !overview.apart.is_empty() {
+            // The server that handed the data back has not joined the two pools.
+            self.cluster.hand_back(overview.epoch, consul_leader(self.cluster, &overview).await?).await?;
+        }
         Ok(Outcome { held, unaware: self.await_agents(overview.epoch).await? })
     }
 

@@ -36,12 +36,12 @@ async fn examine(call: Call) -> Result<Outcome, Refused> {
     let migrator = migrator(&call).await?;
     let depth = serde_json::from_value::<Depth>(call.parameters.first("depth").into());
     let depth = depth.map_err(|error| Refused::bad_request(format!("The parameter depth is invalid: {error}")))?;
-    let finding = migrator.examine(server(&call)?, depth).await;
+    let finding = migrator.examine(address(&call, "server")?, depth).await;
     Ok(Outcome::Ready(call.json(&finding)))
 }
 
 async fn save(call: Call) -> Result<Outcome, Refused> {
-    let archive = migrator(&call).await?.snapshot_of(server(&call)?).await?;
+    let archive = migrator(&call).await?.snapshot_of(address(&call, "server")?).await?;
     Ok(snapshot::send(&call, archive))
 }
 
@@ -55,7 +55,7 @@ async fn restore(call: Call) -> Result<Outcome, Refused> {
 }
 
 async fn hand_back(call: Call) -> Result<Outcome, Refused> {
-    let epoch = migrator(&call).await?.hand_back(epoch(&call)?, server(&call)?).await?;
+    let epoch = migrator(&call).await?.hand_back(epoch(&call)?, address(&call, "server")?).await?;
     Ok(Outcome::Ready(call.json(&epoch)))
 }
 
@@ -68,15 +68,22 @@ async fn migrator(call: &Call) -> Result<Migrator, Refused> {
     if call.remote_datacenter().is_some() {
         return Err(Refused::bad_request("A migration is directed from a server of its own datacenter"));
     }
-    Ok(Migrator::new(&call.server.node, call.caller()).await?)
+    let migrator = Migrator::new(&call.server.node, call.caller()).await?;
+    if call.parameters.first("join").is_empty() {
+        return Ok(migrator);
+    }
+    Ok(Box::pin(migrator.with_pool_at(address(call, "join")?)).await?)
 }
 
 fn epoch(call: &Call) -> Result<u64, Refused> {
     call.number("epoch")?.ok_or_else(|| Refused::bad_request("The parameter epoch is missing"))
 }
 
-fn server(call: &Call) -> Result<SocketAddr, Refused> {
-    call.parameters.first("server").parse().map_err(|_| Refused::bad_request("The parameter server must be IP:PORT"))
+fn address(call: &Call, name: &str) -> Result<SocketAddr, Refused> {
+    call.parameters
+        .first(name)
+        .parse()
+        .map_err(|_| Refused::bad_request(format!("The parameter {name} must be IP:PORT")))
 }
 
 impl From<MigrationError> for Refused {

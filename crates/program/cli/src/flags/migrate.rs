@@ -1,6 +1,7 @@
 //! The flags of `migrate`.
 
 use std::ffi::OsString;
+use std::net::SocketAddr;
 
 use clap::{Args, Subcommand};
 use quorate_base::duration::GoDuration;
@@ -42,6 +43,10 @@ pub(crate) enum MigrateCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct MigrateFlags {
+    /// For the way back with `allow_consul_agents`: the gossip address of one of Consul's empty servers, which wait in a
+    /// pool of their own.
+    #[arg(long, value_name = "IP:PORT")]
+    pub(crate) join: Option<SocketAddr>,
     #[command(flatten)]
     pub(crate) http: HttpFlags,
     #[arg(hide = true)]

@@ -15,6 +15,7 @@ use uuid::Uuid;
 
 pub(crate) use self::controller::within_answer_time;
 pub use self::controller::{Controller, FailoverGateway};
+pub(crate) use self::duties::mark_failed;
 pub(crate) use self::duties::run as run_duties;
 pub use self::duties::{Duty, Leader};
 use crate::local::Local;

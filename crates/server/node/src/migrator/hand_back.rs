@@ -3,6 +3,7 @@
 //! Consul can't make a restore depend on an epoch, so an upload that got no answer might land after a later one, and
 //! undo acknowledged writes. Each upload is therefore noted first, and a cluster with an unconfirmed one gets no other.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use super::{MigrationError, Migrator, failed_at};
+use crate::members::allows_consul_agents;
 
 /// How often Consul's servers are asked whether they have the restored state.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -42,6 +44,9 @@ impl Migrator {
     async fn upload_and_release(&self, epoch: u64, leader: SocketAddr) -> Result<u64, MigrationError> {
         self.catch_up().await?;
         let record = self.node.0.store.migration();
+        if (record.course.epoch, record.course.phase) == (epoch, Phase::Consul) && record.course.floor > 0 {
+            return self.bring_in_late(leader, record.course.floor).await.map(|()| epoch);
+        }
         if (record.course.epoch, record.course.phase) != (epoch, Phase::ToConsul) {
             return Err(called_off());
         }
@@ -49,18 +54,23 @@ impl Migrator {
         self.within(epoch, self.lock_delays_ended()).await?;
         // If this and the last step commit, the state was frozen all the time.
         let epoch = self.take(epoch, MigrationStep::Upload(Some(id))).await?;
-        if let Err(error) = self.within(epoch, self.upload(leader)).await? {
+        let unchecked = self.unchecked_nodes();
+        if let Err(error) = self.within(epoch, self.upload(leader, unchecked.clone())).await? {
             let is_certain = matches!(error, ForeignError::NotSent(_) | ForeignError::Refused(Refusal::Denied(_)));
             let epoch = if is_certain { self.take(epoch, MigrationStep::Upload(None)).await? } else { epoch };
             self.take(epoch, MigrationStep::Enter { phase: Phase::Quorate, hold_ms: 0, note: record.note.clone() })
                 .await?;
             return Err(failed_at(leader, &error).into());
         }
-        self.take(epoch, MigrationStep::HandBack).await
+        let epoch = self.take(epoch, MigrationStep::HandBack).await?;
+        self.bring_in(leader, unchecked).await.map(|()| epoch)
     }
 
     /// The id of Consul's leader, if it may be sent the state.
     async fn check_recipient(&self, leader: SocketAddr, unconfirmed: Option<Uuid>) -> Result<Uuid, MigrationError> {
+        if allows_consul_agents(&self.gossip) && self.apart.is_empty() {
+            return Err(MigrationError::Conflict("Consul's servers were not found in a pool of their own".to_owned()));
+        }
         let peers = match self.examine(leader, Depth::Local).await {
             Finding::Running(view) if view.leads => view.peers,
             Finding::Running(_) | Finding::Stopped | Finding::Unknown(_) => Vec::new(),
@@ -82,8 +92,9 @@ impl Migrator {
     }
 
     /// Returns when all of Consul's servers have the state. One that lacks it would answer stale reads with nothing.
-    async fn upload(&self, leader: SocketAddr) -> Result<(), ForeignError> {
-        self.consul.restore(&self.consul_server(leader), "", &self.caller, self.server.save_archive()).await?;
+    async fn upload(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), ForeignError> {
+        let archive = self.server.save_archive_without(unchecked);
+        self.consul.restore(&self.consul_server(leader), "", &self.caller, archive).await?;
         let replicated = timeout(REPLICATION_TIMEOUT, self.replicated(leader)).await;
         replicated
             .map_err(|_| ForeignError::Lost(format!("its followers lack the state after {REPLICATION_TIMEOUT:?}")))

@@ -2,6 +2,7 @@
 //! too late. docs/internals/migration.md says why that is safe.
 
 mod acls;
+mod apart;
 mod federation;
 mod finish;
 mod hand_back;
@@ -17,11 +18,11 @@ use quorate_protocol::{
     Access, Archive, Ask, Body, Caller, Consistency, ForeignError, ForeignServer, ForeignServers, ReadError, Refusal,
     Reply, Request, Resource, unexpected_reply,
 };
-use quorate_state::{MigrationStep, Operation, Response};
+use quorate_state::{MigrationStep, Operation, Phase, Response};
 use tokio::time::Instant;
 
 use crate::handle::Handle;
-use crate::members::foreign_servers;
+use crate::members::{Member, Presence, allows_consul_agents, foreign_servers};
 use crate::restore::Restore;
 use crate::route::next_try;
 use crate::server::Server;
@@ -45,6 +46,8 @@ pub struct Migrator {
     gossip: Gossip,
     consul: Arc<dyn ForeignServers>,
     caller: Caller,
+    /// Consul's servers in a pool of their own.
+    apart: Vec<Member>,
 }
 
 impl Migrator {
@@ -65,7 +68,7 @@ impl Migrator {
                 "these servers have keys of their own, which a migration would replace; use empty ones".to_owned(),
             )),
             (Some(server), Some(gossip), Some(consul)) => {
-                Ok(Self { node: node.clone(), server, gossip, consul, caller })
+                Ok(Self { node: node.clone(), server, gossip, consul, caller, apart: Vec::new() })
             }
             _ => Err(Refusal::Other("this agent is not a Quorate server with migrate_from_consul = true".to_owned())),
         }
@@ -83,7 +86,23 @@ impl Migrator {
         }
         let epoch = self.take(epoch, MigrationStep::Enter { phase, hold_ms, note }).await?;
         tracing::info!(epoch, ?phase, "the migration has a new epoch");
+        if phase == Phase::Quorate && allows_consul_agents(&self.gossip) {
+            self.announce_stopped_servers();
+        }
         Ok(epoch)
+    }
+
+    /// Consul's agents fail a request at each stopped server until they hear that it is gone. Before the release, that news
+    /// could make Consul's autopilot shrink its quorum.
+    fn announce_stopped_servers(&self) {
+        for (server, _) in foreign_servers(&self.gossip).into_iter().filter(|(_, it)| *it == Presence::Alive) {
+            let (finding, gossip) = (self.examine(server.address, Depth::Local), self.gossip.clone());
+            self.node.host().spawn(async move {
+                if finding.await == Finding::Stopped {
+                    gossip.declare_failed(&server.name);
+                }
+            });
+        }
     }
 
     /// What a server of Consul says about itself. Its contents are reported only if all ACL settings match.
@@ -144,8 +163,9 @@ impl Migrator {
 
     /// A stopped server must be examined even if the pool has forgotten it.
     fn consul_server(&self, address: SocketAddr) -> ForeignServer {
-        let there = foreign_servers(&self.gossip).into_iter().filter(|(server, _)| server.address == address);
-        match there.min_by_key(|(_, presence)| *presence != quorate_protocol::Presence::Alive) {
+        let apart = self.apart.iter().filter_map(|member| Some((member.foreign_server()?, member.presence)));
+        let there = apart.chain(foreign_servers(&self.gossip)).filter(|(server, _)| server.address == address);
+        match there.min_by_key(|(_, presence)| *presence != Presence::Alive) {
             Some((server, _)) => server,
             None => ForeignServer {
                 id: uuid::Uuid::nil(),

@@ -14,8 +14,7 @@ impl Migrator {
             // First, so that no report is ahead of the record.
             let reports = self.server.gather_reports().await;
             self.catch_up().await?;
-            let (node, members) = (&self.node.0, self.gossip.members());
-            let members = Vec::from_iter(members.iter().map(Member::from).filter(|it| it.presence != Presence::Left));
+            let (node, members) = (&self.node.0, self.members());
             self.show_primary(&members).await;
             let record = node.store.migration();
             Ok(Overview {
@@ -26,7 +25,7 @@ impl Migrator {
                     .filter(|it| it.allows_consul_agents)
                     .map(|it| it.name.clone())
                     .collect(),
-                apart: Vec::new(),
+                apart: self.apart.iter().map(|it| it.name.clone()).collect(),
                 wan: self.wan_view(&members),
                 note: record.note.clone(),
                 unconfirmed: record.unconfirmed.map(|id| id.to_string()),
@@ -38,6 +37,14 @@ impl Migrator {
                     .collect(),
             })
         })
+    }
+
+    /// Those that have not left. A server in a pool of its own replaces its namesake.
+    fn members(&self) -> Vec<Member> {
+        let mut members: Vec<_> = self.gossip.members().iter().map(Member::from).collect();
+        members.retain(|it| it.presence != Presence::Left && self.apart.iter().all(|apart| apart.name != it.name));
+        members.extend_from_slice(&self.apart);
+        members
     }
 }
 

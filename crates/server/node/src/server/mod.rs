@@ -17,6 +17,7 @@ mod route;
 mod save;
 mod shown;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -112,13 +113,18 @@ impl Server {
 
     /// The state as an archive, in pieces. It is a point-in-time copy; writes continue meanwhile.
     pub(crate) fn save_archive(&self) -> mpsc::Receiver<Bytes> {
+        self.save_archive_without(BTreeSet::new())
+    }
+
+    /// The same without the membership checks of these nodes.
+    pub(crate) fn save_archive_without(&self, unchecked: BTreeSet<String>) -> mpsc::Receiver<Bytes> {
         let origin = Origin {
             datacenter: self.local.datacenter.clone(),
             cluster: self.local.cluster.get().and_then(|id| *id.borrow()),
             term: self.consensus.status().borrow().term,
         };
         let (pieces, receiver) = mpsc::channel(ARCHIVE_PIECES_WAITING);
-        let saving = save::save(self.local.host.clone(), self.store.snapshot(), origin, pieces);
+        let saving = save::save(self.local.host.clone(), self.store.snapshot(), origin, unchecked, pieces);
         self.local.host.spawn(async move {
             // If it ends early, there is nobody left to report that to.
             let _ = saving.await;

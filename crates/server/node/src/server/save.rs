@@ -1,12 +1,13 @@
 //! Writes the state as an archive, piece by piece, while the server continues its work.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_archive::{ArchiveWriter, Contents};
 use quorate_base::Host;
 use quorate_protocol::archive::{RECORD_BYTES, RESTORE_BYTES_MAX};
-use quorate_state::{AclEntry, Record, State};
+use quorate_state::{AclEntry, MEMBERSHIP_CHECK, Record, State};
 use tokio::sync::mpsc;
 
 /// Roughly how many bytes of the state are encoded in one go. That takes a few milliseconds.
@@ -20,11 +21,18 @@ pub(crate) struct Origin {
 }
 
 /// Sends the archive of a state. `None` if the client has left or the server stops. The archive is then cut short,
-/// which readers notice.
-pub(crate) async fn save(host: Host, state: Arc<State>, origin: Origin, pieces: mpsc::Sender<Bytes>) -> Option<()> {
+/// which readers notice. The membership checks of the `unchecked` nodes are left out.
+pub(crate) async fn save(
+    host: Host,
+    state: Arc<State>,
+    origin: Origin,
+    unchecked: BTreeSet<String>,
+    pieces: mpsc::Sender<Bytes>,
+) -> Option<()> {
+    let is_kept = |record: &Record| !matches!(record, Record::Check(it) if it.id == MEMBERSHIP_CHECK && unchecked.contains(&it.node));
     let created_ms = host.wall.now_ms();
     let mut contents = Contents::new(&origin.datacenter, state.index()).of_cluster(origin.cluster);
-    let mut records = state.records();
+    let mut records = state.records().filter(is_kept);
     let mut records_bytes = 0;
     while let Some(batch) = next_batch(&mut records).filter(|_| !pieces.is_closed()) {
         records_bytes += (batch.len() * RECORD_BYTES) as u64;
@@ -41,7 +49,7 @@ pub(crate) async fn save(host: Host, state: Arc<State>, origin: Origin, pieces: 
     }
     // Compressing into memory does not fail.
     let mut archive = ArchiveWriter::begin(contents, origin.term, created_ms).ok()?;
-    let mut records = state.records();
+    let mut records = state.records().filter(is_kept);
     while let Some(batch) = next_batch(&mut records) {
         let there = state.clone();
         let write = move || {

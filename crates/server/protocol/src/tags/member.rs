@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use quorate_gossip::Previewed;
 use quorate_gossip::wire::serf::Status;
 use quorate_state::Format;
 use uuid::Uuid;
@@ -63,6 +64,13 @@ impl From<&quorate_gossip::pool::Member> for Member {
             tags,
             versions: member.versions(),
         }
+    }
+}
+
+/// The tags stay as they are on the wire, and the versions are not known.
+impl From<Previewed> for Member {
+    fn from(Previewed { name, address, tags }: Previewed) -> Self {
+        Self { name: name.to_string(), address, presence: Presence::Alive, tags, versions: [0; 6] }
     }
 }
 

@@ -28,6 +28,8 @@ pub(super) const COPY_TIMEOUT: Duration = Duration::from_millis(HOLD_MS_MAX);
 pub(super) struct Servers {
     pub(super) client: Client,
     stop_command: Option<StopCommand>,
+    /// The flag `-join`.
+    join: Option<String>,
     began: Instant,
 }
 
@@ -37,7 +39,8 @@ impl Servers {
         if flags.http.stale == Some(true) || flags.http.datacenter.is_some() {
             return Err(Failure::new("migrate takes neither -stale nor -datacenter; name a server with -http-addr"));
         }
-        Ok(Self { client: client(&flags.http, None).await?, stop_command, began: Instant::now() })
+        let join = flags.join.map(|address| address.to_string());
+        Ok(Self { client: client(&flags.http, None).await?, stop_command, join, began: Instant::now() })
     }
 
     /// Gives up the way back, unless the epoch has ended.
@@ -47,8 +50,13 @@ impl Servers {
         answer("finishing the migration", ANSWER_TIMEOUT, request).await.map(drop)
     }
 
+    fn with_join<'a>(&'a self, parameters: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+        parameters.iter().copied().chain(self.join.as_deref().map(|address| ("join", address))).collect()
+    }
+
     async fn get<T: DeserializeOwned>(&self, path: &str, parameters: &[(&str, &str)], doing: &str) -> Result<T, Error> {
-        let answer = answer(doing, ANSWER_TIMEOUT, self.client.raw_get(path, parameters, &Query::default())).await?;
+        let parameters = self.with_join(parameters);
+        let answer = answer(doing, ANSWER_TIMEOUT, self.client.raw_get(path, &parameters, &Query::default())).await?;
         serde_json::from_slice(&answer.body).map_err(|error| Error::Failed(format!("{doing}: {error}")))
     }
 }
@@ -107,6 +115,7 @@ impl Cluster for Servers {
     async fn hand_back(&self, epoch: u64, leader: SocketAddr) -> Result<(), Error> {
         let path = format!("{ROUTE}/hand-back");
         let parameters = [("epoch", &*epoch.to_string()), ("server", &*leader.to_string())];
+        let parameters = self.with_join(&parameters);
         let request = self.client.raw_put(&path, &parameters, Vec::new());
         answer("restoring into Consul's servers", COPY_TIMEOUT, request).await.map(drop)
     }

@@ -262,14 +262,18 @@ fn fail(state: &State, member: &Member) -> Option<Correction> {
     if check.is_some_and(|check| check.status == CheckStatus::Critical) {
         return None;
     }
-    // A registration would bring the node back if it has been renamed meanwhile. This fails instead.
-    let check = Box::new(membership_check(&node.name, CheckStatus::Critical));
-    let operation = Operation::Txn(vec![TxnOperation::Check(CatalogVerb::Set, check)]);
     Some(Correction {
         node: member.name.clone(),
         what: "member failed, marking health critical",
-        operations: vec![operation],
+        operations: vec![mark_failed(&node.name)],
     })
+}
+
+/// Makes a node's membership check critical. A registration would bring the node back if it has been renamed meanwhile;
+/// this fails instead.
+pub(crate) fn mark_failed(node: &str) -> Operation {
+    let check = Box::new(membership_check(node, CheckStatus::Critical));
+    Operation::Txn(vec![TxnOperation::Check(CatalogVerb::Set, check)])
 }
 
 /// Removes a node that belonged to an agent.

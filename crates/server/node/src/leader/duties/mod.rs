@@ -31,6 +31,7 @@ use quorate_state::{Operation, Response};
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
+pub(crate) use self::members::mark_failed;
 use self::migration::while_serving;
 use super::LeaderState;
 use crate::acl::Acl;
