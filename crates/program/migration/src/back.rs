@@ -35,12 +35,13 @@ impl<C: Cluster> Run<'_, C> {
                 Err(error) => return Err(error),
             },
         };
-        let overview = self.watch(self.options.timeout, |overview| overview.phase != Phase::ToConsul).await?;
+        let mut overview = self.watch(self.options.timeout, |overview| overview.phase != Phase::ToConsul).await?;
         if overview.phase != Phase::Consul {
             return Err(Error::Failed("Consul did not confirm the restore".to_owned()));
         }
         if !overview.apart.is_empty() {
             // The server that handed the data back has not joined the two pools.
+            overview.members.retain(|member| overview.apart.contains(&member.name));
             self.cluster.hand_back(overview.epoch, consul_leader(self.cluster, &overview).await?).await?;
         }
         Ok(Outcome { held, unaware: self.await_agents(overview.epoch).await? })

@@ -42,6 +42,11 @@ impl Migrator {
         Ok(self)
     }
 
+    /// Whether the server with this RPC address is in that pool.
+    pub(super) fn is_apart(&self, server: SocketAddr) -> bool {
+        self.apart.iter().filter_map(Member::foreign_server).any(|it| it.address == server)
+    }
+
     fn has_alive(&self, member: &Member) -> bool {
         self.gossip.member(&member.name).is_some_and(|known| !known.is_gone() && known.address() == member.address)
     }
@@ -72,7 +77,7 @@ impl Migrator {
 
     /// Joins the two pools, after the hand-back was committed.
     pub(super) async fn bring_in(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), MigrationError> {
-        if self.apart.is_empty() {
+        if !self.is_apart(leader) {
             return Ok(());
         }
         self.node.host().spawn(self.clone().report_failures(leader, unchecked));

@@ -68,7 +68,7 @@ impl Migrator {
 
     /// The id of Consul's leader, if it may be sent the state.
     async fn check_recipient(&self, leader: SocketAddr, unconfirmed: Option<Uuid>) -> Result<Uuid, MigrationError> {
-        if allows_consul_agents(&self.gossip) && self.apart.is_empty() {
+        if allows_consul_agents(&self.gossip) && !self.is_apart(leader) {
             return Err(MigrationError::Conflict("Consul's servers were not found in a pool of their own".to_owned()));
         }
         let peers = match self.examine(leader, Depth::Local).await {

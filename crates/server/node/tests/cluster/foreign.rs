@@ -89,10 +89,19 @@ impl Owner for SameDatacenter {
 
 /// A member with the tags of a server of Consul. It only gossips.
 fn consul_server(world: &World, number: u8, name: String) -> Gossip {
+    consul_member(world, number, name, [("role", "consul"), ("port", "8300"), ("build", "1.13.9+ent:0a")])
+}
+
+/// The same for a client agent.
+fn consul_agent(world: &World, number: u8, build: &str) -> Gossip {
+    consul_member(world, number, format!("n{number}"), [("role", "node"), ("segment", ""), ("build", build)])
+}
+
+fn consul_member(world: &World, number: u8, name: String, tags: [(&str, &str); 3]) -> Gossip {
     let id = NodeId::from_u128(number.into()).to_string();
-    let tags = [("role", "consul"), ("dc", "dc1"), ("id", id.as_str()), ("port", "8300"), ("build", "1.13.9+ent:0a")];
+    let tags = tags.into_iter().chain([("dc", "dc1"), ("id", id.as_str())]);
     let settings = quorate_gossip::Settings {
-        tags: tags.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+        tags: tags.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
         ..quorate_gossip::Settings::new(name, (ip(number), 8301).into())
     };
     Gossip::start(&world.bare_host(number), settings, Arc::new(SameDatacenter)).unwrap()
@@ -298,4 +307,48 @@ async fn consuls_wan_pool_is_not_joined() {
     assert!(agent.join(21).await.unwrap_err().to_string().contains("check the port"));
     assert_eq!(wan.members().len(), 1);
     agent.join(1).await.expect("it is still undecided");
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_saved_by_an_earlier_release_keep_an_agent_from_consul() {
+    let world = World::start().await;
+    let (_consul, host) = (consul_pool(&world).await, world.bare_host(30));
+    let saved = quorate_gossip::pool::SavedState { times: [1; 3], members: vec![(ip(99), 8301).into()] };
+    text_file::replace(&*host.disk, "/gossip".as_ref(), quorate_gossip::MEMBERS_FILE, &saved.to_text()).unwrap();
+    let agent = Agent::start_on(host, 30, &[]).await;
+    assert!(agent.join(21).await.is_err() && !agent.node.uses_foreign_servers());
+}
+
+/// A cluster that allows Consul's agents.
+async fn open_world() -> World {
+    let world = World::start_with(|config, _| config.allows_consul_agents = config.consensus.is_some()).await;
+    until("all have met", async || world.node(1).members_alive() == 5).await;
+    world
+}
+
+async fn enter(agent: &Gossip) {
+    until("it is admitted", async || agent.join((ip(1), 8301).into()).await.is_ok()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_tested_agent_in_the_pool_may_call() {
+    let world = open_world().await;
+    let (tested, untested) = (consul_agent(&world, 21, "1.8.7:"), consul_agent(&world, 22, "1.19.0:0a"));
+    let refusal = |number| world.node(1).admit_foreign(ip(number)).err().map(|it| it.to_string());
+    assert!(refusal(21).unwrap().contains("must be in the gossip pool"));
+    enter(&tested).await;
+    assert_eq!(refusal(21), None);
+    assert!(untested.join((ip(1), 8301).into()).await.unwrap_err().to_string().contains("was not tested"));
+    untested.join(tested.address()).await.unwrap();
+    until("its calls are refused for its build", async || refusal(22).unwrap().contains("was not tested")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_met_only_consuls_agents_still_finds_quorates_servers() {
+    let world = open_world().await;
+    let (theirs, ours) = (consul_agent(&world, 21, "1.13.9:0a"), Agent::start(&world, 30, &[21]).await);
+    until("it expects Consul's servers", async || ours.node.uses_foreign_servers()).await;
+    ours.join(1).await.unwrap();
+    assert!(!ours.node.uses_foreign_servers());
+    until("it says so", async || theirs.member("n30").is_some_and(|it| it.has_tag("consul_agents", "1"))).await;
 }

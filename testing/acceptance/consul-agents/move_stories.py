@@ -1,0 +1,150 @@
+"""`quorate migrate` while a host keeps Consul's agent."""
+
+import concurrent.futures
+import contextlib
+import itertools
+import threading
+
+from lib import reference
+from lib.checks import same
+from lib.members import POLL_SECONDS, QUORATE, Member, eventually
+from lib.mixed import AUTO_ENCRYPT, Stage
+
+# No member of the cluster calls this port.
+APART_PORT = 8311
+PAIR = {"bootstrap": None, "bootstrap_expect": 2}
+
+
+class Cluster:
+    """Two servers of Consul, an agent of each program with a lock, and a server of Quorate that has rehearsed."""
+
+    def __init__(self, stage: Stage):
+        self.stage = stage
+        first = stage.add_server(stage.consul, **PAIR)
+        self.old = [first, stage.add_follower(first).ready()]
+        self.server = stage.add_server(QUORATE, migrate_from_consul=True, retry_join=[first.address])
+        self.theirs = stage.add_agent(stage.consul, first, **AUTO_ENCRYPT)
+        self.ours = stage.add_agent(QUORATE, first)
+        self.sessions = {agent: agent.ready().must("PUT", "session/create")["ID"] for agent in (self.theirs, self.ours)}
+        self.theirs.must("PUT", "kv/count", 0)
+        self.until_migrate("rehearse", f"-compare-addr={first.address}:8500")
+        for agent, session in self.sessions.items():
+            same(agent.must("PUT", f"kv/lock/{agent.name}?acquire={session}"), True)
+
+    def migrate(self, *words: str) -> None:
+        done = self.server.command("migrate", *words)
+        assert done.returncode == 0, done.stdout
+
+    def until_migrate(self, *words: str) -> None:
+        try:
+            eventually(lambda: self.server.command("migrate", *words).returncode == 0, f"{words[0]} had passed")
+        except Exception:
+            print(self.server.command("migrate", *words).stdout)
+            raise
+
+    def switch(self) -> None:
+        self.until_migrate("check")
+        cases = " ".join(f"{server.name}) kill -9 {server.process.pid};;" for server in self.old)
+        self.migrate("switch", f"-stop-command=case $MIGRATE_NODE in {cases} esac")
+
+    def start_apart(self) -> str:
+        """Starts Consul for the way back, which needs the newer release. Returns the flag that names it."""
+        first = self.stage.add_server(reference.binary(reference.VERSION).resolve(), **PAIR, ports={"serf_lan": APART_PORT})
+        self.old = [first, self.stage.add_follower(first).ready()]
+        return f"-join={first.address}:{APART_PORT}"
+
+    def check_locks(self) -> None:
+        for agent, session in self.sessions.items():
+            entries = eventually(lambda agent=agent: agent.get(f"kv/lock/{agent.name}"), f"{agent.name} had read its lock")
+            same(entries[0].get("Session"), session)
+
+    def known_servers(self) -> int:
+        return int(eventually(lambda: self.theirs.get("agent/self"), "it answered")["Stats"]["consul"]["known_servers"])
+
+
+def count(agent: Member, is_over: threading.Event) -> None:
+    """Requests may fail, but none may find an empty state or miss an acknowledged write."""
+    acknowledged = 0
+    for number in itertools.count(1):
+        if agent.request("PUT", "kv/count", number)[0] == 200:
+            acknowledged = number
+        status, text = agent.request("GET", "kv/count?raw")
+        assert status != 404 and (status != 200 or int(text) >= acknowledged), f"{status} {text} after {acknowledged}"
+        if is_over.wait(POLL_SECONDS):
+            assert acknowledged
+            return
+
+
+@contextlib.contextmanager
+def counting(agent: Member):
+    is_over = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        counted = threads.submit(count, agent, is_over)
+        try:
+            yield
+        finally:
+            is_over.set()
+    counted.result()
+
+
+def check_watch(cluster: Cluster, instance: str) -> None:
+    """Consul's agent answers this from a blocking query or a subscription, which must follow the move."""
+    cluster.ours.must("PUT", "agent/service/register", {"Name": "web", "ID": instance})
+    eventually(lambda: instance in cluster.theirs.request("GET", "health/service/web?cached")[1], f"it had seen {instance}")
+
+
+def there_and_back(stage: Stage):
+    """hashicorp/consul#2670: agents kept calling a server that had turned into a client agent."""
+    cluster = Cluster(stage)
+    same(cluster.known_servers(), 2)
+    with counting(cluster.theirs):
+        check_watch(cluster, "web-before")
+        cluster.switch()
+        cluster.check_locks()
+        check_watch(cluster, "web-there")
+        eventually(lambda: cluster.known_servers() == 1, "it knew only Quorate's server")
+
+        assert "name one with -join" in cluster.server.command("migrate", "check").stdout
+        join = cluster.start_apart()
+        cluster.until_migrate("check", join)
+        same(cluster.known_servers(), 1)
+        cluster.migrate("back", join)
+        cluster.check_locks()
+        check_watch(cluster, "web-back")
+    consul = cluster.old[0]
+    eventually(lambda: consul.get(f"health/node/{cluster.theirs.name}"), "Consul had registered the membership check")
+    same(len(consul.must("GET", "operator/raft/configuration")["Servers"]), 2)
+    eventually(lambda: cluster.known_servers() == 3, "it knew all servers")
+    cluster.server.command("leave")
+    eventually(lambda: cluster.known_servers() == 2, "it had forgotten Quorate's server")
+    cluster.theirs.process.terminate()
+    eventually(lambda: consul.get(f"session/node/{cluster.theirs.name}") == [], "its session had ended with it")
+
+
+def there_again_and_finished(stage: Stage):
+    cluster = Cluster(stage)
+    with counting(cluster.theirs):
+        cluster.switch()
+        join = cluster.start_apart()
+        cluster.until_migrate("check", join)
+        cluster.migrate("back", join)
+        cluster.migrate("back", join)
+        assert "lacks the data" in (text := another_consul(cluster)), text
+        cluster.switch()
+        cluster.until_migrate("finish")
+        cluster.check_locks()
+    cluster.server.kill()
+    del cluster.server.settings["migrate_from_consul"]
+    cluster.server.start(QUORATE)
+    cluster.check_locks()
+    stage.add_agent(stage.consul, cluster.server, retry_join=[cluster.ours.address]).ready()
+
+
+def another_consul(cluster: Cluster) -> str:
+    """What `back` says about an empty Consul, when a different one has the data."""
+    empty = cluster.stage.add_server(cluster.old[0].binary).ready()
+    return cluster.server.command("migrate", "back", f"-join={empty.address}:8301").stdout
+
+
+TESTS = [there_and_back]
+LONG_TESTS = [there_again_and_finished]
