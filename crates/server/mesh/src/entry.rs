@@ -145,7 +145,7 @@ fn normalize_upstreams(upstreams: &mut Value) {
     upstreams.get_mut("Defaults").into_iter().for_each(drop_negative);
 }
 
-fn normalize_sources(tree: &mut Value) {
+pub(crate) fn normalize_sources(tree: &mut Value) {
     // The gaps are for wildcards in namespaces, which Consul Enterprise has.
     let highest = if tree.text("Name") == WILDCARD { 6 } else { 9 };
     fill_each(tree, "Sources", "Type", "consul");

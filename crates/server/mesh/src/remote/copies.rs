@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::releases::{Release, unknown_in_entry, unknown_in_intention};
 use super::served::{INTENTIONS, one_or_many, packed};
 use crate::archived::pack_tree;
-use crate::entry::Entry;
+use crate::entry::{Entry, normalize_sources};
 use crate::intentions::Intention;
 use crate::kinds::Kind;
 use crate::tree::{Tree, WILDCARD};
@@ -32,6 +32,7 @@ pub fn pack_copies(
         tree.set("ModifyIndex", tree["ModifyIndex"].as_u64().unwrap_or_default().max(modified_min).into());
         if kind == Kind::Intentions {
             tree.set("Sources", enforceable_sources(&tree, release).into());
+            normalize_sources(&mut tree);
         }
         Ok((kind.word(), pack_tree(Some(kind), tree)))
     };
@@ -41,8 +42,7 @@ pub fn pack_copies(
 fn enforceable_sources(entry: &Value, release: Release) -> Vec<Value> {
     let is_known = |tree| unknown_in_entry(&Entry { kind: Kind::Intentions, tree }, release).is_none();
     if !is_known(json!({"JWT": entry["JWT"]})) {
-        let precedence = precedence_of_wildcard(entry.text("Name"));
-        return vec![denied(json!({"Name": WILDCARD, "Type": "consul", "Precedence": precedence}))];
+        return vec![denied(json!({"Name": WILDCARD}))];
     }
     let (mut known, unknown): (Vec<_>, Vec<_>) =
         entry.items("Sources").iter().cloned().partition(|source| is_known(json!({"Sources": [source]})));
@@ -50,7 +50,6 @@ fn enforceable_sources(entry: &Value, release: Release) -> Vec<Value> {
     let caller = |source: &Value| ["Name", "Peer"].map(|name| source.text(name).to_owned());
     let mut callers = BTreeSet::from_iter(known.iter().map(caller));
     known.extend(unknown.into_iter().filter(|source| callers.insert(caller(source))).map(denied));
-    known.sort_by_key(|source| -source.int("Precedence"));
     known
 }
 
@@ -84,11 +83,6 @@ fn denied(mut intention: Value) -> Value {
     intention.set("Action", "deny".into());
     intention.set("Description", "Denied, because this release of Consul can't enforce the intention".into());
     intention
-}
-
-/// That of an intention from all services, as Consul's documentation lists it.
-fn precedence_of_wildcard(destination: &str) -> i64 {
-    if destination == WILDCARD { 5 } else { 8 }
 }
 
 /// A UUID that every server derives alike.
