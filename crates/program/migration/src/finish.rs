@@ -1,10 +1,10 @@
 //! What must hold before the way back is given up.
 
-use quorate_protocol::migration::{Depth, Finding, Kind, Overview, Participant};
+use quorate_protocol::migration::{Depth, Finding, Kind, Overview};
 use quorate_state::Phase;
 
 use crate::cluster::{Cluster, Error};
-use crate::obstacles::{is_live, names};
+use crate::obstacles;
 
 /// The overview, with Consul's servers as they answer now. Gossip takes seconds to notice a stop, and misses a server
 /// that has not rejoined.
@@ -26,19 +26,6 @@ pub async fn ready_to_finish(cluster: &impl Cluster) -> Result<u64, Error> {
     if overview.phase != Phase::Quorate || !overview.note.is_empty() {
         return Err(Error::Obstacles(vec!["the cluster has not completed a switch to Quorate's servers".to_owned()]));
     }
-    let rule =
-        |applies: &dyn Fn(&Participant) -> bool, problem| Some(format!("{}: {problem}", names(&overview, applies)?));
-    let obstacles = [
-        rule(&|it| is_live(it, Kind::ConsulServer), "these Consul servers are running; stop them"),
-        rule(
-            &|it| it.kind == Kind::QuorateServer && !it.is_alive,
-            "these Quorate servers have failed; start them, or force-leave them",
-        ),
-        rule(
-            &|it| is_live(it, Kind::QuorateAgent) && it.report.is_none(),
-            "these agents don't reach Quorate's servers; see their logs",
-        ),
-    ];
-    let obstacles = Vec::from_iter(obstacles.into_iter().flatten());
+    let obstacles = obstacles::to_finish(&overview);
     if obstacles.is_empty() { Ok(overview.epoch) } else { Err(Error::Obstacles(obstacles)) }
 }

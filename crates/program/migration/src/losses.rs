@@ -151,6 +151,10 @@ fn unserved_by_quorate(record: &Record) -> Option<Loss> {
         Record::Acl(AclEntry::AuthMethod(method)) if method.kind == "aws-iam" => {
             Some(("logins with auth methods of type aws-iam", method.name.clone()))
         }
+        Record::ServiceCa(ca) if ca.config.provider != "consul" => Some((
+            "new certificates for services and for Consul's agents, from the CA provider",
+            ca.config.provider.clone(),
+        )),
         _ => None,
     }
 }
@@ -184,4 +188,21 @@ fn dropped_by_consul(record: &Record, release: Release) -> Option<Loss> {
         }
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_state::ServiceCa;
+
+    use super::*;
+
+    #[test]
+    fn a_ca_whose_key_is_elsewhere_is_named() {
+        let named = ["consul", "vault"].map(|provider| {
+            let mut ca = ServiceCa::default();
+            ca.config.provider = provider.to_owned();
+            unserved_by_quorate(&Record::ServiceCa(ca.into())).map(|(_, name)| name)
+        });
+        assert_eq!(named, [None, Some("vault".to_owned())]);
+    }
 }

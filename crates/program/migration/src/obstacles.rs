@@ -10,6 +10,12 @@ type Rule<'a> = (&'a dyn Fn(&Participant) -> bool, &'a str);
 
 const UNHEARD: &str = "these agents don't reach Quorate's servers; see their logs";
 
+/// The tags of a failed one would go on saying that it serves.
+const FAILED_SERVERS: Rule<'_> = (
+    &|it| it.kind == Kind::QuorateServer && !it.is_alive,
+    "these Quorate servers have failed; start them, or force-leave them",
+);
+
 /// What Consul needs for the way back, if its client agents may be in the pool.
 pub(crate) const START_APART: &str = "start its servers with empty data directories, a ports.serf_lan that this cluster has \
                                       never used, and only each other in retry_join; then name one with -join";
@@ -49,11 +55,7 @@ fn either_way(overview: &Overview, consul: &RaftView) -> Vec<String> {
             &|it| is_live(it, Kind::ConsulServer) && !is_peer(it),
             "these Consul servers are not among their leader's peers; wait until they are, or stop them",
         ),
-        // The tags of a failed one would go on saying that it serves.
-        (
-            &|it| it.kind == Kind::QuorateServer && !it.is_alive,
-            "these Quorate servers have failed; start them, or force-leave them",
-        ),
+        FAILED_SERVERS,
     ];
     let mut obstacles = apply(overview, &rules);
     obstacles.extend(crate::federation::obstacles(&overview.wan, consul));
@@ -80,6 +82,15 @@ pub(crate) fn to_quorate(overview: &Overview, consul: &RaftView) -> Vec<String> 
         obstacles.push("there was no rehearsal yet; run `quorate migrate rehearse`".to_owned());
     }
     obstacles
+}
+
+pub(crate) fn to_finish(overview: &Overview) -> Vec<String> {
+    let rules: [Rule<'_>; _] = [
+        (&|it| is_live(it, Kind::ConsulServer), "these Consul servers are running; stop them"),
+        (&|it| is_live(it, Kind::QuorateAgent) && it.report.is_none(), UNHEARD),
+        FAILED_SERVERS,
+    ];
+    apply(overview, &rules)
 }
 
 pub(crate) fn to_consul(overview: &Overview, consul: &RaftView) -> Vec<String> {
