@@ -6,6 +6,7 @@ import uuid
 from lib.checks import same
 from lib.members import QUORATE, Member, eventually
 from lib.mixed import Stage
+from server import ServerError
 
 # Serf's numbers for a member's status.
 ALIVE, LEFT = 1, 3
@@ -42,7 +43,7 @@ class Site:
         assert result.returncode == 0, result.stdout
 
     def await_command(self, *words: str, saying: str = "") -> None:
-        """Waits until a command that moves nothing succeeds, or says something."""
+        """Repeats a command until it succeeds, or says something."""
         last = None
 
         def is_done() -> bool:
@@ -52,7 +53,7 @@ class Site:
 
         try:
             eventually(is_done, f"migrate {words[0]} was as expected")
-        except AssertionError as error:
+        except ServerError as error:
             raise AssertionError(f"{error}: {last.stdout}") from None
 
     def switch(self) -> None:
@@ -143,6 +144,8 @@ def the_primary_moves_last_and_twice(stage: Stage):
     for move in (primary.back, primary.switch):
         move()
         check_federation(primary, secondary)
+    secondary.await_command("finish")
+    check_federation(primary, secondary)
 
 
 def check_names_what_would_cut_a_datacenter_off(stage: Stage):

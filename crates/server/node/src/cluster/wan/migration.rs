@@ -11,7 +11,7 @@ use futures_util::future::select_ok;
 use quorate_base::Host;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::pool::Candidate;
-use quorate_gossip::{Gossip, Owner, Previewed, Settings, StartError, keyring};
+use quorate_gossip::{Gossip, Owner, Settings, StartError, keyring};
 use quorate_protocol::tags::Tags;
 use tokio::time::{sleep, timeout};
 
@@ -87,7 +87,7 @@ impl WanMember {
             match select_ok(previews).await.map(|(members, _)| members) {
                 Ok(members) => {
                     let members = members.into_iter().filter(|it| self.wan.rules.admit(it.candidate()).is_ok());
-                    let members = members.map(as_member).filter(|it| it.datacenter() != self.own.datacenter);
+                    let members = members.map(Member::from).filter(|it| it.datacenter() != self.own.datacenter);
                     self.wan.remember(members.collect()).await;
                 }
                 Err(error) => tracing::debug!(%error, "can't look at Consul's WAN pool"),
@@ -146,10 +146,6 @@ impl WanMember {
         self.wan.dismiss_stand_in();
         self.wan.leave(LEAVE_TIMEOUT).await;
     }
-}
-
-fn as_member(Previewed { name, address, tags }: Previewed) -> Member {
-    Member { name: name.to_string(), address, presence: Presence::Alive, tags, versions: [0; 6] }
 }
 
 /// Waits for a condition that only the migration's record affects.
