@@ -80,7 +80,8 @@ impl Request {
         if values > VALUES_MAX {
             return Err(Unread::TooMany);
         }
-        let held_bytes = CALL_BYTES.max(self.bytes.capacity() + values * size_of::<Value<'_>>());
+        let decoded_bytes = if end.is_some() { values * size_of::<Value<'_>>() } else { 0 };
+        let held_bytes = CALL_BYTES.max(self.bytes.capacity() + decoded_bytes);
         if held_bytes > self.charged_bytes {
             self.charge.add(held_bytes - self.charged_bytes)?;
             self.charged_bytes = held_bytes;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_consensus::BoxFuture;
 use quorate_peer::GuestHandler;
-use quorate_protocol::{Body, Caller, Refusal, Reply, Request};
+use quorate_protocol::{Body, Caller, ReadError, Refusal, Reply, Request};
 
 use crate::handle::Handle;
 use crate::node::Asker;
@@ -31,12 +31,16 @@ impl Handle {
         if let Some(release) = self.0.pool.consul_agent_at(address)? {
             return Ok((Asker::Client(address), release));
         }
-        if let Some(wan) = self.0.pool.wan.as_ref().filter(|wan| wan.allows_foreign()) {
-            return Ok((Asker::Remote(address), wan.foreign_caller(address.to_canonical())?.unwrap_or_default()));
+        if let Some(wan) = self.0.pool.wan.as_ref().filter(|wan| wan.allows_foreign())
+            && let Some(release) = wan.foreign_caller(address.to_canonical())?
+        {
+            return Ok((Asker::Remote(address), release));
         }
+        // This server may only not have joined yet. The first words send the agent to the next one.
         Err(format!(
-            "this server of Quorate knows no client agent of Consul at {address}; an agent must be in the gossip pool, \
-             and call from the address that it advertises"
+            "{} for this caller: this server of Quorate knows no client agent of Consul at {address}; an agent must be \
+             in the gossip pool, and call from the address that it advertises",
+            ReadError::NoLeader
         ))
     }
 

@@ -78,8 +78,8 @@ impl<'a> Connection<'a> {
     }
 
     fn receive(&mut self, input: &mut Vec<u8>) -> io::Result<()> {
-        // A connection outlasts reloads.
-        self.session.set_request_bytes_max(self.guest.settings().request_bytes_max);
+        // A connection outlasts reloads, and changes of its standing.
+        self.session.set_budget(self.guest.budget());
         let handled = self.session.handle_input(self.started_at.elapsed(), input);
         handled.inspect_err(|reason| self.guest.warn(reason)).map_err(io::Error::other)?;
         input.clear();

@@ -255,8 +255,11 @@ impl Context {
         if is_short {
             return Box::pin(std::future::ready(encode()));
         }
-        // The limit on calls bounds how many wait for a thread.
-        Box::pin(async { self.node().offload_always(encode).await.ok_or_else(Refusal::stopping)? })
+        Box::pin(async {
+            self.node().account().check_room()?;
+            // The limit on calls bounds how many wait for a thread.
+            self.node().offload_always(encode).await.ok_or_else(Refusal::stopping)?
+        })
     }
 
     fn ask_sorted(&self, query: Query, near: Option<Box<str>>) -> BoxFuture<'_, Result<Answered, Refusal>> {

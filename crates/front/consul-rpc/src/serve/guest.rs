@@ -1,7 +1,7 @@
 //! The caller of one connection: its standing, and the memory that it may hold.
 
 use std::fmt::Display;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -115,7 +115,7 @@ impl Guest {
 
     /// Makes room for a call, until the returned value is dropped.
     pub(crate) fn enter_call(&self) -> Result<Charge, Refusal> {
-        let mut charge = self.shared.calls.open(Some(self.address));
+        let mut charge = self.shared.calls.open(Some(self.payer()));
         charge.add(CALL_BYTES)?;
         Ok(charge)
     }
@@ -138,7 +138,7 @@ impl Guest {
         Budget {
             streams: self.shared.streams.clone(),
             calls: self.shared.calls.clone(),
-            client: Some(self.address),
+            client: Some(self.payer()),
             request_bytes_max: self.settings().request_bytes_max,
         }
     }
@@ -149,6 +149,11 @@ impl Guest {
             let reason = reason.to_string();
             tracing::warn!(address = %self.address, "refused a call of Consul: {:.500}", printable::line(&reason));
         });
+    }
+
+    /// All callers without a standing have one share together, so they can't crowd out the members.
+    fn payer(&self) -> IpAddr {
+        if self.standing_now().is_ok() { self.address } else { Ipv4Addr::UNSPECIFIED.into() }
     }
 
     fn standing_now(&self) -> Result<Asker, Refusal> {

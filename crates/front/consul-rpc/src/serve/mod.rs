@@ -4,6 +4,7 @@
 //! port                          which first bytes are served, and by which module
 //! connection  plain  snapshot   the sockets: yamux, one call at a time, an archive
 //! subscribe                     gRPC, with the health of services
+//! subscribe                     the same for gRPC, with its one method
 //! calls  table                  a request's bytes to its method, and the outcome to bytes
 //! data  access  replica         the methods: arguments to requests, and replies to results
 //! entries                       nodes, services and checks as agents get them
@@ -13,6 +14,7 @@
 //!
 //! **Invariants**
 //! - A caller never has the standing of a server of this datacenter. The node checks its token, as anybody's.
+//! - A remote server shows no more proof than a client agent, so that standing must never permit more.
 //! - A field that a method doesn't know must be empty.
 //! - An error makes Consul repeat a call only if the call has changed nothing.
 

@@ -28,7 +28,9 @@ const PIECE_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) async fn serve(guest: &Arc<Guest>, mut stream: Box<dyn Stream>) -> io::Result<()> {
     let mut start = Vec::new();
-    let request = timeout(PIECE_TIMEOUT, read_value(&mut (&mut stream).take(REQUEST_BYTES_MAX), &mut start)).await??;
+    let request = timeout(PIECE_TIMEOUT, read_value(&mut (&mut stream).take(REQUEST_BYTES_MAX), &mut start)).await?;
+    let request =
+        request.inspect_err(|error| guest.warn(&format!("its request for a snapshot can't be read: {error}")))?;
     let request = Value::read(&request).map_err(io::Error::other)?;
     guest.shared.calls_served.increment();
     match carry_out(guest, &request, &mut stream, start).await {

@@ -2,17 +2,12 @@
 
 use super::method::Method;
 
-#[rustfmt::skip]
 const TABLES: &[&[Method]] = &[
     super::data::METHODS,
-
     super::access::acl::METHODS,
     super::access::certificates::METHODS,
     super::access::mesh::METHODS,
-
     super::replica::METHODS,
-
-    // wan
 ];
 
 /// The methods that are served to callers without a certificate, and only to them.

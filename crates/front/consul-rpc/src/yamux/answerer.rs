@@ -116,8 +116,8 @@ impl Answerer {
         self.streams.values().all(|stream| matches!(stream.phase, Phase::Idle))
     }
 
-    pub(crate) fn set_request_bytes_max(&mut self, bytes: usize) {
-        self.budget.request_bytes_max = bytes;
+    pub(crate) fn set_budget(&mut self, budget: Budget) {
+        self.budget = budget;
     }
 
     /// Forgets a stream, and returns whether it was open. Whatever still arrives on it is discarded.
