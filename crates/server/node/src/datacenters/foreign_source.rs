@@ -1,13 +1,20 @@
 //! What replication needs besides a pull if the primary is Consul's, or if either side has changed its kind.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use quorate_protocol::{Caller, Delta, Origin, Refusal};
 use quorate_state::{AclId, Change, Feed, State, built_in_policy_name};
+use tokio::time::sleep;
 use uuid::Uuid;
 
 use crate::acl::{origin_of, token_of};
 use crate::wan::Link;
+
+/// Every change in Consul, even a login, costs it a full copy. The pause after one grows with its size.
+const PAUSE_PER_ENTRY: Duration = Duration::from_micros(200);
+/// The shortest and the longest of those. A write in a secondary waits longer for its copy.
+const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(3)];
 
 /// What a replicator remembers about a primary of Consul.
 #[derive(Default)]
@@ -16,11 +23,16 @@ pub(super) struct ForeignSource {
     origin: Option<Origin>,
     /// Its tokens at the last pull, if they are not copied.
     accessors: BTreeSet<Uuid>,
+    /// How long the next pull has to wait.
+    pause: Option<Duration>,
 }
 
 impl ForeignSource {
     /// Comes before each pull.
     pub(super) async fn prepare(&mut self, link: &Link) -> Result<(), Refusal> {
+        if let Some(pause) = self.pause.take() {
+            sleep(pause).await;
+        }
         if link.is_foreign() && self.origin.is_none() {
             self.origin = Some(origin_of(link).await?);
         }
@@ -43,6 +55,8 @@ impl ForeignSource {
             ids.retain(|id| accessor(id).is_none());
         }
         delta.changes.extend(before.difference(&self.accessors).copied().map(Change::TokenChanged));
+        let entries = u32::try_from(delta.changes.len() + self.accessors.len()).unwrap_or(u32::MAX);
+        self.pause = Some((PAUSE_PER_ENTRY * entries).clamp(PAUSES[0], PAUSES[1]));
         Ok(())
     }
 }

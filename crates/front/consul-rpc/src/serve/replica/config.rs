@@ -3,7 +3,7 @@
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_mesh::remote::{self, Release};
-use quorate_protocol::{Access, Answered, ConfigQuery, Refusal, Resource};
+use quorate_protocol::{Access, Answered, ConfigQuery, Consistency, Refusal, Resource};
 
 use super::secondary;
 use crate::fields::{Binary, Encode as _, Encoded, Fields};
@@ -29,11 +29,13 @@ pub(super) async fn entries(context: &Context, arguments: &Value<'_>) -> Outcome
     if kinds.is_empty() {
         kinds.extend(FIRST_KINDS.map(str::to_owned));
     }
-    let answered = match secondary::is_replicating(context) {
-        true => ask_unfiltered(context, all_entries()).await?,
-        false => context.ask(all_entries().into()).await?,
+    // No client agent of Consul makes this call, so its address need not show that it comes from a secondary.
+    let answered = match context.consistency() {
+        Consistency::Stale(_) => ask_unfiltered(&context.fresh(), all_entries()).await?,
+        Consistency::Default | Consistency::Consistent => context.ask(all_entries().into()).await?,
     };
-    let (release, modified_min) = (secondary::release(context), secondary::modified_min(context));
+    let (release, modified_min) =
+        (secondary::release(context).max(INTENTIONS_AS_ENTRIES), secondary::modified_min(context));
     let show = move |json: &str, meta: Fields| {
         let (entries, mut bytes) = (remote::pack_copies(json, &kinds, release, modified_min)?, Vec::new());
         entries.len().encode(&mut bytes);
