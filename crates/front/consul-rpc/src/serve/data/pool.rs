@@ -34,17 +34,16 @@ pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome
         Err(refusal @ Refusal::Other(_)) => Err(refusal),
         Err(refusal) => return Err(refusal),
     };
-    let mut responses = vec![Some(response(context, local))];
+    let mut asked = Vec::new();
     if !field(arguments, "LocalOnly").is_true() && !field(arguments, "Forwarded").is_true() {
-        let mut asked = Vec::new();
         for datacenter in datacenter_names(context).await? {
             asked.push(ask_other_pool(context.to(&datacenter), request.clone(), relay_factor));
         }
-        responses.extend(join_all(asked).await);
-        // The WAN pool is listed first.
-        responses.get_mut(..2).into_iter().for_each(<[_]>::reverse);
     }
-    Ok(Fields::new().with("Responses", Vec::from_iter(responses.into_iter().flatten())).into())
+    let mut others = join_all(asked).await.into_iter();
+    let wan = others.next().flatten();
+    let responses = wan.into_iter().chain([response(context, local)]).chain(others.flatten());
+    Ok(Fields::new().with("Responses", Vec::from_iter(responses)).into())
 }
 
 fn key_request(arguments: &Value<'_>) -> Result<(KeyRequest, u8), Refusal> {

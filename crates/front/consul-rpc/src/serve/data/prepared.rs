@@ -106,6 +106,7 @@ fn id(text: &Value<'_>) -> Result<Uuid, Refusal> {
 fn read(sent: &Value<'_>, id: Uuid) -> Result<Box<PreparedQuery>, Refusal> {
     only_fields(sent, FIELDS)?;
     only_fields(field(sent, "Service"), SELECTOR_FIELDS)?;
+    only_fields(field(field(sent, "Service"), "Failover"), &["NearestN", "Datacenters", "Targets"])?;
     let session = field(sent, "Session").text();
     let query = read_query(&with_id(sent, &id.to_string())).filter(|it| it.session.is_some() || session.is_empty());
     let query =

@@ -58,11 +58,8 @@ async fn create(context: &Context, wanted: &Value<'_>) -> Outcome {
     validate::session_behavior(&field(wanted, "Behavior").text()).map_err(Refusal::Other)?;
     validate::session_ttl(&field(wanted, "TTL").text(), Some(context.settings().session_ttls))
         .map_err(Refusal::Other)?;
-    let session = loop {
-        if let Some(session) = read_session(&with_id(wanted, &context.node().host().random.uuid().to_string())) {
-            break session;
-        }
-    };
+    let session = read_session(&with_id(wanted, &context.node().host().random.uuid().to_string()));
+    let session = session.ok_or_else(|| Refusal::Other("the session can't be read".to_owned()))?;
     match context.propose(Operation::SessionCreate(session)).await? {
         Response::Session(id) => Ok(Output::of(id.get())),
         Response::Refused(refusal) => Err(Refusal::Other(format!("apply failed: {refusal}"))),

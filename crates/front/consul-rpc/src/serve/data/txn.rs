@@ -51,11 +51,11 @@ fn transaction(arguments: &Value<'_>) -> Result<Txn, Refusal> {
     let (mut txn, steps) = (Txn::default(), field(arguments, "Ops").items());
     refuse_many("operations", steps.len(), STEPS_MAX)?;
     for wanted in steps {
-        only_fields(wanted, &FAMILIES)?;
         let first = FAMILIES.into_iter().find_map(|family| Some((family, given(wanted, family)?)));
-        let (family, wanted) = first.ok_or_else(|| Refusal::Other("no operation specified".to_owned()))?;
-        let verb = field(wanted, "Verb").text();
-        let step = step(family, &verb, wanted)?;
+        let (family, part) = first.ok_or_else(|| Refusal::Other("no operation specified".to_owned()))?;
+        only_fields(wanted, &[family])?;
+        let verb = field(part, "Verb").text();
+        let step = step(family, &verb, part)?;
         txn.writes |= match &step {
             Ok(TxnOperation::Key(operation)) => operation.verb.writes(),
             _ => family != "KV" && verb != "get",
@@ -66,7 +66,9 @@ fn transaction(arguments: &Value<'_>) -> Result<Txn, Refusal> {
 }
 
 fn step(family: &str, verb: &str, wanted: &Value<'_>) -> Result<Step, Refusal> {
-    let entry = field(wanted, if family == "KV" { "DirEnt" } else { family });
+    let name = if family == "KV" { "DirEnt" } else { family };
+    only_fields(wanted, &["Verb", "Node", name])?;
+    let entry = field(wanted, name);
     let catalog_verb = || validate::catalog_verb(family, verb, field(entry, "ModifyIndex").unsigned());
     Ok(match family {
         "KV" => {

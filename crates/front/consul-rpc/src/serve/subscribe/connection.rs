@@ -31,13 +31,21 @@ pub(crate) async fn serve(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Re
         biased;
         _ = guest.node.until_standby() => Ok(()),
         () = guest.closing() => Ok(()),
-        ended = run(guest, stream) => ended,
+        ended = admit(guest, stream) => ended,
     }
 }
 
-async fn run(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
+/// A caller that is refused stays just long enough to learn why, one stream at a time.
+async fn admit(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
+    match guest.standing().await {
+        Ok(_) => run(guest, stream, STREAMS_MAX).await,
+        Err(_) => timeout(HANDSHAKE_TIMEOUT, run(guest, stream, 1)).await?,
+    }
+}
+
+async fn run(guest: &Arc<Guest>, stream: Box<dyn Stream>, streams_max: u32) -> io::Result<()> {
     let handshake = Builder::new()
-        .max_concurrent_streams(STREAMS_MAX)
+        .max_concurrent_streams(streams_max)
         .max_header_list_size(HEADERS_BYTES_MAX)
         .max_send_buffer_size(PIECE_BYTES)
         .handshake(stream);

@@ -6,7 +6,6 @@
 //! - An answer that is older than the agent's is replaced by the leader's.
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,7 +36,11 @@ const RETRY_FOR: Duration = Duration::from_secs(7);
 
 /// Serves a stream until it fails or the agent cancels it.
 pub(super) async fn serve(guest: &Arc<Guest>, mut exchange: Exchange) {
+    guest.shared.calls_served.increment();
     let Err(status) = follow(guest, &mut exchange).await;
+    if !matches!(status, Status(Code::Cancelled, _)) {
+        guest.shared.calls_failed.increment();
+    }
     exchange.end(status);
 }
 
@@ -123,13 +126,12 @@ impl Subscription {
             None => self.ask(Consistency::STALE, None).await?,
             Some(sent) => tokio::select! {
                 answer = self.ask(Consistency::STALE, Some(Wait { seen: self.index, at_most: WAIT })) => answer?,
-                answer = self.with_new_permissions(sent) => answer?,
+                Some(answer) = self.with_new_permissions(sent.clone()) => answer,
             },
         };
         if answer.index < self.index {
             answer = self.ask(Consistency::Default, None).await?;
         }
-        let is_long = self.sent.iter().chain([&answer]).any(|it| it.answer.is_long());
         let (sent, events) = (self.sent.clone(), Events::new(self.context.datacenter(), self.index, answer.index));
         let encode = move || {
             let messages = match sent {
@@ -138,19 +140,17 @@ impl Subscription {
             };
             Ok((answer, messages))
         };
-        self.context.node().offload_if_long(is_long, encode).await?
+        // A change wakes all subscribers together, and they must not delay a heartbeat.
+        self.context.node().offload_always(encode).await.ok_or_else(Refusal::stopping)?
     }
 
     /// A change of permissions between two queries wakes neither and raises no index, so this looks once more.
-    async fn with_new_permissions(&self, sent: &Indexed) -> Result<Arc<Indexed>, Refusal> {
-        if self.context.node().acl().is_some() {
-            sleep(PARKED_AFTER).await;
-            let answer = self.ask(Consistency::STALE, None).await?;
-            if answer.answer != sent.answer {
-                return Ok(answer);
-            }
-        }
-        pending().await
+    /// Errors are left to the query that waits.
+    async fn with_new_permissions(&self, sent: Arc<Indexed>) -> Option<Arc<Indexed>> {
+        self.context.node().acl()?;
+        sleep(PARKED_AFTER).await;
+        let answer = self.ask(Consistency::STALE, None).await.ok().filter(|answer| !Arc::ptr_eq(answer, &sent))?;
+        self.context.node().offload_always(move || (answer.answer != sent.answer).then_some(answer)).await?
     }
 
     async fn ask(&self, consistency: Consistency, wait: Option<Wait>) -> Result<Arc<Indexed>, Refusal> {

@@ -24,6 +24,8 @@ pub(super) const PIECE_BYTES: usize = CALL_BYTES;
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest request. It has a token and two names.
 const REQUEST_BYTES_MAX: usize = 4 << 10;
+/// The longest reason in a status, which may quote the request.
+const REASON_CHARACTERS_MAX: usize = 400;
 
 /// gRPC's numbers for how a call has ended.
 #[derive(Clone, Copy)]
@@ -37,11 +39,11 @@ pub(super) enum Code {
     Unimplemented = 12,
 }
 
-pub(super) struct Status(Code, String);
+pub(super) struct Status(pub(super) Code, pub(super) String);
 
 impl Code {
     pub(super) fn because(self, reason: impl ToString) -> Status {
-        Status(self, reason.to_string())
+        Status(self, reason.to_string().chars().take(REASON_CHARACTERS_MAX).collect())
     }
 }
 
