@@ -20,8 +20,8 @@ pub(super) async fn pull(call: &Call, pull: &Pull) -> Result<Delta, Error> {
     if !current.delta(call, pull).is_full && !pull.wait.is_zero() {
         let wait = |table: usize| current.0.get(table).map(|seen| Wait { seen: *seen, at_most: pull.wait });
         tokio::select! {
-            index = entries_index(call, wait(0)) => _ = index?,
-            index = old_intentions_index(call, wait(1)), if wait(1).is_some() => _ = index?,
+            index = entries_index(call, wait(0)) => index.map(drop)?,
+            index = old_intentions_index(call, wait(1)), if wait(1).is_some() => index.map(drop)?,
         }
         current = version(call).await?;
     }
