@@ -2,10 +2,9 @@
 
 from typing import Any
 
+from lib.issued import DNS_NAME, HTTPS_PORT
 from lib.jwt import AUDIENCE, ISSUER, Issuer
 from lib.members import QUORATE, TLS, Member, Members, client_settings
-
-HTTPS_PORT, DNS_NAME = 8501, "agent.test"
 
 
 class Stage(Members):

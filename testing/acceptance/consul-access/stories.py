@@ -2,33 +2,15 @@
 
 import re
 import shutil
-import socket
-import ssl
 
 from lib.agents import wait_until
 from lib.checks import SECONDS_MAX, same
+from lib.issued import DNS_NAME, HTTPS_PORT, active_root, rotate_root, serves_https
 from lib.jwt import openssl
 from lib.members import MANAGER, QUORATE, Member
-from stage import DNS_NAME, HTTPS_PORT, Stage
+from stage import Stage
 
 ACCESS_TO_AGENTS = 'agent_prefix "" {{ policy = "{}" }}'
-
-
-def active_root(member: Member) -> str:
-    wait_until(lambda: "RootCert" in member.request("GET", "connect/ca/roots")[1], SECONDS_MAX, "there was a CA")
-    return next(root["RootCert"] for root in member.must("GET", "connect/ca/roots")["Roots"] if root["Active"])
-
-
-def serves_https(agent: Member, root: str) -> bool:
-    """Whether a client that trusts only this root accepts the agent under its configured name."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(cadata=root)
-    try:
-        with socket.create_connection((agent.address, HTTPS_PORT), SECONDS_MAX) as plain:
-            context.wrap_socket(plain, server_hostname=DNS_NAME).close()
-    except ssl.SSLCertVerificationError:
-        return False
-    return True
 
 
 def own_route(agent: Member, token: str) -> int:
@@ -150,12 +132,7 @@ def dns_follows_permissions_that_only_the_servers_know(stage: Stage) -> None:
 
 
 def a_new_root_renews_the_certificate(stage: Stage) -> None:
-    old, key = active_root(stage.server), openssl("ecparam", "-genkey", "-noout", "-name", "prime256v1").decode()
-    configuration = stage.agent.must("GET", "connect/ca/configuration")
-    configuration["Config"]["PrivateKey"] = key
-    stage.agent.must("PUT", "connect/ca/configuration", configuration)
-    new = active_root(stage.server)
-    assert new != old
+    old, new = active_root(stage.server), rotate_root(stage.agent)
     wait_until(lambda: serves_https(stage.agent, new), SECONDS_MAX, "the agent had a certificate from the new root")
     assert serves_https(stage.agent, old), "the cross-signed certificate is missing"
 

@@ -22,8 +22,9 @@ from dataclasses import dataclass, field
 
 from compare import Disagreement, IndexPair, Normalizer, View, compare, decoded, in_order, misordered
 from laws import IndexLaws
+from lib.reference import DEBIAN_VERSION
 from lib.wire import Answer, Connection, WireError
-from server import PLACE
+from server import CONSUL_SERVERS, PLACE
 
 CASES: list["Case"] = []
 # Consul answers these in the order of random ids or of a hash table.
@@ -40,6 +41,8 @@ MAY_BE_LATE = re.compile(r"[?&](stale|cached)|^/v1/health/service/")
 LATE_SECONDS = 1.0
 # A step that waits for a condition (`until`) gives up after this.
 UNTIL_SECONDS_MAX = 30.0
+# How Quorate's agent refuses a write that Consul 1.8 would accept without understanding it.
+TOO_NEW = re.compile(rb"Consul 1\.8|with PeerName in them|must not be a wildcard for Connect|Targets cannot be populated")
 
 
 @dataclass(frozen=True)
@@ -170,7 +173,12 @@ class Both:
         its seconds count from `since`, a `time.monotonic()`, if that is given. The rest are fields of `compare.View`.
         """
         payload = encoded(body)
-        if until is None:
+        if CONSUL_SERVERS == DEBIAN_VERSION and method != "GET" and until is None:
+            answer = exchange(self.subject, method, target, payload, headers, chunked)
+            if isinstance(answer, Answer) and answer.status == 500 and TOO_NEW.search(answer.body):
+                return self._withhold(f"{method} {target}", answer)
+            answers = [exchange(self.reference, method, target, payload, headers, chunked), answer]
+        elif until is None:
             ask = lambda: [exchange(side, method, target, payload, headers, chunked) for side in self.sides]  # noqa: E731
             differ = lambda answers: self._compared(answers, view_of(target, **view))[0]  # noqa: E731
             answers = once_up_to_date(ask, differ) if MAY_BE_LATE.search(str(target)) else ask()
@@ -185,6 +193,11 @@ class Both:
                 never = Disagreement("until", f"reached within {UNTIL_SECONDS_MAX} s", f"{side.name}: not reached")
                 self.outcomes[-1].disagreements.append(never)
         return Step(self, answers)
+
+    def _withhold(self, what: str, refusal: Answer) -> "Step":
+        """Keeps a write from the reference, so that both sides go on with the same data. The refusal must be listed."""
+        self.outcomes.append(Outcome(what, [Disagreement("refusal", "not sent", refusal.body.decode())]))
+        return Step(self, [refusal, refusal])
 
     def peek(self, target: str, accepts) -> bool:
         """Whether each server answers with the wanted JSON; nothing is compared."""

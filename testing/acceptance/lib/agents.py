@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable
 
 from lib import reference
 from lib.network import Host
-from server import DIE_WITH_PARENT, LOG_LINES_SHOWN, QUORATE_BIN, ServerError
+from server import CONSUL_SERVERS, DIE_WITH_PARENT, LOG_LINES_SHOWN, QUORATE_BIN, ServerError
 
 HTTP_PORT, DNS_PORT = 8500, 8600
 # A pause between two tries of a loop that ends on a condition.
@@ -44,7 +44,8 @@ class Agent:
         self.log = directory / f"{self.name}.log"
         self.environment: dict[str, str] = {}
         self.process: subprocess.Popen | None = None
-        self._command = [str(reference.binary() if is_consul else QUORATE_BIN), "agent", f"-node={self.name}"]
+        binary = reference.binary(CONSUL_SERVERS or reference.VERSION) if is_consul else QUORATE_BIN
+        self._command = [str(binary), "agent", f"-node={self.name}"]
         self._command += [f"-data-dir={self.data}", f"-bind={self.address}", f"-client={self.address}", *arguments]
         if not os.access(self._command[0], os.X_OK):
             raise ServerError(f"{self._command[0]} is missing; build it, or name it in QUORATE_BIN")

@@ -41,7 +41,7 @@ SERVER = EVERYWHERE | {
     "bootstrap_expect": len(SERVERS),
     "telemetry": {"prometheus_retention_time": "1h", "disable_hostname": True},
     "performance": {"raft_multiplier": 2},
-    "acl": ACL | {"tokens": {"initial_management": MANAGER, "agent": MANAGER}},
+    "acl": ACL | {"tokens": {"master": MANAGER, "agent": MANAGER}},
     "ca_file": "consul-agent-ca.pem",
     "cert_file": "dc1-server-consul-0.pem",
     "key_file": "dc1-server-consul-0-key.pem",

@@ -9,7 +9,7 @@ VIEWS = ["catalog/connect", "catalog/gateway-services", "health/connect", "healt
 
 def last_words(text: str) -> str:
     """What clients look for. Before it, Quorate says that it has no such feature, and Consul may name a gRPC code."""
-    return text.split(": ")[-1].split(" = ")[-1]
+    return text.split(": ")[-1].split(" = ")[-1] if isinstance(text, str) else text
 
 
 @case
