@@ -151,10 +151,9 @@ fn unserved_by_quorate(record: &Record) -> Option<Loss> {
         Record::Acl(AclEntry::AuthMethod(method)) if method.kind == "aws-iam" => {
             Some(("logins with auth methods of type aws-iam", method.name.clone()))
         }
-        Record::ServiceCa(ca) if ca.config.provider != "consul" => Some((
-            "new certificates for services and for Consul's agents, from the CA provider",
-            ca.config.provider.clone(),
-        )),
+        Record::ServiceCa(ca) if ca.config.provider != "consul" => {
+            Some(("the CA provider, which the built-in one replaces with a new root", ca.config.provider.clone()))
+        }
         _ => None,
     }
 }
