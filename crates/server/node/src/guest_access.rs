@@ -27,6 +27,17 @@ impl Handle {
         self.0.store.published().restored()
     }
 
+    /// The rules of the caller's token by this server's state, however old that is.
+    pub fn last_known_holder(&self, caller: &Caller) -> Option<Holder> {
+        let state = self.0.store.published();
+        Some(Holder::of(
+            state.token_by_secret(&caller.digest())?,
+            &state,
+            self.datacenter(),
+            self.acl()?.default_policy,
+        ))
+    }
+
     /// Refuses in a secondary datacenter that has no copy of the primary's intentions yet.
     pub fn require_intentions(&self) -> Result<(), Refusal> {
         self.0.acl.require_intentions()

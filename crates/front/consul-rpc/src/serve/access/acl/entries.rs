@@ -9,9 +9,19 @@ use uuid::Uuid;
 
 use crate::access::AclKind as Kind;
 use crate::fields::{Binary, Fields};
+use crate::serve::method::only_fields;
 
 /// The id of a new entry, and of a link by name.
 const NIL: &[u8] = b"00000000-0000-0000-0000-000000000000";
+
+/// The fields of all kinds. Those in the last line are for servers to set, and come back from clients that have read them.
+#[rustfmt::skip]
+const FIELDS: &[&str] = &[
+    "ID", "AccessorID", "SecretID", "Name", "Description", "Rules", "Datacenters", "Type", "Local",
+    "Policies", "Roles", "ServiceIdentities", "NodeIdentities", "ExpirationTime", "ExpirationTTL",
+    "AuthMethod", "DisplayName", "MaxTokenTTL", "TokenLocality", "Config", "Selector", "BindType", "BindName",
+    "CreateTime", "Hash", "CreateIndex", "ModifyIndex",
+];
 
 /// A whole entry.
 pub(crate) fn entry_fields(entry: &AclEntry) -> Fields {
@@ -46,6 +56,7 @@ fn link(link: &Link) -> Json {
 
 /// The entry of a write. `invalid` is the error for its id.
 pub(super) fn sent(kind: Kind, entry: &Value<'_>, invalid: &str) -> Result<AclEntry, Refusal> {
+    only_fields(entry, FIELDS)?;
     let id = if let Kind::Token = kind { "AccessorID" } else { "ID" };
     let mut entry = with_id(entry, id).ok_or_else(|| Refusal::Other(invalid.to_owned()))?;
     for (name, word) in [("Policies", "policy"), ("Roles", "role")] {

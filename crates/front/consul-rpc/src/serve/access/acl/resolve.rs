@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
-use quorate_node::{Asker, DownPolicy};
+use quorate_node::Asker;
 use quorate_protocol::{Body, Consistency, Holder, LONG_BYTES, Permissions, Refusal, Reply, Resource};
 use quorate_state::{AclEntry, Grants, Link, Policy, Token, parse_id};
 use uuid::Uuid;
@@ -74,17 +74,20 @@ pub(super) async fn policies(context: &Context, arguments: &Value<'_>) -> Outcom
     if !is_agent(context) {
         return linked(context, wanted, "Policies").await;
     }
-    // After any error but a denial, an agent that doesn't extend its cache remembers for good that there is no such policy.
-    let extends_cache =
-        context.node().acl().is_none_or(|it| !matches!(it.down_policy, DownPolicy::Allow | DownPolicy::Deny));
-    match merged_policy(context, wanted).await {
-        Err(refusal) if !extends_cache => Err(Refusal::denied(refusal.to_string())),
-        outcome => outcome,
-    }
+    // After any error but a denial, an agent may remember for good that there is no such policy, and so lose its `deny`.
+    merged_policy(context, wanted).await.map_err(|refusal| match refusal {
+        Refusal::Denied(_) => refusal,
+        _ => Refusal::denied_without_reason(),
+    })
 }
 
 async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
-    let holder = holder(context).await?;
+    let holder = match holder(context).await {
+        Ok(holder) => holder,
+        Err(refusal @ Refusal::Denied(_)) => return Err(refusal),
+        // An id always stands for the same rules, so in an outage any state will do.
+        Err(refusal) => context.node().last_known_holder(context.caller()).ok_or(refusal)?,
+    };
     let id = merged_id(&holder);
     if wanted.texts() != [id.to_string()] {
         return Err(Refusal::denied_without_reason());

@@ -8,6 +8,7 @@ use quorate_state::{AclEntry, AclId, Secret, parse_id};
 use super::entries::{entry_fields, id, sent};
 use crate::access::AclKind as Kind;
 use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::method::only_fields;
 
 pub(super) async fn bootstrap(context: &Context, _: &Value<'_>) -> Outcome {
     match change(context, Ok(AclRequest::Bootstrap(Secret::default()))).await {
@@ -88,6 +89,7 @@ pub(super) async fn delete_binding_rule(context: &Context, arguments: &Value<'_>
 pub(super) async fn log_in(context: &Context, arguments: &Value<'_>) -> Outcome {
     let missing = || Refusal::Other("Invalid Login request: Missing auth parameters".to_owned());
     let auth = given(arguments, "Auth").ok_or_else(missing)?;
+    only_fields(auth, &["AuthMethod", "BearerToken", "Meta"])?;
     let meta = field(auth, "Meta").fields().map(|(key, value)| (String::from_utf8_lossy(key).into(), value.text()));
     let step = LoginStep::Bearer(Secret { exposed: field(auth, "BearerToken").text() });
     let login = Login { method: field(auth, "AuthMethod").text(), meta: meta.collect(), step };

@@ -2,7 +2,7 @@
 
 use quorate_base::msgpack::Value;
 use quorate_protocol::{CaRequest, Refusal};
-use quorate_state::{Index, Secret, ServiceRoot};
+use quorate_state::{Index, ServiceRoot};
 use serde_json::{Value as Json, json};
 
 use super::ca::Roots;
@@ -89,8 +89,9 @@ pub(super) async fn introduce(context: &Context, arguments: &Value<'_>) -> Outco
     let roots = Roots::ask(context).await?;
     let grant = grant(context, CaRequest::Introduce(applicant, text("JWT").into())).await?;
     let issued = Issued::new(context, grant.certificate).await?;
+    let file = grant.configuration.and_then(|file| serde_json::from_str::<Json>(&file.exposed).ok());
     let response = json!({
-        "Config": config(context, node, &grant.configuration.ok_or_else(Refusal::wrong_reply)?),
+        "Config": config(context, node, &file.ok_or_else(Refusal::wrong_reply)?),
         "CARoots": {
             "ActiveRootID": roots.active_id,
             "TrustDomain": roots.trust_domain,
@@ -104,8 +105,7 @@ pub(super) async fn introduce(context: &Context, arguments: &Value<'_>) -> Outco
 }
 
 /// The settings in the file that one of our own agents would get.
-fn config(context: &Context, node: &str, file: &Secret) -> Json {
-    let file: Json = serde_json::from_str(&file.exposed).unwrap_or_default();
+fn config(context: &Context, node: &str, file: &Json) -> Json {
     let mut config = json!({
         "Datacenter": context.datacenter(),
         "PrimaryDatacenter": context.node().primary_datacenter(),
@@ -115,7 +115,7 @@ fn config(context: &Context, node: &str, file: &Secret) -> Json {
         "TLS": {"VerifyOutgoing": true, "VerifyServerHostname": context.settings().tls.verifies_server_name()},
     });
     for (place, key) in SETTINGS {
-        if let Some(value) = key.split('.').try_fold(&file, |object, name| object.get(name)) {
+        if let Some(value) = key.split('.').try_fold(file, |object, name| object.get(name)) {
             *place.split('/').skip(1).fold(&mut config, |object, name| &mut object[name]) = value.clone();
         }
     }

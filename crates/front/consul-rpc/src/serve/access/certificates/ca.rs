@@ -69,7 +69,7 @@ pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outco
     if field(sent, "State").fields().next().is_some() {
         return Err(Refusal::Other("CA Provider State is read-only".to_owned()));
     }
-    let mut config = read_ca_config(sent).unwrap_or_default();
+    let mut config = read_ca_config(sent).ok_or_else(|| refused(quorate_ca::Error::Provider(String::new())))?;
     let settings = serde_json::from_str(&config.settings.exposed).unwrap_or_default();
     config.settings.exposed = Json::from(quorate_ca::normalized(settings)).to_string();
     context.serve(Body::ServiceCa(ServiceCaRequest::Configure(config).into())).await?;

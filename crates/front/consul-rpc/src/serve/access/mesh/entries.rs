@@ -11,6 +11,7 @@ use super::requests::{ask, change};
 use crate::access::take_value;
 use crate::fields::{Binary, Encode, Encoded, Fields};
 use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::method::only_fields;
 
 pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
     let query = ConfigQuery::Entry { kind: field(arguments, "Kind").text(), name: field(arguments, "Name").text() };
@@ -59,6 +60,7 @@ async fn write(
         let mut rest = &bytes[..];
         let mut next = || take_value(&mut rest).map_err(|error| format!("the arguments are malformed: {error}"));
         let (kind, arguments) = (next()?.text(), next()?);
+        only_fields(&arguments, &["Op", "Entry", "Datacenter", "Token"]).map_err(|refusal| refusal.to_string())?;
         let (entry, index) = remote::sent_entry(&kind, field(&arguments, "Entry"))?;
         let cas = field(&arguments, "Op").bytes().ends_with(b"-cas").then_some(index);
         Ok((outer.with_options(&arguments), request(entry, cas)))

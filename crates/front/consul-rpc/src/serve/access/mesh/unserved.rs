@@ -19,8 +19,10 @@ pub(super) async fn gateway_intentions(context: &Context, arguments: &Value<'_>)
 /// Empty without a mesh. With one that would be wrong.
 pub(super) async fn topology(context: &Context, arguments: &Value<'_>) -> Outcome {
     let answered = links(context, field(arguments, "ServiceName")).await?;
-    if context.without_wait().ask(Query::ServiceRoots).await.is_ok() {
-        return Err(Refusal::Other("Quorate does not serve the topology of services".to_owned()));
+    match context.without_wait().ask(Query::ServiceRoots).await {
+        Ok(_) => return Err(Refusal::Other("Quorate does not serve the topology of services".to_owned())),
+        Err(refusal) if refusal.is_without_mesh() => {}
+        Err(refusal) => return Err(refusal),
     }
     context
         .encode(answered, |_| Ok(Fields::new().with("ServiceTopology", Fields::new().with("MetricsProtocol", "tcp"))))
