@@ -71,6 +71,11 @@ def a_switch_is_given_up_after_consul_lost_its_quorum(stage: Stage, _: None) -> 
     stage.await_ready()
     kill_at(stage, SWITCH, "PUT .*/snapshot")
     same(sum(server.is_running() for server in stage.consul), 1)
+    # A survivor that restarts has lost its last state until it has a quorum again.
+    survivor = next(server for server in stage.consul if server.is_running())
+    survivor.kill()
+    stage.start_server(survivor)
+    await_output(stage, SWITCH, "Error")
     stage.follow("If a move fails")
     stage.start_consul()
     assert_uses(stage, stage.consul)

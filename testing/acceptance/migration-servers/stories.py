@@ -13,6 +13,7 @@ from lib.agents import Agent, wait_until
 from lib.checks import SECONDS_MAX, same
 from programs import Programs
 from secured import get, put, request
+from server import CONSUL_SERVERS
 from stage import STOP, Stage
 
 SWITCH = f"switch -stop-command='{STOP}'"
@@ -28,6 +29,16 @@ SWITCH_STEPS = [
 ]
 BACK_STEPS = ["PUT .*to-consul", "PUT .*/hand-back"]
 OPERATIONS_MAX = 64
+IS_OLD = CONSUL_SERVERS == "1.8.7"
+CONFIG_ENTRIES = [
+    {"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "bank"}]},
+    {"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 1, "Services": [{"Name": "web"}]}]},
+]
+if not IS_OLD:
+    CONFIG_ENTRIES += [
+        {"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "lb", "Action": "allow"}]},
+        {"Kind": "mesh", "TransparentProxy": {"MeshDestinationsOnly": True}},
+    ]
 
 
 def fill(stage: Stage, keys: int) -> None:
@@ -41,10 +52,8 @@ def fill(stage: Stage, keys: int) -> None:
     put(consul, "kv/secret/a", 1)
     same(request(consul, "POST", "query", {"Name": "nearest", "Service": {"Service": "web"}})[0], 200)
     put(consul, "acl/role", {"Name": "programs", "Policies": [{"Name": "program"}]})
-    put(consul, "config", {"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "lb", "Action": "allow"}]})
-    put(consul, "config", {"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "bank"}]})
-    put(consul, "config", {"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 1, "Services": [{"Name": "web"}]}]})
-    put(consul, "config", {"Kind": "mesh", "TransparentProxy": {"MeshDestinationsOnly": True}})
+    for entry in CONFIG_ENTRIES:
+        put(consul, "config", entry)
 
 
 def assert_uses(stage: Stage, servers: list) -> None:
@@ -101,7 +110,7 @@ def a_different_default_policy_stops_the_switch(stage: Stage, _: Programs) -> No
 
 
 def a_rehearsal_finds_the_same_answers(stage: Stage, programs: Programs) -> None:
-    assert re.search(r"config entries +4 +0 +0", stage.follow("Rehearse"))
+    assert re.search(rf"config entries +{len(CONFIG_ENTRIES)} +0 +0", stage.follow("Rehearse"))
     for method in ("GET", "PUT"):
         assert request(stage.servers[0].address, method, "kv/data/0")[0] >= 500
     stage.await_ready()
@@ -242,6 +251,15 @@ ROUND_TRIP = [
     quorates_servers_are_no_longer_needed,
     no_request_failed_and_nothing_was_lost,
 ]
+# The way back needs Consul 1.13.
+BACK_AND_FORTH = [
+    a_new_agent_ignores_the_empty_consul,
+    back_refuses_what_would_harm_consul,
+    the_cluster_goes_back,
+    a_switch_is_killed_at_each_step,
+    the_way_back_is_killed_at_each_step,
+    the_cluster_switches,
+]
 TROUBLE = [
     a_different_default_policy_stops_the_switch,
     check_names_what_is_in_the_way,
@@ -250,12 +268,7 @@ TROUBLE = [
     a_switch_needs_an_operator_who_accepts_its_losses,
     a_hold_ends_when_the_command_fails_or_dies,
     the_switch_keeps_writes_that_bypass_the_agents,
-    a_new_agent_ignores_the_empty_consul,
-    back_refuses_what_would_harm_consul,
-    the_cluster_goes_back,
-    a_switch_is_killed_at_each_step,
-    the_way_back_is_killed_at_each_step,
-    the_cluster_switches,
+    *([] if IS_OLD else BACK_AND_FORTH),
     the_migration_is_finished,
     no_request_failed_and_nothing_was_lost,
 ]

@@ -45,7 +45,10 @@ pub(super) async fn run(command: MigrateCommand) -> Result<(), Failure> {
 
 async fn status(flags: &MigrateFlags) -> Result<(), Failure> {
     let servers = Servers::connect(flags, None).await?;
-    let overview = quorate_migration::examined_overview(&servers).await?;
+    let overview = match quorate_migration::examined_overview(&servers).await {
+        Err(error) if is_finished(&error) => return print(text::FINISHED),
+        overview => overview?,
+    };
     let running = overview.members.iter().filter(|member| member.kind == Kind::ConsulServer && member.is_alive);
     let running = Vec::from_iter(running.map(|server| server.name.clone()));
     print_block(text::status(&overview))?;
@@ -77,10 +80,15 @@ async fn abort(flags: &MigrateFlags) -> Result<(), Failure> {
 
 async fn finish(flags: &MigrateFlags) -> Result<(), Failure> {
     let servers = Servers::connect(flags, None).await?;
-    servers.finish(quorate_migration::ready_to_finish(&servers).await?).await?;
-    print(
-        "The migration is finished. Remove migrate_from_consul from the servers' configuration; no restart is needed.",
-    )
+    match quorate_migration::ready_to_finish(&servers).await {
+        Err(error) if is_finished(&error) => {}
+        epoch => servers.finish(epoch?).await?,
+    }
+    print(text::FINISHED)
+}
+
+fn is_finished(error: &Error) -> bool {
+    matches!(error, Error::Failed(reason) if reason.contains(quorate_node::Migrator::FINISHED))
 }
 
 async fn move_to(goal: Phase, flags: &MoveFlags, stop_command: Option<StopCommand>) -> Result<(), Failure> {

@@ -51,6 +51,9 @@ pub struct Migrator {
 }
 
 impl Migrator {
+    /// Why there is none after the finish.
+    pub const FINISHED: &str = "the migration is finished; migrate_from_consul is no longer needed";
+
     /// The caller needs `acl:write`, as for any snapshot, and `operator:write`.
     pub async fn new(node: &Handle, caller: Caller) -> Result<Self, Refusal> {
         let permissions = node.cluster_permissions(&caller).await?;
@@ -58,9 +61,7 @@ impl Migrator {
         permissions.require(Resource::Operator, Access::Write, "")?;
         let state = node.0.store.published();
         if state.migration().is_some_and(|it| it.is_finished) {
-            return Err(Refusal::Other(
-                "the migration is finished; migrate_from_consul is no longer needed".to_owned(),
-            ));
+            return Err(Refusal::Other(Self::FINISHED.to_owned()));
         }
         let is_in_use = state.key_count() > 0 && state.migration().is_none_or(|it| it.restored_in.is_none());
         match (node.0.role.server().cloned(), node.0.pool.gossip.clone(), node.0.predecessors.clone()) {

@@ -6,6 +6,9 @@ use quorate_state::Phase;
 
 use crate::command::output::columns;
 
+pub(super) const FINISHED: &str =
+    "The migration is finished. Remove migrate_from_consul from the servers' configuration; no restart is needed.";
+
 const OBSTACLES: &str = "In the way:";
 const LOSSES: &str = "Would be lost:";
 
