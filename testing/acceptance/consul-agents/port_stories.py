@@ -203,7 +203,7 @@ def a_server_that_stops_sends_watches_to_the_next(stage: Stage) -> None:
         used.process.send_signal(signal.SIGTERM)
         same(used.process.wait(), 0)
         agent.must("PUT", "kv/moved", "new")
-        same({status for status, _ in answers}, {200})
+        same(set(answers), {(200, '"new"')})
 
 
 TESTS = [

@@ -57,6 +57,7 @@ pub(super) struct Running {
     /// Whether it is a server that works without other nodes.
     pub(super) is_self_sufficient: bool,
     server: Server,
+    consul_port: Option<ConsulPort>,
     agent: Agent,
     check_thread: Arc<SideThread>,
     http_thread: Option<Arc<SideThread>>,
@@ -157,7 +158,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         watches,
         tls,
         node_tls,
-        consul_port,
+        consul_port: consul_port.clone(),
         failover: failover_api,
         dns,
         telemetry,
@@ -170,6 +171,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         cluster,
         is_self_sufficient: ports.is_self_sufficient,
         server,
+        consul_port,
         agent,
         check_thread,
         http_thread,
@@ -184,6 +186,9 @@ impl Running {
     /// Transfers leadership, lets watch handlers and clients finish, then stops the node. If `leaving` is set, it
     /// leaves the cluster permanently.
     pub(super) async fn end_in_order(&mut self, leaving: Option<Askers>) {
+        if let Some(port) = &self.consul_port {
+            port.drain();
+        }
         self.node.hand_over().await;
         if let Some(failover) = &self.failover {
             failover.stop();

@@ -12,6 +12,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_base::network::Stream;
 use quorate_protocol::BoxFuture;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, WriteHalf};
+use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::calls::{self, Scope};
@@ -27,13 +28,17 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a server that stops goes on sending agents to the next one. They don't retry after a refused connection.
 const LINGER: Duration = Duration::from_millis(250);
 
-pub(super) async fn serve(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
+pub(super) async fn serve(
+    guest: &Arc<Guest>,
+    stream: Box<dyn Stream>,
+    closing: watch::Receiver<bool>,
+) -> io::Result<()> {
     let (mut reader, mut writer) = tokio::io::split(stream);
     let (mut input, mut output) = (Vec::with_capacity(READ_BYTES), Cursor::new(Vec::new()));
     let mut connection = Connection::new(guest);
     let mut sweeps = interval(SWEEP_INTERVAL);
     sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut lingered, mut is_ending) = (pin!(guest.closing().then(|()| sleep(LINGER))), false);
+    let (mut lingered, mut is_ending) = (pin!(linger(closing)), false);
     loop {
         if output.get_ref().is_empty() {
             connection.session.poll_output(output.get_mut());
@@ -53,6 +58,12 @@ pub(super) async fn serve(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Re
             () = &mut lingered, if !is_ending => is_ending = true,
         }
     }
+}
+
+async fn linger(mut closing: watch::Receiver<bool>) {
+    // An error means that the listener is gone.
+    let _ = closing.wait_for(|is_closing| *is_closing).await;
+    sleep(LINGER).await;
 }
 
 /// Sends a batch and frees it. If this is cancelled, the next call goes on where it stopped.

@@ -285,8 +285,8 @@ impl Context {
     async fn until_closing(&self, served: BoxFuture<'_, Result<Reply, Refusal>>) -> Result<Reply, Refusal> {
         tokio::select! {
             biased;
-            reply = served => reply,
             () = self.call.guest.closing() => Err(Refusal::stopping()),
+            reply = served => reply,
         }
     }
 }

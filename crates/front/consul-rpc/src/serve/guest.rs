@@ -50,6 +50,7 @@ pub struct PortSettings {
 /// What all guests share.
 pub(super) struct Shared {
     pub(super) settings: watch::Sender<Arc<PortSettings>>,
+    pub(super) is_draining: watch::Sender<bool>,
     pub(super) calls_served: Counter,
     pub(super) calls_failed: Counter,
     streams: Arc<Account>,
@@ -65,6 +66,7 @@ impl Shared {
         metrics.before_reading(move || held.set(accounts.iter().map(|account| account.bytes() as f64).sum()));
         Self {
             settings: watch::Sender::new(Arc::new(settings)),
+            is_draining: watch::Sender::new(false),
             calls_served: metrics.counter("quorate.consul_rpc.calls"),
             calls_failed: metrics.counter("quorate.consul_rpc.calls_failed"),
             streams,
@@ -82,15 +84,14 @@ pub(crate) struct Guest {
     pub(crate) node: Handle,
     pub(crate) address: IpAddr,
     pub(super) shared: Arc<Shared>,
-    closing: watch::Receiver<bool>,
     connected_at: Instant,
     verdict: Mutex<Option<Verdict>>,
 }
 
 impl Guest {
-    pub(super) fn new(node: Handle, shared: Arc<Shared>, address: IpAddr, closing: watch::Receiver<bool>) -> Self {
+    pub(super) fn new(node: Handle, shared: Arc<Shared>, address: IpAddr) -> Self {
         let address = address.to_canonical();
-        Self { node, address, shared, closing, connected_at: Instant::now(), verdict: Mutex::default() }
+        Self { node, address, shared, connected_at: Instant::now(), verdict: Mutex::default() }
     }
 
     /// Who the caller is, by the pools.
@@ -99,7 +100,7 @@ impl Guest {
         if self.node.is_on_standby() {
             return Err(ReadError::Stopped("Consul's servers have the data".to_owned()).into());
         }
-        while !self.is_closing() {
+        while !*self.shared.is_draining.borrow() {
             match self.standing_now() {
                 Err(_) if self.connected_at.elapsed() < GOSSIP_WAIT => sleep(GOSSIP_POLL).await,
                 standing => return standing.inspect_err(|refusal| self.warn(refusal)),
@@ -122,12 +123,8 @@ impl Guest {
 
     /// Waits until the server begins to stop.
     pub(crate) async fn closing(&self) {
-        // An error means that it has stopped.
-        let _ = self.closing.clone().wait_for(|is_closing| *is_closing).await;
-    }
-
-    pub(super) fn is_closing(&self) -> bool {
-        *self.closing.borrow()
+        // The sender is part of `self`, so this can't fail.
+        let _ = self.shared.is_draining.subscribe().wait_for(|is_draining| *is_draining).await;
     }
 
     pub(super) fn settings(&self) -> Arc<PortSettings> {

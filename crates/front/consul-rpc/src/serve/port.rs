@@ -8,7 +8,6 @@ use quorate_base::metrics::Registry;
 use quorate_node::{Asker, ForeignPort, Handle};
 use quorate_peer::{GuestConnection, GuestHandler, Opening};
 use quorate_protocol::BoxFuture;
-use tokio::sync::watch;
 
 use super::calls::{self, Scope};
 use super::guest::{Guest, PortSettings, Shared};
@@ -38,16 +37,19 @@ impl ConsulPort {
         self.0.settings.send_replace(Arc::new(settings));
     }
 
+    /// Sends new calls and blocking queries to the other servers, because this one is about to stop.
+    pub fn drain(&self) {
+        self.0.is_draining.send_replace(true);
+    }
+
     /// Answers one whole request as if a client agent in the pool had sent it. For fuzzing, which has no pool.
     pub fn answer_agent(&self, node: &Handle, address: IpAddr, bytes: &[u8]) -> BoxFuture<'static, Bytes> {
-        let (running, closing) = watch::channel(false);
-        let guest = Arc::new(Guest::new(node.clone(), self.0.clone(), address, closing));
+        let guest = Arc::new(Guest::new(node.clone(), self.0.clone(), address));
         let mut request = Request::new(&guest.budget());
         let request = request.feed(bytes).map(|_| request);
         Box::pin(async move {
             guest.remember(Ok(Asker::Client(address)));
             let mut answer = calls::answer(&guest, Scope::Member, request).await.bytes;
-            drop(running);
             answer.copy_to_bytes(answer.remaining())
         })
     }
@@ -75,12 +77,12 @@ impl GuestHandler for Open {
     }
 
     fn serve(&self, GuestConnection { stream, address, protocol, closing }: GuestConnection) -> BoxFuture<'static, ()> {
-        let guest = Arc::new(Guest::new(self.node.clone(), self.shared.clone(), address.ip(), closing));
+        let guest = Arc::new(Guest::new(self.node.clone(), self.shared.clone(), address.ip()));
         Box::pin(async move {
             // Each is boxed, so that a connection doesn't take the memory of the largest.
             let ended = match protocol {
                 PLAIN => Box::pin(plain::serve(&guest, stream)).await,
-                YAMUX => Box::pin(connection::serve(&guest, stream)).await,
+                YAMUX => Box::pin(connection::serve(&guest, stream, closing)).await,
                 SNAPSHOT => Box::pin(snapshot::serve(&guest, stream)).await,
                 ENROLMENT => Box::pin(plain::enrol(&guest, stream)).await,
                 GRPC => Box::pin(subscribe::serve(&guest, stream)).await,
