@@ -9,19 +9,23 @@ use quorate_protocol::tags::check_build;
 use super::Wan;
 use crate::members::{Member, Presence};
 
+/// Marks a server whose datacenter may go back to Consul. Its empty servers call the primary from outside the pool.
+pub(crate) const MAY_GO_BACK: &str = "may_go_back";
+
 impl Wan {
     /// Whether datacenters of Consul are allowed.
     pub(crate) fn allows_foreign(&self) -> bool {
         self.context.foreign.is_some()
     }
 
-    /// The release of the server of Consul that calls from this address, if it is known, or why the caller is refused.
+    /// The release of the server of Consul that calls from this address, if it can be one; or why it is refused.
     ///
     /// Behind NAT, a server doesn't call from the address that it advertises. An unknown caller may therefore be any
     /// of them, so all must be of tested releases, and it counts as the oldest.
     pub(crate) fn foreign_caller(&self, address: IpAddr) -> Result<Option<[u32; 3]>, String> {
         self.rules.check_address(address)?;
-        let mut servers: Vec<_> = self.remote_members().filter(|it| !it.is_agent()).collect();
+        let may_call = |member: &Member| !member.is_agent() || member.tags.contains_key(MAY_GO_BACK);
+        let mut servers: Vec<_> = self.remote_members().filter(may_call).collect();
         if servers.iter().any(|server| server.address.ip() == address) {
             servers.retain(|server| server.address.ip() == address);
         }

@@ -24,6 +24,7 @@ use quorate_state::Federation;
 use tokio::sync::{mpsc, oneshot, watch};
 use uuid::Uuid;
 
+pub(crate) use self::foreign::MAY_GO_BACK;
 pub(crate) use self::link::{Context, Link};
 pub use self::remote::ForeignDatacenters;
 use self::remote::Remote;

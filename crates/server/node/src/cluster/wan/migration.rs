@@ -12,7 +12,7 @@ use quorate_base::Host;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::{Gossip, Owner, Settings, StartError, keyring};
-use quorate_protocol::tags::Tags;
+use quorate_protocol::tags::ROLE;
 use tokio::time::{sleep, timeout};
 
 use super::{LEAVE_TIMEOUT, WanMember, with_keys};
@@ -39,9 +39,10 @@ impl Owner for Closed {
     }
 }
 
-/// Opens the port without being a member, so that a conflict shows before the switch. No WAN pool accepts its tags.
-pub(super) fn hold_port(host: &Host, settings: Settings) -> Result<Gossip, StartError> {
-    Gossip::start(host, Settings { tags: Tags::new(), directory: None, ..settings }, Arc::new(Closed))
+/// Opens the port without being a member, so that a conflict shows before the switch. Without a role, Consul refuses it.
+pub(super) fn hold_port(host: &Host, mut settings: Settings) -> Result<Gossip, StartError> {
+    settings.tags.remove(ROLE);
+    Gossip::start(host, Settings { directory: None, ..settings }, Arc::new(Closed))
 }
 
 impl WanMember {

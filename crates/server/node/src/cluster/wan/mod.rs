@@ -23,7 +23,7 @@ use crate::members::{Member, Own, OwnServer, Presence, Servers};
 use crate::pool::{Joining, join, join_once};
 use crate::server::Server;
 use crate::store::Store;
-use crate::wan::{ConsulServers, Context, ForeignDatacenters, Rules, Saved, Wan};
+use crate::wan::{ConsulServers, Context, ForeignDatacenters, MAY_GO_BACK, Rules, Saved, Wan};
 
 /// How often local servers that are missing from the pool are tried again; as in Consul.
 const FLOOD_INTERVAL: Duration = Duration::from_secs(60);
@@ -156,7 +156,8 @@ impl WanMember {
 
     fn tags(&self, cluster: Option<Uuid>, federation: Option<Uuid>) -> Tags {
         let server = self.own.server.map(|server| OwnServer { cluster, ..server });
-        let tags = Own { server, ..self.own.clone() }.wan_tags(federation);
+        let mut tags = Own { server, ..self.own.clone() }.wan_tags(federation);
+        tags.extend(self.migrates.then(|| (MAY_GO_BACK.to_owned(), "1".to_owned())));
         if self.wan.allows_foreign() { open_to_consul(tags) } else { tags }
     }
 
