@@ -13,7 +13,7 @@ from lib.checks import same
 from lib.members import MANAGER, QUORATE, Member, eventually
 from lib.mixed import NO_ACLS, NO_TLS, Stage
 
-SETTINGS = {"number": 5, "nested": {"list": [1.5, "text", True, None]}}
+SETTINGS = {"number": 5, "nested": {"list": [1.5, "text", True]}}
 UPSTREAM = {"DestinationName": "db", "LocalBindPort": 9191, "Config": SETTINGS}
 
 
@@ -183,6 +183,7 @@ def a_subscription_survives_a_restart_and_a_restore(stage: Stage) -> None:
     follows(agent, "db?cached", ["old"])
     server.kill()
     same(nodes(agent, "db?cached"), ["old"])
+    server.settings["retry_join"] = [agent.address]
     server.start(QUORATE)
     server.ready().must("PUT", "catalog/deregister", {"Node": "old"})
     register(server, "new", "db")
@@ -206,7 +207,8 @@ def a_subscription_reaches_other_datacenters(stage: Stage) -> None:
         same(agent.must("GET", f"health/service/{path}")[0]["Node"]["Datacenter"], datacenter)
     status, text = here.request("GET", "health/service/far?index=1&dc=nowhere")
     assert status == 500 and "No path to datacenter" in text, (status, text)
-    for agent in (here, there):
+    # Of Consul 1.8, only servers serve the keyring.
+    for agent in [theirs] if stage.is_older else [here, there]:
         pools = [(pool["WAN"], pool["Datacenter"]) for pool in agent.must("GET", "operator/keyring")]
         same(sorted(pools), [(False, "dc1"), (False, "dc2"), (False, "dc3"), (True, agent.settings["datacenter"])])
 

@@ -27,25 +27,17 @@ const PING_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(crate) async fn serve(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
     tokio::select! {
-        // On standby there must be no handshake, so that the agent goes on to the next server.
-        biased;
         _ = guest.node.until_standby() => Ok(()),
         () = guest.closing() => Ok(()),
-        ended = admit(guest, stream) => ended,
+        ended = run(guest, stream) => ended,
     }
 }
 
-/// A caller that is refused stays just long enough to learn why, one stream at a time.
-async fn admit(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
-    match guest.standing().await {
-        Ok(_) => run(guest, stream, STREAMS_MAX).await,
-        Err(_) => timeout(HANDSHAKE_TIMEOUT, run(guest, stream, 1)).await?,
-    }
-}
-
-async fn run(guest: &Arc<Guest>, stream: Box<dyn Stream>, streams_max: u32) -> io::Result<()> {
+async fn run(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
+    // Without a handshake, the agent goes on to the next server. Its ordinary calls tell it the reason.
+    guest.standing().await.map_err(io::Error::other)?;
     let handshake = Builder::new()
-        .max_concurrent_streams(streams_max)
+        .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(HEADERS_BYTES_MAX)
         .max_send_buffer_size(PIECE_BYTES)
         .handshake(stream);
