@@ -7,10 +7,11 @@ use quorate_acl::DefaultPolicy;
 use quorate_protocol::migration::RaftPeer;
 use quorate_protocol::{Body, Caller, ForeignError, Refusal, Reply, Request, message, unexpected_reply};
 use quorate_state::FORMAT_OF_MIGRATION;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::Migrator;
 use crate::members::{Presence, Server, servers};
+use crate::route::next_try;
 
 /// How long a server may take to report its settings.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -43,7 +44,14 @@ impl Migrator {
     }
 
     async fn compare_with_quorate(&self, server: &Server) -> Result<(), String> {
-        self.compare(&server.name, self.resolve_at(server).await)
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            match self.resolve_at(server).await {
+                // On behalf of others, a server waits only a moment for its leader.
+                Err(Refusal::NotRead(_)) if Instant::now() < deadline => next_try(deadline).await,
+                reply => return self.compare(&server.name, reply),
+            }
+        }
     }
 
     async fn resolve_at(&self, server: &Server) -> Result<Reply, Refusal> {
