@@ -62,7 +62,7 @@ def each_certificate_has_a_greater_index(stage: Stage) -> None:
 def auto_config_brings_the_key_the_token_and_the_policy(stage: Stage) -> None:
     agent = introduced(stage)
     same(agent.request("GET", "agent/self", token="")[0], 403)
-    assert agent.must("GET", "agent/self")["DebugConfig"]["EncryptVerifyIncoming"]
+    assert '"EncryptVerifyIncoming":true' in agent.request("GET", "agent/self")[1]
     assert serves_https(agent, active_root(server_of(stage)))
 
 
