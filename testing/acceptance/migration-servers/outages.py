@@ -11,10 +11,6 @@ from stage import Loopback, Stage
 from stories import SWITCH, assert_uses
 
 
-def await_output(stage: Stage, arguments: str, text: str) -> None:
-    wait_until(lambda: text in stage.migrate(arguments).stdout, SECONDS_MAX, f"{arguments} said {text!r}")
-
-
 def consuls_leader_and_follower(stage: Stage) -> tuple[Agent, Agent]:
     leader = get(stage.consul[0].address, "status/leader").partition(":")[0]
     ordered = sorted(stage.consul, key=lambda server: server.address != leader)
@@ -27,7 +23,7 @@ def servers_in_use_take_no_part(stage: Stage, _: None) -> None:
         stage.everyone.append(server)
         server.start()
         if flags:
-            await_output(stage, f"status -http-addr={server.address}:8500", "have keys of their own")
+            stage.await_output(f"status -http-addr={server.address}:8500", "have keys of their own")
         else:
             wait_until(lambda it=server: request(it.address, "PUT", "kv/a")[0] == 200, SECONDS_MAX, "it had a key")
         server.kill()
@@ -50,7 +46,7 @@ def check_names_a_host_that_failed_before_the_servers_joined(stage: Stage, _: No
     wait_until(lambda: all(map(has_failed, stage.consul + stage.agents)), SECONDS_MAX, "the host had failed")
     for server in stage.servers:
         server.start()
-    await_output(stage, "check", f"{host.name}: these hosts failed before")
+    stage.await_output("check", f"{host.name}: these hosts failed before")
     put(consul, f"agent/force-leave/{host.name}")
     stage.follow("Rehearse")
     stage.await_ready()
@@ -75,7 +71,7 @@ def a_switch_is_given_up_after_consul_lost_its_quorum(stage: Stage, _: None) -> 
     survivor = next(server for server in stage.consul if server.is_running())
     survivor.kill()
     stage.start_server(survivor)
-    await_output(stage, SWITCH, "Error")
+    stage.await_output(SWITCH, "Error")
     stage.follow("If a move fails")
     stage.start_consul()
     assert_uses(stage, stage.consul)
@@ -96,7 +92,7 @@ def a_late_rerun_moves_an_agent_that_was_down(stage: Stage, _: None) -> None:
     wait_until(lambda: get(stage.servers[0].address, "agent/members?filter=Status==4"), SECONDS_MAX, "the agent had failed")
     stage.await_ready()
     kill_at(stage, f"{SWITCH} -timeout=4s", "PUT .*/snapshot")
-    wait_until(lambda: "unfinished" in stage.migrate("status").stdout, SECONDS_MAX, "the switch was called off")
+    stage.await_output("status", "unfinished")
     stage.expect(SWITCH, 0, f"Not confirmed by {absent.name}")
     absent.start()
     same(wait_until(lambda: absent.get("/v1/kv/last"), SECONDS_MAX, "the agent answered")[0]["Flags"], 1)
@@ -134,7 +130,7 @@ def back_waits_for_failed_servers(stage: Stage, _: None) -> None:
         stage.await_ready()
         put(stage.consul[0].address, "operator/autopilot/configuration", {"CleanupDeadServers": False})
         server.kill()
-        await_output(stage, "check", f"{server.name}: {problem}")
+        stage.await_output("check", f"{server.name}: {problem}")
         stage.expect("back", 1, problem, "changed nothing")
         stage.start_server(server)
 

@@ -20,6 +20,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 RUNBOOK = HERE.parents[2] / "docs/operating/switching-servers.md"
 QUORATE_SERVERS = ["127.0.1.1", "127.0.1.2", "127.0.1.3"]
 STOP = 'ssh "root@$MIGRATE_HOST" systemctl disable --now consul'
+# The pause between two runs of a command, each of which may take a snapshot.
+RERUN_SECONDS = 0.2
 AGENT_RULES = READS_CATALOG + 'node_prefix "host" { policy = "write" }'
 PROGRAM_RULES = """
 key_prefix "" { policy = "write" }
@@ -134,9 +136,12 @@ class Stage:
         ended.check_returncode()
         return ended.stdout
 
+    def await_output(self, arguments: str, text: str) -> None:
+        wait_until(lambda: text in self.migrate(arguments).stdout, SECONDS_MAX, f"{arguments} said {text!r}", RERUN_SECONDS)
+
     def await_ready(self) -> None:
         try:
-            wait_until(lambda: self.migrate("check").returncode == 0, SECONDS_MAX, "nothing was in the way")
+            wait_until(lambda: self.migrate("check").returncode == 0, SECONDS_MAX, "nothing was in the way", RERUN_SECONDS)
         finally:
             self.follow("Check")
 

@@ -31,7 +31,7 @@ BACK_STEPS = ["PUT .*to-consul", "PUT .*/hand-back"]
 OPERATIONS_MAX = 64
 IS_OLD = CONSUL_SERVERS == "1.8.7"
 CONFIG_ENTRIES = [
-    {"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "bank"}]},
+    {"Kind": "terminating-gateway", "Name": "out"},
     {"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 1, "Services": [{"Name": "web"}]}]},
 ]
 if not IS_OLD:
@@ -83,7 +83,7 @@ def timed(programs: Programs) -> Iterator[None]:
 def check_names_what_is_in_the_way(stage: Stage, _: Programs) -> None:
     straggler = stage.start_agent(is_consul=True)
     stage.await_agent(straggler)
-    wait_until(lambda: straggler.name in stage.migrate("status").stdout, SECONDS_MAX, "Quorate's servers knew the agent")
+    stage.await_output("status", straggler.name)
     stage.expect("check", 2, f"{straggler.name}: these hosts run Consul's agent", "no rehearsal yet")
     stage.expect(SWITCH, 1, "changed nothing")
     stage.expect("finish", 1, "has not completed a switch")
@@ -97,7 +97,7 @@ def name_a_different_default_policy(stage: Stage, server: Agent) -> None:
         server.kill()
         file.write_text(settings)
         stage.start_server(server)
-        wait_until(lambda: expected in stage.migrate("check").stdout, SECONDS_MAX, f"check said {expected!r}")
+        stage.await_output("check", expected)
 
     strict, problem = file.read_text(), f"{server.name} has the default policy allow, but q1 has the default policy deny"
     restart(strict.replace('"deny"', '"allow"'), problem)
@@ -146,7 +146,7 @@ def a_hold_ends_when_the_command_fails_or_dies(stage: Stage, programs: Programs)
     programs.go_on()
     stage.expect("switch -stop-command='kill -INT $PPID; exec sleep 60'", 1, "interrupted", "uses Consul's servers")
     kill_at(stage, f"{SWITCH} -timeout=1s", SWITCH_STEPS[0])
-    wait_until(lambda: "uses Consul's" in stage.migrate("status").stdout, SECONDS_MAX, "the switch was called off")
+    stage.await_output("status", "uses Consul's")
     stage.follow("If a move fails")
     programs.go_on()
 
