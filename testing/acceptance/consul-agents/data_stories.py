@@ -40,19 +40,16 @@ def anti_entropy_comes_to_rest(stage: Stage) -> None:
         {"Name": "meshed", "Port": 2, "Weights": {"Passing": 3, "Warning": 0}, "Connect": {"SidecarService": sidecar}},
     ):
         agent.must("PUT", "agent/service/register", service)
-
-    def synced_in_full_sync(marker: str) -> list[str]:
-        """A new token starts a full sync, which removes a stray. The marker's own sync can only follow it."""
-        start = len(agent.log.read_text())
-        register(stage.server, agent.name, "stray", SkipNodeUpdate=True)
-        token = stage.server.must("PUT", "acl/token", {"Policies": [{"Name": "global-management"}]})
-        agent.must("PUT", "agent/token/agent", {"Token": token["SecretID"]})
-        follows(stage.server, "stray", [])
-        agent.must("PUT", "agent/service/register", {"Name": marker})
-        agent.logs(f"Synced service: service={marker}")
-        return re.findall(r"Synced (.*)", agent.log.read_text()[start:])
-
-    same(synced_in_full_sync("marker"), ["service: service=marker"])
+    agent.logs("Synced service: service=meshed-sidecar-proxy")
+    start = len(agent.log.read_text())
+    # A new default token starts a full sync, which removes the stray. The marker's own sync can only follow that.
+    register(stage.server, agent.name, "stray", SkipNodeUpdate=True)
+    agent.must("PUT", "agent/token/default", {"Token": MANAGER})
+    follows(stage.server, "stray", [])
+    agent.must("PUT", "agent/service/register", {"Name": "marker"})
+    agent.logs("Synced service: service=marker")
+    agent.must("PUT", "agent/token/default", {"Token": ""})
+    same(re.findall(r"Synced (.*)", agent.log.read_text()[start:]), ["service: service=marker"])
 
 
 def a_subscription_has_all_that_a_query_has(stage: Stage) -> None:
