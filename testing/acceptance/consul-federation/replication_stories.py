@@ -13,6 +13,7 @@ from lib.issued import active_root, rotate_root
 from lib.jwt import Issuer
 from lib.members import MANAGER, QUORATE, Member, eventually
 from lib.mixed import AUTO_ENCRYPT, NO_ACLS, Stage
+from server import ServerError
 
 MANAGEMENT_POLICY = "acl/policy/00000000-0000-0000-0000-000000000001"
 WRITES_KEYS = 'key_prefix "" { policy = "write" }'
@@ -75,7 +76,7 @@ def await_copy(primary: Member, secondary: Member) -> None:
     assert any(wanted.values()), "the primary does not answer"
     try:
         eventually(lambda: global_data(secondary) == wanted, "the secondary had everything")
-    except AssertionError:
+    except ServerError:
         same(global_data(secondary), wanted)
         raise
 
@@ -219,6 +220,16 @@ def a_restore_in_the_primary_is_copied(_: Stage, primary: Member, secondary: Mem
     await_copy(primary, secondary)
 
 
+@in_both_roles
+def more_tokens_than_fit_a_batch_are_copied(_: Stage, primary: Member, secondary: Member):
+    rules = policy(primary, WRITES_KEYS)
+    with ThreadPoolExecutor(8) as pool:
+        tokens = list(pool.map(lambda _: token(primary, rules), range(2_100)))
+    await_copy(primary, secondary)
+    last = max(tokens, key=lambda it: it["AccessorID"])
+    same(secondary.must("GET", f"acl/token/{last['AccessorID']}")["SecretID"], last["SecretID"])
+
+
 def consul_denies_what_it_cannot_enforce(stage: Stage):
     primary, secondary = stage.under_quorate
     set_protocol(primary, "shop")
@@ -260,8 +271,10 @@ def tokens_work_without_being_copied(stage: Stage, primary: Member, other: Membe
 
 def a_primary_that_lost_its_data_deletes_nothing(stage: Stage):
     """hashicorp/consul#8210: a secondary of Consul loses whatever its primary lacks."""
-    for changes, copies in (({}, 2), (NO_ACLS, 1)):
+    for changes, copies in (({}, 2), (NO_ACLS, 1), (NO_ACLS | {"connect": None, "auto_encrypt": None}, 1)):
         primary, secondary = stage.federate(stage.consul, QUORATE, **changes)
+        if "acl" not in changes:
+            policy(primary, WRITES_KEYS)
         set_protocol(primary, "web")
         await_copy(primary, secondary)
         before, archive = global_data(secondary), primary.exchange("GET", "snapshot").body
@@ -275,6 +288,8 @@ def a_primary_that_lost_its_data_deletes_nothing(stage: Stage):
         set_protocol(primary, "web", "grpc")
         await_copy(primary, secondary)
         await_conflicts(secondary, 0)
+        primary.kill()
+        secondary.kill()
 
 
 def copies_continue_after_a_move_without_consent(stage: Stage):
@@ -318,6 +333,7 @@ LONG_TESTS = [
     the_secondary_signs_under_a_new_root,
     federation_states_have_no_gateways,
     tokens_work_without_being_copied,
+    more_tokens_than_fit_a_batch_are_copied,
     consuls_agent_enrols_in_our_secondary,
     a_primary_that_lost_its_data_deletes_nothing,
     # This one stops all other agents.

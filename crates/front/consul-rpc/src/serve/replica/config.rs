@@ -70,6 +70,14 @@ fn all_entries() -> ConfigQuery {
 }
 
 async fn ask_unfiltered(context: &Context, query: ConfigQuery) -> Result<Answered, Refusal> {
+    if context.wait().is_some() {
+        // Changes to hidden entries end no wait, so the refusal would come minutes late.
+        refuse_filtered(&context.without_wait(), query.clone()).await?;
+    }
+    refuse_filtered(context, query).await
+}
+
+async fn refuse_filtered(context: &Context, query: ConfigQuery) -> Result<Answered, Refusal> {
     let could_tell = can_tell_if_filtered(context).await?;
     let answered = secondary::ask(context, query.into()).await?;
     if could_tell && !answered.answer.is_filtered && can_tell_if_filtered(context).await? {

@@ -6,7 +6,7 @@ use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Caller, Refusal};
 
-use super::resolve::{holder, is_agent};
+use super::resolve::{holder, is_agent, must_hide_token};
 use crate::fields::{Binary, Fields};
 use crate::serve::context::{Context, Outcome};
 
@@ -25,7 +25,11 @@ pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome 
     let node = context.node();
     // An agent names the primary datacenter, but the rules of its own count.
     let context = context.to(if is_agent(context) { node.datacenter() } else { context.datacenter() });
-    let holder = holder(&context.by(Caller::with_token(&field(arguments, "ACL").text()))).await?;
+    let context = context.by(Caller::with_token(&field(arguments, "ACL").text()));
+    let holder = holder(&context).await?;
+    if must_hide_token(&context) {
+        return Err(Refusal::unknown_token());
+    }
     let result = Fields::new()
         .with("Parent", if holder.allows_by_default { "allow" } else { "deny" })
         // The answer has no place for an expiry, so such a token is not cached.

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
-use quorate_protocol::{AclQuery, Answer, Caller, DefaultPolicy, Query, Refusal, TokenFilter, rules_of_identities};
+use quorate_protocol::{
+    AclQuery, Answer, Caller, Consistency, DefaultPolicy, Query, Refusal, TokenFilter, rules_of_identities,
+};
 use quorate_state::{AclEntry, AclId};
 
 use super::entries::{entry_fields, id, stub_fields};
@@ -35,8 +37,10 @@ async fn own_token(context: &Context) -> Outcome {
     } else {
         ask(context, AclQuery::OwnToken, Box::new(|found| source.with("Token", found.first().map(entry_fields)))).await
     };
+    let no_token = || Ok(Fields::new().with("KnownLeader", true).into());
     match outcome {
-        Err(refusal) if refusal == Refusal::unknown_token() => Ok(Fields::new().with("KnownLeader", true).into()),
+        Ok(_) if context.consistency() == Consistency::STALE && resolve::must_hide_token(context) => no_token(),
+        Err(refusal) if refusal == Refusal::unknown_token() => no_token(),
         outcome => outcome,
     }
 }

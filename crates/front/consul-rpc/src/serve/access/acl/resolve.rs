@@ -42,6 +42,15 @@ pub(super) fn is_agent(context: &Context) -> bool {
     matches!(context.asker(), Asker::Client(_))
 }
 
+/// Whether a secondary of Consul 1.8 asks about a token that is local to this datacenter. It must not learn of one: it
+/// takes its own refusal of such a token for an outage, during which it may allow everything.
+pub(super) fn must_hide_token(context: &Context) -> bool {
+    let node = context.node();
+    !is_agent(context)
+        && node.foreign_release(context.address()) < [1, 9, 0]
+        && matches!(node.own_acl_entries(context.caller()).first(), Some(AclEntry::Token(token)) if token.is_local)
+}
+
 /// The caller's token, with the made-up policy in place of all that it has.
 pub(super) async fn token(context: &Context) -> Result<Fields, Refusal> {
     let holder = holder(context).await?;
