@@ -1,4 +1,4 @@
-"""Consul's agents get certificates for themselves and for services, in a cluster that was always Quorate's."""
+"""Consul's agents get certificates for themselves and for services."""
 
 import contextlib
 import functools
@@ -11,6 +11,7 @@ from lib.issued import DNS_NAME, HTTPS_PORT, active_root, rotate_root, serves_ht
 from lib.jwt import AUDIENCE, ISSUER, Issuer
 from lib.members import MANAGER, QUORATE, TLS, Member, eventually
 from lib.mixed import AUTO_ENCRYPT, Stage
+from move_stories import Cluster
 from server import DIE_WITH_PARENT
 
 HTTPS = {"ports": {"https": HTTPS_PORT}}
@@ -38,8 +39,8 @@ def encrypted(stage: Stage) -> Member:
 
 
 def with_auto_config(stage: Stage, subject: str) -> Member:
-    settings = {"intro_token": issuer().token(sub=subject), "server_addresses": [server_of(stage).address], "dns_sans": [DNS_NAME]}
-    return stage.add(stage.consul, TLS | HTTPS | {"auto_config": settings | {"enabled": True}})
+    settings = {"intro_token": issuer().token(sub=subject), "server_addresses": [server_of(stage).address]}
+    return stage.add(stage.consul, TLS | HTTPS | {"auto_config": settings | {"enabled": True, "dns_sans": [DNS_NAME]}})
 
 
 @functools.cache
@@ -67,7 +68,8 @@ def auto_config_brings_the_key_the_token_and_the_policy(stage: Stage) -> None:
 
 
 def a_refused_agent_learns_why(stage: Stage) -> None:
-    server, closed = server_of(stage), stage.add_server(QUORATE, auto_encrypt=None, auto_config=server_of(stage).settings["auto_config"])
+    server = server_of(stage)
+    closed = stage.add_server(QUORATE, auto_encrypt=None, auto_config=server.settings["auto_config"])
     for agent, reason in [
         (with_auto_encrypt(stage, server, acl={"tokens": None}), "lacks permission 'node:write'"),
         (with_auto_encrypt(stage, server, "server.dc1.consul"), "is a name of servers"),
@@ -94,8 +96,8 @@ def the_proxies_of_both_programs_connect(stage: Stage) -> None:
     with contextlib.ExitStack() as stack:
         service = stack.enter_context(socket.create_server(("127.0.0.1", SERVICE_PORT)))
         for agent, name, sidecar in ((ours, "db", {"Port": 21001}), (theirs, "web", upstreams)):
-            sidecar = sidecar | {"Check": {"TTL": "1h", "Status": "passing"}}
-            agent.must("PUT", "agent/service/register", {"Name": name, "Port": SERVICE_PORT, "Connect": {"SidecarService": sidecar}})
+            connect = {"SidecarService": sidecar | {"Check": {"TTL": "1h", "Status": "passing"}}}
+            agent.must("PUT", "agent/service/register", {"Name": name, "Port": SERVICE_PORT, "Connect": connect})
             flags = [f"-sidecar-for={name}", f"-http-addr={agent.address}:8500", f"-token={MANAGER}"]
             log = stack.enter_context(agent.log.open("a"))
             proxy = subprocess.Popen([*DIE_WITH_PARENT, agent.binary, "connect", "proxy", *flags], stdout=log, stderr=log)
@@ -127,6 +129,31 @@ def a_new_root_renews_all_certificates(stage: Stage) -> None:
         agent.ready()
 
 
+def certificates_and_cached_tokens_follow_a_move(stage: Stage) -> None:
+    cluster = Cluster(stage)
+    agent = with_auto_encrypt(stage, cluster.old[0], acl={"token_ttl": "1h"}).ready()
+
+    def leaf_index(service: str) -> int:
+        return eventually(lambda: agent.get(f"agent/connect/ca/leaf/{service}"), "a certificate was signed")["ModifyIndex"]
+
+    def check_renewal() -> None:
+        root = rotate_root(cluster.ours)
+        eventually(lambda: serves_https(agent, root), "the agent had a certificate from the new root")
+        same([agent.request("GET", "agent/self", token=token)[0] for token in (MANAGER, "")], [200, 403])
+
+    agent.must("GET", "agent/self")
+    before = max(leaf_index(f"before-{number}") for number in range(20))
+    cluster.switch()
+    assert leaf_index("there") > before
+    check_renewal()
+    join = cluster.start_apart()
+    cluster.until_migrate("check", join)
+    there = max(leaf_index(f"there-{number}") for number in range(20))
+    cluster.migrate("back", join)
+    assert leaf_index("back") > there
+    check_renewal()
+
+
 TESTS = [
     auto_encrypt_gets_its_names_from_the_active_root,
     each_certificate_has_a_greater_index,
@@ -137,4 +164,5 @@ LONG_TESTS = [
     a_follower_enrols_an_agent_with_an_rsa_key_and_no_ca_file,
     the_proxies_of_both_programs_connect,
     a_new_root_renews_all_certificates,
+    certificates_and_cached_tokens_follow_a_move,
 ]

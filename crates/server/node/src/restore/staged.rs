@@ -145,6 +145,14 @@ impl Reading {
 }
 
 impl Reading {
+    /// Lets our indexes start above Consul's log, not only above its tables. It also numbers certificates by its log, and
+    /// its agents ignore a renewal with a lower index.
+    fn continue_after_log(&mut self) {
+        if let Some(Record::Header(header)) = self.step.first_mut() {
+            header.index = header.index.max(self.restored.index);
+        }
+    }
+
     /// Leaves out what the active format can't express. A partly upgraded cluster should still be able to restore the
     /// rest.
     fn leave_out_since(&mut self, active: Format) {
@@ -243,6 +251,7 @@ impl Staged {
     async fn take_step(&mut self) -> Result<(), RestoreError> {
         self.reading.leave_out_since(self.handle.0.role.router().route().format());
         if let Some((_, delays)) = &mut self.migration {
+            self.reading.continue_after_log();
             delays.add_to(&mut self.reading.step);
         }
         let records = std::mem::take(&mut self.reading.step);
