@@ -46,7 +46,8 @@ def agents_of_both_programs_share_a_pool(stage: Stage):
     for sender, receiver in ((ours, theirs), (theirs, ours)):
         sender.must("PUT", f"event/fire/{sender.name}")
         eventually(functools.partial(receiver.get, f"event/list?name={sender.name}"), "the event had arrived")
-    theirs.must("POST", "operator/keyring", {"Key": SECOND_KEY})
+    # In 1.8, only servers change keys.
+    (stage.server if stage.is_older else theirs).must("POST", "operator/keyring", {"Key": SECOND_KEY})
     assert SECOND_KEY in (stage.agent.data / "serf/local.keyring").read_text()
     ours.must("DELETE", "operator/keyring", {"Key": SECOND_KEY})
     assert SECOND_KEY not in (stage.agent.data / "serf/local.keyring").read_text()
@@ -109,6 +110,7 @@ def an_untested_build_is_told_why(stage: Stage):
     eventually(lambda: "was not tested" in upgraded.request("GET", "kv/a")[1], "its calls were refused")
     eventually(lambda: health(server, upgraded) == ["critical"], "its node was unhealthy")
     server.kill()
+    server.settings["retry_join"] = [bridge.address]
     server.start(QUORATE)
     eventually(lambda: bridge.request("PUT", "kv/a", 1)[0] == 200, "the server was back in that pool")
 

@@ -114,7 +114,7 @@ pub(crate) fn to_consul(overview: &Overview, consul: &RaftView) -> Vec<String> {
     let exposed = format!("Consul's agents may use these empty servers; stop Consul now, and {START_APART}");
     let in_two_pools: [Rule<'_>; _] =
         [(&|it| is_live(it, Kind::ConsulServer) && !overview.apart.contains(&it.name), &exposed)];
-    let is_one_pool = overview.open_servers.is_empty() && overview.apart.is_empty();
+    let is_one_pool = overview.open_servers.is_empty();
     let placement = apply(overview, if is_one_pool { &in_one_pool } else { &in_two_pools });
     let mut obstacles = [either_way(overview, consul), apply(overview, &rules), placement].concat();
     if consul.has_data || is_unconfirmed(overview) {

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{MigrationError, Migrator};
 use crate::leader::mark_failed;
-use crate::members::{Member, Presence};
+use crate::members::{Member, Presence, allows_consul_agents};
 
 /// Longer than gossip takes to notice that a host has died, in any pool.
 const DETECTION_MAX: Duration = Duration::from_mins(3);
@@ -26,11 +26,15 @@ const DETECTION_INTERVAL: Duration = Duration::from_secs(1);
 impl Migrator {
     /// Also deals with Consul's servers in the pool at this gossip address, unless that is this server's pool.
     pub async fn with_pool_at(mut self, address: SocketAddr) -> Result<Self, Refusal> {
+        if !allows_consul_agents(&self.gossip) {
+            let problem = "-join is for servers with allow_consul_agents; start Consul's servers in this pool";
+            return Err(Refusal::Other(problem.to_owned()));
+        }
         let failed =
             |problem: &dyn std::fmt::Display| Refusal::Other(format!("the gossip pool at {address}: {problem}"));
         let members: Vec<_> = match self.gossip.preview(address).await {
             Ok(members) => members.into_iter().map(Member::from).collect(),
-            // The command must still be able to end its hold.
+            // The command must still be able to end its hold. An upload is refused without these members.
             Err(_) if self.node.0.store.migration().course.phase.is_moving() => return Ok(self),
             Err(problem) => return Err(failed(&problem)),
         };

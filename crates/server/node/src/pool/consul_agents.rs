@@ -13,11 +13,11 @@ impl Pool {
     pub(crate) fn consul_agent_at(&self, address: IpAddr) -> Result<Option<[u32; 3]>, String> {
         let Some(gossip) = &self.gossip else { return Ok(None) };
         let mut agents: Vec<_> = gossip.members_at(address.to_canonical()).iter().map(Member::from).collect();
-        // One that gossip takes for gone may be back, unless a different member has its address now.
+        agents.retain(Member::is_consul_agent);
+        // One that gossip takes for gone may be back, unless a different one has its address now.
         if agents.iter().any(is_alive) {
             agents.retain(is_alive);
         }
-        agents.retain(Member::is_consul_agent);
         if !agents.is_empty() && !allows_consul_agents(gossip) {
             return Err("this server of Quorate does not have allow_consul_agents = true".to_owned());
         }
