@@ -5,7 +5,7 @@ import uuid
 
 from lib.checks import same
 from lib.members import QUORATE, Member, eventually
-from lib.mixed import Stage
+from lib.mixed import AUTO_ENCRYPT, Stage
 from server import ServerError
 
 # Serf's numbers for a member's status.
@@ -64,11 +64,16 @@ class Site:
         self.serving = self.ours
 
     def start_empty(self, **changes) -> None:
-        self.empty = self.start_consul(retry_join=[self.server.address], **changes)
+        def live_servers() -> set[str]:
+            members = self.server.must("GET", "agent/members")
+            return {it["Name"] for it in members if it["Status"] == ALIVE and it["Tags"]["role"] == "consul"}
 
-    def back(self) -> None:
-        self.await_command("check")
-        self.migrate("back")
+        eventually(lambda: live_servers() == {server.name for server in self.ours}, "the old servers counted as failed")
+        self.empty = self.start_consul(**{"retry_join": [self.server.address]} | changes)
+
+    def back(self, *flags: str) -> None:
+        self.await_command("check", *flags)
+        self.migrate("back", *flags)
         self.serving = self.empty
 
     def sees_only_the_servers_of(self, other: "Site") -> bool:
@@ -148,6 +153,33 @@ def the_primary_moves_last_and_twice(stage: Stage):
     check_federation(primary, secondary)
 
 
+def agents_of_both_kinds_keep_their_locks(stage: Stage):
+    primary, secondary = federation(stage)
+    agents = [stage.add_agent(binary, secondary.server, **AUTO_ENCRYPT).ready() for binary in (QUORATE, stage.consul)]
+    sessions = {agent: agent.must("PUT", "session/create")["ID"] for agent in agents}
+    for agent, session in sessions.items():
+        assert agent.must("PUT", f"kv/{agent.name}?acquire={session}")
+
+    def check_agents() -> None:
+        check_federation(primary, secondary)
+        for agent, session in sessions.items():
+            eventually(functools.partial(agent.get, "kv/site?dc=dc1"), f"{agent.name} reached dc1")
+            lock = eventually(functools.partial(agent.get, f"kv/{agent.name}"), f"{agent.name} reached its servers")
+            same(lock[0]["Session"], session)
+
+    secondary.start_ours(allow_consul_agents=True)
+    secondary.switch()
+    check_agents()
+    primary.start_ours()
+    primary.switch()
+    check_agents()
+    if stage.is_older:
+        return
+    secondary.start_empty(retry_join=None)
+    secondary.back(f"-join={secondary.empty[0].address}:8301")
+    check_agents()
+
+
 def check_names_what_would_cut_a_datacenter_off(stage: Stage):
     primary, secondary = federation(stage)
     primary.start_ours(allow_consul_datacenters=None)
@@ -159,4 +191,9 @@ def check_names_what_would_cut_a_datacenter_off(stage: Stage):
 
 
 TESTS = [a_secondary_moves_there_and_back]
-LONG_TESTS = [all_move_with_the_primary_first, the_primary_moves_last_and_twice, check_names_what_would_cut_a_datacenter_off]
+LONG_TESTS = [
+    all_move_with_the_primary_first,
+    the_primary_moves_last_and_twice,
+    agents_of_both_kinds_keep_their_locks,
+    check_names_what_would_cut_a_datacenter_off,
+]

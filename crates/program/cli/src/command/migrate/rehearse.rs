@@ -68,7 +68,11 @@ async fn lists(consul: &Client) -> Result<Vec<(&'static str, Vec<String>)>, Fail
     // The list of policies lacks their rules.
     let policies = entries(consul, "acl/policies", &[]).await?;
     let policies = policies.iter().filter_map(|policy| Some(format!("acl/policy/{}", policy["ID"].as_str()?)));
-    let acls = ["tokens", "roles", "auth-methods", "binding-rules"].map(|list| format!("acl/{list}"));
+    // A secondary that doesn't copy tokens lists those of the primary, and has no logins.
+    let lacks_tokens =
+        entries(consul, "acl/replication", &[]).await?.iter().any(|it| it["ReplicationType"] == "policies");
+    let acls: &[_] = if lacks_tokens { &["roles"] } else { &["tokens", "roles", "auth-methods", "binding-rules"] };
+    let acls = acls.iter().map(|list| format!("acl/{list}"));
     let one = |path: &str| vec![path.to_owned()];
     Ok(vec![
         ("keys", one("kv/")),
