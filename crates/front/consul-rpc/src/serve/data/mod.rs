@@ -27,7 +27,7 @@ pub(super) const METHODS: &[Method] = methods! {
     "Catalog.NodeServices" ["Node"] => catalog::node_services,
     "Catalog.Register" [
         "ID", "Node", "Address", "TaggedAddresses", "NodeMeta", "Service", "Check", "Checks", "SkipNodeUpdate",
-        "CreateIndex", "ModifyIndex"
+        "PeerName", "CreateIndex", "ModifyIndex"
     ] => registration::register,
     "Catalog.ServiceList" [] => catalog::service_names,
     "Catalog.ServiceNodes" [

@@ -2,7 +2,7 @@
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Body, Consistency, Govern, Query, Refusal, Reply, Server, StatusFreshness};
+use quorate_protocol::{Access, Body, Consistency, Govern, Query, Refusal, Reply, Resource, Server, StatusFreshness};
 use quorate_state::quote;
 
 use super::results::list;
@@ -61,6 +61,10 @@ pub(super) async fn remove_by_address(context: &Context, arguments: &Value<'_>) 
 }
 
 async fn remove(context: &Context, kind: &str, wanted: &str, key: fn(&Server) -> String) -> Outcome {
+    // The leader checks this too, but only if there is such a server.
+    if !context.is_remote() {
+        context.node().permissions(context.caller()).await?.require(Resource::Operator, Access::Write, "")?;
+    }
     let missing = || Refusal::Other(format!("{kind} {} was not found in the Raft configuration", quote(wanted)));
     let server = servers_for_operator(context).await?.into_iter().find(|it| key(it) == wanted).ok_or_else(missing)?;
     tracing::info!(server = server.name, id = %server.id, client = %context.address(), "removal of a server requested");

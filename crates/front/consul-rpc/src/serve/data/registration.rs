@@ -6,6 +6,7 @@ use quorate_base::msgpack::Value;
 use quorate_protocol::{Refusal, validate};
 use quorate_state::{Check, Deregistration, Operation, Registration, Service};
 
+use super::arguments::names_peer;
 use super::results::done;
 use crate::serve::context::{Context, Outcome, Output};
 use crate::serve::method::only_fields;
@@ -37,6 +38,9 @@ pub(super) async fn deregister(context: &Context, arguments: &Value<'_>) -> Outc
 fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
     let (node, checks) = (read_node(arguments), field(arguments, "Checks").items());
     validate::check_count(checks.len()).map_err(Refusal::Other)?;
+    if [arguments, field(arguments, "Service"), field(arguments, "Check")].into_iter().chain(checks).any(names_peer) {
+        return Err(Refusal::Other("cannot register requests with PeerName in them".to_owned()));
+    }
     let service = given(arguments, "Service").map(|it| service(&node.name, it)).transpose()?;
     service.iter().try_for_each(validate::proxy).map_err(Refusal::Other)?;
     let checks = checks.iter().chain(given(arguments, "Check")).map(|it| check(it).map(with_kind));

@@ -24,6 +24,9 @@ use crate::serve::guest::Guest;
 use crate::serve::refusal::is_not_taken;
 
 const METHOD: &str = "/subscribe.StateChangeSubscription/Subscribe";
+/// How the methods of cluster peering begin, and their error. The web UI looks for its last words.
+const PEERING: &str = "/hashicorp.consul.internal.peering.";
+const NO_PEERING: &str = "Quorate does not serve cluster peering: peering must be enabled to use this endpoint";
 
 /// The longest wait of one query. Consul's datacenters end no wait when a token changes, so it takes this long there.
 const WAIT: Duration = Duration::from_secs(60);
@@ -46,6 +49,9 @@ pub(super) async fn serve(guest: &Arc<Guest>, mut exchange: Exchange) {
 
 async fn follow(guest: &Arc<Guest>, exchange: &mut Exchange) -> Result<Infallible, Status> {
     let _call = guest.enter_call()?;
+    if exchange.method.starts_with(PEERING) {
+        return Err(Code::FailedPrecondition.because(NO_PEERING));
+    }
     if exchange.method != METHOD {
         return Err(Code::Unimplemented.because(format!("Quorate's servers do not serve {}", exchange.method)));
     }

@@ -34,6 +34,7 @@ pub(super) enum Code {
     /// Consul uses this for its ordinary errors.
     Unknown = 2,
     InvalidArgument = 3,
+    FailedPrecondition = 9,
     /// The agent drops what it has, and subscribes again.
     Aborted = 10,
     Unimplemented = 12,
