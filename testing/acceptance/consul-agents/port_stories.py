@@ -122,7 +122,8 @@ def snapshots_arrive_whole_and_so_do_their_errors(stage: Stage) -> None:
     archive = (stage.directory / "whole.snap").read_bytes()
     agent.must("DELETE", "kv/large?recurse")
     same(agent.request("GET", "snapshot", token="")[0], 403)
-    same(agent.exchange("PUT", "snapshot", archive, token="").status, 403)
+    for unread in (archive, b"damaged"):
+        same(agent.exchange("PUT", "snapshot", unread, token="").status, 403)
     for damaged in (b"", archive[: len(archive) // 2], LARGE * 20):
         says(agent.exchange("PUT", "snapshot", damaged).body.decode(), "failed to restore the snapshot")
     same(agent.request("GET", "kv/large/0")[0], 404)

@@ -8,7 +8,7 @@ use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_base::network::Stream;
 use quorate_node::{Asker, Restore};
-use quorate_protocol::{Archive, Body, Consistency, Refusal, Reply, RestoreError, unexpected_reply};
+use quorate_protocol::{Access, Archive, Body, Consistency, Refusal, Reply, Resource, RestoreError, unexpected_reply};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
@@ -74,14 +74,7 @@ async fn carry_out(
 }
 
 async fn restore(context: &Context, stream: &mut Box<dyn Stream>, mut piece: Vec<u8>) -> Result<(), Refusal> {
-    match context.asker() {
-        Asker::Client(_) => {}
-        Asker::Remote(_) if !context.is_remote() => {}
-        Asker::Remote(_) | Asker::Removed | Asker::Server => return Err(Refusal::NoPath),
-    }
-    if context.consistency() == Consistency::STALE {
-        return Err(Refusal::Other("stale not allowed for restore".to_owned()));
-    }
+    check_restore(context).await?;
     let client = context.address();
     let mut restore = Restore::begin(context.node(), context.datacenter(), context.caller().clone(), Some(client))?;
     loop {
@@ -93,6 +86,21 @@ async fn restore(context: &Context, stream: &mut Box<dyn Stream>, mut piece: Vec
         restore.feed(&piece).await.map_err(not_restored)?;
         piece.clear();
     }
+}
+
+/// The node checks each step too, but only a caller that may restore should make this server unpack anything.
+async fn check_restore(context: &Context) -> Result<(), Refusal> {
+    let (node, caller) = (context.node(), context.caller());
+    let permissions = match (context.asker(), context.is_remote()) {
+        (Asker::Client(_) | Asker::Remote(_), false) => node.cluster_permissions(caller).await?,
+        (Asker::Client(_), true) => node.permissions_in(context.datacenter(), caller).await?,
+        (Asker::Remote(_) | Asker::Removed | Asker::Server, _) => return Err(Refusal::NoPath),
+    };
+    permissions.require(Resource::Acl, Access::Write, "")?;
+    if context.consistency() == Consistency::STALE {
+        return Err(Refusal::Other("stale not allowed for restore".to_owned()));
+    }
+    Ok(())
 }
 
 fn not_restored(error: RestoreError) -> Refusal {
