@@ -79,11 +79,13 @@ pub(super) async fn delete_role(context: &Context, arguments: &Value<'_>) -> Out
 }
 
 pub(super) async fn delete_auth_method(context: &Context, arguments: &Value<'_>) -> Outcome {
-    delete(context, Ok(AclId::AuthMethod(field(arguments, "AuthMethodName").text()))).await
+    delete(context, Ok(AclId::AuthMethod(field(arguments, "AuthMethodName").text()))).await.map(|_| Output::of(true))
 }
 
 pub(super) async fn delete_binding_rule(context: &Context, arguments: &Value<'_>) -> Outcome {
-    delete(context, id(arguments, "BindingRuleID", "binding rule").map(AclId::BindingRule)).await
+    delete(context, id(arguments, "BindingRuleID", "binding rule").map(AclId::BindingRule))
+        .await
+        .map(|_| Output::of(true))
 }
 
 pub(super) async fn log_in(context: &Context, arguments: &Value<'_>) -> Outcome {
@@ -104,8 +106,9 @@ async fn write(context: &Context, entry: Result<AclEntry, Refusal>) -> Outcome {
     change(context, entry.map(AclRequest::Write)).await
 }
 
+/// Callers ignore the result, but it must have the right type: a string, except for auth methods and binding rules.
 async fn delete(context: &Context, id: Result<AclId, Refusal>) -> Outcome {
-    change(context, id.map(AclRequest::Delete)).await
+    change(context, id.map(AclRequest::Delete)).await.map(|_| Output::of(""))
 }
 
 /// If the request is invalid, only a caller who could have made it learns why.

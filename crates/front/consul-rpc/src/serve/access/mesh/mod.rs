@@ -29,8 +29,8 @@ pub(crate) const METHODS: &[Method] = methods! {
     "Internal.ServiceGateways" ["ServiceName", "ServiceKind"] => unserved::envoy,
     "Internal.IntentionUpstreams" ["ServiceName"] => unserved::envoy,
     "Internal.IntentionUpstreamsDestination" ["ServiceName"] => unserved::envoy,
-    "Catalog.VirtualIPForService" ["ServiceName", "PeerName"] => unserved::envoy,
+    "Catalog.VirtualIPForService" ["ServiceName", "PeerName"] => unserved::virtual_ip,
     "Internal.PeeredUpstreams" [] => unserved::peering,
     "Internal.ExportedPeeredServices" [] => unserved::peering,
-    "Internal.ExportedServicesForPeer" ["PeerName"] => unserved::peering,
+    "Internal.ExportedServicesForPeer" ["PeerName"] => unserved::exported_services,
 };
