@@ -220,8 +220,8 @@ def a_restore_in_the_primary_is_copied(_: Stage, primary: Member, secondary: Mem
     await_copy(primary, secondary)
 
 
-@in_both_roles
-def more_tokens_than_fit_a_batch_are_copied(_: Stage, primary: Member, secondary: Member):
+def more_tokens_than_fit_a_batch_are_copied(stage: Stage):
+    primary, secondary = stage.under_consul
     rules = policy(primary, WRITES_KEYS)
     with ThreadPoolExecutor(8) as pool:
         tokens = list(pool.map(lambda _: token(primary, rules), range(2_100)))

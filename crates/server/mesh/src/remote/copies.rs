@@ -91,3 +91,22 @@ fn id_of(ends: &[String; 2]) -> String {
     let hex = format!("{:032x}", u128::from_be_bytes(hash.as_ref().first_chunk().copied().unwrap_or_default()));
     [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn decisions(entry: &Value) -> Vec<String> {
+        let sources = enforceable_sources(entry, [1, 13, 9]);
+        sources.iter().map(|source| format!("{} {}", source.text("Action"), source.text("Name"))).collect()
+    }
+
+    #[test]
+    fn conditions_that_consul_would_drop_allow_nothing() {
+        let source = |name, group| json!({"Name": name, "Action": "allow", "SamenessGroup": group});
+        let mut entry = json!({"Sources": [source("web", "all"), source("web", ""), source("api", "all")]});
+        assert_eq!(decisions(&entry), ["allow web", "deny api"]);
+        entry.set("JWT", json!({"Providers": [{"Name": "sso"}]}));
+        assert_eq!(decisions(&entry), ["deny *"]);
+    }
+}

@@ -43,8 +43,8 @@ impl ForeignSource {
     pub(super) async fn complete(&mut self, link: &Link, delta: &mut Delta) -> Result<(), Refusal> {
         let origin = origin_of(link).await?;
         if self.origin.replace(origin) != Some(origin) {
-            // The primary's data was replaced, and nobody knows whether before or after it was read.
-            return Err(Refusal::NotPrimary);
+            // That may have happened before or after it was read.
+            return Err(Refusal::Other("the primary's data was replaced by that of a different cluster".to_owned()));
         }
         let is_unused = origin == Origin::UNKNOWN && delta.cursor.index == 1;
         delta.lineage = if is_unused { Origin::UNUSED.0 } else { origin.0 };

@@ -28,7 +28,10 @@ pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
     require_operator(context, Access::Read).await?;
     let meta = after_wait(context).await?;
     Ok(meta
-        .with("State", datacenters(context).await?.iter().find(|name| ***name == *wanted).map(|it| state(it)))
+        .with(
+            "State",
+            datacenters(context).await?.iter().find(|name| name.eq_ignore_ascii_case(&wanted)).map(|it| state(it)),
+        )
         .into())
 }
 
