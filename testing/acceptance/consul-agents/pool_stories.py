@@ -2,11 +2,10 @@
 
 import base64
 import functools
-import pathlib
 
 from lib.checks import same
 from lib.members import MANAGER, QUORATE, Member, eventually
-from lib.mixed import Stage
+from lib.mixed import Stage, untested_build
 
 SECOND_KEY = base64.b64encode(b"the second gossip key of a pool!").decode()
 
@@ -29,14 +28,6 @@ def refusal(joiner: Member, target: Member) -> str:
     status, text = joiner.request("PUT", f"agent/join/{target.address}")
     same(status, 500)
     return text
-
-
-def untested_build(stage: Stage) -> pathlib.Path:
-    """The same program with the number of a different release."""
-    binary, number = stage.directory / "untested", b"1.9.7" if stage.is_older else b"1.19.9"
-    binary.write_bytes(stage.consul.read_bytes().replace(stage.release.encode(), number))
-    binary.chmod(0o755)
-    return binary
 
 
 def agents_of_both_programs_share_a_pool(stage: Stage):

@@ -5,7 +5,7 @@ import concurrent.futures
 
 from lib.checks import same
 from lib.members import GOSSIP_KEY, QUORATE, Member, eventually
-from lib.mixed import NO_ACLS, Stage
+from lib.mixed import NO_ACLS, Stage, untested_build
 
 NEW_KEY = base64.b64encode(bytes(range(32))).decode()
 
@@ -113,10 +113,44 @@ def two_of_ours_and_one_of_consuls(stage: Stage):
     same(ours.command("operator", "datacenters", "promote", "dc3").returncode, 0)
 
 
+def a_federation_of_ours_opens_one_server_at_a_time(stage: Stage):
+    primary, secondary = stage.federate(QUORATE, QUORATE, allow_consul_datacenters=None)
+    for server in (secondary, primary):
+        server.kill()
+        server.settings |= stage.allowed
+        server.start(QUORATE)
+        eventually(lambda: primary.get("status/leader?dc=dc2") and secondary.get("status/leader?dc=dc1"), "both had met again")
+    consul = stage.add_secondary(stage.consul, primary, "dc3").ready()
+    eventually(lambda: consul.get("catalog/nodes?dc=dc2"), "dc3 reached dc2")
+    for server in (primary, secondary, consul):
+        server.kill()
+
+
+def reads_go_around_a_dead_server_of_consul(stage: Stage):
+    first, ours = stage.federate(stage.consul, QUORATE)
+    first.must("PUT", "kv/kept", 1)
+    second = stage.add_follower(first).ready()
+    eventually(lambda: f"{second.name}.dc1" in wan_members(ours), "the second server was in the WAN pool")
+    first.kill()
+    same(ours.must("GET", "kv/kept?raw&stale&dc=dc1"), 1)
+    for server in (second, ours):
+        server.kill()
+
+
+def an_untested_release_is_refused_with_the_reason(stage: Stage):
+    ours = stage.add_server(QUORATE, **NO_ACLS).ready()
+    newer = stage.add_server(untested_build(stage), "dc2", **NO_ACLS, retry_join_wan=[ours.address])
+    eventually(lambda: "was not tested" in ours.request("GET", "kv/x?dc=dc2")[1], "the link gave the reason")
+    eventually(lambda: "was not tested" in newer.request("GET", "kv/x?dc=dc1")[1], "Consul got the reason")
+
+
 TESTS = [watches_events_and_queries_cross_in_both_directions, nothing_moves_a_primary_of_consul, the_wrong_pool_harms_nobody]
 LONG_TESTS = [
     either_side_rotates_the_keys_of_all_pools,
     snapshots_cross_in_both_directions,
     a_server_must_have_the_certificate_of_its_datacenter,
     two_of_ours_and_one_of_consuls,
+    a_federation_of_ours_opens_one_server_at_a_time,
+    reads_go_around_a_dead_server_of_consul,
+    an_untested_release_is_refused_with_the_reason,
 ]

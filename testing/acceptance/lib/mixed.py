@@ -88,6 +88,14 @@ class Stage(Members):
         return self.federate(QUORATE, self.consul)
 
 
+def untested_build(stage: Stage) -> pathlib.Path:
+    """The same program with the number of a different release."""
+    binary, number = stage.directory / "untested", b"1.9.7" if stage.is_older else b"1.19.9"
+    binary.write_bytes(stage.consul.read_bytes().replace(stage.release.encode(), number))
+    binary.chmod(0o755)
+    return binary
+
+
 def chosen_stories(folder: pathlib.Path, names: list[str]) -> dict[str, list]:
     """By topic. A name is that of a topic or of a story."""
     chosen, unknown = {}, set(names)
