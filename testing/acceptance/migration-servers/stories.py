@@ -123,7 +123,7 @@ def waiting_servers_ask_consul_about_tokens(stage: Stage, _: Programs) -> None:
     revoked, demoted = (put(consul, "acl/token", {"Policies": [{"Name": "global-management"}]}) for _ in range(2))
 
     def statuses() -> set[int]:
-        routes, tokens = ("operator/migration", "agent/self"), (revoked["SecretID"], demoted["SecretID"])
+        routes, tokens = ("operator/migration", "agent/metrics"), (revoked["SecretID"], demoted["SecretID"])
         return {request(stage.servers[0].address, "GET", route, token=token)[0] for route in routes for token in tokens}
 
     stage.follow("Rehearse")
