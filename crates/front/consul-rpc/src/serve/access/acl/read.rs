@@ -7,7 +7,7 @@ use quorate_base::msgpack::Value;
 use quorate_protocol::{
     AclQuery, Answer, Caller, Consistency, DefaultPolicy, Query, Refusal, TokenFilter, rules_of_identities,
 };
-use quorate_state::{AclEntry, AclId};
+use quorate_state::{AclEntry, AclId, Policy};
 
 use super::entries::{entry_fields, id, stub_fields};
 use super::resolve;
@@ -48,7 +48,7 @@ async fn own_token(context: &Context) -> Outcome {
 fn expanded(entries: &[AclEntry]) -> Fields {
     let mut seen = BTreeSet::new();
     let of_identities = entries.iter().filter_map(AclEntry::grants).flat_map(rules_of_identities);
-    let of_identities = of_identities.filter(|it| seen.insert(it.rules.clone())).map(|it| AclEntry::Policy(it.into()));
+    let of_identities = of_identities.filter(|it| seen.insert(it.rules.clone())).map(synthetic);
     let policies = entries.iter().filter(|it| matches!(it, AclEntry::Policy(_))).cloned().chain(of_identities);
     let roles = entries.iter().filter(|it| matches!(it, AclEntry::Role(_)));
     let or_nil = |list: Vec<Fields>| Some(list).filter(|list| !list.is_empty());
@@ -56,6 +56,12 @@ fn expanded(entries: &[AclEntry]) -> Fields {
         .with("Token", entries.first().map(entry_fields))
         .with("ExpandedPolicies", or_nil(policies.map(|it| entry_fields(&it)).collect()))
         .with("ExpandedRoles", or_nil(roles.map(entry_fields).collect()))
+}
+
+/// Gives the policy of an identity an id and a name, which follow from its rules.
+fn synthetic(policy: Policy) -> AclEntry {
+    let id = resolve::id_of(std::slice::from_ref(&policy.rules));
+    AclEntry::Policy(Policy { id, name: format!("synthetic-policy-{id}"), ..policy }.into())
 }
 
 pub(crate) async fn tokens(context: &Context, arguments: &Value<'_>) -> Outcome {

@@ -10,6 +10,7 @@
 //! The servers of other datacenters look links up in their own copies, so they get the real ones.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
@@ -62,16 +63,17 @@ pub(super) async fn token(context: &Context) -> Result<Fields, Refusal> {
     token.expires_ns = holder.expires_ms.map(|ms| (ms as i64).saturating_mul(NS_PER_MS));
     token.grants = Grants::default();
     if !holder.rules.is_empty() {
-        token.grants.policies.push(Link { id: merged_id(&holder), name: MERGED.to_owned() });
+        token.grants.policies.push(Link { id: id_of(&holder.rules), name: MERGED.to_owned() });
     }
     let meta =
         Fields::new().with("Index", token.stamp.modified.max(1)).with("KnownLeader", context.node().is_in_touch());
     Ok(meta.with("Token", entry_fields(&AclEntry::Token(token.into()))))
 }
 
-fn merged_id(holder: &Holder) -> Uuid {
+/// The id of a made-up policy.
+pub(super) fn id_of(rules: &[Arc<str>]) -> Uuid {
     let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
-    for text in &holder.rules {
+    for text in rules {
         digest.update(&(text.len() as u64).to_be_bytes());
         digest.update(text.as_bytes());
     }
@@ -97,7 +99,7 @@ async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
         // An id always stands for the same rules, so in an outage any state will do.
         Err(refusal) => context.node().last_known_holder(context.caller()).ok_or(refusal)?,
     };
-    let id = merged_id(&holder);
+    let id = id_of(&holder.rules);
     if wanted.texts() != [id.to_string()] {
         return Err(Refusal::denied_without_reason());
     }
