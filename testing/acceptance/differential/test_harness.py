@@ -214,6 +214,16 @@ class Lists(unittest.TestCase):
         self.assertRaises(BadList, self.listed, '[[difference]]\ncase = "x"\n')
         self.assertRaises(BadList, self.listed, '[[difference]]\nplace = "x"\nreason = "r"\nsbject = "y"\n')
 
+    def test_an_entry_may_name_whole_answers(self):
+        listed = self.listed('[[difference]]\ncase = "x"\nanswer = ["403 *no", "500 *never"]\nreason = "r"\n')
+        found, answers = Disagreement("body", "a", "b"), ["403 no", "500 never", "403 not", "200 never"]
+        self.assertEqual([listed.covers("x", "GET /", found, answer) for answer in answers], [True, True, False, False])
+
+    def test_no_mixture_accepts_any_answer(self):
+        entries = [entry for path in HERE.glob("consul-*.toml") for entry in OnPurpose(path).entries]
+        self.assertTrue(entries)
+        self.assertEqual([entry.title for entry in entries if not {"subject", "answer"} & set(entry.patterns)], [])
+
     def test_an_unlisted_difference_fails(self):
         report = Report("/dev/null", False, False, False)
         report.add(Case("kv", "a", None), [Outcome("GET /", [Disagreement("body", "a", "b")])], 0.0)
