@@ -409,7 +409,7 @@ def services_of_other_peers(both):
         both.get(f"/v1/{route}?peer=elsewhere")
     for route in ["catalog/node-services/host", "health/checks/web", "health/state/any", "health/service/web"]:
         both.get(f"/v1/{route}?peer=elsewhere")
-    both.get("/v1/health/service/web?peer=elsewhere&index=1&wait=10ms")
+    both.get("/v1/health/service/web?peer=elsewhere&index=1&wait=1s")
 
 
 @case

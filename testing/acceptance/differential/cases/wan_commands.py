@@ -66,7 +66,7 @@ def event(both: Both) -> None:
         at.command("c1", "event", REMOTE, "-name=by-command")
         # Consul's command lacks the flag.
         for federation in at.federations:
-            if not federation.is_consul:
+            if not federation.release("c1"):
                 federation.wait_for("s2", "/v1/event/list?name=by-command")
 
 
