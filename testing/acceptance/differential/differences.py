@@ -6,7 +6,7 @@ is an error: it is no longer true. Entries with `in_a_cluster` matter only there
 with LONG=1. Those with `race` depend on a race in Consul, and may stay unused.
 
 `answer` is a pattern for the subject's whole answer: status line, headers and body. A list of patterns stands for any
-one of them.
+one of them. An entry with `needs` counts only if the environment variable of this name is set.
 """
 
 import os
@@ -62,11 +62,12 @@ class OnPurpose:
 def read_list(path) -> list[Difference]:
     with open(path, "rb") as file:
         entries = tomllib.load(file).get("difference", [])
+    entries = [entry for entry in entries if "needs" not in entry or os.environ.get(entry["needs"])]
     return [read_entry(entry) for entry in entries if os.environ.get("LONG") or not entry.get("long")]
 
 
 def read_entry(entry: dict) -> Difference:
-    unknown = set(entry) - {*FIELDS, "reason", "in_a_cluster", "long", "race"}
+    unknown = set(entry) - {*FIELDS, "reason", "in_a_cluster", "long", "needs", "race"}
     if unknown or not entry.get("reason") or not {"case", "place"} & set(entry):
         raise BadList(f"an entry needs a reason, and a case or a place; unknown fields: {sorted(unknown)}; entry: {entry}")
     patterns = {name: pattern(entry[name]) for name in FIELDS if name in entry}

@@ -27,7 +27,7 @@ POLL_SECONDS = 0.05
 
 
 def eventually(condition, what: str):
-    """Repeats `condition` until it is true, and returns its value."""
+    """Repeats `condition` until it is true, and returns its value. Raises `ServerError` if that takes too long."""
     return wait_until(condition, SECONDS_MAX, what, POLL_SECONDS)
 
 

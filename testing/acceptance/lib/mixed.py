@@ -56,8 +56,9 @@ class Stage(Members):
 
     def add_secondary(self, binary: pathlib.Path, primary: Member, datacenter: str = "dc2", **changes: Any) -> Member:
         """Starts a datacenter that replicates tokens, and waits until it and the primary reach each other."""
-        settings = {"retry_join_wan": [primary.address], "acl": {"enable_token_replication": True}}
-        server = self.add_server(binary, datacenter, **(changes | merged(settings, changes)))
+        if (acl := changes.get("acl", {})) is not None:
+            changes["acl"] = {"enable_token_replication": True} | acl
+        server = self.add_server(binary, datacenter, **({"retry_join_wan": [primary.address]} | changes))
         for one, other in ((server, primary), (primary, server)):
             path = f"status/leader?dc={other.settings['datacenter']}"
             eventually(functools.partial(one.get, path), f"{one.name} reached {other.name}")

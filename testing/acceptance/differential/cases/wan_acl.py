@@ -3,11 +3,12 @@
 Consul's replication lags, so a case waits for what it has written. ACLs are not removed between cases.
 """
 
+import itertools
 import time
 
 from closed import MANAGEMENT, UNKNOWN, Token, fresh, policy, token
-from compare import TIME
-from federation import Json, Layout, Pair, await_answer, federated, fields, long_case, picking
+from compare import FIXED_IDS, INDEX_KEYS, TIME
+from federation import IS_MIXED_FEDERATION, Federation, Json, Layout, Pair, await_answer, federated, fields, long_case, picking
 from story import Both, case
 
 from cases.acl_login import issuer, login, method, rule
@@ -17,6 +18,7 @@ READS_KEYS = 'key_prefix "" { policy = "read" }'
 READS_CATALOG = 'service_prefix "" { policy = "read" } node_prefix "" { policy = "read" }'
 REPLICATION = "/v1/acl/replication"
 TTL_SECONDS = 1
+LISTS = {"policy": "/v1/acl/policies", "role": "/v1/acl/roles"}
 
 
 def secured(**more: Json) -> Json:
@@ -33,13 +35,24 @@ def layout(**more: Json) -> Layout:
 SECURED = layout()
 
 
+def await_copies(federation: Federation, secondary: str, kind: str) -> None:
+    def contents(name: str, listed: Json) -> Json:
+        if not IS_MIXED_FEDERATION:
+            return fields("ID", "Hash")(listed)
+        # The programs have different hashes, and each has its own built-in policies.
+        ids = sorted(entry["ID"] for entry in listed if not entry["ID"].startswith(FIXED_IDS))
+        entries = (federation.get(name, f"/v1/acl/{kind}/{it}") or {} for it in ids)
+        return [{key: entry[key] for key in entry.keys() - INDEX_KEYS - {"Hash"}} for entry in entries]
+
+    if wanted := contents("s1", federation.get("s1", LISTS[kind])):
+        federation.wait_for(secondary, LISTS[kind], lambda listed: contents(secondary, listed) == wanted)
+
+
 def await_replication(at: Pair, last: Token) -> None:
     """Waits until the secondaries have all policies and roles, and dc2 has this token. The token itself is not used."""
     for federation in at.federations:
-        for target in ("/v1/acl/policies", "/v1/acl/roles"):
-            wanted = fields("ID", "Hash")(federation.get("s1", target))
-            for name in ("s2", "s3") if wanted else ():
-                federation.wait_for(name, target, lambda found, wanted=wanted: fields("ID", "Hash")(found) == wanted)
+        for name, kind in itertools.product(("s2", "s3"), LISTS):
+            await_copies(federation, name, kind)
     await_answer(at["s2"], f"/v1/acl/token/{last.accessor}", 200)
 
 
