@@ -113,6 +113,7 @@ class Stage:
                 self.start_server(server)
         for server in self.consul:
             wait_until(lambda it=server: get(it.address, "health/node/s1?consistent"), SECONDS_MAX, "Consul had a leader")
+            wait_until(lambda it=server: get(it.address, "acl/policies"), SECONDS_MAX, "Consul had left its legacy ACL mode")
 
     def start_empty_consul(self) -> None:
         for server in self.consul:
