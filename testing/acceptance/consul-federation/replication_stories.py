@@ -5,14 +5,13 @@ import shutil
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from move_stories import federation
-
 from lib import x509
 from lib.checks import same
 from lib.issued import active_root, rotate_root
 from lib.jwt import Issuer
 from lib.members import MANAGER, QUORATE, Member, eventually
 from lib.mixed import AUTO_ENCRYPT, NO_ACLS, Stage
+from move_stories import federation
 from server import ServerError
 
 MANAGEMENT_POLICY = "acl/policy/00000000-0000-0000-0000-000000000001"
