@@ -235,6 +235,8 @@ def the_migration_is_finished(stage: Stage, _: Programs | None) -> None:
         return {it["Name"] for it in members if "quorate" in it["Tags"]} == {it.name for it in running}
 
     wait_until(lambda: all(map(is_ordinary, running)), SECONDS_MAX, "all had the tags of a pool of Quorate")
+    for command in ("finish", "status"):
+        stage.expect(command, 0, "The migration is finished")
     stage.expect("back", 1, "the migration is finished")
     stage.await_agent(stage.start_agent())
     assert_uses(stage, stage.servers)
