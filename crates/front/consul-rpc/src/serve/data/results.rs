@@ -48,7 +48,7 @@ fn usual(answer: &Answer, datacenter: &str) -> Result<Fields, Refusal> {
 pub(super) fn key(key: &Key, entry: &KeyEntry, shown: ValueShown) -> Fields {
     Fields::new()
         .with("Key", Binary(key.as_bytes()))
-        .with("Value", (shown == ValueShown::Yes && !entry.value.is_empty()).then(|| Binary(&entry.value)))
+        .with("Value", (shown == ValueShown::Yes && !entry.value.is_empty()).then_some(Binary(&entry.value)))
         .with("Flags", entry.flags)
         .with("Session", entry.session.map(|session| session.get()))
         .with("LockIndex", entry.lock_index)
