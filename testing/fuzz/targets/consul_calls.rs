@@ -2,7 +2,8 @@
 
 #![no_main]
 
-#[path = "../../../crates/front/consul-rpc/src/access/certificates/protobuf.rs"]
+#[path = "../../../crates/front/consul-rpc/src/protobuf.rs"]
+#[allow(dead_code, reason = "only its decoder reads outside bytes")]
 mod protobuf;
 #[path = "../../../crates/front/consul-rpc/tests/scripted.rs"]
 mod scripted;
@@ -26,13 +27,13 @@ fuzz_target!(|bytes: &[u8]| {
     });
 });
 
-/// The answer to `auto_config` arrives only over TLS, so its decoder is called directly.
+/// `auto_config` and subscriptions need TLS or HTTP/2 around them, so their decoder is called directly.
 fn check_protobuf(bytes: &[u8]) {
-    use protobuf::Type::{Flag, Message, Repeated, Text};
-    const SCHEMA: protobuf::Schema = &[(1, "text", Text), (2, "parts", Repeated(&Message(&[(1, "flag", Flag)])))];
+    use protobuf::Type::{Flag, Message, Number, Repeated, Text};
+    const SCHEMA: protobuf::Schema = &[(1, "text", Text), (2, "parts", Repeated(&Message(&[(1, "flag", Flag), (2, "number", Number)])))];
     drop(protobuf::decode(bytes, SCHEMA));
     let text = String::from_utf8_lossy(bytes);
-    assert_eq!(protobuf::decode(&protobuf::encode(&[(1, &text)]), SCHEMA).unwrap()["text"], *text);
+    assert_eq!(protobuf::decode(&protobuf::encode_texts(&[(1, &text)]), SCHEMA).unwrap()["text"], *text);
 }
 
 fn requests() -> impl Iterator<Item = Body> {
