@@ -38,6 +38,12 @@ pub fn sent_intention(packed: &Packed<'_>) -> Result<Intention, String> {
     for Field { name, .. } in BINARY_FIELDS {
         tree.unset(name);
     }
+    // All services of all namespaces are those of the only one.
+    for (namespace, name) in [("SourceNS", "SourceName"), ("DestinationNS", "DestinationName")] {
+        if [tree.text(namespace), tree.text(name)] == [WILDCARD; 2] {
+            tree.unset(namespace);
+        }
+    }
     let intention = Intention::from_json(tree.to_string().as_bytes())?;
     intention.check_namespaces().map(|()| intention)
 }
@@ -67,20 +73,20 @@ pub fn pack_entries(json: &str) -> Result<Vec<(&'static str, Vec<u8>)>, String> 
 
 /// The intentions in an answer that has one or a list, as a list.
 pub fn pack_intentions(json: &str) -> Vec<u8> {
-    packed(&one_or_many(json).into(), INTENTIONS)
+    packed(&with_meta(one_or_many(json).into()), INTENTIONS)
 }
 
 /// The answer to a match by source, as a list for each name.
 pub fn pack_matches_by_source(json: &str, names: &[String]) -> Vec<u8> {
     let answer = tree::stored(json);
-    packed(&names.iter().map(|name| answer[name].clone()).collect(), Shape::List(&INTENTIONS))
+    packed(&names.iter().map(|name| with_meta(answer[name].clone())).collect(), Shape::List(&INTENTIONS))
 }
 
 /// The same by destination. Agents decide about connections by it, so it allows none that [`Rules`](crate::Rules) denies.
 pub fn pack_matches_by_destination(json: &str, names: &[String]) -> Vec<u8> {
     let answer = tree::stored(json);
     let list = |name: &String| Some(enforceable(answer.items(name), name)).filter(|list| !list.is_empty());
-    packed(&names.iter().map(list).collect(), Shape::List(&INTENTIONS))
+    packed(&with_meta(names.iter().map(list).collect()), Shape::List(&INTENTIONS))
 }
 
 /// An agent takes the first intention with the source's name, and drops the conditions that it doesn't know.
@@ -119,7 +125,17 @@ pub fn pack_chain(json: &str) -> Vec<u8> {
     packed(&tree::stored(json)["Chain"], ANSWER[0].shape)
 }
 
-pub(super) fn one_or_many(json: &str) -> Vec<Value> {
+pub(super) /// Gives each intention in these lists a `Meta`. An agent of 1.8 would show a missing one as `null`.
+fn with_meta(mut value: Value) -> Value {
+    match value {
+        Value::Array(items) => return items.into_iter().map(with_meta).collect(),
+        Value::Object(_) if !value.has("Meta") => value.set("Meta", json!({})),
+        _ => {}
+    }
+    value
+}
+
+fn one_or_many(json: &str) -> Vec<Value> {
     match tree::stored(json) {
         Value::Array(items) => items,
         Value::Null => Vec::new(),
