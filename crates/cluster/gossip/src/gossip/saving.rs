@@ -48,7 +48,11 @@ pub(super) async fn keep(shared: Arc<Shared>, directory: PathBuf, mut is_stopped
             () = stopped(&mut is_stopped) => {}
             () = shared.unsaved.notified() => {}
         }
-        is_over = timeout(SAVE_AFTER, stopped(&mut is_stopped)).await.is_ok();
+        is_over = tokio::select! {
+            biased;
+            ended = timeout(SAVE_AFTER, stopped(&mut is_stopped)) => ended.is_ok(),
+            () = first_member(&shared), if saved.members.is_empty() => false,
+        };
         let state = locked(&shared.pool).saved_state();
         if state != saved {
             let started = Instant::now();
@@ -56,6 +60,13 @@ pub(super) async fn keep(shared: Arc<Shared>, directory: PathBuf, mut is_stopped
             shared.metrics.save_time.record_duration(started.elapsed());
             saved = state;
         }
+    }
+}
+
+/// Waits until there is a member to save. That can't be put off: after a crash, it may be the only way back to the pool.
+async fn first_member(shared: &Shared) {
+    while locked(&shared.pool).saved_state().members.is_empty() {
+        shared.unsaved.notified().await;
     }
 }
 
