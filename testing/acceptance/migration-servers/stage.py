@@ -89,8 +89,6 @@ class Stage:
     def start_agent(self, *, is_consul: bool = False) -> Agent:
         number = len(self.everyone)
         settings = {"acl": secured.ACL | {"tokens": self.tokens}, "auto_encrypt": {"tls": True}, "service": {"name": "web"}}
-        # This is Consul's default. By Quorate's, a read fails when a busy machine stalls the servers for a second.
-        settings["performance"] = {"rpc_hold_timeout": "7s"}
         agent = self.add(f"host{number}", f"127.0.2.{number}", secured.EVERYWHERE | settings, is_consul=is_consul)
         agent.start()
         return agent

@@ -156,6 +156,11 @@ impl Peers for Connections {
         self.foreign.as_ref().filter(|_| self.admission.kind() == Some(PoolKind::Consul)).map(|foreign| &foreign.switch)
     }
 
+    fn came_from_consul(&self) -> bool {
+        let has_moved = |foreign: &Foreign| foreign.switch.position().course.phase.is_at_quorate();
+        self.switch().is_some() || self.foreign.as_deref().is_some_and(has_moved)
+    }
+
     fn ask_about_migration(
         &self,
         to: NodeId,

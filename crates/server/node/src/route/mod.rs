@@ -140,9 +140,10 @@ impl Router {
         self.foreign().is_some()
     }
 
-    /// How long a read waits for a leader. Consul's elections take seconds, so there it waits as long as a write.
+    /// How long a read waits for a leader. With Consul it waits as long as a write, and programs rely on that after a move.
     fn read_wait(&self) -> Duration {
-        if self.is_foreign() { self.timeouts.leader_wait.0 } else { self.timeouts.read_wait }
+        let is_patient = self.is_foreign() || self.peers.as_ref().is_some_and(|peers| peers.came_from_consul());
+        if is_patient { self.timeouts.leader_wait.0 } else { self.timeouts.read_wait }
     }
 
     pub(crate) fn timeouts(&self) -> Timeouts {

@@ -61,6 +61,11 @@ pub trait Peers: Send + Sync + 'static {
         None
     }
 
+    /// Whether this client agent has been in a pool of Consul since it started.
+    fn came_from_consul(&self) -> bool {
+        false
+    }
+
     /// Asks one of Quorate's servers about a migration.
     fn ask_about_migration(
         &self,

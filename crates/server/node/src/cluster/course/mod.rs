@@ -24,6 +24,10 @@ use crate::handle::Handle;
 pub(super) fn at_start(config: &mut Config, disk: &dyn Disk, directory: Option<&Path>) -> Result<Course, String> {
     let Some(directory) = directory else { return Ok(Course::default()) };
     let kept = file::load(disk, directory)?;
+    if config.migrates_from_consul || kept.phase.is_at_quorate() {
+        // Its programs are used to Consul, which holds a read for as long as a write.
+        config.read_wait = config.links().timeouts.leader_wait.0;
+    }
     if !(kept.phase.is_at_quorate() && was_in_own_pool(disk, directory)) {
         return successor::check(config, kept).map(|()| kept);
     }
