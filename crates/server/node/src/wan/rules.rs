@@ -1,6 +1,7 @@
 //! Who may be in the WAN pool: servers of this federation whose datacenter was not removed, and Consul's if allowed.
 
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_consensus::BoxFuture;
@@ -13,6 +14,7 @@ use uuid::Uuid;
 pub(crate) struct Rules {
     is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     consul: ConsulServers,
+    is_migrating: AtomicBool,
     known: Mutex<Known>,
 }
 
@@ -21,8 +23,8 @@ pub(crate) enum ConsulServers {
     None,
     /// Those of other datacenters than this one.
     Outside(String),
-    /// Also those that this server takes over from.
-    All,
+    /// Also those of this one, until its migration is finished.
+    Replacing(String),
 }
 
 struct Known {
@@ -37,7 +39,18 @@ impl Rules {
         consul: ConsulServers,
         federation: Option<Uuid>,
     ) -> Self {
-        Self { is_allowed, consul, known: Mutex::new(Known { ids: Vec::from_iter(federation), removed: Vec::new() }) }
+        let is_migrating = AtomicBool::new(matches!(consul, ConsulServers::Replacing(_)));
+        let known = Mutex::new(Known { ids: Vec::from_iter(federation), removed: Vec::new() });
+        Self { is_allowed, consul, is_migrating, known }
+    }
+
+    /// Whether this datacenter can still go back to Consul's servers.
+    pub(crate) fn is_migrating(&self) -> bool {
+        self.is_migrating.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn finish_migration(&self) {
+        self.is_migrating.store(false, Ordering::Relaxed);
     }
 
     /// Sets the federations that are admitted, and the datacenters that are not.
@@ -59,10 +72,11 @@ impl Rules {
             ConsulServers::None => Err(format!(
                 "Member '{name}' is not a server of Quorate; set allow_consul_datacenters to federate with Consul"
             )),
-            ConsulServers::Outside(own) if own == datacenter => Err(format!(
+            ConsulServers::Replacing(_) if self.is_migrating() => Ok(()),
+            ConsulServers::Outside(own) | ConsulServers::Replacing(own) if own == datacenter => Err(format!(
                 "Consul's datacenter has the same name as this one, {own:?}; to replace it, see quorate migrate"
             )),
-            ConsulServers::Outside(_) | ConsulServers::All => Ok(()),
+            ConsulServers::Outside(_) | ConsulServers::Replacing(_) => Ok(()),
         }
     }
 

@@ -66,9 +66,9 @@ impl WanMember {
         let consul = match (&config.foreign, own.standing) {
             (None, _) => ConsulServers::None,
             (Some(_), None) => ConsulServers::Outside(own.datacenter.clone()),
-            (Some(_), Some(_)) => ConsulServers::All,
+            (Some(_), Some(_)) => ConsulServers::Replacing(own.datacenter.clone()),
         };
-        let migrates = matches!(consul, ConsulServers::All);
+        let migrates = matches!(consul, ConsulServers::Replacing(_));
         let rules = Arc::new(Rules::new(config.is_allowed, consul, saved.federation));
         let tags = own.wan_tags(saved.federation);
         let settings = Settings {
@@ -127,8 +127,11 @@ impl WanMember {
         let mut changes = store.watch(&[Topic::Federation]).ok();
         let (mut clusters, mut news) = (cluster.watch(), self.wan.news());
         let (mut known, mut id, mut announced) = (None, self.saved.federation, self.wan.settings.tags.clone());
-        let mut saved = self.saved.clone();
+        let (mut saved, mut migration) = (self.saved.clone(), store.migration_changes());
         loop {
+            if migration.borrow_and_update().is_finished {
+                self.wan.rules.finish_migration();
+            }
             let current = store.published().federation().cloned();
             if let Some(federation) = current.filter(|current| known.as_ref() != Some(current)) {
                 id = Some(self.adopt(&federation).await);
@@ -149,6 +152,7 @@ impl WanMember {
                 biased;
                 Some(_) = async { Some(changes.as_mut()?.changed().await) } => {}
                 Ok(()) = clusters.changed() => {}
+                Ok(()) = migration.changed() => {}
                 _ = news.changed() => {}
             }
         }
@@ -157,7 +161,7 @@ impl WanMember {
     fn tags(&self, cluster: Option<Uuid>, federation: Option<Uuid>) -> Tags {
         let server = self.own.server.map(|server| OwnServer { cluster, ..server });
         let mut tags = Own { server, ..self.own.clone() }.wan_tags(federation);
-        tags.extend(self.migrates.then(|| (MAY_GO_BACK.to_owned(), "1".to_owned())));
+        tags.extend(self.wan.rules.is_migrating().then(|| (MAY_GO_BACK.to_owned(), "1".to_owned())));
         if self.wan.allows_foreign() { open_to_consul(tags) } else { tags }
     }
 
