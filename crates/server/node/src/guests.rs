@@ -44,6 +44,12 @@ impl Handle {
         ))
     }
 
+    /// Whether this node knows that Consul's servers answer for a datacenter. An empty name stands for this one.
+    pub fn is_served_by_consul(&self, datacenter: &str) -> bool {
+        let link = self.0.pool.wan.as_ref().and_then(|wan| wan.link(datacenter).ok());
+        self.uses_foreign_servers() || link.is_some_and(|link| link.is_foreign())
+    }
+
     /// Waits until Consul's servers have the data, and returns what callers are told then.
     pub async fn until_standby(&self) -> Refusal {
         let mut changes = self.0.store.migration_changes();

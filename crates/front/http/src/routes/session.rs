@@ -64,8 +64,9 @@ async fn create(mut call: Call) -> Result<Outcome, Refused> {
             break id;
         }
     };
-    // Consul's servers enforce their own bounds, which the configuration of their agents doesn't repeat.
-    let ttl_min = (!call.server.node.uses_foreign_servers()).then(|| call.server.in_force().terms.session_ttl_min);
+    // Consul's servers enforce their own bounds, which this agent's configuration doesn't repeat.
+    let is_consuls = call.server.node.is_served_by_consul(&call.remote_datacenter().unwrap_or_default());
+    let ttl_min = (!is_consuls).then(|| call.server.in_force().terms.session_ttl_min);
     let session = session_of(wanted, id, &call.server.settings, ttl_min)?;
     let _timer = call.server.timers.session_apply.start();
     match super::propose(&call, Operation::SessionCreate(session)).await? {

@@ -56,8 +56,9 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
 async fn create(context: &Context, wanted: &Value<'_>) -> Outcome {
     required(wanted, "Node", "Node")?;
     validate::session_behavior(&field(wanted, "Behavior").text()).map_err(Refusal::Other)?;
-    validate::session_ttl(&field(wanted, "TTL").text(), Some(context.settings().session_ttls))
-        .map_err(Refusal::Other)?;
+    // Consul's servers enforce their own bounds.
+    let bounds = (!context.node().is_served_by_consul(context.datacenter())).then(|| context.settings().session_ttls);
+    validate::session_ttl(&field(wanted, "TTL").text(), bounds).map_err(Refusal::Other)?;
     let session = read_session(&with_id(wanted, &context.node().host().random.uuid().to_string()));
     let session = session.ok_or_else(|| Refusal::Other("the session can't be read".to_owned()))?;
     match context.propose(Operation::SessionCreate(session)).await? {
