@@ -16,6 +16,10 @@ use uuid::Uuid;
 /// How long to batch changes, per pool member. A large pool changes constantly, and scanning all members takes time.
 const COLLECT_PER_MEMBER: Duration = Duration::from_micros(50);
 
+/// How long this server must have been in the pool before it treats unknown nodes as gone. After startup it discovers
+/// the others one by one.
+pub(crate) const ACQUAINTED_AFTER: Duration = Duration::from_secs(60);
+
 /// The event that each new leader fires for Consul's agents.
 pub(crate) const NEW_LEADER: &str = "consul:new-leader";
 

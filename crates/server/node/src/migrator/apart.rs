@@ -12,11 +12,12 @@ use futures_util::future::join_all;
 use quorate_protocol::migration::{Depth, Finding};
 use quorate_protocol::tags::is_in_consuls_wan;
 use quorate_protocol::{Body, Proposal, Refusal, Request};
+use quorate_state::{CheckStatus, MEMBERSHIP_CHECK, SERVER_SERVICE, State};
 use tokio::time::{Instant, sleep};
 
 use super::{MigrationError, Migrator};
 use crate::leader::mark_failed;
-use crate::members::{Member, Presence, allows_consul_agents};
+use crate::members::{ACQUAINTED_AFTER, Member, Presence, allows_consul_agents};
 
 /// Longer than gossip takes to notice that a host has died, in any pool.
 const DETECTION_MAX: Duration = Duration::from_mins(3);
@@ -94,7 +95,8 @@ impl Migrator {
 
     /// The same for a command that finds the hand-back committed. It might name other servers than those with the data.
     pub(super) async fn bring_in_late(&self, leader: SocketAddr, floor: u64) -> Result<(), MigrationError> {
-        let unchecked = self.unchecked_nodes();
+        // Hosts may have died since the upload, and after a restart gossip doesn't even list them.
+        let unchecked = healthy_agents(&self.node.0.store.snapshot());
         // A pool that is apart can have learned of our members only from the upload.
         let is_ours = |node: &String| self.gossip.member(node).is_some_and(|member| !member.is_gone());
         match self.examine(leader, Depth::Contents).await {
@@ -112,7 +114,8 @@ impl Migrator {
     async fn report_failures(self, leader: SocketAddr, mut unchecked: BTreeSet<String>) {
         let deadline = Instant::now() + DETECTION_MAX;
         while Instant::now() < deadline {
-            let is_gone = |name: &&String| self.gossip.member(name).is_none_or(|member| member.is_gone());
+            let knows_all = self.gossip.now() >= ACQUAINTED_AFTER;
+            let is_gone = |name: &&String| self.gossip.member(name).map_or(knows_all, |member| member.is_gone());
             for node in Vec::from_iter(unchecked.iter().filter(is_gone).cloned()) {
                 let proposal = Proposal { operation: mark_failed(&node), term: None };
                 let request = Request::by(self.caller.clone(), Body::Propose(proposal));
@@ -123,4 +126,12 @@ impl Migrator {
             sleep(DETECTION_INTERVAL).await;
         }
     }
+}
+
+/// The nodes of the client agents that were alive when this state was frozen.
+fn healthy_agents(state: &State) -> BTreeSet<String> {
+    let is_healthy =
+        |name: &str| state.check(name, MEMBERSHIP_CHECK).is_some_and(|it| it.status == CheckStatus::Passing);
+    let names = state.nodes().map(|node| node.name.clone());
+    names.filter(|name| is_healthy(name) && state.service_on(name, SERVER_SERVICE).is_none()).collect()
 }

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::{Duty, Leader, interval, touched};
-use crate::members::{Member, Presence, allows_consul_agents};
+use crate::members::{ACQUAINTED_AFTER, Member, Presence, allows_consul_agents};
 
 /// How often the leader compares everything even if nothing seems to have changed; the same interval as in Consul.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
@@ -33,9 +33,6 @@ const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
 const COLLECT: Duration = Duration::from_millis(50);
 /// How often to look again at a member whose id belongs to a different one. A renamed agent renames its node itself.
 const WAITING_RETRY: Duration = Duration::from_millis(500);
-/// How long this server must have been in the pool before it treats unknown nodes as gone. After startup it discovers
-/// the others one by one.
-const ACQUAINTED_AFTER: Duration = Duration::from_secs(60);
 /// How many corrections are proposed concurrently. They share the log's syncs.
 const TOGETHER_MAX: usize = 64;
 
