@@ -1,6 +1,7 @@
 //! What serving Consul's agents takes besides requests. Those agents compile ACL rules, decide about connections and
 //! renew certificates in ways of their own.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_consensus::BoxFuture;
@@ -20,6 +21,11 @@ impl Handle {
     pub fn own_acl_entries(&self, caller: &Caller) -> Vec<AclEntry> {
         let state = self.0.store.published();
         state.token_by_secret(&caller.digest()).map(|token| AclQuery::expand(token, &state)).unwrap_or_default()
+    }
+
+    /// Whether a remote server of Consul has this address. A client agent may have it too.
+    pub fn has_foreign_server_at(&self, address: IpAddr) -> bool {
+        self.0.pool.wan.as_ref().is_some_and(|wan| wan.has_foreign_at(address.to_canonical()))
     }
 
     /// The index at which a snapshot was last restored; 0 if none was.

@@ -24,13 +24,17 @@ impl Wan {
     /// of them, so all must be of tested releases, and it counts as the oldest.
     pub(crate) fn foreign_caller(&self, address: IpAddr) -> Result<Option<[u32; 3]>, String> {
         self.rules.check_address(address)?;
-        let may_call = |member: &Member| !member.is_agent() || member.tags.contains_key(MAY_GO_BACK);
         let mut servers: Vec<_> = self.remote_members().filter(may_call).collect();
         if servers.iter().any(|server| server.address.ip() == address) {
             servers.retain(|server| server.address.ip() == address);
         }
         servers.iter().try_for_each(|server| check_build(&server.name, &server.tags))?;
         Ok(servers.iter().filter_map(Member::release).min())
+    }
+
+    /// Whether a server of Consul in a different datacenter advertises this address.
+    pub(crate) fn has_foreign_at(&self, address: IpAddr) -> bool {
+        self.allows_foreign() && self.remote_members().any(|member| member.address.ip() == address && may_call(&member))
     }
 
     /// This datacenter's servers of Consul that are still in the pool.
@@ -58,4 +62,8 @@ impl Wan {
             self.gossip().expel(name);
         }
     }
+}
+
+fn may_call(member: &Member) -> bool {
+    !member.is_agent() || member.tags.contains_key(MAY_GO_BACK)
 }

@@ -1,19 +1,20 @@
 //! Serves the replication of ACLs: a secondary lists a table, compares hashes, and reads the entries that differ.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use quorate_archive::structs::{field, time_bytes};
 use quorate_base::msgpack::Value;
 use quorate_mesh::remote::Release;
 use quorate_protocol::{
-    AclQuery, Answer, FederationReply, FederationRequest, HIDDEN, Query, Refusal, Reply, TokenFilter,
+    AclQuery, Answer, Answered, FederationReply, FederationRequest, HIDDEN, Indexed, Query, Refusal, Reply, TokenFilter,
 };
 use quorate_state::{AclEntry, AclId, Feed, MANAGEMENT_POLICY, Policy, parse_id};
 use uuid::Uuid;
 
 use super::secondary;
 use crate::fields::{Binary, Fields};
-use crate::serve::access::acl::{self as for_clients, entry_fields, stub_fields};
+use crate::serve::access::acl::{self as for_clients, entry_fields, portable, stub_fields};
 use crate::serve::context::{Context, Outcome, Output};
 
 /// The lines of the management policy that were added after Consul 1.8, by their release.
@@ -47,7 +48,7 @@ fn lists_for_replication(context: &Context, arguments: &Value<'_>) -> bool {
 }
 
 async fn list(context: &Context, query: AclQuery, name: &'static str) -> Outcome {
-    let answered = secondary::ask(context, Query::Acl(query)).await?;
+    let answered = ask(context, query).await?;
     let (release, modified_min) = (secondary::release(context), secondary::modified_min(context));
     let stub = move |entry: &AclEntry| {
         stub_fields(&as_accepted_by(release, entry)).with("ModifyIndex", entry.stamp().modified.max(modified_min))
@@ -77,7 +78,7 @@ fn ids(arguments: &Value<'_>, name: &str, kind: fn(Uuid) -> AclId) -> Result<BTr
 }
 
 async fn read(context: &Context, all: AclQuery, name: &'static str, ids: BTreeSet<AclId>) -> Outcome {
-    let (answered, release) = (secondary::ask(context, Query::Acl(all)).await?, secondary::release(context));
+    let (answered, release) = (ask(context, all).await?, secondary::release(context));
     let fields = move |answer: &Answer| {
         let found = entries_in(answer)?.iter().filter(|entry| ids.contains(&entry.id()));
         let is_redacted =
@@ -86,6 +87,42 @@ async fn read(context: &Context, all: AclQuery, name: &'static str, ids: BTreeSe
         Ok(Fields::new().with(name, entries).with("Redacted", is_redacted))
     };
     context.encode(answered, fields).await
+}
+
+async fn ask(context: &Context, query: AclQuery) -> Result<Answered, Refusal> {
+    match query {
+        AclQuery::Policies => Box::pin(all_policies(context)).await,
+        query => secondary::ask(context, Query::Acl(query)).await,
+    }
+}
+
+/// The real policies, and those that stand in for the templated policies of roles and global tokens.
+async fn all_policies(context: &Context) -> Result<Answered, Refusal> {
+    let [tokens, roles, policies] =
+        [AclQuery::Tokens(TokenFilter::default()), AclQuery::Roles(None), AclQuery::Policies].map(Query::Acl);
+    if context.wait().is_some() {
+        tokio::select! {
+            biased;
+            changed = secondary::ask(context, policies.clone()) => changed,
+            changed = secondary::ask(context, roles.clone()) => changed,
+            changed = secondary::ask(context, tokens.clone()) => changed,
+        }?;
+    }
+    let context = &context.without_wait();
+    // The index of the tokens covers all three. They are read first, so that no change falls between two lists.
+    let Answered { answer: tokens, freshness, .. } = secondary::ask(context, tokens).await?;
+    let roles = secondary::ask(context, roles).await?.answer;
+    let policies = secondary::ask(context, policies).await?.answer;
+    let combine = move || -> Result<Answered, Refusal> {
+        let holders = entries_in(&tokens.answer)?.iter().chain(entries_in(&roles.answer)?);
+        let mut all = entries_in(&policies.answer)?.to_vec();
+        // The snapshot of a secondary has them as real ones.
+        let real = BTreeSet::from_iter(all.iter().map(AclEntry::id));
+        let made_up = portable::policies_for(holders.filter(|it| it.is_global()));
+        all.extend(made_up.into_iter().filter(|it| !real.contains(&it.id())));
+        Ok(Answered::new(Arc::new(Indexed::new(tokens.index, Answer::Acl(all))), freshness))
+    };
+    context.node().offload(combine).await?
 }
 
 fn entries_in(answer: &Answer) -> Result<&[AclEntry], Refusal> {
@@ -100,7 +137,7 @@ fn as_accepted_by(release: Release, entry: &AclEntry) -> AclEntry {
             let rules = unknown.fold(quorate_acl::management_rules(), |rules, (_, line)| rules.replace(line, ""));
             AclEntry::Policy(Policy { rules: rules.into(), ..Policy::clone(policy) }.into())
         }
-        _ => entry.clone(),
+        _ => portable::entry(entry),
     }
 }
 

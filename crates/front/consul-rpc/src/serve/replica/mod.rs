@@ -6,7 +6,7 @@ mod acls;
 mod config;
 mod federation_states;
 mod intermediate;
-mod secondary;
+pub(super) mod secondary;
 
 use super::method::{Method, methods};
 

@@ -9,10 +9,10 @@ use quorate_state::Index;
 
 use crate::serve::context::Context;
 
-/// Whether a server of a different datacenter is calling its primary.
-pub(super) fn is_calling(context: &Context) -> bool {
+/// Whether a server of a different datacenter is calling its primary. An agent with the same address looks the same.
+pub(crate) fn is_calling(context: &Context) -> bool {
     let node = context.node();
-    matches!(context.asker(), Asker::Remote(_))
+    (matches!(context.asker(), Asker::Remote(_)) || node.has_foreign_server_at(context.address()))
         && !context.is_remote()
         && node.primary_datacenter() == node.datacenter()
 }

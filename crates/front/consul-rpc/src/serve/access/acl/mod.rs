@@ -2,6 +2,7 @@
 
 mod entries;
 mod legacy;
+pub(crate) mod portable;
 mod read;
 mod resolve;
 mod write;

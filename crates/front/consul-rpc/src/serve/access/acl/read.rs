@@ -10,7 +10,7 @@ use quorate_protocol::{
 use quorate_state::{AclEntry, AclId, Policy};
 
 use super::entries::{entry_fields, id, stub_fields};
-use super::resolve;
+use super::{portable, resolve};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome};
 
@@ -35,7 +35,9 @@ async fn own_token(context: &Context) -> Outcome {
     let outcome = if resolve::is_resolving(context) {
         resolve::token(context).await.map(|token| token.and(&source).into())
     } else {
-        ask(context, AclQuery::OwnToken, Box::new(|found| source.with("Token", found.first().map(entry_fields)))).await
+        let is_copied = !resolve::is_agent(context) && context.consistency() == Consistency::STALE;
+        let show = move |it: &AclEntry| if is_copied { entry_fields(&portable::entry(it)) } else { entry_fields(it) };
+        ask(context, AclQuery::OwnToken, Box::new(move |found| source.with("Token", found.first().map(show)))).await
     };
     let no_token = || Ok(Fields::new().with("KnownLeader", true).into());
     match outcome {

@@ -20,8 +20,10 @@ use quorate_state::{AclEntry, Grants, Link, Policy, Token, parse_id};
 use uuid::Uuid;
 
 use super::entries::entry_fields;
+use super::portable;
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::replica::secondary;
 
 /// The name of the made-up policy.
 const MERGED: &str = "merged-rules";
@@ -39,8 +41,9 @@ pub(super) fn is_resolving(context: &Context) -> bool {
         && context.caller().token().is_some()
 }
 
+/// Whether the caller can only be an agent. To a secondary, a token with the made-up policy would have no rules.
 pub(super) fn is_agent(context: &Context) -> bool {
-    matches!(context.asker(), Asker::Client(_))
+    matches!(context.asker(), Asker::Client(_)) && !secondary::is_calling(context)
 }
 
 /// Whether a secondary of Consul 1.8 asks about a token that is local to this datacenter. It must not learn of one: it
@@ -82,14 +85,17 @@ pub(super) fn id_of(rules: &[Arc<str>]) -> Uuid {
 
 pub(super) async fn policies(context: &Context, arguments: &Value<'_>) -> Outcome {
     let wanted = field(arguments, "PolicyIDs");
-    if !is_agent(context) {
-        return linked(context, wanted, "Policies").await;
-    }
-    // After any error but a denial, an agent may remember for good that there is no such policy, and so lose its `deny`.
-    merged_policy(context, wanted).await.map_err(|refusal| match refusal {
-        Refusal::Denied(_) => refusal,
-        _ => Refusal::denied_without_reason(),
-    })
+    let outcome = match is_agent(context) {
+        true => merged_policy(context, wanted).await,
+        false => linked(context, wanted, "Policies").await,
+    };
+    outcome.map_err(|refusal| denial_for_agents(context, refusal))
+}
+
+/// After any error but a denial, an agent may remember for good that there is no such entry, and so lose its `deny`.
+fn denial_for_agents(context: &Context, refusal: Refusal) -> Refusal {
+    let is_kept = matches!(refusal, Refusal::Denied(_)) || !matches!(context.asker(), Asker::Client(_));
+    if is_kept { refusal } else { Refusal::denied_without_reason() }
 }
 
 async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
@@ -117,14 +123,17 @@ pub(super) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
     if is_agent(context) {
         return Err(Refusal::denied_without_reason());
     }
-    linked(context, field(arguments, "RoleIDs"), "Roles").await
+    linked(context, field(arguments, "RoleIDs"), "Roles").await.map_err(|refusal| denial_for_agents(context, refusal))
 }
 
 /// The policies or roles with these ids, which the caller's token must have.
 async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outcome {
     holder(context).await?;
     let mut wanted = BTreeSet::from_iter(ids.texts().iter().map(|id| parse_id(id)));
-    let mut entries = context.node().own_acl_entries(context.caller());
+    let stored = context.node().own_acl_entries(context.caller());
+    let rewrite =
+        move || Vec::from_iter(stored.iter().map(portable::entry).chain(portable::policies_for(stored.iter())));
+    let mut entries = context.node().offload(rewrite).await?;
     // A link may outlive what it points to.
     let links = entries.iter().filter_map(AclEntry::grants).flat_map(|it| it.policies.iter().chain(&it.roles));
     if context.is_remote() || !wanted.is_subset(&links.map(|link| Some(link.id)).collect()) {
