@@ -116,6 +116,9 @@ class Federation:
         release = self.release(name)
         if IS_MIXED_FEDERATION and is_server(name) and not release:
             settings |= SERVES_CONSUL_DATACENTERS
+        if release == reference.VERSION and reference.DEBIAN_VERSION in CONSUL_DATACENTERS.values():
+            # Consul 1.8 serves no subscriptions.
+            settings["use_streaming_backend"] = False
         below = self.directory / name
         below.mkdir(parents=True)
         (below / "agent.json").write_text(with_older_names(json.dumps(settings)) if release else json.dumps(settings))

@@ -20,6 +20,8 @@ def create(both, name, service=None, **more):
 
 def by_node(body):
     """An answer without its age, which differs in a cluster, and in a fixed order: both shuffle."""
+    if isinstance(body, str):
+        return body
     return {**body, "LastContact": 0, "Nodes": sorted(body["Nodes"], key=lambda it: it["Node"]["Node"])}
 
 

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from closed import CLIENT, MANAGEMENT, PLACES, SERVER, TOKENS, UNKNOWN, Pair, token
-from server import free_port
+from lib.reference import DEBIAN_VERSION
+from server import CONSUL_AGENTS, CONSUL_SERVERS, free_port
 from story import Both, case
 
 REGISTER = "/v1/agent/service/register"
@@ -23,6 +24,8 @@ IN_FILE = {
         "upstreams": [{"destination_name": "db", "local_bind_port": 7003, "config": {"connect_timeout_ms": 9}}],
     },
 }
+if DEBIAN_VERSION in (CONSUL_AGENTS, CONSUL_SERVERS):
+    del IN_FILE["proxy"]["transparent_proxy"]
 _pairs: list[Pair] = []
 
 

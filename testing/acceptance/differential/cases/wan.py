@@ -237,6 +237,10 @@ def status_and_operator(both: Both) -> None:
             agent.get("/v1/acl/replication?dc=dc2")
 
 
+def sorted_lines(text: str) -> list[str]:
+    return sorted(text.splitlines())
+
+
 @case
 def the_keyring(both: Both) -> None:
     with federated(both, OPEN) as at:
@@ -247,10 +251,10 @@ def the_keyring(both: Both) -> None:
         at["s1"].post(f"{KEYRING}?local-only=true", {"Key": SECOND_KEY})
         steps = [("c1", "POST", SECOND_KEY), ("s2", "PUT", SECOND_KEY), ("c2", "PUT", GOSSIP_KEY), ("s3", "DELETE", SECOND_KEY)]
         for name, method, key in steps:
-            at[name].request(method, KEYRING, {"Key": key})
+            at[name].request(method, KEYRING, {"Key": key}, select=sorted_lines)
             at["s1"].get(KEYRING, unordered=True)
         for method, key in (("PUT", SECOND_KEY), ("DELETE", GOSSIP_KEY)):
-            at["s1"].request(method, KEYRING, {"Key": key}, select=lambda text: sorted(text.splitlines()))
+            at["s1"].request(method, KEYRING, {"Key": key}, select=sorted_lines)
 
 
 def servers_by_area(areas: Json) -> Json:

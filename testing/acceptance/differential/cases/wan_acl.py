@@ -64,6 +64,11 @@ def read_everywhere(at: Pair, label: str, secret: str | None, *targets: str) -> 
                     agent.get(target)
 
 
+def has_failed(status: Json) -> bool:
+    """Consul 1.8 reports only the time of a failure."""
+    return bool(status.get("LastErrorMessage", TIME.match(status["LastError"])))
+
+
 @picking
 def progress(status: Json) -> Json:
     """The status without its numbers and times. Whether a round failed while the servers started is a matter of chance."""
@@ -267,7 +272,7 @@ def the_primary_is_away(both: Both) -> None:
             token(agent, Local=True)
             token(agent)
             policy(agent, "")
-            agent.get(REPLICATION, until=lambda status: status["LastErrorMessage"], select=progress)
+            agent.get(REPLICATION, until=has_failed, select=progress)
         at["c2"].put("/v1/kv/a?dc=dc3", "x")
 
 
