@@ -62,6 +62,12 @@ impl Handle {
         }
     }
 
+    /// Waits until this server has lost a leader that the others still have.
+    pub async fn until_cut_off(&self) {
+        // The sender is part of `self`, so this can't fail.
+        let _ = self.0.pool.is_cut_off.subscribe().wait_for(|is_cut_off| *is_cut_off).await;
+    }
+
     /// Answers such a caller. It never has the standing of a server of this datacenter.
     pub fn serve_foreign(&self, mut request: Request, from: Asker) -> BoxFuture<'_, Result<Reply, Refusal>> {
         if request.caller.is_itself() {

@@ -5,18 +5,20 @@
 //! rule.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use bytes::Bytes;
 use quorate_consensus::BoxFuture;
-use quorate_gossip::pool::{Candidate, Member};
+use quorate_gossip::pool::{Asked, Candidate, Member};
 use quorate_gossip::swim::Refused;
 use quorate_gossip::{JoinProblem, Owner, Preview, Previewed};
 use quorate_protocol::tags::{PoolKind, Welcome, is_in_consuls_wan, is_server};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use super::cut_off;
 use super::identity::ClusterId;
 use super::stance::{Stance, check_newcomer, refuse_consuls_pool, witness};
 use crate::members::{Own, Presence, Server, Tags};
@@ -36,6 +38,8 @@ pub(super) struct Admission {
     is_passive: AtomicBool,
     /// Each preview in flight holds a receiver.
     previews: watch::Sender<()>,
+    /// Who answers [`cut_off::QUERY`].
+    pub(super) server: OnceLock<Weak<crate::server::Server>>,
 }
 
 impl Admission {
@@ -47,7 +51,8 @@ impl Admission {
         kind: Option<PoolKind>,
     ) -> Self {
         let stance = watch::Sender::new(Stance::new(kind, own.server.map(|_| own.allows_consul_agents)));
-        Self { own, cluster, is_allowed, stance, is_passive: AtomicBool::new(false), previews: watch::Sender::new(()) }
+        let (is_passive, previews, server) = Default::default();
+        Self { own, cluster, is_allowed, stance, is_passive, previews, server }
     }
 
     /// `None` while this agent is undecided.
@@ -216,6 +221,11 @@ impl Owner for Admission {
             // A server's tags have changed since it started.
             Ok((self.own.server.is_none() && self.kind().is_some()).then(|| self.tags()))
         })
+    }
+
+    fn answer(&self, asked: &Asked) -> BoxFuture<'static, Option<Bytes>> {
+        let server = self.server.get().filter(|_| asked.name == cut_off::QUERY).cloned();
+        Box::pin(async move { server?.upgrade()?.leads().then(Bytes::new) })
     }
 
     fn name_lost(&self) {

@@ -17,6 +17,7 @@ mod choice;
 mod connections;
 mod coordinates;
 mod course;
+mod cut_off;
 mod elections;
 mod foreign;
 mod formation;

@@ -25,7 +25,7 @@ use super::connections::Connections;
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
 use super::wan::{WanConfig, WanMember};
-use super::{coordinates, course, elections, foreign, moves, pool_files};
+use super::{coordinates, course, cut_off, elections, foreign, moves, pool_files};
 use crate::config::Config;
 use crate::guests::ForeignPort;
 use crate::handle::Handle;
@@ -170,6 +170,10 @@ async fn start_member(
         if let Some(member) = wan_member {
             let known = connections.servers.clone();
             host.spawn(member.run(server.clone(), node.0.store.clone(), id.clone(), gossip.clone(), known));
+        }
+        if own.allows_consul_agents {
+            admission.server.get_or_init(|| Arc::downgrade(server));
+            host.spawn(cut_off::watch(Arc::downgrade(&node.0), gossip.clone()));
         }
         host.spawn(announce(own, id, node.0.store.migration_changes(), gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();

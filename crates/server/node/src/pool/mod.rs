@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use quorate_gossip::Gossip;
 use quorate_protocol::{Body, PoolRequest};
+use tokio::sync::watch;
 
 pub use self::coordinates::CoordinateConfig;
 use self::coordinates::Reports;
@@ -39,6 +40,8 @@ pub(crate) struct Pool {
     events: Events,
     /// The network coordinates that nodes have reported to this server.
     pub(crate) reports: Reports,
+    /// Whether this server has lost a leader that others still have. Known only with `allow_consul_agents`.
+    pub(crate) is_cut_off: watch::Sender<bool>,
 }
 
 impl Pool {
@@ -50,7 +53,18 @@ impl Pool {
         wan: Option<Arc<Wan>>,
     ) -> Self {
         let events = Events::new(gossip.as_ref().map(Gossip::events));
-        Self { local, store, workers, acl, parked, gossip, wan, events, reports: Reports::default() }
+        Self {
+            local,
+            store,
+            workers,
+            acl,
+            parked,
+            gossip,
+            wan,
+            events,
+            reports: Reports::default(),
+            is_cut_off: watch::Sender::new(false),
+        }
     }
 }
 

@@ -27,6 +27,9 @@ const PING_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(crate) async fn serve(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
     tokio::select! {
+        // After a handshake, the agent would not try the next server.
+        biased;
+        () = guest.node.until_cut_off() => Ok(()),
         _ = guest.node.until_standby() => Ok(()),
         () = guest.closing() => Ok(()),
         ended = run(guest, stream) => ended,
