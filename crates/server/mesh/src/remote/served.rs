@@ -125,7 +125,7 @@ pub fn pack_chain(json: &str) -> Vec<u8> {
     packed(&tree::stored(json)["Chain"], ANSWER[0].shape)
 }
 
-pub(super) /// Gives each intention in these lists a `Meta`. An agent of 1.8 would show a missing one as `null`.
+/// Gives each intention in these lists a `Meta`. An agent of 1.8 would show a missing one as `null`.
 fn with_meta(mut value: Value) -> Value {
     match value {
         Value::Array(items) => return items.into_iter().map(with_meta).collect(),
@@ -135,7 +135,7 @@ fn with_meta(mut value: Value) -> Value {
     value
 }
 
-fn one_or_many(json: &str) -> Vec<Value> {
+pub(super) fn one_or_many(json: &str) -> Vec<Value> {
     match tree::stored(json) {
         Value::Array(items) => items,
         Value::Null => Vec::new(),
