@@ -63,6 +63,7 @@ def a_caller_without_a_certificate_can_only_ask_for_one(stage: Stage) -> None:
 def bad_requests_get_a_reason_and_change_nothing(stage: Stage) -> None:
     write = {"Op": "set", "DirEnt": {"Key": "refused"}}
     header = request("KVS.Get", None)[:-1]
+    kind, many = pack("proxy-defaults"), pack({"Config": [None] * 300_000})
     for data, words in (
         (request("Status.RaftStats", {}), "rpc: can't find method Status.RaftStats"),
         (request("KVS.Apply", write), "Permission denied"),
@@ -73,6 +74,9 @@ def bad_requests_get_a_reason_and_change_nothing(stage: Stage) -> None:
         (header + b"\xc1", "no MessagePack value"),
         (header + b"\x91" * 1000 + b"\xc0", "nested deeper"),
         (header + b"\xdd\x00\x10\x00\x00", "more than 262144 values"),
+        (request("Internal.EventFire", {"Name": "a", "Payload": many}), "more than 262144 values"),
+        (request("ConfigEntry.Apply", kind + many), "more than 262144 values"),
+        (request("ConfigEntry.Apply", kind + pack({"Entry": many})), "more than 262144 values"),
         (header + pack(bytes(9 * MIB)), "longer than this server's limit"),
     ):
         with link(stage, TLS, PLAIN) as caller:

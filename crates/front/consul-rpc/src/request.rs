@@ -106,3 +106,11 @@ impl Request {
         Ok(self.arguments.end(&self.bytes[header_bytes..])?.map(|length| header_bytes + length))
     }
 }
+
+/// Some arguments are MessagePack inside a string of bytes. This applies the limit on values before those are decoded.
+pub(crate) fn check_nested(bytes: &[u8]) -> Result<(), String> {
+    let mut scan = Scan::default();
+    // Decoding reports any other fault, and gets no further than this does.
+    let _ = scan.end(bytes);
+    if scan.values() > VALUES_MAX { Err(Unread::TooMany.to_string()) } else { Ok(()) }
+}

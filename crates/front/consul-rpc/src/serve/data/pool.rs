@@ -12,6 +12,7 @@ use quorate_state::quote;
 use super::arguments::refuse_many;
 use super::catalog::datacenter_names;
 use crate::fields::Fields;
+use crate::request::check_nested;
 use crate::serve::context::{Context, Outcome, Output};
 
 /// The most other members that may relay each response; the limit of Consul's agents.
@@ -19,7 +20,9 @@ const RELAY_FACTOR_MAX: usize = 5;
 
 /// The payload repeats the event's name. That copy is dropped, so the name that ACLs allow is the one that agents see.
 pub(super) async fn fire(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let event = from_payload(&field(arguments, "Name").text(), field(arguments, "Payload").bytes());
+    let payload = field(arguments, "Payload").bytes();
+    check_nested(payload).map_err(Refusal::Other)?;
+    let event = from_payload(&field(arguments, "Name").text(), payload);
     let event = event.map_err(|error| Refusal::Other(format!("the event can't be read: {error}")))?;
     context.serve(Body::Fire(event)).await.map(|_| Output::empty())
 }

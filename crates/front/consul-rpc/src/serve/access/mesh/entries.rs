@@ -10,6 +10,7 @@ use quorate_state::Index;
 use super::requests::{ask, change};
 use crate::access::take_value;
 use crate::fields::{Binary, Encode, Encoded, Fields};
+use crate::request::check_nested;
 use crate::serve::context::{Context, Outcome, Output};
 use crate::serve::method::only_fields;
 
@@ -58,9 +59,13 @@ async fn write(
     let (outer, bytes) = (context.clone(), arguments.bytes().to_vec());
     let decoded = context.node().offload_if_long(bytes.len() > LONG_BYTES, move || {
         let mut rest = &bytes[..];
-        let mut next = || take_value(&mut rest).map_err(|error| format!("the arguments are malformed: {error}"));
+        let mut next = || {
+            check_nested(rest)?;
+            take_value(&mut rest).map_err(|error| format!("the arguments are malformed: {error}"))
+        };
         let (kind, arguments) = (next()?.text(), next()?);
         only_fields(&arguments, &["Op", "Entry", "Datacenter", "Token"]).map_err(|refusal| refusal.to_string())?;
+        check_nested(field(&arguments, "Entry").bytes())?;
         let (entry, index) = remote::sent_entry(&kind, field(&arguments, "Entry"))?;
         let cas = field(&arguments, "Op").bytes().ends_with(b"-cas").then_some(index);
         Ok((outer.with_options(&arguments), request(entry, cas)))
