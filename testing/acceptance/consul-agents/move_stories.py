@@ -4,11 +4,14 @@ import concurrent.futures
 import contextlib
 import itertools
 import threading
+import time
 
 from lib import reference
-from lib.checks import same
+from lib.agents import wait_until
+from lib.checks import SECONDS_MAX, same
 from lib.members import POLL_SECONDS, QUORATE, Member, eventually
 from lib.mixed import AUTO_ENCRYPT, Stage
+from lib.network import blocked
 
 # No member of the cluster calls this port.
 APART_PORT = 8311
@@ -146,5 +149,50 @@ def another_consul(cluster: Cluster) -> str:
     return cluster.server.command("migrate", "back", f"-join={empty.address}:8301").stdout
 
 
+def back_goes_on_after_a_crash_before_the_join(stage: Stage):
+    cluster = Cluster(stage)
+    cluster.switch()
+    # The command looks at this pool through a second address, but the join needs the advertised one.
+    port, binary = APART_PORT + 1, reference.binary(reference.VERSION).resolve()
+    consul = stage.add_server(binary, serf_lan="0.0.0.0", ports={"serf_lan": port}).ready()
+    join = f"-join=127.0.1.1:{port}"
+    cluster.until_migrate("check", join)
+    with counting(cluster.theirs):
+        eventually(lambda: cluster.theirs.get("kv/count?raw"), "it had written")
+        with blocked(f"to {consul.address} dport {port}"):
+            assert "no agent knows its servers" in (text := cluster.server.command("migrate", "back", join).stdout), text
+        cluster.server.kill()
+        cluster.ours.kill()
+        del cluster.sessions[cluster.ours]
+        cluster.theirs.logs(f"EventMemberFailed: {cluster.ours.name} ")
+        cluster.server.start(QUORATE)
+        cluster.until_migrate("back", join)
+        cluster.check_locks()
+    sessions = f"session/node/{cluster.ours.name}"
+    wait_until(lambda: consul.get(sessions) == [], 2 * SECONDS_MAX, "the dead host had lost its session", 1)
+    cluster.check_locks()
+
+
+def reads_still_wait_for_a_leader_as_with_consul(stage: Stage):
+    cluster = Cluster(stage)
+
+    def check_wait() -> None:
+        cluster.ours.ready()
+        began = time.monotonic()
+        cluster.server.kill()
+        same(cluster.ours.request("GET", "kv/count")[0], 500)
+        assert (waited := time.monotonic() - began) > 6, f"it failed after {waited:.1f} s"
+        cluster.server.start(QUORATE)
+
+    cluster.switch()
+    check_wait()
+    cluster.until_migrate("finish")
+    cluster.ours.logs("the migration is finished")
+    check_wait()
+    cluster.ours.kill()
+    cluster.ours.start(QUORATE)
+    check_wait()
+
+
 TESTS = [there_and_back]
-LONG_TESTS = [there_again_and_finished]
+LONG_TESTS = [there_again_and_finished, back_goes_on_after_a_crash_before_the_join, reads_still_wait_for_a_leader_as_with_consul]

@@ -144,8 +144,18 @@ def an_untested_release_is_refused_with_the_reason(stage: Stage):
     eventually(lambda: "was not tested" in newer.request("GET", "kv/x?dc=dc1")[1], "Consul got the reason")
 
 
+def consul_decides_the_shortest_ttl_of_its_sessions(stage: Stage):
+    theirs = stage.add_server(stage.consul, session_ttl_min="2s").ready()
+    ours = stage.add_secondary(QUORATE, theirs, allow_consul_agents=True).ready()
+    for asker in (ours, stage.add_agent(stage.consul, ours).ready()):
+        asker.must("PUT", "session/create?dc=dc1", {"Node": theirs.name, "TTL": "2s"})
+        assert "[2s=" in asker.request("PUT", "session/create?dc=dc1", {"Node": theirs.name, "TTL": "1s"})[1]
+        assert "[10s=" in asker.request("PUT", "session/create", {"TTL": "2s"})[1]
+
+
 TESTS = [watches_events_and_queries_cross_in_both_directions, nothing_moves_a_primary_of_consul, the_wrong_pool_harms_nobody]
 LONG_TESTS = [
+    consul_decides_the_shortest_ttl_of_its_sessions,
     either_side_rotates_the_keys_of_all_pools,
     snapshots_cross_in_both_directions,
     a_server_must_have_the_certificate_of_its_datacenter,

@@ -190,8 +190,23 @@ def check_names_what_would_cut_a_datacenter_off(stage: Stage):
     secondary.await_command("check", saying="without retry_join_wan")
 
 
+def the_finish_shuts_the_old_servers_out(stage: Stage):
+    primary, secondary = federation(stage)
+    old = secondary.server
+    secondary.start_ours()
+    secondary.switch()
+    secondary.await_command("finish")
+    check_federation(primary, secondary)
+    eventually(lambda: "may_go_back" not in str(primary.server.must("GET", "agent/members?wan=1")), "the primary had heard")
+    (old.data / "serf/remote.snapshot").unlink()
+    old.settings["retry_join_wan"] = [secondary.server.address]
+    old.start(stage.consul)
+    old.logs("has the same name as this one")
+
+
 TESTS = [a_secondary_moves_there_and_back]
 LONG_TESTS = [
+    the_finish_shuts_the_old_servers_out,
     all_move_with_the_primary_first,
     the_primary_moves_last_and_twice,
     agents_of_both_kinds_keep_their_locks,

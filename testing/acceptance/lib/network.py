@@ -8,6 +8,7 @@ these packets through a relay in this program, which loses or delays them. So ea
 sender notices nothing, and the program itself always reaches every host.
 """
 
+import contextlib
 import fcntl
 import heapq
 import os
@@ -149,6 +150,18 @@ def cut(some: set[str], others: set[str]) -> dict[tuple[str, str], Fault]:
 def split(some: set[str], others: set[str]) -> dict[tuple[str, str], Fault]:
     """Nothing gets through in either direction."""
     return cut(some, others) | cut(others, some)
+
+
+@contextlib.contextmanager
+def blocked(*ways: str):
+    """Stops TCP between this namespace's own addresses. Each way is a selector of `ip rule`."""
+    rules = ["pref 2 lookup local", *(f"pref 1 {way} ipproto tcp unreachable" for way in ways)]
+    # The usual rule for those addresses comes before any other.
+    ip("-batch", "-", text="\n".join([*(f"rule add {rule}" for rule in rules), "rule del pref 0"]))
+    try:
+        yield
+    finally:
+        ip("-batch", "-", text="\n".join(["rule add pref 0 lookup local", *(f"rule del {rule}" for rule in rules)]))
 
 
 def open_tunnel(name: str) -> int:
