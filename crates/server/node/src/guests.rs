@@ -27,14 +27,16 @@ impl Handle {
         self.identify_foreign(address).map_or([0; 3], |(_, release)| release)
     }
 
+    /// A server that shares an agent's address has the agent's standing. Its own release counts, since it keeps copies.
     fn identify_foreign(&self, address: IpAddr) -> Result<(Asker, [u32; 3]), String> {
-        if let Some(release) = self.0.pool.consul_agent_at(address)? {
+        let agent = self.0.pool.consul_agent_at(address)?;
+        if let Some(release) = agent.filter(|_| !self.has_foreign_server_at(address)) {
             return Ok((Asker::Client(address), release));
         }
         if let Some(wan) = self.0.pool.wan.as_ref().filter(|wan| wan.allows_foreign())
             && let Some(release) = wan.foreign_caller(address.to_canonical())?
         {
-            return Ok((Asker::Remote(address), release));
+            return Ok((if agent.is_some() { Asker::Client(address) } else { Asker::Remote(address) }, release));
         }
         // This server may only not have joined yet. The first words send the agent to the next one.
         Err(format!(
