@@ -1,11 +1,12 @@
 """A secondary follows a primary of the other kind: ACLs, config entries, intentions and the CA."""
 
 import functools
+import json
 import shutil
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from lib import x509
+from lib import rpc, x509
 from lib.checks import same
 from lib.issued import active_root, rotate_root
 from lib.jwt import Issuer
@@ -241,6 +242,67 @@ def consul_denies_what_it_cannot_enforce(stage: Stage):
     primary.must("DELETE", "config/service-intentions/shop")
 
 
+def templated_policies_limit_tokens_in_consul(stage: Stage):
+    """Under a default of `allow`, their `read` takes `write` away."""
+    acl = {"default_policy": "allow"}
+    primary, copying = stage.federate(QUORATE, stage.consul, acl=acl)
+    uncopied = acl | {"enable_token_replication": False, "tokens": {"replication": None}}
+    asking = stage.add_secondary(stage.consul, primary, "dc3", acl=uncopied).ready()
+    names = {"key": "a", "service": "web", "node": "web", "query": "a"}
+    cases = [{"Resource": resource, "Segment": name, "Access": "write"} for resource, name in names.items()]
+
+    def writable(server: Member, holder: dict) -> set | None:
+        status, text = server.request("POST", "internal/acl/authorize", cases, holder["SecretID"])
+        return {it["Resource"] for it in json.loads(text) if it["Allow"]} if status == 200 else None
+
+    def check(holder: dict, *wanted: str) -> None:
+        eventually(lambda: all(writable(it, holder) == set(wanted) for it in (copying, asking)), f"only {wanted} were writable")
+
+    def templated(name: str, **fields) -> dict:
+        return {"TemplatedPolicies": [{"TemplateName": f"builtin/{name}"} | fields]}
+
+    web = {"TemplateVariables": {"Name": "web"}}
+    check(token(primary, **templated("nomad-client")), "service", "query")
+    check(token(primary, **templated("nomad-client", Datacenters=["dc1"])), *names)
+    check(token(primary, **templated("node", **web)), "key", "node", "query")
+    for name in ("service", "api-gateway"):
+        check(token(primary, **templated(name, **web)), "key", "service", "query")
+    role = primary.must("PUT", "acl/role", {"Name": "dns"} | templated("dns"))
+    check(token(primary, Roles=[{"ID": role["ID"]}]), "key")
+    for server in (primary, copying, asking):
+        server.kill()
+
+
+def a_denial_with_capitals_holds_in_consul(stage: Stage):
+    primary, secondary = stage.under_quorate
+    rules = [policy(primary, f'key "Deny" {{ policy = "{level}" }}') for level in ("Deny", "write")]
+    holder = token(primary, policy(primary, WRITES_KEYS), *rules)
+    await_copy(primary, secondary)
+    for server in (primary, secondary):
+        same([can_write(server, holder, key) for key in ("Deny", "deny")], [False, True])
+
+
+def a_secondary_may_share_the_address_of_an_agent(stage: Stage):
+    primary = stage.add_server(QUORATE, allow_consul_agents=True).ready()
+    agent = stage.add_agent(stage.consul, primary, ports={"serf_lan": 9301}, retry_join=[f"{primary.address}:8301"]).ready()
+    secondary = stage.add_secondary(stage.consul, primary, bind_addr=agent.address, acl={"enable_token_replication": False})
+    rules = policy(primary, WRITES_KEYS + 'agent_prefix "" { policy = "read" }')
+    eventually(lambda: secondary.get(f"acl/policy/{rules['ID']}"), "the policies were copied")
+    writer = token(primary, rules)
+    assert can_write(secondary, writer) and agent.get("agent/self", writer["SecretID"])
+    same(agent.must("GET", "kv/key?dc=dc2&raw"), 1)
+    # A primary without a leader may be behind, and must not answer.
+    followers, raft = [stage.add_follower(primary) for _ in range(2)], "operator/raft/configuration?stale"
+    eventually(lambda: sum(it["Voter"] for it in primary.must("GET", raft)["Servers"]) == 3, "there were three voters")
+    for follower in followers:
+        follower.kill()
+    eventually(lambda: primary.get("status/leader") == "", "the primary had no leader")
+    with rpc.Link(primary, agent, rpc.TLS, rpc.PLAIN) as link:
+        same(link.call("ACL.PolicyList", Token=MANAGER, AllowStale=True)[0], "No cluster leader")
+    for member in (primary, agent, secondary):
+        member.kill()
+
+
 def federation_states_have_no_gateways(stage: Stage):
     secondary = stage.under_quorate.secondary
     states = eventually(lambda: secondary.get("internal/federation-states"), "there were federation states")
@@ -323,8 +385,11 @@ TESTS = [
     the_management_policy_can_be_edited,
     services_trust_each_other,
     consul_denies_what_it_cannot_enforce,
+    a_denial_with_capitals_holds_in_consul,
 ]
 LONG_TESTS = [
+    templated_policies_limit_tokens_in_consul,
+    a_secondary_may_share_the_address_of_an_agent,
     logins_work_on_both_sides,
     a_weak_replication_token_deletes_nothing,
     a_deleted_replication_token_ends_in_our_secondary,
