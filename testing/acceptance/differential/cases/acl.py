@@ -171,6 +171,7 @@ def expanded_tokens(both):
             server.get(f"/v1/acl/token/{ids.accessor}?expanded=true", unordered=True)
         client.get(f"/v1/acl/token/{token(server).accessor}?expanded")
         server.get(f"/v1/acl/token/{NOBODY}?expanded")
+        server.forget_ids()
         server.get("/v1/acl/token/self?expanded")
 
 
