@@ -147,7 +147,8 @@ def an_untested_release_is_refused_with_the_reason(stage: Stage):
 def consul_decides_the_shortest_ttl_of_its_sessions(stage: Stage):
     theirs = stage.add_server(stage.consul, session_ttl_min="2s").ready()
     ours = stage.add_secondary(QUORATE, theirs, allow_consul_agents=True).ready()
-    for asker in (ours, stage.add_agent(stage.consul, ours).ready()):
+    # Newer client agents refuse such a request themselves.
+    for asker in [ours, stage.add_agent(stage.consul, ours).ready()] if stage.is_older else [ours]:
         asker.must("PUT", "session/create?dc=dc1", {"Node": theirs.name, "TTL": "2s"})
         assert "[2s=" in asker.request("PUT", "session/create?dc=dc1", {"Node": theirs.name, "TTL": "1s"})[1]
         assert "[10s=" in asker.request("PUT", "session/create", {"TTL": "2s"})[1]
