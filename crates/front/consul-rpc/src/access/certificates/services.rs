@@ -49,6 +49,11 @@ pub(crate) async fn service_ca(call: &Call, request: &ServiceCaRequest) -> Resul
             call.write("ConnectCA.ConfigurationSet", Fields::new().with("Config", config_fields(config))).await?;
             return Ok(Reply::Done);
         }
+        // Consul wants a request that is signed with the private key, which never leaves a client agent.
+        ServiceCaRequest::SignLeaf { private_key, .. } if private_key.0.is_empty() => {
+            let reason = "a client agent can't get a certificate from another datacenter that runs Consul; omit dc, or ask a server";
+            return Err(Refusal::Other(reason.to_owned()).into());
+        }
         ServiceCaRequest::SignLeaf { service, private_key, .. } => {
             let (meta, roots) = roots(call, Consistency::Default, None).await?;
             let request = SigningRequest::of_service(&roots.cluster_id, call.datacenter(), service);
