@@ -9,8 +9,8 @@ pub(crate) fn obstacles(wan: &WanView, consul: &RaftView) -> Vec<String> {
     let is_federated = consul.datacenters.len() > 1 || wan.reached.len() + wan.unreached.len() > 1;
     if let Some(names) = listed(wan.unfit.iter()).filter(|_| is_federated) {
         obstacles.push(format!(
-            "{names}: this datacenter is federated, so these servers need ports.serf_wan, and Quorate's need \
-             allow_consul_datacenters"
+            "{names}: this datacenter is federated, so Quorate's servers need allow_consul_datacenters = true, and no \
+             server may have its WAN port turned off"
         ));
     } else {
         obstacles.extend(consul.datacenters.iter().filter(|it| !wan.reached.contains(it)).map(|it| unreached(wan, it)));

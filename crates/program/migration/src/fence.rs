@@ -18,6 +18,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::Error;
 
+pub(crate) const SHRUNK: &str = "Consul has removed servers from its quorum; the stop command must not make them leave";
+
 /// What was true when Consul last had a quorum. It is stored before the partners stop, for the next run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fence {
@@ -67,7 +69,7 @@ impl Fence {
         } else if let Some(peer) = view.peers.iter().find(|peer| !is_known(peer)) {
             format!("{} has joined Consul's servers", peer.name)
         } else if majority(&view.peers) <= self.partners.len().max(1) {
-            "Consul has removed servers from its quorum; the stop command must not make them leave".to_owned()
+            SHRUNK.to_owned()
         } else {
             return Ok(());
         };

@@ -89,9 +89,17 @@ impl<C: Cluster> Run<'_, C> {
     async fn narrow(&self, overview: &Overview) -> Result<Fence, Error> {
         let leader = consul_leader(self.cluster, overview).await.map_err(|error| Error::Failed(error.to_string()))?;
         let peers = view(self.cluster, leader, Depth::Local).await?.peers;
-        let spare = fence::spare(leader, &peers, &self.running(&peers).await?);
+        let running = self.running(&peers).await?;
+        let spare = fence::spare(leader, &peers, &running);
         self.stop(&spare).await?;
-        Fence::new(leader, &view(self.cluster, leader, Depth::Confirmed).await?, spare)
+        let confirmed = view(self.cluster, leader, Depth::Confirmed).await?;
+        // The partners would leave, too, and the survivor would be a quorum by itself.
+        let stopped = spare.iter().filter(|it| running.contains(&it.address));
+        let left = stopped.filter(|it| confirmed.peers.iter().all(|peer| peer.id != it.id));
+        if let Some(names) = listed(left.map(|it| &it.name)) {
+            return Err(Error::Failed(format!("{names}: {}", fence::SHRUNK)));
+        }
+        Fence::new(leader, &confirmed, spare)
     }
 
     /// Restores the survivor's last state into Quorate's servers.

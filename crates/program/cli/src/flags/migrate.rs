@@ -45,7 +45,7 @@ pub(crate) enum MigrateCommand {
 pub(crate) struct MigrateFlags {
     /// For the way back with `allow_consul_agents`: the gossip address of one of Consul's empty servers, which wait in a
     /// pool of their own.
-    #[arg(long, value_name = "IP:PORT")]
+    #[arg(long, value_parser = gossip_address, value_name = "IP:PORT")]
     pub(crate) join: Option<SocketAddr>,
     #[command(flatten)]
     pub(crate) http: HttpFlags,
@@ -82,4 +82,8 @@ pub(crate) struct SwitchFlags {
     pub(crate) stop_command: Option<String>,
     #[command(flatten)]
     pub(crate) rest: MoveFlags,
+}
+
+fn gossip_address(text: &str) -> Result<SocketAddr, &'static str> {
+    text.parse().map_err(|_| "expected an IP address with a gossip port, such as 10.0.0.1:8311")
 }

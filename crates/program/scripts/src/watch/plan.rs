@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_api::client::{Client, Query};
+use tokio::time::{Instant, sleep};
 
 use super::Question;
 use super::question::Answered;
@@ -10,6 +11,8 @@ use super::question::Answered;
 /// How long to wait after the first failure. The wait grows with each further one, up to the maximum, as in Consul.
 const RETRY: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(180);
+/// An agent that has just started is still looking for its servers, so a new watch asks this often, for up to [`RETRY`].
+const RETRY_AT_START: Duration = Duration::from_millis(100);
 
 /// An answer that differs from the last one that was reported.
 pub struct NewAnswer {
@@ -39,15 +42,22 @@ impl Plan {
     }
 
     /// Waits for a change. The first answer counts as one. `failed` is called for each failure, with the time until the
-    /// next try.
+    /// next try, unless a new watch briefly finds no leader.
     pub async fn news(&mut self, failed: impl Fn(&str, Duration)) -> NewAnswer {
+        let began = Instant::now();
         loop {
             match self.next().await {
                 Ok(news) => return news,
+                Err(problem)
+                    if self.seen.is_none() && began.elapsed() < RETRY && problem.contains("No cluster leader") =>
+                {
+                    self.failures = 0;
+                    sleep(RETRY_AT_START).await;
+                }
                 Err(problem) => {
                     let wait = retry_after(self.failures);
                     failed(&problem, wait);
-                    tokio::time::sleep(wait).await;
+                    sleep(wait).await;
                 }
             }
         }

@@ -7,6 +7,9 @@ use quorate_protocol::tags::{
     PoolKind, Welcome, allows_consul_agents, check_build, is_of_consul, is_server, refuses_consul_agents,
 };
 
+/// Ends a refusal that a forgotten setting may have caused.
+pub(super) const TO_MIGRATE: &str = "to take over from Consul's servers, Quorate's need migrate_from_consul = true";
+
 /// See the module's description.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Stance {
@@ -72,7 +75,8 @@ pub(super) fn witness(pool: &[Previewed]) -> Option<(&Previewed, PoolKind)> {
 pub(super) fn refuse_consuls_pool(theirs: &[Previewed]) -> Result<(), Refused> {
     match witness(theirs) {
         Some((server, PoolKind::Consul)) if is_of_consul(&server.tags) && is_server(&server.tags) => {
-            Err(server.refused("it is a server of Consul, and this pool has Quorate's; each needs a pool of its own"))
+            let reason = "it is a server of Consul, and this pool has Quorate's; each needs a pool of its own";
+            Err(server.refused(format!("{reason}; {TO_MIGRATE}")))
         }
         Some((server, PoolKind::Consul)) if is_server(&server.tags) => {
             Err(server.refused("it has migrate_from_consul, and this cluster is not migrating"))

@@ -24,6 +24,7 @@ pub(super) async fn rehearse(flags: &RehearseFlags) -> Result<usize, Failure> {
     let servers = Servers::connect(&flags.rest, None).await?;
     let consul = client(&HttpFlags { http_addr: flags.compare_addr.clone(), ..flags.rest.http.clone() }, None).await?;
     let lists = lists(&consul).await?;
+    require_same_datacenter(&consul, &servers).await?;
     let index = copy(&servers).await?;
 
     let mut rows = vec![["Compared", "Same", "Changed since", "Different"].map(str::to_owned).to_vec()];
@@ -37,6 +38,22 @@ pub(super) async fn rehearse(flags: &RehearseFlags) -> Result<usize, Failure> {
     }
     print_block(format!("\n{}\n{shown}", columns(&rows, "", 2)).trim_end())?;
     Ok(count)
+}
+
+async fn require_same_datacenter(consul: &Client, servers: &Servers) -> Result<(), Failure> {
+    // This has the better error for a wrong -http-addr or token.
+    servers.overview().await?;
+    match (datacenter(consul).await?, datacenter(&servers.client).await?) {
+        (Some(theirs), Some(ours)) if theirs != ours => Err(Failure::new(format!(
+            "-compare-addr is in datacenter {theirs:?}, but Quorate's servers are in {ours:?}; name an agent of {ours:?}"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+async fn datacenter(client: &Client) -> Result<Option<String>, Failure> {
+    let agent = entries(client, "agent/self", &[]).await?;
+    Ok(agent.first().and_then(|agent| agent["Config"]["Datacenter"].as_str()).map(str::to_owned))
 }
 
 /// Returns the snapshot's index.

@@ -63,8 +63,8 @@ pub(super) fn advice(goal: Phase, now: Option<Phase>) -> String {
     let advice = match now {
         _ if now == goal => "Run this command again to finish.",
         Phase::Consul => {
-            "If most of them were stopped, it takes no writes now.\n\
-             Run this command again. Or run `quorate migrate abort`, and then start them."
+            "They take writes only if they still have a quorum.\n\
+             Fix the cause, and run the switch again. Or run `quorate migrate abort`, and then start the stopped ones."
         }
         Phase::Quorate => "Start Consul's with empty data directories before you try again.",
         Phase::ToQuorate | Phase::ToConsul => {
