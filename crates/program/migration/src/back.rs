@@ -35,21 +35,34 @@ impl<C: Cluster> Run<'_, C> {
                 Err(error) => return Err(error),
             },
         };
-        let mut overview = self.watch(self.options.timeout, |overview| overview.phase != Phase::ToConsul).await?;
+        let overview = self.watch(self.options.timeout, |overview| overview.phase != Phase::ToConsul).await?;
         if overview.phase != Phase::Consul {
             return Err(Error::Failed("Consul did not confirm the restore".to_owned()));
         }
-        if !overview.apart.is_empty() {
-            // The server that handed the data back has not joined the two pools.
-            overview.members.retain(|member| overview.apart.contains(&member.name));
-            self.cluster.hand_back(overview.epoch, consul_leader(self.cluster, &overview).await?).await?;
+        if held.is_none() {
+            self.complete_joins(overview.clone()).await?;
         }
         Ok(Outcome { held, unaware: self.await_agents(overview.epoch).await? })
     }
 
+    /// An earlier run may have handed the data back without bringing Consul's servers into both pools.
+    async fn complete_joins(&self, mut overview: Overview) -> Result<(), Error> {
+        overview.members.retain(|member| overview.apart.is_empty() || overview.apart.contains(&member.name));
+        let problem = "found no leader of Consul; if its servers are in a pool of their own, name one with -join";
+        match consul_leader(self.cluster, &overview).await {
+            // That advice is for a switch.
+            Err(Error::Obstacles(_)) => Err(Error::Failed(problem.to_owned())),
+            leader => self.cluster.hand_back(overview.epoch, leader?).await,
+        }
+    }
+
     /// Returns for how long requests were held.
     async fn hand_back(&mut self, overview: &Overview) -> Result<Duration, Error> {
-        self.require_ready(overview).await?;
+        self.require_ready(overview).await.map_err(|error| match error {
+            // Consul was sent nothing, so it need not be emptied.
+            Error::Failed(reason) if overview.phase == Phase::Quorate => Error::Obstacles(vec![reason]),
+            error => error,
+        })?;
         if overview.phase == Phase::Quorate && overview.lock_delay_ms > LOCK_DELAY_MS_MAX {
             self.await_lock_delays().await?;
         }

@@ -1,14 +1,20 @@
-//! Finds out what is in the way of the next move, and what it would lose. Nothing here changes anything.
+//! Finds out what is in the way of the next move, and what it would lose. Nothing here changes any data.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use quorate_protocol::migration::{Depth, Finding, Kind, Overview, RaftPeer, RaftView};
 use quorate_state::Phase;
+use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, Error};
 use crate::losses::Survey;
 use crate::obstacles::{self, is_live};
+
+/// How long the empty servers of a secondary may take to copy the tokens. Consul pauses up to 64 s between attempts.
+const TOKENS_TIMEOUT: Duration = Duration::from_secs(90);
+const TOKENS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// What the next move would meet, in sentences.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,7 +50,7 @@ pub(crate) async fn obstacles(
     overview: &Overview,
     leader: SocketAddr,
 ) -> Result<Vec<String>, Error> {
-    let consul = view(cluster, leader, Depth::Contents).await?;
+    let consul = contents(cluster, overview, leader).await?;
     let is_switch = overview.phase.origin() == Phase::Consul;
     let rules = if is_switch { obstacles::to_quorate } else { obstacles::to_consul };
     let mut obstacles = rules(overview, &consul);
@@ -57,6 +63,22 @@ pub(crate) async fn obstacles(
         obstacles.push(format!("{}: this Consul server does not answer ({reason}); repair or remove it", peer.name));
     }
     Ok(obstacles)
+}
+
+/// The empty servers of a secondary know no token until their first replication, not even the anonymous one.
+async fn contents(cluster: &impl Cluster, overview: &Overview, leader: SocketAddr) -> Result<RaftView, Error> {
+    let copies_tokens = overview.phase == Phase::Quorate && overview.wan.acl_source.is_some();
+    let deadline = Instant::now() + TOKENS_TIMEOUT;
+    while Instant::now() < deadline {
+        match view(cluster, leader, Depth::Contents).await {
+            Err(Error::Failed(reason)) if copies_tokens && reason.contains("ACL not found") => {}
+            seen => return seen,
+        }
+        sleep(TOKENS_INTERVAL).await;
+    }
+    Err(Error::Failed(
+        "Consul's servers don't copy the primary's tokens; check their acl.tokens.replication".to_owned(),
+    ))
 }
 
 /// The RPC address of the Consul server that takes itself for the leader.

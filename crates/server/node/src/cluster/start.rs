@@ -31,7 +31,7 @@ use crate::guests::ForeignPort;
 use crate::handle::Handle;
 use crate::leader::Duty;
 use crate::members::{Own, OwnServer, Tags, claims, follow_servers, live_servers};
-use crate::pool::{CoordinateConfig, Joining, NotJoined, join, join_once};
+use crate::pool::{CoordinateConfig, Entrance, Joining, NotJoined, join, join_once};
 use crate::route::Foreign;
 use crate::server::Server;
 use crate::wan::{Context, Wan};
@@ -174,6 +174,10 @@ async fn start_member(
         if own.allows_consul_agents {
             admission.server.get_or_init(|| Arc::downgrade(server));
             host.spawn(cut_off::watch(Arc::downgrade(&node.0), gossip.clone()));
+        }
+        if own.allows_consul_agents && node.0.predecessors.is_some() {
+            let entrance = Entrance::new(gossip.clone(), cluster.is_allowed.clone());
+            host.spawn(node.0.pool.entrance.get_or_init(|| entrance).clone().note_pruned());
         }
         host.spawn(announce(own, id, node.0.store.migration_changes(), gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use quorate_protocol::migration::{Depth, Finding};
 use quorate_protocol::tags::is_in_consuls_wan;
 use quorate_protocol::{Body, Proposal, Refusal, Request};
@@ -33,13 +32,20 @@ impl Migrator {
         }
         let failed =
             |problem: &dyn std::fmt::Display| Refusal::Other(format!("the gossip pool at {address}: {problem}"));
-        let members: Vec<_> = match self.gossip.preview(address).await {
+        let mut members: Vec<_> = match self.gossip.preview(address).await {
             Ok(members) => members.into_iter().map(Member::from).collect(),
             // The command must still be able to end its hold. An upload is refused without these members.
             Err(_) if self.node.0.store.migration().course.phase.is_moving() => return Ok(self),
             Err(problem) => return Err(failed(&problem)),
         };
-        if members.iter().any(|member| self.has_alive(member)) {
+        let is_joined = if self.node.0.store.migration().course.phase.is_at_quorate() {
+            members.iter().any(|member| self.has_alive(member))
+        } else {
+            // After a join that failed on this side, that pool lists our members.
+            members.retain(|member| member.foreign_server().is_some());
+            members.iter().all(|member| self.has_alive(member))
+        };
+        if is_joined {
             return Ok(self);
         }
         members.iter().try_for_each(|member| self.check_successor(member)).map_err(|problem| failed(&problem))?;
@@ -52,11 +58,10 @@ impl Migrator {
         self.apart.iter().filter_map(Member::foreign_server).any(|it| it.address == server)
     }
 
-    fn has_alive(&self, member: &Member) -> bool {
+    pub(super) fn has_alive(&self, member: &Member) -> bool {
         self.gossip.member(&member.name).is_some_and(|known| !known.is_gone() && known.address() == member.address)
     }
 
-    /// The pools are joined after the point of no return, so what would prevent that must show now.
     fn check_successor(&self, member: &Member) -> Result<(), String> {
         let (name, datacenter) = (&member.name, self.node.0.local.datacenter());
         if member.foreign_server().is_none()
@@ -64,9 +69,6 @@ impl Migrator {
             || is_in_consuls_wan(name, &member.tags)
         {
             return Err(format!("{name} is not a server of Consul in a LAN pool of {datacenter}"));
-        }
-        if self.gossip.member(name).is_some_and(|namesake| !namesake.is_gone()) {
-            return Err(format!("the name {name} is taken in this cluster"));
         }
         Ok(())
     }
@@ -82,19 +84,19 @@ impl Migrator {
 
     /// Joins the two pools, after the hand-back was committed.
     pub(super) async fn bring_in(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), MigrationError> {
-        if !self.is_apart(leader) {
-            return Ok(());
+        if self.is_apart(leader) {
+            self.node.host().spawn(self.clone().report_failures(leader, unchecked));
+        } else if !self.apart.is_empty() {
+            return Err(MigrationError::Conflict(format!("Consul's server at {leader} is not in the pool to join")));
         }
-        self.node.host().spawn(self.clone().report_failures(leader, unchecked));
-        let joined = join_all(self.apart.iter().map(|server| self.gossip.join(server.address))).await;
-        let joined = joined.into_iter().reduce(Result::or).transpose();
-        joined
-            .map_err(|error| Refusal::Other(format!("Consul has the data, but no agent knows its servers: {error}")))?;
-        Ok(())
+        Ok(self.complete_joins().await?)
     }
 
     /// The same for a command that finds the hand-back committed. It might name other servers than those with the data.
     pub(super) async fn bring_in_late(&self, leader: SocketAddr, floor: u64) -> Result<(), MigrationError> {
+        if self.apart.is_empty() {
+            return Ok(self.complete_joins().await?);
+        }
         // Hosts may have died since the upload, and after a restart gossip doesn't even list them.
         let unchecked = healthy_agents(&self.node.0.store.snapshot());
         // A pool that is apart can have learned of our members only from the upload.

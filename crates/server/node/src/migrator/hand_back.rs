@@ -44,7 +44,9 @@ impl Migrator {
     async fn upload_and_release(&self, epoch: u64, leader: SocketAddr) -> Result<u64, MigrationError> {
         self.catch_up().await?;
         let record = self.node.0.store.migration();
-        if (record.course.epoch, record.course.phase) == (epoch, Phase::Consul) && record.course.floor > 0 {
+        if (record.course.epoch, record.course.phase) == (epoch, Phase::Consul)
+            && (record.course.floor > 0 || self.apart.is_empty())
+        {
             return self.bring_in_late(leader, record.course.floor).await.map(|()| epoch);
         }
         if (record.course.epoch, record.course.phase) != (epoch, Phase::ToConsul) {

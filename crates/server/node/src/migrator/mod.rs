@@ -6,6 +6,7 @@ mod apart;
 mod federation;
 mod finish;
 mod hand_back;
+mod joins;
 mod overview;
 
 use std::net::{IpAddr, SocketAddr};
@@ -13,7 +14,7 @@ use std::sync::Arc;
 
 use quorate_consensus::BoxFuture;
 use quorate_gossip::Gossip;
-use quorate_protocol::migration::{Advance, Depth, Finding, HOLD_MS_MAX, NOTE_BYTES_MAX};
+use quorate_protocol::migration::{Advance, Depth, Finding, HOLD_MS_MAX, NOTE_BYTES_MAX, RaftPeer};
 use quorate_protocol::{
     Access, Archive, Ask, Body, Caller, Consistency, ForeignError, ForeignServer, ForeignServers, ReadError, Refusal,
     Reply, Request, Resource, unexpected_reply,
@@ -106,17 +107,25 @@ impl Migrator {
         }
     }
 
-    /// What a server of Consul says about itself. Its contents are reported only if all ACL settings match.
+    /// What a server of Consul says about itself. Its contents are reported only if its cluster fits this one.
     pub fn examine(&self, server: SocketAddr, depth: Depth) -> BoxFuture<'static, Finding> {
         let this = self.clone();
         Box::pin(async move {
             match this.consul.examine(&this.consul_server(server), &this.caller, depth).await {
                 Finding::Running(view) if depth == Depth::Contents => {
-                    this.compare_acls(&view.peers).await.map_or_else(Finding::Unknown, |()| Finding::Running(view))
+                    this.check_fit(&view.peers).await.map_or_else(Finding::Unknown, |()| Finding::Running(view))
                 }
                 finding => finding,
             }
         })
+    }
+
+    async fn check_fit(&self, consul: &[RaftPeer]) -> Result<(), String> {
+        self.compare_acls(consul).await?;
+        if self.node.0.store.migration().course.phase.is_at_quorate() {
+            self.check_joins().await?;
+        }
+        Ok(())
     }
 
     /// The state that a server of Consul has now, even without a leader.

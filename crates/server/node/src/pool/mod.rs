@@ -3,11 +3,12 @@
 
 mod consul_agents;
 mod coordinates;
+mod entrance;
 mod events;
 mod joining;
 mod requests;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use quorate_gossip::Gossip;
 use quorate_protocol::{Body, PoolRequest};
@@ -15,6 +16,7 @@ use tokio::sync::watch;
 
 pub use self::coordinates::CoordinateConfig;
 use self::coordinates::Reports;
+pub(crate) use self::entrance::Entrance;
 use self::events::Events;
 pub use self::events::{EventReceiver, OwnService};
 pub use self::joining::{Discovery, Joining, NotJoined};
@@ -42,6 +44,8 @@ pub(crate) struct Pool {
     pub(crate) reports: Reports,
     /// Whether this server has lost a leader that others still have. Known only with `allow_consul_agents`.
     pub(crate) is_cut_off: watch::Sender<bool>,
+    /// Only on a server that may go back to Consul with `allow_consul_agents`.
+    pub(crate) entrance: OnceLock<Arc<Entrance>>,
 }
 
 impl Pool {
@@ -64,6 +68,7 @@ impl Pool {
             events,
             reports: Reports::default(),
             is_cut_off: watch::Sender::new(false),
+            entrance: OnceLock::new(),
         }
     }
 }

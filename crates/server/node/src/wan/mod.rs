@@ -11,6 +11,7 @@ mod remote;
 mod rules;
 mod saved;
 mod stand_in;
+mod successors;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,6 +31,7 @@ pub use self::remote::ForeignDatacenters;
 use self::remote::Remote;
 pub(crate) use self::rules::{ConsulServers, Rules};
 pub(crate) use self::saved::Saved;
+pub(crate) use self::successors::consul_servers;
 use crate::members::{Member, Presence};
 
 /// The most other datacenters that a server links to. Each costs two heartbeats a second.

@@ -58,7 +58,7 @@ impl Wan {
     }
 }
 
-fn name(primary: &str) -> String {
+pub(super) fn name(primary: &str) -> String {
     format!("quorate-stand-in.{primary}")
 }
 

@@ -7,19 +7,19 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::select_ok;
+use futures_util::future::{join_all, select_ok};
 use quorate_base::Host;
 use quorate_consensus::BoxFuture;
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::{Gossip, Owner, Settings, StartError, keyring};
 use quorate_protocol::tags::ROLE;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::{LEAVE_TIMEOUT, WanMember, with_keys};
-use crate::members::{Member, Presence, foreign_servers};
-use crate::pool::join_once;
+use crate::members::Member;
 use crate::server::Server;
 use crate::store::Store;
+use crate::wan::{Saved, consul_servers};
 
 /// How often a waiting server looks at the pool.
 const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -27,8 +27,8 @@ const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause before a step is tried again. Other datacenters may be waiting for it.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// For how long a server tries to bring Consul's into the pool, before it leaves all the same.
-const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(30);
+/// The longest pause between two attempts to bring Consul's servers into the pool.
+const INTRODUCTION_PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// Admits nobody.
 struct Closed;
@@ -59,11 +59,17 @@ impl WanMember {
         while !server.shown.has_caught_up() {
             sleep(RETRY).await;
         }
+        // The saved members stay until the hand-over is complete.
+        let mut was_interrupted = store.check_has_data().is_err()
+            && !self.saved.members.is_empty()
+            && self.wan.check_introduced(lan).await.is_err();
         loop {
-            tokio::select! {
-                biased;
-                () = until(store, |store| store.check_has_data().is_ok()) => {}
-                () = self.observe(lan) => {}
+            if !std::mem::take(&mut was_interrupted) {
+                tokio::select! {
+                    biased;
+                    () = until(store, |store| store.check_has_data().is_ok()) => {}
+                    () = self.observe(lan) => {}
+                }
             }
             self.restart(&|| Gossip::start(&self.host, settings(), self.wan.rules.clone())).await;
             tokio::select! {
@@ -72,15 +78,22 @@ impl WanMember {
                 () = take_part() => return,
                 () = self.dismiss_rivals() => {}
             }
-            self.hand_over(lan).await;
+            tokio::select! {
+                biased;
+                () = until(store, |store| store.check_has_data().is_ok()) => continue,
+                () = self.introduce(lan) => {}
+            }
+            self.wan.dismiss_stand_in();
+            self.wan.leave(LEAVE_TIMEOUT).await;
             self.restart(&|| hold_port(&self.host, settings())).await;
         }
     }
 
     async fn observe(&self, lan: &Gossip) {
+        self.forget_members().await;
         self.forget_keys().await;
         loop {
-            let previews: Vec<_> = consul_servers(lan).into_iter().map(|address| lan.preview(address)).collect();
+            let previews: Vec<_> = wan_addresses(lan).into_iter().map(|address| lan.preview(address)).collect();
             if previews.is_empty() {
                 sleep(RETRY).await;
                 continue;
@@ -95,6 +108,18 @@ impl WanMember {
             }
             sleep(OBSERVE_INTERVAL).await;
         }
+    }
+
+    async fn forget_members(&self) {
+        let Some(directory) = self.directory.clone() else { return };
+        let disk = self.host.disk.clone();
+        let forget = move || {
+            let saved = Saved::load(&*disk, &directory);
+            if !saved.members.is_empty() {
+                Saved::new(saved.federation, std::iter::empty()).save(&*disk, &directory);
+            }
+        };
+        self.host.offload(forget).await;
     }
 
     /// Outside the pool it misses changes to the keys, so it will enter with those of the LAN pool.
@@ -127,25 +152,33 @@ impl WanMember {
         }
     }
 
-    /// Brings Consul's servers into the pool, and leaves it.
-    async fn hand_over(&self, lan: &Gossip) {
-        let introduce = async {
-            loop {
-                let servers = consul_servers(lan);
-                // Only a live one is passed on, and only a known one can be dismissed.
-                self.wan.renew_stand_in(&servers).await;
-                let addresses: Vec<_> = servers.iter().map(SocketAddr::to_string).collect();
-                if join_once(&self.host, &self.wan.gossip(), &addresses).await.answered().is_ok_and(|count| count > 0) {
-                    return;
-                }
-                sleep(RETRY).await;
+    /// Brings Consul's servers into the pool. It never gives up, since nobody else knows both them and the others.
+    async fn introduce(&self, lan: &Gossip) {
+        let mut pause = RETRY;
+        while let Err(problem) = self.try_to_introduce(lan).await {
+            if pause == INTRODUCTION_PAUSE_MAX {
+                tracing::error!(problem, "other datacenters can't reach this one; run quorate migrate back again");
             }
-        };
-        if !self.wan.links().is_empty() && timeout(INTRODUCTION_TIMEOUT, introduce).await.is_err() {
-            tracing::error!("Consul's servers could not be brought into the WAN pool; run consul join -wan there");
+            sleep(pause).await;
+            pause = INTRODUCTION_PAUSE_MAX.min(pause + RETRY);
         }
-        self.wan.dismiss_stand_in();
-        self.wan.leave(LEAVE_TIMEOUT).await;
+    }
+
+    async fn try_to_introduce(&self, lan: &Gossip) -> Result<(), String> {
+        let others: Vec<_> = self.wan.witnesses().await?.into_iter().map(|witness| witness.address).collect();
+        if others.is_empty() {
+            return Ok(());
+        }
+        let (gossip, servers) = (self.wan.gossip(), wan_addresses(lan));
+        // Only a live one is passed on, and only a known one can be dismissed.
+        self.wan.renew_stand_in(&servers).await;
+        // A server with an old name must hear that the others take it for gone, and they must hear it refute that.
+        for side in [&others, &servers, &others, &servers, &others] {
+            let joins: Vec<_> = side.iter().map(|address| gossip.join(*address)).collect();
+            let joined = join_all(joins).await.into_iter().reduce(Result::or);
+            joined.ok_or("Consul's servers are not in the LAN pool")?.map_err(|error| error.to_string())?;
+        }
+        self.wan.check_introduced(lan).await
     }
 }
 
@@ -156,7 +189,6 @@ async fn until(store: &Store, holds: fn(&Store) -> bool) {
 }
 
 /// Where this datacenter's live servers of Consul listen for the WAN pool.
-fn consul_servers(lan: &Gossip) -> Vec<SocketAddr> {
-    let alive = foreign_servers(lan).into_iter().filter(|(_, presence)| *presence == Presence::Alive);
-    alive.filter_map(|(server, _)| Member::from(&lan.member(&server.name)?).wan_address()).collect()
+fn wan_addresses(lan: &Gossip) -> Vec<SocketAddr> {
+    consul_servers(lan).iter().filter_map(Member::wan_address).collect()
 }
