@@ -73,9 +73,12 @@ def eventually(check) -> None:
             return True
         return False
 
-    with contextlib.suppress(ServerError):
+    try:
         wait_until(holds, SECONDS_MAX, check.__name__)
-    check()
+    except ServerError:
+        # For the assertion's message.
+        check()
+        raise
 
 
 def quorate(*arguments: str, code: int = 0, says: str = "") -> None:

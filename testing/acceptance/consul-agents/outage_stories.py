@@ -2,6 +2,7 @@
 
 import time
 
+from lib.agents import wait_until
 from lib.checks import same
 from lib.members import QUORATE, RPC_PORT, Member, eventually
 from lib.mixed import Stage
@@ -9,6 +10,8 @@ from lib.network import blocked
 
 # Three times what a server takes to find out whether it is cut off.
 WATCH_SECONDS = 18
+# Less than the delay after which later members are saved.
+SAVE_SECONDS_MAX = 4
 
 
 def a_lone_server_finds_its_first_agent_after_a_crash(stage: Stage):
@@ -17,6 +20,8 @@ def a_lone_server_finds_its_first_agent_after_a_crash(stage: Stage):
     agent = stage.add_agent(stage.consul, server, gossip_lan={"probe_interval": "1h", "gossip_interval": "1h"})
     eventually(lambda: server.get(f"health/node/{agent.name}"), "it had joined")
     eventually(lambda: agent.request("PUT", "kv/a", 1)[0] == 200, "it wrote")
+    saved = server.data / "gossip/local.members"
+    wait_until(lambda: saved.exists() and agent.address in saved.read_text(), SAVE_SECONDS_MAX, "the server had saved it")
     server.kill()
     with blocked(f"to {server.address} dport 8301"):
         server.start(QUORATE)

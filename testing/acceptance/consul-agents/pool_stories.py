@@ -64,6 +64,7 @@ def consuls_leader_never_adds_our_server(stage: Stage):
         server.must("PUT", "kv/owner", server.name)
     for joiner, target in ((first, ours), (ours, first)):
         assert "it is a server of Consul" in refusal(joiner, target)
+    assert "migrate_from_consul = true" in refusal(ours, first)
     same((members(ours), members(first)), ({ours.name, bridge.name}, {first.name, second.name}))
 
     bridge.must("PUT", f"agent/join/{first.address}")

@@ -56,13 +56,15 @@ class Member:
             self.process = subprocess.Popen(command, cwd=self.data.parent, stdout=log, stderr=log)
 
     def ready(self) -> "Member":
-        """Waits until the agent reaches a server, and has registered itself with its own token."""
+        """Waits until the agent has registered itself with its own token, and the leader has heard of it by gossip."""
 
         def is_registered() -> bool:
             assert self.process.poll() is None, f"{self.name} has ended"
             return "consul-network-segment" in self.request("GET", f"catalog/node/{self.name}")[1]
 
         eventually(is_registered, f"{self.name} had registered itself")
+        # A session needs this check.
+        eventually(lambda: "serfHealth" in self.request("GET", f"health/node/{self.name}")[1], f"the leader knew {self.name}")
         return self
 
     def logs(self, text: str) -> None:

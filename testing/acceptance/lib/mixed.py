@@ -41,6 +41,9 @@ class Stage(Members):
     def add_server(self, binary: pathlib.Path, datacenter: str = "dc1", **changes: Any) -> Member:
         """Starts the first server of a new cluster."""
         settings = self.server_settings(datacenter) | {"retry_interval_wan": "1s"}
+        if binary != QUORATE and changes.get("bootstrap_expect"):
+            # With 1, a leader steps down when a busy machine stalls its follower for half a second.
+            settings["performance"] = {"raft_multiplier": 3}
         return self.add(binary, merged(settings | (self.allowed if binary == QUORATE else {}), changes))
 
     def add_follower(self, server: Member, **changes: Any) -> Member:

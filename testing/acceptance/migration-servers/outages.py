@@ -81,6 +81,7 @@ def a_switch_is_given_up_after_consul_lost_its_quorum(stage: Stage, _: None) -> 
 def servers_that_leave_are_no_fence(stage: Stage, _: None) -> None:
     stage.await_ready()
     stage.expect("switch -stop-command='quorate leave -http-addr=$MIGRATE_HOST:8500'", 1, "must not make them leave")
+    same(len(get(stage.agents[0].address, "status/peers")), 2)
     assert_uses(stage, stage.consul)
     stage.follow("If a move fails")
     stage.start_consul()

@@ -117,6 +117,13 @@ class Stage:
         for server in self.consul:
             server.wait_for_end()
             shutil.rmtree(server.data)
+
+        def has_noticed(observer: Agent) -> bool:
+            alive = {member["Name"] for member in get(observer.address, "agent/members?filter=Status==1") or []}
+            return bool(alive) and alive.isdisjoint(server.name for server in self.consul)
+
+        # Otherwise the new servers may hear the ids of the old ones, and each form a different cluster from them.
+        wait_until(lambda: all(map(has_noticed, self.servers)), SECONDS_MAX, "the old servers had failed", RERUN_SECONDS)
         self.start_consul()
 
     def shell(self, commands: str) -> subprocess.CompletedProcess:

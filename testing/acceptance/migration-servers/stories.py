@@ -14,7 +14,7 @@ from lib.checks import SECONDS_MAX, same
 from programs import Programs
 from secured import get, put, request
 from server import CONSUL_SERVERS
-from stage import STOP, Stage
+from stage import STOP, Loopback, Stage
 
 SWITCH = f"switch -stop-command='{STOP}'"
 # The requests of a switch: the hold, the proof of leadership, the fence, the copy, the release, and the last one.
@@ -109,6 +109,16 @@ def a_different_default_policy_stops_the_switch(stage: Stage, _: Programs) -> No
     name_a_different_default_policy(stage, stage.servers[2])
 
 
+def wrong_addresses_are_named(stage: Stage, _: Programs) -> None:
+    stage.expect("check -join=127.0.0.2", 1, "with a gossip port")
+    far = Agent(Loopback, stage.directory, ["-server", "-bootstrap", "-datacenter=dc2"], name="far", address="127.0.3.2")
+    stage.everyone.append(far)
+    far.start()
+    wait_until(lambda: get(far.address, "catalog/services"), SECONDS_MAX, "dc2 had a leader")
+    stage.expect(f"rehearse -compare-addr={far.address}:8500", 1, '-compare-addr is in datacenter "dc2"')
+    far.kill()
+
+
 def a_rehearsal_finds_the_same_answers(stage: Stage, programs: Programs) -> None:
     assert re.search(rf"config entries +{len(CONFIG_ENTRIES)} +0 +0", stage.follow("Rehearse"))
     for method in ("GET", "PUT"):
@@ -134,6 +144,7 @@ def waiting_servers_ask_consul_about_tokens(stage: Stage, _: Programs) -> None:
 
 
 def a_switch_needs_an_operator_who_accepts_its_losses(stage: Stage, _: Programs) -> None:
+    stage.await_ready()
     stage.expect(f"{SWITCH} -token={stage.tokens['default']}", 1, "Permission denied")
     session = put(stage.consul[0].address, "session/create")["ID"]
     stage.expect(SWITCH, 1, "as their agent: s1", "-accept-losses")
@@ -178,6 +189,7 @@ def a_new_agent_ignores_the_empty_consul(stage: Stage, _: Programs) -> None:
     stage.start_empty_consul()
     stage.agents = [*stage.agents, stage.start_agent()]
     stage.await_agent(stage.agents[-1])
+    stage.await_ready()
     stage.expect("status", 2, "WARNING: Consul runs on")
     stage.expect("finish", 1, "these Consul servers are running")
     assert_uses(stage, stage.servers)
@@ -265,6 +277,7 @@ BACK_AND_FORTH = [
 TROUBLE = [
     a_different_default_policy_stops_the_switch,
     check_names_what_is_in_the_way,
+    wrong_addresses_are_named,
     a_rehearsal_finds_the_same_answers,
     waiting_servers_ask_consul_about_tokens,
     a_switch_needs_an_operator_who_accepts_its_losses,

@@ -181,6 +181,7 @@ def what_needs_quorates_servers_says_so(cluster: Cluster) -> None:
 def a_watch_runs_its_handler(cluster: Cluster) -> None:
     put(SERVERS[0], "kv/app/watched?flags=424242")
     wait_until(lambda: "424242" in cluster.machine.run("cat", "/tmp/watched").stdout, SECONDS_MAX, "the handler had run")
+    same(re.findall("a watch query failed.*No cluster leader", (cluster.machine.outside / "host.log").read_text()), [])
 
 
 def https_has_a_certificate_of_consuls_ca(cluster: Cluster) -> None:
