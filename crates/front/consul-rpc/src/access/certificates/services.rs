@@ -50,7 +50,7 @@ pub(crate) async fn service_ca(call: &Call, request: &ServiceCaRequest) -> Resul
             return Ok(Reply::Done);
         }
         // Consul wants a request that is signed with the private key, which never leaves a client agent.
-        ServiceCaRequest::SignLeaf { private_key, .. } if private_key.0.is_empty() => {
+        ServiceCaRequest::SignLeaf { private_key, .. } if private_key.0.exposed.is_empty() => {
             let reason = "a client agent can't get a certificate from another datacenter that runs Consul; omit dc, or ask a server";
             return Err(Refusal::Other(reason.to_owned()).into());
         }
