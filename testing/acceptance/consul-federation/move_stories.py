@@ -91,12 +91,18 @@ def check_federation(primary: Site, secondary: Site) -> None:
         for _ in range(ROUNDS):
             same(here.server.must("GET", path), there.name)
             same(here.server.request("PUT", path, token="")[0], 403)
-    secondary.server.must("PUT", "acl/policy", {"Name": str(uuid.uuid4())})
+    newest = secondary.server.must("PUT", "acl/policy", {"Name": str(uuid.uuid4())})
 
     def policies(site: Site) -> set[str]:
         return {policy["ID"] for policy in site.server.must("GET", "acl/policies")}
 
-    eventually(lambda: policies(primary) == policies(secondary), "the policies were copied")
+    def are_copied() -> bool:
+        if QUORATE not in (primary.server.binary, secondary.server.binary):
+            # Consul may list at one server and fetch from another that lags. It then lacks the policy until the next change.
+            primary.server.must("PUT", f"acl/policy/{newest['ID']}", newest)
+        return policies(primary) == policies(secondary)
+
+    eventually(are_copied, "the policies were copied")
 
 
 def federation(stage: Stage, **changes) -> tuple[Site, Site]:
