@@ -9,6 +9,7 @@ import time
 from lib import reference
 from lib.agents import wait_until
 from lib.checks import SECONDS_MAX, same
+from lib.hand_back import hand_back
 from lib.members import POLL_SECONDS, QUORATE, Member, eventually
 from lib.mixed import AUTO_ENCRYPT, Stage
 from lib.network import blocked
@@ -160,7 +161,10 @@ def back_goes_on_after_a_crash_before_the_join(stage: Stage):
     with counting(cluster.theirs):
         eventually(lambda: cluster.theirs.get("kv/count?raw"), "it had written")
         with blocked(f"to {consul.address} dport {port}"):
-            assert "no agent knows its servers" in (text := cluster.server.command("migrate", "back", join).stdout), text
+            assert "could not join the LAN pool" in (text := cluster.server.command("migrate", "back", join).stdout), text
+            assert "no agent knows its servers" in (text := hand_back(cluster.server, consul, join)), text
+            same(cluster.server.command("migrate", "status").returncode, 2)
+            assert "name one with -join" in (text := cluster.server.command("migrate", "back").stdout), text
         cluster.server.kill()
         cluster.ours.kill()
         del cluster.sessions[cluster.ours]
