@@ -41,19 +41,16 @@ pub(super) async fn rehearse(flags: &RehearseFlags) -> Result<usize, Failure> {
 }
 
 async fn require_same_datacenter(consul: &Client, servers: &Servers) -> Result<(), Failure> {
-    // This has the better error for a wrong -http-addr or token.
-    servers.overview().await?;
-    match (datacenter(consul).await?, datacenter(&servers.client).await?) {
+    let agent = entries(consul, "agent/self", &[]).await?;
+    let theirs = agent.first().and_then(|agent| agent["Config"]["Datacenter"].as_str());
+    // A server lists its own datacenter first.
+    let reached = servers.overview().await?.wan.reached;
+    match (theirs, reached.first().map(String::as_str)) {
         (Some(theirs), Some(ours)) if theirs != ours => Err(Failure::new(format!(
             "-compare-addr is in datacenter {theirs:?}, but Quorate's servers are in {ours:?}; name an agent of {ours:?}"
         ))),
         _ => Ok(()),
     }
-}
-
-async fn datacenter(client: &Client) -> Result<Option<String>, Failure> {
-    let agent = entries(client, "agent/self", &[]).await?;
-    Ok(agent.first().and_then(|agent| agent["Config"]["Datacenter"].as_str()).map(str::to_owned))
 }
 
 /// Returns the snapshot's index.
