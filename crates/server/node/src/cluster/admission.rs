@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use super::cut_off;
 use super::identity::ClusterId;
-use super::stance::{Stance, check_newcomer, refuse_consuls_pool, witness};
+use super::stance::{Stance, TO_MIGRATE, check_newcomer, refuse_consuls_pool, witness};
 use crate::members::{Own, Presence, Server, Tags};
 
 /// How long a pool of Consul waits for the names of the other join addresses to be resolved.
@@ -134,7 +134,15 @@ impl Admission {
                 "{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"
             ));
         }
-        self.own.admit((kind, self.stance().welcome()), name, address, tags, self.cluster.get())
+        let welcome = self.stance().welcome();
+        self.own.admit((kind, welcome), name, address, tags, self.cluster.get()).map_err(|reason| {
+            match (self.own.server, kind, welcome, PoolKind::of(tags)) {
+                (Some(_), PoolKind::Quorate, Welcome::Nobody, Some(PoolKind::Consul)) => {
+                    format!("{reason}; {TO_MIGRATE}")
+                }
+                _ => reason,
+            }
+        })
     }
 
     /// The kind of a pool that this agent can join, if any of its members has decided.
