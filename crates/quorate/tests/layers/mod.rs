@@ -209,7 +209,7 @@ const NODE_PARTS: &[&[&str]] = &[
     &["config", "node"],
     &["identities"],
     &["handle"],
-    &["central", "enrolment", "restore", "start"],
+    &["central", "enrolment", "guest_access", "guests", "restore", "start"],
     &["cluster", "migrator"],
 ];
 

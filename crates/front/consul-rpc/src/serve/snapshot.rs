@@ -81,7 +81,10 @@ async fn restore(context: &Context, stream: &mut Box<dyn Stream>, mut piece: Vec
         let read = read_piece(stream, &mut piece).await;
         read.map_err(|error| Refusal::Other(format!("the snapshot did not arrive: {error}")))?;
         if piece.is_empty() {
-            return restore.finish().await.map(|restored| restored.log(&client)).map_err(not_restored);
+            let restored = restore.finish().await.map_err(not_restored)?;
+            tracing::info!(index = restored.index, %client, "snapshot restored");
+            restored.log_losses();
+            return Ok(());
         }
         restore.feed(&piece).await.map_err(not_restored)?;
         piece.clear();

@@ -82,7 +82,9 @@ pub(super) async fn receive(
         restore.feed(&piece).await.map_err(refused)?;
         pace.extend(arrived.elapsed());
     }
-    restore.finish().await.map_err(refused)?.log(&ClientAddress(call.peer));
+    let restored = restore.finish().await.map_err(refused)?;
+    tracing::info!(index = restored.index, client = %ClientAddress(call.peer), "snapshot restored");
+    restored.log_losses();
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }
 

@@ -58,9 +58,8 @@ pub struct Restored {
 }
 
 impl Restored {
-    /// Logs that a client has restored this, and what could not be used.
-    pub fn log(&self, client: &dyn std::fmt::Display) {
-        tracing::info!(index = self.index, %client, "snapshot restored");
+    /// Logs what could not be used.
+    pub fn log_losses(&self) {
         for (&what, &count) in &self.left_out {
             tracing::warn!(what, count, "left out of the restored snapshot, since Quorate has no place for it yet");
         }
