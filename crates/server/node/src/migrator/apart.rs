@@ -101,6 +101,10 @@ impl Migrator {
         let unchecked = healthy_agents(&self.node.0.store.snapshot());
         // A pool that is apart can have learned of our members only from the upload.
         let is_ours = |node: &String| self.gossip.member(node).is_some_and(|member| !member.is_gone());
+        // After any join, a restarted server stops looking for its own pool.
+        if self.gossip.now() < ACQUAINTED_AFTER && !unchecked.is_empty() && !unchecked.iter().any(is_ours) {
+            return Err(Refusal::Other("this server has restarted, and has not found the agents yet".to_owned()).into());
+        }
         match self.examine(leader, Depth::Contents).await {
             Finding::Running(view) if view.last_index >= floor && view.nodes.iter().any(is_ours) => {
                 self.bring_in(leader, unchecked).await
