@@ -187,5 +187,19 @@ impl Router {
 /// instead would not work, because asking causes one.
 pub(crate) async fn next_try(deadline: Instant) {
     const PAUSE: Duration = Duration::from_millis(20);
-    tokio::time::sleep_until(deadline.min(Instant::now() + PAUSE)).await;
+    let left = deadline.saturating_duration_since(Instant::now());
+    // A caller that goes on after its deadline must not spin.
+    tokio::time::sleep(if left.is_zero() { PAUSE } else { left.min(PAUSE) }).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_attempt_after_the_deadline_still_pauses() {
+        let deadline = Instant::now();
+        next_try(deadline).await;
+        assert!(Instant::now() > deadline);
+    }
 }
