@@ -53,7 +53,9 @@ def back_fails_until_the_wan_pool_has_the_servers(stage: Stage):
         ours.kill()
     ours.start(QUORATE)
     secondary.await_command("back", join)
-    same([it["Name"] for it in primary.server.must("GET", "agent/members?wan=1")].count(f"{consul.name}.dc2"), 1)
+    # The command waits for one server of each datacenter. The others hear it by gossip.
+    pools = [[it["Name"] for it in server.must("GET", "agent/members?wan=1")] for server in primary.serving]
+    same(max(names.count(f"{consul.name}.dc2") for names in pools), 1)
     secondary.serving = [consul]
     check_federation(primary, secondary)
 
