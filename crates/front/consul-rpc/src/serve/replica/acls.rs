@@ -12,10 +12,10 @@ use quorate_protocol::{
 use quorate_state::{AclEntry, AclId, Feed, MANAGEMENT_POLICY, Policy, parse_id};
 use uuid::Uuid;
 
-use super::secondary;
 use crate::fields::{Binary, Fields};
 use crate::serve::access::acl::{self as for_clients, entry_fields, portable, stub_fields};
 use crate::serve::context::{Context, Outcome, Output};
+use crate::serve::secondary;
 
 /// The lines of the management policy that were added after Consul 1.8, by their release.
 const ADDED_RULES: [(Release, &str); 2] = [([1, 11, 0], "\nmesh = \"write\""), ([1, 13, 0], "\npeering = \"write\"")];

@@ -5,10 +5,10 @@ use quorate_base::msgpack::Value;
 use quorate_mesh::remote::{self, Release};
 use quorate_protocol::{Access, Answered, ConfigQuery, Consistency, Refusal, Resource};
 
-use super::secondary;
 use crate::fields::{Binary, Encode as _, Encoded, Fields};
 use crate::serve::access::mesh::{list_intentions, show_answer};
 use crate::serve::context::{Context, Outcome, Output, query_meta};
+use crate::serve::secondary;
 
 /// The kinds that Consul 1.8 knows. It names none, and can't read a list that has any other.
 const FIRST_KINDS: [&str; 7] = [

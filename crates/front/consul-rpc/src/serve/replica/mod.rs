@@ -6,7 +6,6 @@ mod acls;
 mod config;
 mod federation_states;
 mod intermediate;
-pub(super) mod secondary;
 
 use super::method::{Method, methods};
 

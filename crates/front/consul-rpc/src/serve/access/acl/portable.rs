@@ -8,8 +8,17 @@ use std::sync::Arc;
 
 use quorate_acl::Template;
 use quorate_state::{AclEntry, Grants, Link, Policy, ServiceIdentity, TemplatedPolicy};
+use uuid::Uuid;
 
-use super::resolve::id_of;
+/// The id of a made-up policy.
+pub(super) fn id_of(rules: &[Arc<str>]) -> Uuid {
+    let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
+    for text in rules {
+        digest.update(&(text.len() as u64).to_be_bytes());
+        digest.update(text.as_bytes());
+    }
+    Uuid::from_bytes(digest.finish().as_ref().first_chunk().copied().unwrap_or_default())
+}
 
 /// An entry that means to Consul what this one means here.
 pub(crate) fn entry(entry: &AclEntry) -> AclEntry {

@@ -62,7 +62,7 @@ fn expanded(entries: &[AclEntry]) -> Fields {
 
 /// Gives the policy of an identity an id and a name, which follow from its rules.
 fn synthetic(policy: Policy) -> AclEntry {
-    let id = resolve::id_of(std::slice::from_ref(&policy.rules));
+    let id = portable::id_of(std::slice::from_ref(&policy.rules));
     AclEntry::Policy(Policy { id, name: format!("synthetic-policy-{id}"), ..policy }.into())
 }
 

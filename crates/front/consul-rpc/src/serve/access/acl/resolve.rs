@@ -10,20 +10,18 @@
 //! The servers of other datacenters look links up in their own copies, so they get the real ones.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_node::Asker;
 use quorate_protocol::{Body, Consistency, Holder, LONG_BYTES, Permissions, Refusal, Reply, Resource};
 use quorate_state::{AclEntry, Grants, Link, Policy, Token, parse_id};
-use uuid::Uuid;
 
 use super::entries::entry_fields;
-use super::portable;
+use super::portable::{self, id_of};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::replica::secondary;
+use crate::serve::secondary;
 
 /// The name of the made-up policy.
 const MERGED: &str = "merged-rules";
@@ -71,16 +69,6 @@ pub(super) async fn token(context: &Context) -> Result<Fields, Refusal> {
     let meta =
         Fields::new().with("Index", token.stamp.modified.max(1)).with("KnownLeader", context.node().is_in_touch());
     Ok(meta.with("Token", entry_fields(&AclEntry::Token(token.into()))))
-}
-
-/// The id of a made-up policy.
-pub(super) fn id_of(rules: &[Arc<str>]) -> Uuid {
-    let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
-    for text in rules {
-        digest.update(&(text.len() as u64).to_be_bytes());
-        digest.update(text.as_bytes());
-    }
-    Uuid::from_bytes(digest.finish().as_ref().first_chunk().copied().unwrap_or_default())
 }
 
 pub(super) async fn policies(context: &Context, arguments: &Value<'_>) -> Outcome {

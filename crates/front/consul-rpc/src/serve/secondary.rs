@@ -7,10 +7,10 @@ use quorate_node::Asker;
 use quorate_protocol::{Answered, Consistency, Query, Refusal};
 use quorate_state::Index;
 
-use crate::serve::context::Context;
+use super::context::Context;
 
 /// Whether a server of a different datacenter is calling its primary. An agent with the same address looks the same.
-pub(crate) fn is_calling(context: &Context) -> bool {
+pub(super) fn is_calling(context: &Context) -> bool {
     let node = context.node();
     (matches!(context.asker(), Asker::Remote(_)) || node.has_foreign_server_at(context.address()))
         && !context.is_remote()
