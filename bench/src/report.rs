@@ -220,7 +220,7 @@ mod tests {
     fn the_json_file_holds_values_units_and_ratios() {
         let path = std::env::temp_dir().join(format!("quorate-bench-report-{}.json", std::process::id()));
         report().finish(Some(&path)).unwrap();
-        let json: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+        let json: serde_json::Value = quorate_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
         std::fs::remove_file(&path).unwrap();
         let rate = &json["sections"][0]["figures"][0];
         assert_eq!((&rate["unit"], &rate["target"]), (&"req/s".into(), &31_000.0.into()));

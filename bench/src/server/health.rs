@@ -94,7 +94,7 @@ impl Workload for NodeChecks {
     fn verify(&mut self, answer: &Answer<'_>) -> Result<()> {
         answer.expect_ok()?;
         if answer.body != self.checked {
-            let checks: Vec<Value> = serde_json::from_slice(answer.body)?;
+            let checks: Vec<Value> = quorate_json::from_slice(answer.body)?;
             ensure!(checks.len() == 2, "not the two checks: {}", answer.shown());
             self.checked = answer.body.to_vec();
         }
@@ -104,7 +104,7 @@ impl Workload for NodeChecks {
 
 /// Fails unless the answer lists every instance once, with both of its checks.
 fn check_instances(answer: &Answer<'_>) -> Result<()> {
-    let entries: Vec<Value> = serde_json::from_slice(answer.body)?;
+    let entries: Vec<Value> = quorate_json::from_slice(answer.body)?;
     let mut ids: Vec<_> = entries.iter().filter_map(|entry| entry["Service"]["ID"].as_str()).collect();
     ids.sort_unstable();
     let expected: Vec<_> = (0..INSTANCES).map(|instance| format!("{SERVICE}-{instance}")).collect();

@@ -115,7 +115,7 @@ impl Subject {
         draft.start(Method::Get).path(format_args!("/v1/agent/self"));
         let mut connection = Connection::open(self.address).await.ok()?;
         let answer = connection.exchange(&draft).await.ok()?;
-        let json: serde_json::Value = serde_json::from_slice(answer.body).ok()?;
+        let json: serde_json::Value = quorate_json::from_slice(answer.body).ok()?;
         Some(json["Config"]["Version"].as_str()?.to_owned())
     }
 

@@ -81,7 +81,7 @@ fn expect_results(answer: &Answer<'_>, operations: usize) -> Result<()> {
     }
     answer.expect_ok()?;
     let response: Response =
-        serde_json::from_slice(answer.body).with_context(|| format!("a transaction answered {}", answer.shown()))?;
+        quorate_json::from_slice(answer.body).with_context(|| format!("a transaction answered {}", answer.shown()))?;
     let results = response.results.unwrap_or_default().len();
     ensure!(results == operations, "{results} results of {operations} operations: {}", answer.shown());
     ensure!(response.errors.unwrap_or_default().is_empty(), "errors in a transaction: {}", answer.shown());
@@ -100,7 +100,7 @@ mod tests {
         write_set_operations(&mut draft, &keys, [2, 0].into_iter(), |keys, number, value| {
             keys.write_next_value(number, value);
         });
-        let json: serde_json::Value = serde_json::from_slice(&draft.body).unwrap();
+        let json: serde_json::Value = quorate_json::from_slice(&draft.body).unwrap();
         assert_eq!(json.as_array().unwrap().len(), 2);
         assert_eq!(json[0]["KV"]["Verb"], "set");
         assert_eq!(json[0]["KV"]["Key"], keys.key(2).to_string());

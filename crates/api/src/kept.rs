@@ -7,8 +7,8 @@
 use std::borrow::Cow;
 use std::marker::PhantomData;
 
+use quorate_json::Verbatim;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::value::RawValue;
 
 /// The text of a `T`, or nothing if it is the default.
 pub struct Kept<'a, T> {
@@ -55,7 +55,7 @@ impl<T: Serialize + Default> Kept<'static, T> {
 impl<T: for<'de> Deserialize<'de> + Default> Kept<'_, T> {
     /// The typed part.
     pub fn part(&self) -> Result<T, serde_json::Error> {
-        if self.text.is_empty() { Ok(T::default()) } else { serde_json::from_str(&self.text) }
+        if self.text.is_empty() { Ok(T::default()) } else { quorate_json::from_str(&self.text) }
     }
 }
 
@@ -64,8 +64,7 @@ impl<T: Serialize + Default> Serialize for Kept<'_, T> {
         if self.text.is_empty() {
             return T::default().serialize(serializer);
         }
-        let raw: &RawValue = serde_json::from_str(&self.text).map_err(serde::ser::Error::custom)?;
-        raw.serialize(serializer)
+        Verbatim(&self.text).serialize(serializer)
     }
 }
 

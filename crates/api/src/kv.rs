@@ -154,7 +154,7 @@ mod tests {
             text,
             r#"{"LockIndex":0,"Key":"a/b","Flags":0,"Value":null,"Session":"s","CreateIndex":8,"ModifyIndex":9}"#
         );
-        assert_eq!(serde_json::from_str::<KvPair<'static>>(&text).unwrap(), pair);
+        assert_eq!(quorate_json::from_str::<KvPair<'static>>(&text).unwrap(), pair);
     }
 
     #[test]
@@ -162,7 +162,7 @@ mod tests {
         for length in (0..12).chain([383, 384, 385, 4096]) {
             let bytes: Vec<u8> = (0..length).map(|n| n as u8).collect();
             let text = serde_json::to_string(&Bytes64(Cow::Borrowed(&bytes))).unwrap();
-            assert_eq!(serde_json::from_str::<Bytes64<'static>>(&text).unwrap().0, bytes, "{length}");
+            assert_eq!(quorate_json::from_str::<Bytes64<'static>>(&text).unwrap().0, bytes, "{length}");
         }
     }
 

@@ -160,7 +160,7 @@ pub struct AgentHealthCheck<'a> {
 pub fn no_definition() -> &'static RawValue {
     const TEXT: &str = r#"{"Interval":"0s","Timeout":"0s","DeregisterCriticalServiceAfter":"0s","HTTP":"","Header":null,"Method":"","Body":"","TLSServerName":"","TLSSkipVerify":false,"TCP":"","UDP":"","GRPC":"","GRPCUseTLS":false}"#;
     // The text is valid JSON; the test below checks that.
-    serde_json::from_str(TEXT).unwrap_or(RawValue::NULL)
+    quorate_json::from_str(TEXT).unwrap_or(RawValue::NULL)
 }
 
 /// The body of `PUT /v1/agent/check/update/ID`.

@@ -9,7 +9,7 @@ fn written_back<T: Serialize + DeserializeOwned>(name: &str) {
     // Go escapes these in every string, which means the same.
     let recorded =
         std::fs::read_to_string(path).unwrap().replace("\\u003c", "<").replace("\\u003e", ">").replace("\\u0026", "&");
-    let value: T = serde_json::from_str(&recorded).unwrap_or_else(|error| panic!("{name}: {error}"));
+    let value: T = quorate_json::from_str(&recorded).unwrap_or_else(|error| panic!("{name}: {error}"));
     assert_eq!(serde_json::to_string(&value).unwrap(), recorded, "{name}");
 }
 
@@ -58,13 +58,13 @@ fn the_rest() {
 #[test]
 fn coordinates() {
     let read = |name: &str| std::fs::read(format!("{}/tests/answers/{name}.json", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let nodes: Vec<NodeCoordinate<'static>> = serde_json::from_slice(&read("coordinate-nodes")).unwrap();
+    let nodes: Vec<NodeCoordinate<'static>> = quorate_json::from_slice(&read("coordinate-nodes")).unwrap();
     let position = vec![0.001, -2e-9, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0];
     let expected = Coordinate { position, error: 0.25, adjustment: 0.5, height: 1e-5 };
     assert_eq!((&*nodes[0].node, &*nodes[1].segment, &nodes[0].coordinate), ("shelf", "alpha", &expected));
     assert_eq!(expected.to_base().map(Coordinate::from), Some(expected));
     let datacenters: Vec<DatacenterCoordinates<'static>> =
-        serde_json::from_slice(&read("coordinate-datacenters")).unwrap();
+        quorate_json::from_slice(&read("coordinate-datacenters")).unwrap();
     let own = NodeCoordinate { node: "shelf".into(), ..NodeCoordinate::default() };
     assert_eq!((&*datacenters[0].area_id, &datacenters[0].coordinates[..]), ("wan", &[own][..]));
 }

@@ -33,7 +33,7 @@ fn ask(agent: &Agent, token: &str, method: &str, target: &str, body: &str) -> (u
 fn manage(agent: &Agent, method: &str, target: &str, body: Value) -> Value {
     let (status, text) = ask(agent, MANAGEMENT, method, target, &body.to_string());
     assert_eq!(status, 200, "{method} {target}: {text}");
-    serde_json::from_str(&text).unwrap_or_default()
+    quorate_json::from_str(&text).unwrap_or_default()
 }
 
 /// The secret of a new token with these rules.

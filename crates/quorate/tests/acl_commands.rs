@@ -30,7 +30,7 @@ impl Closed {
     }
 
     fn json(&self, line: &str) -> Value {
-        serde_json::from_str(&self.acl(&format!("{line} -format=json"))).unwrap()
+        quorate_json::from_str(&self.acl(&format!("{line} -format=json"))).unwrap()
     }
 }
 
@@ -95,6 +95,7 @@ fn an_import_takes_a_token_for_each_end() {
 fn answer(agent: &TcpListener, answer: &Value) -> (String, Value) {
     let mut stream = BufReader::new(agent.accept().unwrap().0);
     let head: Vec<String> = stream.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+    #[expect(clippy::disallowed_methods, reason = "the body is our own, and the connection stays open after it")]
     let body = serde_json::Deserializer::from_reader(&mut stream).into_iter().next().unwrap().unwrap();
     write!(stream.get_mut(), "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{answer}").unwrap();
     (head[0].split(' ').nth(1).unwrap().to_owned(), body)

@@ -248,7 +248,7 @@ fn only_a_token_for_its_own_node_gets_an_agent_a_certificate() {
     let server = site.server(&format!("{ALLOW_TLS} {}", acls()));
     let token_for = |node: &str| {
         let token = acl(&server, &format!("token create -node-identity={node}:dc1 -format=json"));
-        serde_json::from_str::<serde_json::Value>(&token).unwrap()["SecretID"].as_str().unwrap().to_owned()
+        quorate_json::from_str::<serde_json::Value>(&token).unwrap()["SecretID"].as_str().unwrap().to_owned()
     };
     let with = |token: &str| format!("acl {{ enabled = true tokens {{ agent = {token:?} }} }}");
     let denied = r#"lacks permission 'node:write' on \"client\""#;

@@ -196,7 +196,7 @@ fn a_client_agent_asks_recursors_for_names_of_addresses_that_no_server_knows() {
     const SERVFAIL: u8 = 2;
     let server = Agent::start_in_memory(&["-node=server"]);
     let answer = server.ask("GET", "/v1/agent/members", "");
-    let members: serde_json::Value = serde_json::from_str(answer.split("\r\n\r\n").nth(1).unwrap()).unwrap();
+    let members: serde_json::Value = quorate_json::from_str(answer.split("\r\n\r\n").nth(1).unwrap()).unwrap();
     let (scratch, port) = (Scratch::new("dns-client"), free_port());
     let _client = Agent::start(&[
         "-node=client",

@@ -22,7 +22,7 @@ fn put(agent: &Agent, target: &str, body: &str) -> String {
 /// An answer without its indexes, to compare two agents.
 fn content(agent: &Agent, target: &str) -> serde_json::Value {
     let answer = agent.ask("GET", target, "");
-    let mut content: serde_json::Value = serde_json::from_str(answer.rsplit("\r\n\r\n").next().unwrap()).unwrap();
+    let mut content: serde_json::Value = quorate_json::from_str(answer.rsplit("\r\n\r\n").next().unwrap()).unwrap();
     without_indexes(&mut content);
     content
 }

@@ -19,7 +19,7 @@ config_entries { bootstrap = [
 fn allows(agent: &Agent, source: &str) -> Option<bool> {
     let body = json!({"Target": "db", "ClientCertURI": format!("spiffe://a.consul/ns/default/dc/dc1/svc/{source}")});
     let answer = std::io::read_to_string(agent.send("POST", "/v1/agent/connect/authorize", &body.to_string())).unwrap();
-    serde_json::from_str::<serde_json::Value>(answer.split_once("\r\n\r\n")?.1).ok()?["Authorized"].as_bool()
+    quorate_json::from_str::<serde_json::Value>(answer.split_once("\r\n\r\n")?.1).ok()?["Authorized"].as_bool()
 }
 
 #[test]

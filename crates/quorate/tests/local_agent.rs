@@ -20,7 +20,7 @@ fn the_log_is_followed_at_the_level_asked_for() {
     agent.ask("PUT", "/v1/agent/check/register", r#"{"Name":"t","TTL":"1h"}"#);
     agent.ask("PUT", "/v1/agent/check/pass/t", "");
     let line = until(&mut json, "Check is now passing");
-    let line: serde_json::Value = serde_json::from_str(&line).unwrap();
+    let line: serde_json::Value = quorate_json::from_str(&line).unwrap();
     assert_eq!((&line["@level"], &line["check"], &line["@module"]), (&"info".into(), &"t".into(), &"agent".into()));
 }
 

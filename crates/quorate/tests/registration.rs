@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 fn body(answer: &str) -> Value {
     let (_, body) = answer.split_once("\r\n\r\n").unwrap();
-    serde_json::from_str(body).unwrap_or_else(|_| panic!("{answer}"))
+    quorate_json::from_str(body).unwrap_or_else(|_| panic!("{answer}"))
 }
 
 /// Asks until the answer meets the condition.

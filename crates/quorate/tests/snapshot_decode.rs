@@ -14,7 +14,7 @@ fn entries_are_printed_up_to_the_end_or_the_damage() {
     let archive = archive_of("058a797");
     let whole = run(QUORATE, &["snapshot", "decode", &archive]);
     assert!(whole.status.success(), "{}", text(&whole.stderr));
-    let lines: Vec<Value> = text(&whole.stdout).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let lines: Vec<Value> = text(&whole.stdout).lines().map(|line| quorate_json::from_str(line).unwrap()).collect();
     assert_eq!(lines[0]["Data"]["Index"], 472);
     assert_eq!((lines.len(), lines.iter().filter(|line| line["Type"] == "KVS").count()), (145, 80));
 

@@ -292,7 +292,7 @@ fn output_of_handlers_is_logged_up_to_a_limit_and_failures_do_not_end_the_watch(
     for value in ["1", "2"] {
         agent.ask("PUT", "/v1/kv/k", value);
         let line = until(&mut log, "a watch's handler failed");
-        let line: serde_json::Value = serde_json::from_str(&line).unwrap();
+        let line: serde_json::Value = quorate_json::from_str(&line).unwrap();
         let output = line["output"].as_str().unwrap();
         assert_eq!(line["error"], "exit status 3");
         assert!(

@@ -95,7 +95,7 @@ impl Journal for Client {
             }
             let head = store.streams.write(&stream, store.checked(epoch), expected, change).await?;
             for (position, event) in (expected + 1..).zip(events) {
-                let call = serde_json::from_slice(&event).expect("an event is the number of a call");
+                let call = quorate_json::from_slice(&event).expect("an event is the number of a call");
                 store.world.history.record(Event::Stored { by, call, position });
             }
             Ok(head)

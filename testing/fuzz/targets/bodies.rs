@@ -21,7 +21,7 @@ fuzz_target!(|body: &[u8]| {
     }
     // Go accepts whatever strict JSON accepts, apart from depth and the size of numbers, which both limit.
     let text = std::str::from_utf8(body).unwrap_or_default();
-    if text.len() < 64 && serde_json::from_str::<Value>(text).is_ok() && !text.contains(['e', 'E']) {
+    if text.len() < 64 && quorate_json::from_str::<Value>(text).is_ok() && !text.contains(['e', 'E']) {
         assert!(from_slice::<Value>(body).is_ok(), "{text} is refused");
     }
 });

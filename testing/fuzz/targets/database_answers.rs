@@ -15,6 +15,6 @@ fuzz_target!(|bytes: &[u8]| {
     }
     if let Ok(instance) = Answers::from_recording(text).instance(Naming::ReportHost, ReplicaSearch::Reported) {
         let sent = serde_json::to_string(&instance).unwrap();
-        assert_eq!(serde_json::from_str::<Instance>(&sent).unwrap(), instance);
+        assert_eq!(quorate_json::from_str::<Instance>(&sent).unwrap(), instance);
     }
 });

@@ -18,7 +18,7 @@ fuzz_target!(|body: &[u8]| {
         let again: AgentCheckDefinition = from_slice(&serde_json::to_vec(&check).unwrap()).unwrap();
         assert_eq!(CheckDefinition::try_from(check), CheckDefinition::try_from(again));
     }
-    if let Ok(value) = serde_json::from_slice(body) {
+    if let Ok(value) = quorate_json::from_slice(body) {
         drop(definition::service_from_file(&value).map(ServiceDefinition::try_from));
         drop(definition::check_from_file(&value).map(CheckDefinition::try_from));
     }

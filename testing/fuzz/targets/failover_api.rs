@@ -30,6 +30,6 @@ fuzz_target!(|targets: &str| {
     let policy = Policy::default();
     let mut picture = picture(&policy);
     for target in targets.lines() {
-        serde_json::from_slice::<serde_json::Value>(&rehearse(target, &mut picture, &policy)).unwrap();
+        quorate_json::from_slice::<serde_json::Value>(&rehearse(target, &mut picture, &policy)).unwrap();
     }
 });

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// What a real Consul answered on eight routes. A filter must cope with results of other routes, too.
 static RESULTS: LazyLock<Vec<Value>> = LazyLock::new(|| {
     let recorded = include_str!("../../../crates/foundation/filter/src/testdata/results.json");
-    let routes: Value = serde_json::from_str(recorded).expect("the recording is JSON");
+    let routes: Value = quorate_json::from_str(recorded).expect("the recording is JSON");
     let lists = routes.as_object().into_iter().flatten().filter_map(|(_, results)| results.as_array());
     lists.flatten().cloned().chain([Value::Null, Value::Array(Vec::new())]).collect()
 });

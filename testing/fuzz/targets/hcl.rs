@@ -15,7 +15,7 @@ fuzz_target!(|text: &str| {
         }
     }
     // Serde has different limits on depth and numbers, so only texts that both accept are compared.
-    if let (Ok(values), Ok(serde)) = (parse_json(text), serde_json::from_str::<serde_json::Value>(text)) {
+    if let (Ok(values), Ok(serde)) = (parse_json(text), quorate_json::from_str::<serde_json::Value>(text)) {
         assert_eq!(values.members.len(), serde.as_object().map_or(0, serde_json::Map::len));
     }
 });

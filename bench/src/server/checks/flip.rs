@@ -125,7 +125,7 @@ impl Watcher {
         let answer = self.connection.exchange(&self.draft).await?;
         answer.expect_ok()?;
         self.index = answer.index.context("an answer without X-Consul-Index")?;
-        let entries: Vec<Value> = serde_json::from_slice(answer.body)?;
+        let entries: Vec<Value> = quorate_json::from_slice(answer.body)?;
         let id = service_id(self.check / CHECKS_OF_SERVICE);
         Ok(entries.iter().any(|entry| entry["Service"]["ID"] == *id && has_critical(entry)))
     }

@@ -89,7 +89,7 @@ impl Population {
             while {
                 let answer = connection.exchange(&draft).await?;
                 answer.expect_ok()?;
-                let entries: Vec<Value> = serde_json::from_slice(answer.body)?;
+                let entries: Vec<Value> = quorate_json::from_slice(answer.body)?;
                 entries.iter().filter(|entry| accept(entry)).count() != expected
             } {
                 ensure!(
@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn definitions_name_their_service_and_checks() {
         let population = Population::new(101, |number| json!({ "TTL": format!("{number}s") })).unwrap();
-        let last: Value = serde_json::from_slice(&population.bodies[10]).unwrap();
+        let last: Value = quorate_json::from_slice(&population.bodies[10]).unwrap();
         assert_eq!((population.services(), population.names()), (11, 2));
         assert_eq!(last["Name"], "quorate-bench-checked-1");
         assert_eq!(last["Checks"], json!([{ "TTL": "100s", "CheckID": "quorate-bench-check-000100" }]));

@@ -89,6 +89,6 @@ pub(super) async fn log_index(subject: &Subject) -> Result<u64> {
     draft.start(Method::Get).path(format_args!("/v1/kv/{key}/index"));
     let answer = connection.exchange(&draft).await?;
     answer.expect_ok()?;
-    let entries: serde_json::Value = serde_json::from_slice(answer.body)?;
+    let entries: serde_json::Value = quorate_json::from_slice(answer.body)?;
     entries[0]["ModifyIndex"].as_u64().context("a key without ModifyIndex")
 }

@@ -24,7 +24,7 @@ pub(crate) fn encode_with<T: Serialize + DeserializeOwned>(compare: Compare<T>, 
     let subject = check::Typed { value, compare };
     // First, because serde_json would overflow the stack on a value that nests too deeply.
     let sent = Fingerprint::of(value)?;
-    let read_back = |text: String| Ok((serde_json::from_slice::<T>(text.as_bytes())?, text));
+    let read_back = |text: String| Ok((quorate_json::from_slice::<T>(text.as_bytes())?, text));
     let json = serde_json::to_string(value);
     let json = check::reading(|| json.and_then(read_back)).map_err(|panic| Error::unreadable(&panic))?;
     let plain = json.as_ref().map_err(|error| Error::new(error)).and_then(|(copy, _)| subject.inspect(copy));
@@ -52,7 +52,7 @@ pub(crate) fn to_text_unread<T: Serialize + ?Sized>(value: &T) -> Result<String>
     let has_false_null = Fingerprint::of(value)?.has_false_null;
     let json = serde_json::to_string(value).map_err(|error| Error::new(&error))?;
     // This enforces the limit on nesting.
-    serde_json::from_str::<serde_json::Value>(&json).map_err(|error| Error::new(&error))?;
+    quorate_json::from_str::<serde_json::Value>(&json).map_err(|error| Error::new(&error))?;
     if !has_false_null || is_plain_only() {
         return Ok(json);
     }
@@ -65,7 +65,7 @@ pub(crate) fn from_text<T: DeserializeOwned>(text: &str) -> Option<T> {
     let (extended, json) = split(text);
     extended
         .and_then(|bytes| decode_next(&mut &bytes[..]).ok())
-        .or_else(|| serde_json::from_slice(json.as_bytes()).ok())
+        .or_else(|| quorate_json::from_slice(json.as_bytes()).ok())
 }
 
 fn hexadecimal(bytes: &[u8]) -> String {

@@ -237,7 +237,7 @@ fn prefixes_below(end: u64) -> Vec<String> {
 /// A stored head with its index for a compare-and-swap, which is 0 if there is none.
 fn read_head(pair: Option<&KvPair<'_>>) -> Result<(Head, u64), PersistenceError> {
     let Some(pair) = pair else { return Ok((Head::default(), 0)) };
-    let StoredHead { view, serial, last, snapshot, deleted, .. } = serde_json::from_slice(pair.value_bytes())
+    let StoredHead { view, serial, last, snapshot, deleted, .. } = quorate_json::from_slice(pair.value_bytes())
         .map_err(|error| storage(format!("{} is not the head of a stream: {error}", pair.key)))?;
     Ok((Head { fence: Epoch { view, serial }, last, snapshot, deleted }, pair.modify_index))
 }

@@ -34,7 +34,7 @@ impl<T: Serialize + DeserializeOwned> Stored for T {
     }
 
     fn from_bytes(bytes: &[u8]) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        Ok(if json::is_extended(bytes) { encoding::decode(bytes)? } else { serde_json::from_slice(bytes)? })
+        Ok(if json::is_extended(bytes) { encoding::decode(bytes)? } else { quorate_json::from_slice(bytes)? })
     }
 
     fn to_bytes_and_back(&self) -> Result<(Vec<u8>, Self), Box<dyn Error + Send + Sync>> {

@@ -216,7 +216,7 @@ fn read_by_serde<T: Serialize + DeserializeOwned>(format: Format, body: &[u8]) -
         Format::MessagePack => {
             encoding::decode_with(Nesting::ContainersAndVariants, body).map_err(|error| error.to_string())
         }
-        Format::Json => serde_json::from_slice(body).map_err(|error| error.to_string()),
+        Format::Json => quorate_json::from_slice(body).map_err(|error| error.to_string()),
         Format::Protobuf => Err("it is written as Protobuf, and this node reads it as JSON or MessagePack".into()),
     }
 }

@@ -120,7 +120,7 @@ async fn a_service_without_our_mark_is_a_foreign_member_until_its_check_runs_out
         "ID": agent.cluster, "Name": agent.cluster, "Tags": ["cart"], "Address": "10.0.0.1", "Port": 4000,
         "Meta": { "id": "go" }, "Check": { "TTL": "3s", "Status": "passing" },
     });
-    agent.client.agent_service_register(&serde_json::from_value(service).unwrap()).await.unwrap();
+    agent.client.agent_service_register(&quorate_json::from_value(service).unwrap()).await.unwrap();
 
     let view = until(&member, |standing| standing.view.members.len() == 2).await.view;
     let (node, kinds) = ("protoactor://10.0.0.1:4000".into(), vec!["cart".into()]);

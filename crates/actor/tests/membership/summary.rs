@@ -46,7 +46,7 @@ impl Provider for Recording {
 
 impl SummaryStore for Latest {
     fn store<'a>(&'a mut self, _: &'a str, json: &'a str) -> Call<'a, ()> {
-        Box::pin(async { Ok(self.0.send(serde_json::from_str(json)?)?) })
+        Box::pin(async { Ok(self.0.send(quorate_json::from_str(json)?)?) })
     }
 }
 

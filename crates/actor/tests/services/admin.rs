@@ -63,7 +63,7 @@ async fn request(admin: &Admin, line: &str, host: &str) -> (u16, String) {
 async fn get(admin: &Admin, path: &str) -> Value {
     let (status, body) = request(admin, &format!("GET {path}"), "localhost:1").await;
     assert_eq!(status, 200, "{body}");
-    serde_json::from_str(&body).unwrap()
+    quorate_json::from_str(&body).unwrap()
 }
 
 fn column(rows: &Value, name: &str) -> Value {

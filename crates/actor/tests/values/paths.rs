@@ -43,7 +43,7 @@ fn what_earlier_releases_could_send_has_the_same_bytes_and_they_misread_nothing(
         let ours = Codec::message_pack("Any").encode(&value).unwrap().body;
         compare(&ours, &rmp_serde::to_vec_named(&value).unwrap(), |bytes| rmp_serde::from_slice(bytes).ok());
         let theirs = serde_json::to_vec(&value).unwrap_or_default();
-        compare(&value.to_bytes().unwrap(), &theirs, |bytes| serde_json::from_slice(bytes).ok());
+        compare(&value.to_bytes().unwrap(), &theirs, |bytes| quorate_json::from_slice(bytes).ok());
     }
     assert!(same > 500 && different > 500, "{same} and {different}");
 }

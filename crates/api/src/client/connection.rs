@@ -340,7 +340,7 @@ pub(super) async fn read_all(url: &str, response: Response<Incoming>) -> Result<
 
 /// Decodes the body of an answer.
 pub(super) fn decode<T: DeserializeOwned>(url: &str, body: &[u8]) -> Result<T, Error> {
-    serde_json::from_slice(body).map_err(|error| Error::Answer { url: url.to_owned(), problem: error.to_string() })
+    quorate_json::from_slice(body).map_err(|error| Error::Answer { url: url.to_owned(), problem: error.to_string() })
 }
 
 /// Converts a failed answer to an error.

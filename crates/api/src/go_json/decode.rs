@@ -1,5 +1,6 @@
 //! The serde deserializer for one JSON value whose syntax was checked.
 
+use quorate_json::free_form;
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::text::unescaped;
@@ -236,7 +237,9 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Error> {
-        self.named = Some((self.at, name));
+        if name != free_form::NAME {
+            self.named = Some((self.at, name));
+        }
         visitor.visit_newtype_struct(self)
     }
 

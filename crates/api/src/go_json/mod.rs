@@ -28,7 +28,7 @@ use serde::de::DeserializeOwned;
 /// Parses the first JSON value in `body`.
 pub fn from_slice<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     let value = scan::first_value(body)?;
-    T::deserialize(&mut decode::Decoder::new(value))
+    quorate_json::deserialize(&mut decode::Decoder::new(value))
 }
 
 /// Why a body can't be read.

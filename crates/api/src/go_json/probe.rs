@@ -1,5 +1,6 @@
 //! Finds the Go name of a type by offering a value to its visitor and watching what it asks for.
 
+use quorate_json::free_form;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
 /// The name of the list type that this visitor produces.
@@ -112,8 +113,8 @@ impl<'de> Deserializer<'de> for Probe {
         Err(Asked(container_type(name).to_owned()))
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, _: V) -> Result<V::Value, Asked> {
-        Err(Asked(name.to_owned()))
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Asked> {
+        if name == free_form::NAME { self.deserialize_any(visitor) } else { Err(Asked(name.to_owned())) }
     }
 
     serde::forward_to_deserialize_any! {

@@ -320,7 +320,9 @@ proptest! {
     #[test]
     fn others_read_the_same_first_value(text in r#"[\[\]{}:,"0-9a-e.+\- tfn\n]{0,24}"#) {
         let ours = from_slice::<serde_json::Value>(text.as_bytes());
-        match serde_json::Deserializer::from_str(&text).into_iter::<serde_json::Value>().next() {
+        #[expect(clippy::disallowed_methods, reason = "it is the reference, and the text is short")]
+        let theirs = serde_json::Deserializer::from_str(&text).into_iter::<serde_json::Value>().next();
+        match theirs {
             Some(Ok(value)) => prop_assert_eq!(ours.unwrap(), value),
             // Others look one byte further: Go accepts a valid value followed by garbage.
             Some(Err(_)) if ours.is_ok() => prop_assert!(text.trim_start().len() > 1),

@@ -176,7 +176,7 @@ impl Keyring {
     /// Reads the text of the file: a JSON list of keys in base64, with the primary one first.
     pub fn from_file(text: &str) -> Result<Self, KeyringError> {
         let keys: Vec<String> =
-            serde_json::from_str(text).map_err(|error| KeyringError::NotAList(error.to_string()))?;
+            quorate_json::from_str(text).map_err(|error| KeyringError::NotAList(error.to_string()))?;
         let mut keyring = Self::default();
         for key in keys {
             keyring.install(Key::from_base64(&key)?)?;

@@ -103,5 +103,5 @@ fn json(content: &impl Serialize) -> Vec<u8> {
 }
 
 fn read<T: DeserializeOwned>(content: &[u8]) -> Option<T> {
-    serde_json::from_slice(content).ok()
+    quorate_json::from_slice(content).ok()
 }

@@ -36,7 +36,7 @@ impl Desk for ApiDesk {
 }
 
 async fn answer(controller: Controller, call: &[u8], places: &Places) -> Outcome {
-    let call: Call = serde_json::from_slice(call).map_err(|_| refused("the leader can't read the call"))?;
+    let call: Call = quorate_json::from_slice(call).map_err(|_| refused("the leader can't read the call"))?;
     let (handler, arguments) = routes::find(&call.target)?.ok_or_else(unknown_route)?;
     if handler.is_mutation()
         && let Err(refusal) = call.check_permissions(&arguments, &controller.picture().registry)

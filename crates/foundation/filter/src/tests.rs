@@ -50,7 +50,7 @@ fn answer(route: &str, text: &str, results: &Value) -> String {
 
 #[test]
 fn answers_are_those_of_consul() {
-    let results: Value = serde_json::from_str(RESULTS).unwrap();
+    let results: Value = quorate_json::from_str(RESULTS).unwrap();
     let (mut route, mut question, mut answered) = ("", None::<String>, 0);
     let mut replayed = String::new();
     for line in TRANSCRIPT.lines().chain([""]) {

@@ -68,7 +68,7 @@ fn floats(json: &Json) -> Json {
 #[test]
 fn values_are_those_of_go() {
     let recorded = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/go.json")).unwrap();
-    let recorded: BTreeMap<String, Json> = serde_json::from_str(&recorded).unwrap();
+    let recorded: BTreeMap<String, Json> = quorate_json::from_str(&recorded).unwrap();
     let corpus = corpus();
     assert_eq!(corpus.len(), recorded.len(), "run testdata/record");
     let mut differing = Vec::new();

@@ -228,7 +228,7 @@ fn auth_method(method: &AuthMethod) -> api::AuthMethod {
         display_name: method.display_name.clone(),
         description: method.description.clone(),
         token_locality: method.token_locality.clone(),
-        config: serde_json::from_str(&method.config.exposed).ok(),
+        config: quorate_json::from_str(&method.config.exposed).ok(),
         create_index: method.stamp.created,
         modify_index: method.stamp.modified,
     }

@@ -26,7 +26,7 @@ impl ConfigForm {
     /// The body. `key` is `KIND/NAME` for an entry.
     pub(crate) fn render(self, json: &str, key: &[u8], pretty: bool) -> Result<Vec<u8>, Refused> {
         match Outcome::of(json) {
-            Outcome::Found(json) => match serde_json::from_str::<&RawValue>(json) {
+            Outcome::Found(json) => match quorate_json::from_str::<&RawValue>(json) {
                 Ok(raw) => Ok(encode::json(raw, pretty)),
                 Err(error) => Err(Refused::internal(format!("the server's answer is not JSON: {error}"))),
             },

@@ -109,7 +109,7 @@ const TRANSPARENT_PROXY: Shape =
 /// The hash of a service that does not have one yet.
 pub(crate) fn of_service(service: &AgentService<'_>) -> String {
     let text = serde_json::to_vec(service).unwrap_or_default();
-    let sum = match serde_json::from_slice(&text) {
+    let sum = match quorate_json::value(&text) {
         Ok(Value::Object(mut fields)) => {
             // It is the same for all services, and Consul leaves it out.
             fields.remove("Datacenter");

@@ -158,7 +158,7 @@ async fn large_answers_are_complete_and_compressed_for_those_who_ask() {
         assert_eq!(answer.status, "200 OK");
     }
     let answer = client.ask("GET /v1/kv/k?recurse", b"").await;
-    let pairs: Vec<serde_json::Value> = serde_json::from_slice(&answer.body).unwrap();
+    let pairs: Vec<serde_json::Value> = quorate_json::from_slice(&answer.body).unwrap();
     assert_eq!(pairs.len(), 2_000);
     assert_eq!(pairs[1_999]["Key"], "k/19/099");
     client.send("GET /v1/kv/k?recurse", &[("Accept-Encoding", "gzip")], b"").await;

@@ -31,7 +31,7 @@ async fn request_lines_may_have_any_byte_except_spaces_and_controls() {
         assert_eq!(client.answer(false).await.status, "200 OK");
     }
     assert_eq!(client.answer(false).await.body, value);
-    let keys: Vec<String> = serde_json::from_slice(&client.ask("GET /v1/kv/a?keys", b"").await.body).unwrap();
+    let keys: Vec<String> = quorate_json::from_slice(&client.ask("GET /v1/kv/a?keys", b"").await.body).unwrap();
     assert_eq!(keys, ["a\"<>`{|}#é", "a\"second", "a\"third", "a|split#"]);
     for name in ["%22%3C%3E%60%7B%7C%7D%23%C3%A9", "%7Csplit%23"] {
         assert_eq!(client.ask(&format!("GET /v1/kv/a{name}?raw"), b"").await.body, value);

@@ -72,7 +72,7 @@ impl<'a> Shop<'a> {
     async fn answer(&self, connection: &mut TcpStream) -> Outcome<Value> {
         let mut line = String::new();
         timeout(REQUEST_TIMEOUT, BufReader::new(connection.take(REQUEST_BYTES_MAX)).read_line(&mut line)).await??;
-        Ok(match serde_json::from_str(&line)? {
+        Ok(match quorate_json::from_str(&line)? {
             Request::Place(order) => {
                 let placed = CustomerClient::new(&self.cluster, &order.customer).place(order.clone());
                 let host = placed.await.map_err(|error| error.to_string())?;

@@ -13,7 +13,7 @@ const PATH_BYTES_MAX: usize = 1 << 10;
 
 /// Reads the value of a [build's key](super::Keys::build). A damaged schema counts as missing.
 pub fn stored_schema(value: &[u8]) -> Option<Schema> {
-    let schema: Schema = serde_json::from_slice(value).ok()?;
+    let schema: Schema = quorate_json::from_slice(value).ok()?;
     let paths = schema.contacts.iter().map(|it| &it.path).chain(schema.states.iter().map(|it| &it.path));
     let longest = paths.chain(schema.systems.iter().map(|it| &it.path)).map(String::len).max();
     (longest <= Some(PATH_BYTES_MAX)).then_some(schema)

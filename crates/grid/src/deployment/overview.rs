@@ -44,7 +44,7 @@ impl Overview {
     pub fn new<'a>(descriptor: Option<(u64, &[u8])>, statuses: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let (mut by_node, mut unreadable) = (BTreeMap::new(), Vec::new());
         for status in statuses {
-            match serde_json::from_slice::<Report<Status>>(status) {
+            match quorate_json::from_slice::<Report<Status>>(status) {
                 Ok(report) => drop(by_node.insert(report.status.node.clone(), report)),
                 Err(error) => unreadable.push(error.to_string()),
             }

@@ -43,7 +43,7 @@ pub fn check_bytes(bytes: &[u8]) {
         assert_eq!(Descriptor::parse(&descriptor.to_string()).as_ref(), Ok(&descriptor));
         plan(SYSTEM.schema(), &descriptor);
     }
-    if let Ok(schema) = serde_json::from_slice(bytes) {
+    if let Ok(schema) = quorate_json::from_slice(bytes) {
         check_schema(&schema);
     }
     let (mut script, mut subject) = (Script(bytes), Subject::start(None).expect("it has no image"));
@@ -54,7 +54,7 @@ pub fn check_bytes(bytes: &[u8]) {
 
 fn check_schema(schema: &Schema) {
     let text = serde_json::to_string(schema).expect("it is plain data");
-    assert_eq!(serde_json::from_str(&text).ok().as_ref(), Some(schema));
+    assert_eq!(quorate_json::from_str(&text).ok().as_ref(), Some(schema));
     let counters = Counters::new(schema, &vec![1; schema.contacts.len()]);
     drop(counters.prometheus(&schema.name));
     // A few are enough, and all would take quadratic time.
@@ -231,7 +231,7 @@ mod tests {
             let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../testing/fuzz/seeds/grid/schema");
             fs::write(path, serde_json::to_string(SYSTEM.schema()).unwrap()).unwrap();
         }
-        serde_json::from_slice::<Schema>(&seed("schema")).unwrap();
+        quorate_json::from_slice::<Schema>(&seed("schema")).unwrap();
         for name in ["hcl", "json"] {
             assert_eq!(Descriptor::parse(str::from_utf8(&seed(name)).unwrap()).err(), None);
         }

@@ -57,7 +57,7 @@ fn a_broken_schema_is_not_deserialized() {
     let refuses = |expected: &str, change: fn(&mut Schema)| {
         let mut schema = ways().schema().clone();
         change(&mut schema);
-        let error = serde_json::from_str::<Schema>(&serde_json::to_string(&schema).unwrap()).unwrap_err().to_string();
+        let error = quorate_json::from_str::<Schema>(&serde_json::to_string(&schema).unwrap()).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     };
     refuses("is missing", |it| it.systems.clear());

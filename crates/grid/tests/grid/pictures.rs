@@ -55,8 +55,8 @@ fn counters_of(system: &StaticSystem) -> Counters {
 #[test]
 fn a_stored_system_is_drawn_with_its_counters() {
     let system = countdown();
-    let schema: Schema = serde_json::from_str(&serde_json::to_string(system.schema()).unwrap()).unwrap();
-    let counters: Counters = serde_json::from_str(&serde_json::to_string(&counters_of(&system)).unwrap()).unwrap();
+    let schema: Schema = quorate_json::from_str(&serde_json::to_string(system.schema()).unwrap()).unwrap();
+    let counters: Counters = quorate_json::from_str(&serde_json::to_string(&counters_of(&system)).unwrap()).unwrap();
     settle_all("open", &Picture::new(&schema, "/", 1).unwrap().with_counters(&counters));
     settle("closed.dot", &Picture::new(&schema, "/", 0).unwrap().with_counters(&counters).dot());
     settle("counters.prom", &counters.prometheus("countdown"));

@@ -96,7 +96,7 @@ fn the_counters_of_instances_add_up() {
     let reading = |host: &str, total: u64, tick: f64| {
         let system = json!({"errors": 1, "queue_len": 2, "mean_tick_seconds": tick, "host": host});
         let reading = json!({"contacts": {"/p/in": {"total": total, "per_second": 1.5}}, "systems": {"/p": system}});
-        serde_json::from_value::<Counters>(reading).unwrap()
+        quorate_json::from_value::<Counters>(reading).unwrap()
     };
     assert_eq!(
         json!(Counters::join(&[reading("a", 5, 1.0), reading("b", u64::MAX, 2.0), reading("c", 1, 6.0)])),
@@ -115,7 +115,7 @@ fn a_large_status_keeps_what_matters_most() {
     status.counters.contacts.extend((0..10_000).map(|it| (format!("/contact-{it}"), ContactCounters::default())));
     let json = status.into_json();
     assert!(json.len() < 8 << 10);
-    assert_eq!(serde_json::from_slice::<Status>(&json).unwrap(), small);
+    assert_eq!(quorate_json::from_slice::<Status>(&json).unwrap(), small);
 }
 
 /// Starts a host on the journal in this file.

@@ -6,7 +6,7 @@ use crate::error::Error;
 
 /// An object. The error quotes nothing, since the text may have secrets.
 pub(crate) fn parse(bytes: &[u8]) -> Result<Value, Error> {
-    let value: Value = serde_json::from_slice(bytes).map_err(|error| Error::new(error).about("invalid JSON"))?;
+    let value: Value = quorate_json::from_slice(bytes).map_err(|error| Error::new(error).about("invalid JSON"))?;
     Some(value).filter(Value::is_object).ok_or_else(|| Error::new("the JSON is not an object"))
 }
 

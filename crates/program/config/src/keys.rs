@@ -215,7 +215,7 @@ mod tests {
             }
             assert!(!is_group(key.path), "{} is a key and a group", key.path);
             if let MootIf(value, _) = key.treatment {
-                assert!(serde_json::from_str::<serde_json::Value>(value).is_ok(), "{}", key.path);
+                assert!(quorate_json::from_str::<serde_json::Value>(value).is_ok(), "{}", key.path);
             }
         }
     }

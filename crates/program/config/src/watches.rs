@@ -97,7 +97,8 @@ pub(super) fn too_many(count: usize) -> Option<Finding> {
 
 /// The watch that a definition means.
 pub(super) fn of(definition: &Definition) -> Result<Watch, Finding> {
-    let written: Written = serde_json::from_value(definition.json()).map_err(|error| definition.finding("", error))?;
+    let written: Written =
+        quorate_json::from_value(definition.json()).map_err(|error| definition.finding("", error))?;
     let kind = written.r#type.clone().unwrap_or_default();
     if kind.starts_with("connect_") {
         return Err(definition.finding("type", format_args!("Watch type {kind} is not allowed in agent config")));

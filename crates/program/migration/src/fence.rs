@@ -99,7 +99,7 @@ impl Fence {
 
     /// Without a readable note, a run begins at step 1, which is always safe.
     pub(crate) fn from_note(note: &str) -> Option<Self> {
-        serde_json::from_str(note).ok()
+        quorate_json::from_str(note).ok()
     }
 }
 

@@ -28,7 +28,7 @@ pub(crate) fn list(value: &Value) -> &[Value] {
 
 /// The body of a successful answer.
 pub(crate) fn json(answer: RawAnswer) -> Result<Value, Error> {
-    serde_json::from_slice(&answer.success()?).map_err(|error| Error::Other(format!("the answer is not JSON: {error}")))
+    quorate_json::value(answer.success()?).map_err(|error| Error::Other(format!("the answer is not JSON: {error}")))
 }
 
 /// The ID of the one proxy that is registered for a service instance.

@@ -88,14 +88,14 @@ mod tests {
     fn jobs_and_orders_have_the_form_of_consul() {
         let order = r#"{"Prefix":"_rexec","Session":"s"}"#;
         assert_eq!(serde_json::to_string(&Order::new("/_rexec/", "s")).unwrap(), order);
-        assert_eq!(serde_json::from_str::<Order>(order).unwrap().key("n1/ack"), "_rexec/s/n1/ack");
+        assert_eq!(quorate_json::from_str::<Order>(order).unwrap().key("n1/ack"), "_rexec/s/n1/ack");
         let line = Job { command: "uptime".into(), wait: 2_000_000_000, ..Job::default() };
         let script = Job { script: Some(Bytes64(b"id\n"[..].into())), wait: 1, ..Job::default() };
         for (job, text) in
             [(line, r#"{"Command":"uptime","Wait":2000000000}"#), (script, r#"{"Script":"aWQK","Wait":1}"#)]
         {
             assert_eq!(serde_json::to_string(&job).unwrap(), text);
-            assert_eq!(serde_json::from_str::<Job>(text).unwrap(), job);
+            assert_eq!(quorate_json::from_str::<Job>(text).unwrap(), job);
         }
     }
 }

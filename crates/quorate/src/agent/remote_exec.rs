@@ -69,7 +69,7 @@ impl RemoteExec {
 
     async fn serve(&self, payload: &[u8]) -> Result<(), String> {
         let order: Order =
-            serde_json::from_slice(payload).map_err(|error| format!("the event can't be read: {error}"))?;
+            quorate_json::from_slice(payload).map_err(|error| format!("the event can't be read: {error}"))?;
         let job = self.read(&order).await?;
         let mut report = Report { node: &self.node, name: &self.name, order: &order, pieces: 0 };
         report.write(ACK, Vec::new()).await?;
@@ -92,7 +92,8 @@ impl RemoteExec {
             if let Reply::Answered(answered) = reply.map_err(|refusal| refusal.to_string())?
                 && let Answer::Key(Some(entry)) = &answered.answer.answer
             {
-                return serde_json::from_slice(&entry.value).map_err(|error| format!("the job can't be read: {error}"));
+                return quorate_json::from_slice(&entry.value)
+                    .map_err(|error| format!("the job can't be read: {error}"));
             }
         }
         Err("there is no job any more".to_owned())

@@ -125,7 +125,7 @@ pub(super) fn write_for_consul(host: &Host, directory: &Path, mut tokens: Stored
 fn read_file(host: &Host, path: &Path) -> anyhow::Result<StoredTokens> {
     let Some(text) = text_file::read(&*host.disk, path, FILE_BYTES_MAX)? else { return Ok(BTreeMap::new()) };
     // The parser's own error could quote a token.
-    serde_json::from_str(&text)
+    quorate_json::from_str(&text)
         .ok()
         .context("it is damaged or from a different release; move it aside, and set the agent's tokens again")
 }

@@ -18,12 +18,16 @@ use std::path::{Path, PathBuf};
 use self::knots::Knot;
 use self::source::Modules;
 
+/// Any crate may depend on this one, since it is the only way to read JSON.
+const FOR_ALL: &str = "json";
+
 /// What each crate may depend on, from the bottom up. Dependencies of tests do not count.
 const CRATES: &[(&str, &[&str])] = &[
     ("base", &[]),
     ("base2histogram", &[]),
     ("filter", &[]),
     ("hcl", &[]),
+    ("json", &[]),
     ("prometheus", &[]),
     ("ports", &[]),
     ("fuzz-quick", &[]),
@@ -231,7 +235,7 @@ fn crates_depend_downwards() {
             continue;
         };
         let manifest = std::fs::read_to_string(folder.join("Cargo.toml")).unwrap();
-        for dependency in own_dependencies(&manifest).filter(|dependency| !allowed.contains(dependency)) {
+        for dependency in own_dependencies(&manifest).filter(|it| *it != FOR_ALL && !allowed.contains(it)) {
             problems += &format!("{name} depends on {dependency}\n");
         }
     }

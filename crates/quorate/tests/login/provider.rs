@@ -113,7 +113,7 @@ impl Provider {
     fn kubernetes(&self, request: &str, authorization: &str, content_type: &str, body: &str) -> (&'static str, Value) {
         let failure =
             |message: &str| json!({ "kind": "Status", "apiVersion": "v1", "status": "Failure", "message": message });
-        let review: Value = serde_json::from_str(body).unwrap_or_default();
+        let review: Value = quorate_json::from_str(body).unwrap_or_default();
         let sent = format!("{request} {content_type} {} {} {}", review["apiVersion"], review["kind"], review["spec"]);
         self.reviews.lock().unwrap().push(if body.is_empty() { request.to_owned() } else { sent });
         if authorization != format!("Bearer {}", self.reviewer) {
@@ -121,7 +121,7 @@ impl Provider {
         }
         if let Some(token) = review["spec"]["token"].as_str() {
             let status = URL_SAFE_NO_PAD.decode(token.split('.').nth(1).unwrap()).unwrap();
-            let status: Value = serde_json::from_slice(&status).unwrap();
+            let status: Value = quorate_json::from_slice(&status).unwrap();
             return ("201 Created", crate::login::with(review, &json!({ "status": status })));
         }
         let annotations = match request.rsplit('/').next() {

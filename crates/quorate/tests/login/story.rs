@@ -26,7 +26,7 @@ impl Story<'_> {
         stream.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).unwrap();
         stream.read_to_string(&mut answer).unwrap();
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        (head[9..12].parse().unwrap(), serde_json::from_str(body).unwrap_or_else(|_| body.into()))
+        (head[9..12].parse().unwrap(), quorate_json::from_str(body).unwrap_or_else(|_| body.into()))
     }
 
     /// Writes an entry, which must succeed.

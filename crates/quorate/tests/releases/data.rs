@@ -58,7 +58,7 @@ impl Server {
             }
         };
         let (head, body) = answer.split_once("\r\n\r\n")?;
-        head.starts_with("HTTP/1.1 200").then(|| serde_json::from_str(body).unwrap())
+        head.starts_with("HTTP/1.1 200").then(|| quorate_json::from_str(body).unwrap())
     }
 
     fn assert_answers(&self, answers: impl IntoIterator<Item = (String, Value)>) {
@@ -76,7 +76,7 @@ impl Server {
 
 /// What the release answered before it was killed, by path.
 fn answers(commit: &str) -> BTreeMap<String, Value> {
-    serde_json::from_slice(&std::fs::read(release::file(commit, "answers.json")).unwrap()).unwrap()
+    quorate_json::from_slice(&std::fs::read(release::file(commit, "answers.json")).unwrap()).unwrap()
 }
 
 /// Whether an answer still says the same, indices included. A later release may add fields.

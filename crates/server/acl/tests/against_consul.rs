@@ -39,11 +39,11 @@ fn letters(token: &Authorizer, resource: Resource, name: &str) -> String {
 #[test]
 fn every_decision_is_the_one_that_consul_makes() {
     let mut lines = include_str!("consul.jsonl").lines();
-    let names: Vec<String> = serde_json::from_str(lines.next().unwrap()).unwrap();
+    let names: Vec<String> = quorate_json::from_str(lines.next().unwrap()).unwrap();
     let mut untested = Resource::ALL.to_vec();
     let mut differences = String::new();
     for line in lines {
-        let case: Case = serde_json::from_str(line).unwrap();
+        let case: Case = quorate_json::from_str(line).unwrap();
         untested.retain(|resource| resource.word() != case.resource);
         let ours = [DefaultPolicy::Deny, DefaultPolicy::Allow].map(|default| case.decisions(default, &names));
         if ours != [case.deny, case.allow] {

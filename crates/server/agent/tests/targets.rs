@@ -407,7 +407,7 @@ async fn docker(request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Inf
     let body = body.collect().await.unwrap().to_bytes();
     let (status, text) = match (head.method.as_str(), head.uri.path()) {
         ("POST", "/containers/there/exec") => {
-            let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
+            let body: serde_json::Value = quorate_json::from_slice(&body).unwrap();
             let code = body["Cmd"].as_array().unwrap().last().unwrap().as_str().unwrap().to_owned();
             (201, format!(r#"{{"Id":"{code}"}}"#))
         }

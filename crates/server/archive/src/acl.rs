@@ -148,7 +148,7 @@ fn method_fields(method: &AuthMethod) -> Json {
         "Description": method.description,
         "MaxTokenTTL": method.token_ttl_ns,
         "TokenLocality": method.token_locality,
-        "Config": serde_json::from_str::<Json>(&method.config.exposed).unwrap_or_default(),
+        "Config": quorate_json::value(&method.config.exposed).unwrap_or_default(),
     });
     if !method.token_name_format.is_empty() {
         fields["TokenNameFormat"] = method.token_name_format.as_str().into();

@@ -150,7 +150,7 @@ impl Unpacker {
                     match file {
                         File::Meta => {
                             self.meta_sum = Some(hex(digest(&SHA256, &content).as_ref()));
-                            return Ok(Some(Part::Meta(serde_json::from_slice(&content)?)));
+                            return Ok(Some(Part::Meta(quorate_json::from_slice(&content)?)));
                         }
                         File::Sums => self.sums = Some(String::from_utf8_lossy(&content).into_owned()),
                         File::Extras => return Ok(Some(Part::Extras(content))),

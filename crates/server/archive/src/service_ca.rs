@@ -21,7 +21,7 @@ const ROOTS_BYTES_MAX: usize = 1 << 20;
 /// Appends all entries of the CA. `last_index` is that of the state.
 pub(crate) fn write(out: &mut Vec<u8>, ca: &ServiceCa, last_index: Index) {
     ca.roots.iter().for_each(|root| write_root(out, root));
-    let settings: Map<String, Json> = serde_json::from_str(&ca.config.settings.exposed).unwrap_or_default();
+    let settings: Map<String, Json> = quorate_json::from_str(&ca.config.settings.exposed).unwrap_or_default();
     if let Some(root) = ca.roots.iter().find(|root| root.is_active && !ca.key.exposed.is_empty()) {
         let key = json!({
             "ID": key_id(&settings, ca),

@@ -409,7 +409,7 @@ fn intentions_from_before_config_entries_are_joined_by_destination() {
         panic!("{records:?}")
     };
     assert_eq!((&*db.kind, &*all.name, &*db.name, &*log.name), ("service-intentions", "*", "db", "log"));
-    let body: serde_json::Value = serde_json::from_str(&db.body).expect("it is JSON");
+    let body: serde_json::Value = quorate_json::from_str(&db.body).expect("it is JSON");
     let sources = [0, 1].map(|at| ["LegacyID", "Name", "Action"].map(|name| body["Sources"][at][name].clone()));
     assert_eq!(sources, [["3", "web", "allow"], ["1", "*", "deny"]]);
 }
@@ -448,7 +448,7 @@ fn intentions_for_all_namespaces_hold_where_the_default_one_is_silent() {
             let mut builder = State::from_records();
             records.into_iter().for_each(|record| builder.push(record));
             let entry = builder.finish().config_entry("service-intentions", "*").unwrap().clone();
-            let body: serde_json::Value = serde_json::from_str(&entry.body).unwrap();
+            let body: serde_json::Value = quorate_json::from_str(&entry.body).unwrap();
             assert!(body.get("Namespace").is_none(), "{body}");
             let sources = body["Sources"].as_array().unwrap().iter();
             let shown: Vec<_> =

@@ -27,7 +27,7 @@ impl Claims {
     pub(crate) fn parse(payload: &[u8]) -> Result<Self, String> {
         let malformed = |problem: &str| format!("failed to unmarshal claims: {problem}");
         let all: Map<String, Value> =
-            serde_json::from_slice(payload).map_err(|_| malformed("they are not a JSON object"))?;
+            quorate_json::from_slice(payload).map_err(|_| malformed("they are not a JSON object"))?;
         if let Some(name) = ["iss", "sub"].iter().find(|name| all.get(**name).is_some_and(is_not_text)) {
             return Err(malformed(&format!("{name} is not a string")));
         }

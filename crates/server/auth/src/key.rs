@@ -56,7 +56,7 @@ impl Key {
         struct Set {
             keys: Vec<Value>,
         }
-        let set: Set = serde_json::from_slice(json).map_err(|_| "it is not a JSON Web Key Set")?;
+        let set: Set = quorate_json::from_slice(json).map_err(|_| "it is not a JSON Web Key Set")?;
         if set.keys.len() > KEYS_MAX {
             return Err(format!("there are {} keys, and the limit is {KEYS_MAX}", set.keys.len()));
         }

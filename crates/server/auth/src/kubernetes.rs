@@ -37,7 +37,7 @@ impl Kubernetes {
         let authorization = Some(format!("Bearer {}", self.settings.reviewer));
         let body = body.map(|body| ("application/json", body.to_string()));
         let answer = self.remote.call(Call { url: &url, authorization, body }).await?;
-        match (answer.status(), serde_json::from_slice::<Value>(answer.body())) {
+        match (answer.status(), quorate_json::from_slice::<Value>(answer.body())) {
             (status, Ok(object)) if status.is_success() => Ok(object),
             (status, Err(_)) if status.is_success() => Err(format!("{url}: the answer is not JSON")),
             (_, Ok(object)) if object["kind"] == "Status" => Err(object["message"].as_str().unwrap_or_default().into()),

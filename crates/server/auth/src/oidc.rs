@@ -219,11 +219,11 @@ impl Oidc {
         let answer = self.post_as_client(url, &fields).await?;
         if !answer.status().is_success() {
             // Only the code of the error: its description might repeat our secret.
-            let body: Value = serde_json::from_slice(answer.body()).unwrap_or_default();
+            let body: Value = quorate_json::from_slice(answer.body()).unwrap_or_default();
             let error = body["error"].as_str().map(|error| format!(" ({error})")).unwrap_or_default();
             return Err(format!("oauth2: cannot fetch token: {}{error}", answer.status()));
         }
-        serde_json::from_slice(answer.body()).map_err(|_| format!("{url}: the answer is malformed"))
+        quorate_json::from_slice(answer.body()).map_err(|_| format!("{url}: the answer is malformed"))
     }
 
     async fn identity(&self, discovery: &Discovery, tokens: Tokens, nonce: &str) -> Result<Identity, String> {
@@ -256,7 +256,7 @@ impl Oidc {
             return Err(format!("{url}: {}", answer.status()));
         }
         let more: Map<String, Value> =
-            serde_json::from_slice(answer.body()).map_err(|_| format!("{url}: the answer is not a JSON object"))?;
+            quorate_json::from_slice(answer.body()).map_err(|_| format!("{url}: the answer is not a JSON object"))?;
         if more.get("sub").is_some_and(|subject| subject != claims.text("sub")) {
             return Err(format!("{url}: the answer is about a different user"));
         }

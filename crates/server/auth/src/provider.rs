@@ -138,7 +138,7 @@ impl Provider {
 
     async fn discover(&self, issuer: &str) -> Result<Discovery, String> {
         let url = format!("{}/.well-known/openid-configuration", issuer.strip_suffix('/').unwrap_or(issuer));
-        let discovery: Discovery = serde_json::from_slice(&self.remote.document(&url).await?)
+        let discovery: Discovery = quorate_json::from_slice(&self.remote.document(&url).await?)
             .map_err(|_| "oidc: failed to decode provider discovery object")?;
         if discovery.issuer != issuer {
             let both = format!("expected {issuer:?} got {:?}", discovery.issuer);

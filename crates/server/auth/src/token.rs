@@ -39,7 +39,7 @@ impl Token {
         };
         let signed = format!("{header}.{payload}");
         let (header, payload, signature) = (decode(header)?, decode(payload)?, decode(signature)?);
-        let header: Header = serde_json::from_slice(&header).map_err(|_| "the header of the JWT is malformed")?;
+        let header: Header = quorate_json::from_slice(&header).map_err(|_| "the header of the JWT is malformed")?;
         if header.crit.is_some() {
             return Err("the JWT needs extensions (crit), and none are supported".to_owned());
         }

@@ -75,6 +75,15 @@ impl Settings {
         self.own_root.as_ref().map_or(Ok(()), |root| key.check_against(&Certificate::read(&root.exposed)?))
     }
 
+    /// Like [`Self::of`], for a configuration that is about to be stored.
+    pub fn of_new(config: &ServiceCaConfig) -> Result<Self, Error> {
+        // The reserved key stops the servers of 090f572.
+        if quorate_json::value(&config.settings.exposed).is_ok_and(|given| quorate_json::has_reserved_key(&given)) {
+            return Err(Error::Settings(format!("the key {:?} is reserved", quorate_json::RESERVED_KEY)));
+        }
+        Self::of(config)
+    }
+
     /// Whether both ask for the same root.
     pub(crate) fn has_root_of(&self, other: &Self) -> bool {
         (&self.own_key, &self.own_root, self.key_kind) == (&other.own_key, &other.own_root, other.key_kind)
@@ -127,7 +136,7 @@ impl Given {
         if json.len() > BYTES_MAX {
             return Err(format!("Config has {} bytes, and the limit is {BYTES_MAX}", json.len()));
         }
-        match serde_json::from_str(json) {
+        match quorate_json::value(json) {
             Ok(Value::Object(given)) => Ok(Self(given)),
             Ok(Value::Null) => Ok(Self(Map::new())),
             _ => Err("Config must be an object".to_owned()),

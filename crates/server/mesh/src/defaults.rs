@@ -64,7 +64,7 @@ pub fn upstream_names(proxy: &str) -> Vec<String> {
 /// Only the kind and the name come before the protocol, so the rest needn't be parsed.
 fn protocol_in(body: &str) -> Value {
     let rest = body.split_once(r#","Protocol":"#).unwrap_or_default().1;
-    serde_json::Deserializer::from_slice(rest.as_bytes()).into_iter().next().and_then(Result::ok).unwrap_or_default()
+    quorate_json::from_prefix(rest).unwrap_or_default()
 }
 
 /// A service's `Proxy` in the API's JSON, merged with the answer to

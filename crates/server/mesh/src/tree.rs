@@ -122,14 +122,14 @@ pub(crate) fn percent(value: f32) -> Value {
 
 /// Parses JSON that this crate has written.
 pub(crate) fn stored(text: &str) -> Value {
-    serde_json::from_slice(text.as_bytes()).unwrap_or_default()
+    quorate_json::value(text).unwrap_or_default()
 }
 
-/// Parses a request's body.
+/// Parses a request's body. It must not have the reserved key, which stops the servers of 090f572.
 pub(crate) fn parse(json: &[u8]) -> Result<Value, String> {
     match json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json).trim_ascii_end() {
         [] => Err("EOF".into()),
-        json => serde_json::from_slice(json).map_err(|error| error.to_string()),
+        json => quorate_json::from_slice(json).map_err(|error| error.to_string()),
     }
 }
 

@@ -59,7 +59,7 @@ pub(crate) fn service(service: &Service) -> ServiceFields<'_> {
 
 /// A part stored as JSON; nothing if it is empty.
 fn kept<'a>(cell: &'a OnceCell<Value>, text: &str) -> Place<'a> {
-    match cell.get_or_init(|| serde_json::from_str(text).unwrap_or_default()) {
+    match cell.get_or_init(|| quorate_json::value(text).unwrap_or_default()) {
         Value::Null => Place::Nothing,
         value => Place::Json(value),
     }

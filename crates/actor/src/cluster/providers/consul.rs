@@ -150,7 +150,7 @@ impl Provider for Consul {
         Box::pin(async move {
             let query = Query { consistency: Consistency::Consistent, ..Query::default() };
             let Some(pair) = self.client.kv_get(&self.key, &query).await?.value else { return Ok(Stored::default()) };
-            let mut view: View = serde_json::from_slice(pair.value_bytes())
+            let mut view: View = quorate_json::from_slice(pair.value_bytes())
                 .map_err(|error| format!("the key {} does not hold a view: {error}", self.key))?;
             // The written epoch is the higher one only if the servers have lost their log.
             view.epoch = view.epoch.max(pair.modify_index);

@@ -108,7 +108,7 @@ impl World {
     }
 
     fn ask(&mut self, target: &str) -> Value {
-        serde_json::from_slice(&rehearse(target, &mut self.picture, &self.policy)).unwrap()
+        quorate_json::from_slice(&rehearse(target, &mut self.picture, &self.policy)).unwrap()
     }
 
     /// `kill HOST`, or a target followed by the fields to show of each object in its answer or its details.

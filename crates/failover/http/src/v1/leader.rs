@@ -15,7 +15,7 @@ const RECOVERIES_MAX: usize = 50;
 
 /// Answers a call with JSON, or with the text of a failure.
 pub(crate) async fn answer(controller: &Controller, call: &[u8], places: &Places) -> Answer {
-    let Ok((who, request)) = serde_json::from_slice::<(String, Request)>(call) else {
+    let Ok((who, request)) = quorate_json::from_slice::<(String, Request)>(call) else {
         return Answer::error("the leader can't read the call");
     };
     let answer = match request {

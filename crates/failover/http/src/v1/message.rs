@@ -47,7 +47,7 @@ impl Request {
             let text = format!("the request has {} bytes, and the limit is {REQUEST_BYTES_MAX}", message.len());
             return Err(Failure::new(StatusCode::BAD_REQUEST, text));
         }
-        match serde_json::from_slice::<Self>(message) {
+        match quorate_json::from_slice::<Self>(message) {
             Ok(request) if request.access() == checked => Ok(request),
             Ok(_) => {
                 Err(Failure::new(StatusCode::FORBIDDEN, "the request needs a different permission than it states"))
@@ -74,7 +74,7 @@ pub(super) fn encode_outcome(outcome: Result<Answered, Failure>) -> Bytes {
 
 fn decode_outcome(bytes: &Bytes) -> Option<Result<Answered, Failure>> {
     let end = bytes.iter().position(|byte| *byte == b'\n')?;
-    let ((status, age_ms), body) = (serde_json::from_slice(&bytes[..end]).ok()?, bytes.slice(end + 1..));
+    let ((status, age_ms), body) = (quorate_json::from_slice(&bytes[..end]).ok()?, bytes.slice(end + 1..));
     Some(match StatusCode::from_u16(status).ok()? {
         StatusCode::OK => Ok(Answered { body, age_ms }),
         status => Err(Failure::new(status, String::from_utf8_lossy(&body))),

@@ -48,7 +48,7 @@ impl Registry {
     fn read(&mut self, name: &str, content: &[u8]) -> Result<(), String> {
         let name = name.strip_prefix(PREFIX).ok_or("its version is unknown")?;
         match name.split_once('/').unwrap_or((name, "")) {
-            ("header", "") => self.header = serde_json::from_slice(content).map_err(|error| error.to_string())?,
+            ("header", "") => self.header = quorate_json::from_slice(content).map_err(|error| error.to_string())?,
             ("server", id) => insert(&mut self.servers, id, content)?,
             ("cluster", id) => insert(&mut self.clusters, id, content)?,
             ("recovery", id) => insert(&mut self.recoveries, id, content)?,
@@ -76,7 +76,7 @@ fn insert<K: FromStr + Ord, V: DeserializeOwned>(
     content: &[u8],
 ) -> Result<(), String> {
     let id = id.parse().map_err(|_| "its name is not valid")?;
-    table.insert(id, serde_json::from_slice(content).map_err(|error| error.to_string())?);
+    table.insert(id, quorate_json::from_slice(content).map_err(|error| error.to_string())?);
     Ok(())
 }
 

@@ -26,7 +26,7 @@ async fn overview(call: Call) -> Result<Outcome, Refused> {
 
 async fn advance(mut call: Call) -> Result<Outcome, Refused> {
     let migrator = migrator(&call).await?;
-    let advance = serde_json::from_slice(&call.take_json_body().await?);
+    let advance = quorate_json::from_slice(&call.take_json_body().await?);
     let advance = advance.map_err(|error| Refused::bad_request(format!("Request decode failed: {error}")))?;
     let epoch = migrator.advance(advance).await?;
     Ok(Outcome::Ready(call.json(&epoch)))
@@ -34,7 +34,7 @@ async fn advance(mut call: Call) -> Result<Outcome, Refused> {
 
 async fn examine(call: Call) -> Result<Outcome, Refused> {
     let migrator = migrator(&call).await?;
-    let depth = serde_json::from_value::<Depth>(call.parameters.first("depth").into());
+    let depth = quorate_json::from_value::<Depth>(call.parameters.first("depth").into());
     let depth = depth.map_err(|error| Refused::bad_request(format!("The parameter depth is invalid: {error}")))?;
     let finding = migrator.examine(address(&call, "server")?, depth).await;
     Ok(Outcome::Ready(call.json(&finding)))

@@ -101,7 +101,7 @@ async fn configuration(call: Call) -> Result<Outcome, Refused> {
     let ServiceCaReply::Configuration(config) = *reply else { return Err(Refusal::wrong_reply().into()) };
     Ok(Outcome::Ready(call.json(&json!({
         "Provider": config.provider,
-        "Config": serde_json::from_str::<Value>(&config.settings.exposed).unwrap_or_default(),
+        "Config": quorate_json::value(&config.settings.exposed).unwrap_or_default(),
         "State": null,
         "ForceWithoutCrossSigning": config.force_without_cross_signing,
         "CreateIndex": config.create_index,

@@ -59,7 +59,7 @@ impl<T> FileSink<T> {
             stored => stored?,
         };
         let (header, lines) = stored.split_at(stored.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1));
-        let Header { checkpoint, offset, inode } = serde_json::from_slice(header)
+        let Header { checkpoint, offset, inode } = quorate_json::from_slice(header)
             .map_err(|error| io::Error::other(format!("its checkpoint is damaged: {error}")))?;
         if !lines.is_empty() {
             let (len, written) = (file.metadata()?.len(), read_at(&file, offset, lines.len() as u64)?);

@@ -76,7 +76,7 @@ impl<T> KafkaSink<T> {
             return Ok(None);
         }
         let foreign = |_| format!("consumers use the group {:?}; give the sink a different id", self.id);
-        Ok(Some(serde_json::from_str(found.metadata()).map_err(foreign)?))
+        Ok(Some(quorate_json::from_str(found.metadata()).map_err(foreign)?))
     }
 }
 

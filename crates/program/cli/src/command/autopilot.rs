@@ -89,8 +89,8 @@ async fn state(flags: AutopilotStateFlags) -> Result<(), Failure> {
     if flags.format == "json" {
         return print_raw(answer.trim_ascii_end());
     }
-    let state = serde_json::from_slice(&answer).map_err(Failure::of(failed))?;
-    print_block(described(&state, &serde_json::from_slice(&answer).map_err(Failure::of(failed))?))
+    let state = quorate_json::from_slice(&answer).map_err(Failure::of(failed))?;
+    print_block(described(&state, &quorate_json::from_slice(&answer).map_err(Failure::of(failed))?))
 }
 
 /// `json` is the same state. It also has the zones and read replicas.

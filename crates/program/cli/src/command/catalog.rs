@@ -25,7 +25,7 @@ pub(super) async fn datacenters(flags: BareFlags) -> Result<(), Failure> {
 async fn read<T: DeserializeOwned>(client: &Client, path: &str, query: &Query, failed: &str) -> Result<T, Failure> {
     let (answer, missing) = client.raw_get_with_missing(path, query).await.map_err(Failure::of(failed))?;
     missing.iter().for_each(|name| note(format!("Warning: datacenter {name:?} did not answer")));
-    serde_json::from_slice(&answer.success().map_err(Failure::of(failed))?).map_err(Failure::of(failed))
+    quorate_json::from_slice(&answer.success().map_err(Failure::of(failed))?).map_err(Failure::of(failed))
 }
 
 /// Prints the nodes as a table.
@@ -59,7 +59,7 @@ fn instances_nodes(mut instances: Vec<Map<String, Value>>) -> Result<Vec<Node<'s
             instance.insert("Meta".to_owned(), meta);
         }
     }
-    instances.into_iter().map(|instance| serde_json::from_value(instance.into())).collect()
+    instances.into_iter().map(|instance| quorate_json::from_value(instance.into())).collect()
 }
 
 fn heading(is_detailed: bool) -> Vec<String> {

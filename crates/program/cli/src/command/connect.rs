@@ -78,7 +78,7 @@ pub(super) async fn get<T: DeserializeOwned>(
     failed: &str,
 ) -> Result<T, Failure> {
     let answer = client.raw_get(path, parameters, query).await.and_then(|answer| answer.success());
-    serde_json::from_slice(&answer.map_err(Failure::of(failed))?).map_err(Failure::of(failed))
+    quorate_json::from_slice(&answer.map_err(Failure::of(failed))?).map_err(Failure::of(failed))
 }
 
 /// A token file takes precedence over a token, wherever each of them was given, as in Consul.

@@ -41,7 +41,7 @@ async fn set_config(flags: SetCaConfigFlags) -> Result<(), Failure> {
     let file = flags.config_file.ok_or_else(|| Failure::new("The -config-file flag is required"))?;
     let text = quorate_config::input::read(file).map_err(Failure::of("Error reading config file"))?;
     let mut given: Map<String, Value> =
-        serde_json::from_str(&text).map_err(Failure::of("Error parsing config file"))?;
+        quorate_json::from_str(&text).map_err(Failure::of("Error parsing config file"))?;
     // Only the flag counts: a file from get-config may still have the value of an earlier change.
     given.retain(|name, _| !name.replace('_', "").eq_ignore_ascii_case(FORCE));
     given.insert(FORCE.to_owned(), flags.force_without_cross_signing.unwrap_or(false).into());

@@ -55,7 +55,9 @@ impl<'a> Address<'a> {
         const FAILED: &str = "Error reading the intention";
         match client.raw_get(&self.path, &self.parameters, query).await.and_then(RawAnswer::success) {
             Err(error) if error.status() == Some(404) => Ok(None),
-            body => serde_json::from_slice(&body.map_err(Failure::of(FAILED))?).map(Some).map_err(Failure::of(FAILED)),
+            body => {
+                quorate_json::from_slice(&body.map_err(Failure::of(FAILED))?).map(Some).map_err(Failure::of(FAILED))
+            }
         }
     }
 }
@@ -129,7 +131,7 @@ fn from_flags(flags: &IntentionCreateFlags, source: &str, destination: &str) -> 
 fn from_file(path: &str) -> Result<Value, Failure> {
     let failed = format!("Error: {path}");
     let decoded = Intention::from_json(load(path)?.as_bytes()).map_err(Failure::of(&failed))?;
-    let intention: Value = serde_json::from_slice(decoded.to_json().as_bytes()).map_err(Failure::of(&failed))?;
+    let intention: Value = quorate_json::from_slice(decoded.to_json().as_bytes()).map_err(Failure::of(&failed))?;
     if intention["Permissions"].is_array() {
         return Err(Failure::new(format!(
             "{failed}: an intention with permissions must be written with `config write`"

@@ -134,11 +134,11 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
 fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     let failed = "Cannot unmarshal data";
     // The decoder below ignores anything after the first value.
-    serde_json::from_slice::<IgnoredAny>(json).map_err(Failure::of(failed))?;
+    quorate_json::from_slice::<IgnoredAny>(json).map_err(Failure::of(failed))?;
     let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(Failure::of(failed))?;
     // It also turns half of a surrogate pair into U+FFFD. Python writes bytes that are not UTF-8 that way.
     if entries.iter().flatten().any(|entry| entry.key.contains(char::REPLACEMENT_CHARACTER)) {
-        serde_json::from_slice::<serde_json::Value>(json).map_err(Failure::of(failed))?;
+        quorate_json::value(json).map_err(Failure::of(failed))?;
     }
     let decode = |entry: Imported| {
         entry.check_tenant()?;

@@ -60,7 +60,7 @@ impl Resolver<'_> {
     }
 
     fn review_ca(&self, ca: &ServiceCaConfig) {
-        if let Err(error) = quorate_ca::Settings::of(ca).and_then(|settings| settings.check_own_root()) {
+        if let Err(error) = quorate_ca::Settings::of_new(ca).and_then(|settings| settings.check_own_root()) {
             let key = if matches!(error, quorate_ca::Error::Provider(_)) { PROVIDER } else { CONFIG };
             return self.warn(key, format_args!("no CA is created: {error}"));
         }

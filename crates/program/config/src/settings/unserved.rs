@@ -46,5 +46,5 @@ impl Resolver<'_> {
 
 /// Whether a value is the one of this JSON text.
 fn is_json(value: &Value, text: &str) -> bool {
-    serde_json::from_str::<Value>(text).is_ok_and(|expected| expected == *value)
+    quorate_json::from_str::<Value>(text).is_ok_and(|expected| expected == *value)
 }

@@ -132,7 +132,7 @@ impl Question {
         if body == b"null" || matches!(self.kind, Kind::Plain | Kind::Event) {
             return Ok(compact(&String::from_utf8_lossy(body)));
         }
-        let pairs: Vec<KvPair<'static>> = serde_json::from_slice(body)?;
+        let pairs: Vec<KvPair<'static>> = quorate_json::from_slice(body)?;
         let mut pairs = pairs.iter().map(Pair::from);
         match self.kind {
             Kind::Key => serde_json::to_string(&pairs.next()),
@@ -145,11 +145,11 @@ impl Question {
         if self.kind != Kind::Event {
             return text.to_owned();
         }
-        let Ok(events) = serde_json::from_str::<Vec<&serde_json::value::RawValue>>(text) else {
+        let Ok(events) = quorate_json::from_str::<Vec<&serde_json::value::RawValue>>(text) else {
             return text.to_owned();
         };
         let id = |event: &serde_json::value::RawValue| {
-            let event: serde_json::Value = serde_json::from_str(event.get()).ok()?;
+            let event: serde_json::Value = quorate_json::from_str(event.get()).ok()?;
             event.get("ID")?.as_str().map(str::to_owned)
         };
         let known =

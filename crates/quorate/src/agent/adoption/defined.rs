@@ -31,6 +31,6 @@ pub(crate) fn note_services(settings: &Settings) {
 pub(super) fn read(host: &Host, directory: &Path) -> anyhow::Result<Defined> {
     let path = adopted_directory(directory).join(FILE);
     let text = text_file::read(&*host.disk, &path, FILE_BYTES_MAX).with_context(|| path.display().to_string())?;
-    serde_json::from_str(text.as_deref().unwrap_or("{}"))
+    quorate_json::from_str(text.as_deref().unwrap_or("{}"))
         .with_context(|| format!("{} is damaged; remove it", path.display()))
 }

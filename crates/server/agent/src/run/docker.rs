@@ -90,7 +90,7 @@ async fn ask(socket: &Path, method: Method, path: &str, body: Option<serde_json:
 }
 
 fn read<T: for<'de> Deserialize<'de>>(answer: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(answer).map_err(|error| format!("Docker's answer can't be read: {error}"))
+    quorate_json::from_slice(answer).map_err(|error| format!("Docker's answer can't be read: {error}"))
 }
 
 /// The bytes inside the frames. What is not framed, because its beginning was cut, is taken as it is.

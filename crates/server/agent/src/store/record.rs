@@ -182,7 +182,7 @@ impl Record {
         }
         let damaged = |error: &dyn std::fmt::Display| Unusable::Damaged(error.to_string());
         let is_sealed = is_sealed(bytes);
-        let Version { version } = serde_json::from_slice(bytes).map_err(|error| damaged(&error))?;
+        let Version { version } = quorate_json::from_slice(bytes).map_err(|error| damaged(&error))?;
         match version {
             UNSEALED if !is_sealed => Self::read(bytes).map_err(|error| damaged(&error)),
             _ if !is_sealed => Err(damaged(&"the checksum does not match")),
@@ -193,7 +193,7 @@ impl Record {
 
     fn read(bytes: &[u8]) -> Result<Self, Box<dyn std::error::Error>> {
         let text = |value: &serde_json::Value| value.to_string().into_bytes();
-        let file: File = serde_json::from_slice(bytes)?;
+        let file: File = quorate_json::from_slice(bytes)?;
         Ok(match file.content {
             Content::Service { definition } => Self::Service(Box::new(go_json::from_slice(&text(&definition))?)),
             Content::Check { definition, is_of_service } => {

@@ -214,7 +214,7 @@ impl Stage {
     }
 
     fn files(&mut self, more: &str, out: &mut String) -> Answer {
-        let body: serde_json::Value = serde_json::from_str(more).expect("JSON");
+        let body: serde_json::Value = quorate_json::from_str(more).expect("JSON");
         let list = |name: &str| body[name].as_array().cloned().unwrap_or_default();
         let services = list("services").into_iter().map(|service| {
             ServiceDefinition::try_from(definition::service_from_file(&service).expect("a service"))

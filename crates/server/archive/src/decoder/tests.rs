@@ -18,7 +18,7 @@ fn decode(archive: &[u8], piece: usize) -> Result<Vec<Value>, ArchiveError> {
     loop {
         let mut line = Vec::new();
         match decoder.next(&mut line)? {
-            Decoded::Line => lines.push(serde_json::from_slice(&line).unwrap()),
+            Decoded::Line => lines.push(quorate_json::from_slice(&line).unwrap()),
             Decoded::Starved => match pieces.next() {
                 Some(piece) => decoder.feed(piece),
                 None => decoder.end_input(),

@@ -13,7 +13,7 @@ const DURATIONS: [&str; 3] = ["Interval", "Timeout", "DeregisterCriticalServiceA
 
 /// A part that the state keeps as JSON text; nil if there is none.
 pub(super) fn kept(text: &str) -> Json {
-    serde_json::from_str(text).unwrap_or_default()
+    quorate_json::value(text).unwrap_or_default()
 }
 
 pub(super) fn definition(text: &str) -> Json {
@@ -72,7 +72,7 @@ fn json_text<T: DeserializeOwned + Serialize + Default>(json: Json) -> String {
     if json.is_null() {
         return String::new();
     }
-    let part = serde_json::from_value(json.clone()).and_then(|part: T| Kept::new(&part));
+    let part = quorate_json::from_value(json.clone()).and_then(|part: T| Kept::new(&part));
     // A part that isn't understood is kept as it is.
     part.map_or_else(|_| json.to_string(), Kept::into_text)
 }

@@ -16,7 +16,7 @@ impl Fields {
     pub(super) fn parse(json: &str) -> Result<Self, String> {
         let left: Option<Map<String, Value>> = match json {
             "" => None,
-            json => serde_json::from_str(json).map_err(|_| "error decoding config: it is not a JSON object")?,
+            json => quorate_json::from_str(json).map_err(|_| "error decoding config: it is not a JSON object")?,
         };
         Ok(Self { left: left.unwrap_or_default(), problems: Vec::new() })
     }

@@ -103,7 +103,7 @@ impl Provider {
     /// The checks of RFC 7523, section 3.
     fn accepts(&self, jwt: &str) -> bool {
         let parts: Vec<_> = jwt.split('.').map(|part| URL_SAFE_NO_PAD.decode(part).unwrap()).collect();
-        let [header, claims] = [0, 1].map(|at| serde_json::from_slice::<Value>(&parts[at]).unwrap());
+        let [header, claims] = [0, 1].map(|at| quorate_json::from_slice::<Value>(&parts[at]).unwrap());
         let algorithm = match self.algorithm {
             "RS256" => &signature::RSA_PKCS1_2048_8192_SHA256,
             "RS384" => &signature::RSA_PKCS1_2048_8192_SHA384,

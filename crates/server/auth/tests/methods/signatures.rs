@@ -9,7 +9,7 @@ use crate::world::{NOW_S, Signer, World, encoded, expect};
 const SUPPORTED: [&str; 4] = ["RSA-2048", "P-256", "P-384", "Ed25519"];
 
 fn signed() -> Value {
-    serde_json::from_str(include_str!("signed.json")).unwrap()
+    quorate_json::from_str(include_str!("signed.json")).unwrap()
 }
 
 #[tokio::test]

@@ -85,7 +85,7 @@ impl Datacenters {
             return Err(Refusal::wrong_reply());
         };
         let Answer::Json(entry) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
-        let entry: serde_json::Value = serde_json::from_str(entry).unwrap_or_default();
+        let entry = quorate_json::value(&**entry).unwrap_or_default();
         Ok(entry["ModifyIndex"].as_u64().filter(|_| answered.answer.index <= cursor.index).unwrap_or(NO_INDEX))
     }
 }

@@ -142,7 +142,7 @@ impl ServiceIssuer {
     }
 
     async fn configure(&self, config: ServiceCaConfig, wait: LeaderWait) -> Result<(), Refusal> {
-        let settings = Settings::of(&config).map_err(refused)?;
+        let settings = Settings::of_new(&config).map_err(refused)?;
         let leaf_ttl_ms = settings.leaf_ttl_ms;
         self.workers.run(move || settings.check_own_root()).await?.map_err(refused)?;
         let _changing = self.changing.lock().await;

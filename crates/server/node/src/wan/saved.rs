@@ -60,9 +60,9 @@ impl Saved {
     }
 
     fn from_text(text: &str) -> Option<Self> {
-        let mut file = serde_json::from_str::<Value>(text).ok().filter(|file| file["version"] == VERSION)?;
+        let mut file = quorate_json::from_str::<Value>(text).ok().filter(|file| file["version"] == VERSION)?;
         let federation = file["federation"].as_str().map(Uuid::try_parse).transpose().ok()?;
-        let members: Vec<_> = serde_json::from_value(file.get_mut("members")?.take()).ok()?;
+        let members: Vec<_> = quorate_json::from_value(file.get_mut("members")?.take()).ok()?;
         let member =
             |(name, address, tags)| Member { name, address, tags, presence: Presence::Failed, versions: [0; 6] };
         Some(Self::new(federation, members.into_iter().map(member)))

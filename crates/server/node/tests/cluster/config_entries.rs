@@ -40,7 +40,7 @@ fn web() -> Ask {
 async fn read(world: &World, node: u8, ask: Ask) -> Value {
     let answered = world.ask(node, ask).await.unwrap();
     let Answer::Json(text) = &answered.answer.answer else { panic!("{answered:?}") };
-    serde_json::from_str(text).unwrap()
+    quorate_json::from_str(text).unwrap()
 }
 
 #[tokio::test(start_paused = true)]

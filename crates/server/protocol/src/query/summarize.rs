@@ -207,5 +207,5 @@ fn worst<'a>(checks: impl Iterator<Item = &'a Arc<Check>>) -> CheckStatus {
 
 /// A part of a registration that the state keeps as JSON; `null` if there is none.
 fn parsed(text: &str) -> Value {
-    serde_json::from_str(text).unwrap_or_default()
+    quorate_json::value(text).unwrap_or_default()
 }

@@ -92,7 +92,7 @@ impl Service {
 }
 
 fn json_field(object: &str, name: &str) -> Option<serde_json::Value> {
-    Some(serde_json::from_str::<serde_json::Value>(object).ok()?.get_mut(name)?.take())
+    Some(quorate_json::value(object).ok()?.get_mut(name)?.take())
 }
 
 /// How a client wants to reach a service, which decides what counts as its instances.

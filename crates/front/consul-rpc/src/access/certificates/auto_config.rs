@@ -62,7 +62,7 @@ pub(super) fn response(bytes: &[u8]) -> Result<Grant, String> {
 
 /// The grant and the private key in the file `auto-config.json` of Consul's agent.
 pub fn saved_auto_config(json: &str) -> Result<(Grant, Secret), String> {
-    let saved: Json = serde_json::from_str(json).map_err(|error| error.to_string())?;
+    let saved: Json = quorate_json::from_str(json).map_err(|error| error.to_string())?;
     let key = saved["Certificate"]["PrivateKeyPEM"].as_str().filter(|key| !key.is_empty());
     Ok((read(&saved)?, key.ok_or("it has no private key")?.into()))
 }

@@ -7,7 +7,6 @@ use quorate_protocol::{
     Answer, Ask, Consistency, LocalKey, Refusal, Reply, ServiceCaReply, ServiceCaRequest, ServiceRoots, Wait,
 };
 use quorate_state::ServiceCaConfig;
-use serde_json::Value as Json;
 
 use crate::access::results::answered;
 use crate::call::Call;
@@ -78,7 +77,7 @@ async fn sign_intermediate(call: &Call, key: &LocalKey) -> Result<ServiceCaReply
 pub(crate) fn config_fields(config: &ServiceCaConfig) -> Fields {
     Fields::new()
         .with("Provider", &config.provider)
-        .with("Config", serde_json::from_str::<Json>(&config.settings.exposed).unwrap_or_default())
+        .with("Config", quorate_json::value(&config.settings.exposed).unwrap_or_default())
         .with("ForceWithoutCrossSigning", config.force_without_cross_signing)
         .with("CreateIndex", config.create_index)
         .with("ModifyIndex", config.modify_index)

@@ -42,7 +42,7 @@ pub(crate) async fn ask_config(call: &Call, query: &ConfigQuery, ask: &Ask) -> R
 }
 
 async fn chain(call: &Call, service: &str, options: &str, ask: &Ask) -> Found {
-    let options: Json = serde_json::from_str(options).unwrap_or_default();
+    let options: Json = quorate_json::value(options).unwrap_or_default();
     let timeout = options["OverrideConnectTimeout"].as_str().and_then(|text| GoDuration::parse(text).ok());
     let arguments = Fields::new()
         .with("Name", service)

@@ -102,7 +102,7 @@ fn merged(mut method: AuthMethod, mut format: String, flags: &AuthMethodFlags) -
             return Err(Failure::new("Cannot use command line arguments with '-config' flags"));
         }
         let text = load_text(&flags.config).map_err(Failure::of("Error loading configuration file"))?;
-        method.config = serde_json::from_str(&text).map_err(Failure::of("Error parsing JSON configuration file"))?;
+        method.config = quorate_json::from_str(&text).map_err(Failure::of("Error parsing JSON configuration file"))?;
     } else if method.kind == "kubernetes" {
         let is_new = method.config.is_none();
         for (key, flag, value) in kubernetes.into_iter().filter(|(.., value)| is_new || !value.is_empty()) {

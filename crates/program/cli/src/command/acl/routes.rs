@@ -135,5 +135,5 @@ fn encode(body: &impl Serialize) -> Result<Vec<u8>, String> {
 /// An answer without a body counts as `null`.
 fn decode<T: DeserializeOwned>(answer: Result<RawAnswer, Error>) -> Result<T, String> {
     let body = answer.and_then(RawAnswer::success).map_err(|error| error.to_string())?;
-    serde_json::from_slice(if body.is_empty() { b"null" } else { &body }).map_err(|error| error.to_string())
+    quorate_json::from_slice(if body.is_empty() { b"null" } else { &body }).map_err(|error| error.to_string())
 }

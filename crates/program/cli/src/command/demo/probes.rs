@@ -83,7 +83,7 @@ impl<'a> Probes<'a> {
             }
             Fact::Link { from, is_up: false } => {
                 let answer = self.client(from).raw_get("/v1/operator/datacenters", &[], &Query::default()).await?;
-                let federation: Federation = serde_json::from_slice(&answer.success()?)?;
+                let federation: Federation = quorate_json::from_slice(&answer.success()?)?;
                 Ok(federation.datacenters.iter().any(|it| it.name == other(from) && it.link == "down"))
             }
             Fact::Query(found) => {

@@ -33,7 +33,7 @@ pub(super) async fn write(probes: &Probes<'_>) -> anyhow::Result<()> {
 
 async fn create_query(client: &Client, fallback: &str) -> anyhow::Result<bool> {
     let existing = client.raw_get("/v1/query", &[], &Query::default()).await?.success()?;
-    if serde_json::from_slice::<Vec<Value>>(&existing)?.is_empty() {
+    if quorate_json::from_slice::<Vec<Value>>(&existing)?.is_empty() {
         let service = json!({ "Service": PAYMENTS, "Failover": { "Datacenters": [fallback] } });
         client
             .raw_post("/v1/query", json!({ "Name": PAYMENTS, "Service": service }).to_string().into())

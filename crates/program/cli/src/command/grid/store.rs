@@ -144,7 +144,7 @@ pub(super) fn arguments<'a, const N: usize>(flags: &'a GridFlags, names: [&str; 
 
 /// The schema in a file, which must be one of this grid.
 pub(super) fn schema_in(path: &Path, name: &str) -> Result<Schema, Failure> {
-    let schema: Schema = serde_json::from_str(&text_in(path, SCHEMA_BYTES_MAX)?)
+    let schema: Schema = quorate_json::from_str(&text_in(path, SCHEMA_BYTES_MAX)?)
         .map_err(Failure::of(&format!("{} has no schema", path.display())))?;
     if Keys::new(&schema.name) != Keys::new(name) {
         return Err(Failure::new(format!("{} has the schema of {:?}, not of {name:?}", path.display(), schema.name)));

@@ -194,7 +194,7 @@ mod tests {
 
     #[test]
     fn entries_are_compared_by_content() {
-        let entry = |text: &str| serde_json::from_str::<Value>(text).unwrap();
+        let entry = |text: &str| quorate_json::from_str::<Value>(text).unwrap();
         let ours = entry(r#"{"ID":"a","Meta":{"k":""},"Tags":[],"ModifyIndex":7,"Proxy":{"Mode":"","Expose":{}}}"#);
         assert_eq!(content(&ours), content(&entry(r#"{"ID":"a","Meta":{"k":""},"Datacenter":"dc1","Port":0}"#)));
         assert_ne!(content(&ours), content(&entry(r#"{"ID":"a","Meta":{}}"#)));

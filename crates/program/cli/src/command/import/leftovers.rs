@@ -52,7 +52,7 @@ impl Transfer {
                     200 => {
                         // An empty list may be `null`.
                         let entries: Option<Vec<Value>> =
-                            serde_json::from_slice(&answer.body).map_err(Failure::of(&self.reading()))?;
+                            quorate_json::from_slice(&answer.body).map_err(Failure::of(&self.reading()))?;
                         entries.into_iter().flatten().for_each(|entry| names.add(name_of(&entry, fields)));
                     }
                     403 if !summary.hidden.contains(&kind) => summary.hidden.push(kind),

@@ -98,7 +98,7 @@ impl Strings {
                 _ if self.escapes => self.escapes = false,
                 b'\\' => self.escapes = true,
                 b'"' => {
-                    strings.push(serde_json::from_slice(&self.begun).map_err(|error| error.to_string())?);
+                    strings.push(quorate_json::from_slice(&self.begun).map_err(|error| error.to_string())?);
                     self.begun.clear();
                 }
                 _ if self.begun.len() > NAME_BYTES_MAX => return Err("a name is too long".to_owned()),

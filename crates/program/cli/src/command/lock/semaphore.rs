@@ -22,7 +22,7 @@ struct Slots {
 }
 
 fn slots(pair: &KvPair<'_>) -> Option<Slots> {
-    (pair.flags == SEMAPHORE_FLAGS).then(|| serde_json::from_slice(pair.value_bytes()).ok()).flatten()
+    (pair.flags == SEMAPHORE_FLAGS).then(|| quorate_json::from_slice(pair.value_bytes()).ok()).flatten()
 }
 
 /// Waits until a slot is acquired. Returns the index after which it can be lost.

@@ -124,7 +124,7 @@ async fn entries(client: &Client, path: &str, parameters: &[(&str, &str)]) -> Re
         }
         body => body.map_err(Failure::of(&failed))?,
     };
-    Ok(match serde_json::from_slice(&body).map_err(Failure::of(&failed))? {
+    Ok(match quorate_json::value(&body).map_err(Failure::of(&failed))? {
         Value::Array(entries) if path.starts_with("health/service/") => entries.iter().map(instance).collect(),
         Value::Array(entries) => entries,
         Value::Null => Vec::new(),

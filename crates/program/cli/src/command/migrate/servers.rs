@@ -57,7 +57,7 @@ impl Servers {
     async fn get<T: DeserializeOwned>(&self, path: &str, parameters: &[(&str, &str)], doing: &str) -> Result<T, Error> {
         let parameters = self.with_join(parameters);
         let answer = answer(doing, ANSWER_TIMEOUT, self.client.raw_get(path, &parameters, &Query::default())).await?;
-        serde_json::from_slice(&answer.body).map_err(|error| Error::Failed(format!("{doing}: {error}")))
+        quorate_json::from_slice(&answer.body).map_err(|error| Error::Failed(format!("{doing}: {error}")))
     }
 }
 

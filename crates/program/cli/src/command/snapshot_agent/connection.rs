@@ -100,5 +100,5 @@ async fn log_in(client: &Client, login: &Login) -> anyhow::Result<String> {
     };
     let body = acl::Login { auth_method: login.auth_method.clone(), bearer_token, meta: login.meta.clone() };
     let answer = client.raw_post("/v1/acl/login", serde_json::to_vec(&body)?).await?.success()?;
-    Ok(serde_json::from_slice::<acl::Token>(&answer)?.secret_id)
+    Ok(quorate_json::from_slice::<acl::Token>(&answer)?.secret_id)
 }

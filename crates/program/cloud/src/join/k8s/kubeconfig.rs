@@ -102,7 +102,8 @@ impl Part {
         let yaml = read(path).await?;
         // The parser's message may quote a secret.
         let value = offload(move || {
-            serde_norway::from_str::<Value>(&yaml).map_err(|error| match error.location() {
+            let parsed = quorate_json::deserialize::<Value, _>(serde_norway::Deserializer::from_str(&yaml));
+            parsed.map_err(|error| match error.location() {
                 Some(location) => Error::new(format!("invalid YAML in line {}", location.line())),
                 None => Error::new("it must be one YAML document"),
             })

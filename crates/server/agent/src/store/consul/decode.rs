@@ -23,7 +23,7 @@ type Decoded = Result<Vec<Record>, Box<dyn Error>>;
 
 /// The records that stand for a file: one, or two for a sidecar.
 pub fn decode(bytes: &[u8]) -> Result<Vec<Record>, Unusable> {
-    let mut file: Value = serde_json::from_slice(bytes).map_err(|error| Unusable::Damaged(error.to_string()))?;
+    let mut file: Value = quorate_json::value(bytes).map_err(|error| Unusable::Damaged(error.to_string()))?;
     prune(&mut file);
     let (what, records) = if file["Service"].is_object() {
         (format!("service {}", file["Service"]["ID"]), service(file))

@@ -39,7 +39,7 @@ fn text(Course { epoch, phase, floor, hold_ms: _ }: Course) -> String {
 }
 
 fn parse(text: &str) -> Option<Course> {
-    let fields = serde_json::from_str::<Value>(text).ok().filter(|fields| fields["Version"] == VERSION)?;
+    let fields = quorate_json::from_str::<Value>(text).ok().filter(|fields| fields["Version"] == VERSION)?;
     let phase = match fields["Servers"].as_str()? {
         "quorate" => Phase::Quorate,
         "consul" => Phase::Consul,

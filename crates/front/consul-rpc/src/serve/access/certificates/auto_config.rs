@@ -89,7 +89,7 @@ pub(super) async fn introduce(context: &Context, arguments: &Value<'_>) -> Outco
     let roots = Roots::ask(context).await?;
     let grant = grant(context, CaRequest::Introduce(applicant, text("JWT").into())).await?;
     let issued = Issued::new(context, grant.certificate).await?;
-    let file = grant.configuration.and_then(|file| serde_json::from_str::<Json>(&file.exposed).ok());
+    let file = grant.configuration.and_then(|file| quorate_json::from_str::<Json>(&file.exposed).ok());
     let response = json!({
         "Config": config(context, node, &file.ok_or_else(Refusal::wrong_reply)?),
         "CARoots": {

@@ -70,7 +70,8 @@ pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outco
         return Err(Refusal::Other("CA Provider State is read-only".to_owned()));
     }
     let mut config = read_ca_config(sent).ok_or_else(|| refused(quorate_ca::Error::Provider(String::new())))?;
-    let settings = serde_json::from_str(&config.settings.exposed).unwrap_or_default();
+    let settings = quorate_json::value(&config.settings.exposed).unwrap_or_default();
+    let settings = settings.as_object().cloned().unwrap_or_default();
     config.settings.exposed = Json::from(quorate_ca::normalized(settings)).to_string();
     context.serve(Body::ServiceCa(ServiceCaRequest::Configure(config).into())).await?;
     tracing::info!(client = %context.address(), "the services' CA was configured through Consul");

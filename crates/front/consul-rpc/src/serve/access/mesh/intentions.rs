@@ -4,7 +4,6 @@ use quorate_archive::structs::{field, given};
 use quorate_base::msgpack::Value;
 use quorate_mesh::{Outcome as Meaning, remote};
 use quorate_protocol::{ConfigQuery, ConfigRequest, IntentionId, Refusal};
-use serde_json::Value as Json;
 
 use super::requests::{ask, change, require_default};
 use crate::fields::{Encoded, Fields};
@@ -54,7 +53,7 @@ pub(super) async fn check(context: &Context, arguments: &Value<'_>) -> Outcome {
     if kind != "consul" {
         return Err(Refusal::Other(format!("unsupported SourceType: {kind:?}")));
     }
-    let show = |json: &str, _| serde_json::from_str::<Json>(json).map(Output::of).map_err(|error| error.to_string());
+    let show = |json: &str, _| quorate_json::value(json).map(Output::of).map_err(|error| error.to_string());
     ask(&context.without_wait(), ConfigQuery::Check { source, destination }, Box::new(show)).await
 }
 
