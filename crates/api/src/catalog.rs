@@ -149,7 +149,7 @@ pub struct NodeService<'a> {
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'a, Option<Locality>>,
     /// Its role among AI agents, from newer clients; left out if not given.
-    #[serde(rename = "AI", skip_serializing_if = "Kept::is_default")]
+    #[serde(rename = "AI", deserialize_with = "crate::kept::free_form", skip_serializing_if = "Kept::is_default")]
     pub ai: Kept<'a, Option<Value>>,
     /// The cluster it was imported from; empty for this one.
     pub peer_name: Cow<'a, str>,

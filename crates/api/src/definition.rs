@@ -82,7 +82,7 @@ pub struct ServiceDefinition {
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'static, Option<Locality>>,
     /// Its role among AI agents, from newer clients.
-    #[serde(rename = "AI", skip_serializing_if = "Kept::is_default")]
+    #[serde(rename = "AI", deserialize_with = "crate::kept::free_form", skip_serializing_if = "Kept::is_default")]
     pub ai: Kept<'static, Option<Value>>,
 }
 

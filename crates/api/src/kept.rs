@@ -9,6 +9,7 @@ use std::marker::PhantomData;
 
 use quorate_json::Verbatim;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
 
 /// The text of a `T`, or nothing if it is the default.
 pub struct Kept<'a, T> {
@@ -73,6 +74,11 @@ impl<'de, T: Deserialize<'de> + Serialize + Default> Deserialize<'de> for Kept<'
         let part = T::deserialize(deserializer)?;
         Kept::new(&part).map_err(serde::de::Error::custom)
     }
+}
+
+/// Reads a part that is free-form as a whole.
+pub(crate) fn free_form<'de, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<Kept<'a, Option<Value>>, D::Error> {
+    Kept::new(&quorate_json::free_form::optional(deserializer)?).map_err(serde::de::Error::custom)
 }
 
 impl<T> Default for Kept<'_, T> {

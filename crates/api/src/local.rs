@@ -57,7 +57,7 @@ pub struct AgentService<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect: Option<Kept<'a, ServiceConnect>>,
     /// Its role among AI agents; left out if not given.
-    #[serde(rename = "AI", skip_serializing_if = "Kept::is_default")]
+    #[serde(rename = "AI", deserialize_with = "crate::kept::free_form", skip_serializing_if = "Kept::is_default")]
     pub ai: Kept<'a, Option<Value>>,
     /// The agent's datacenter.
     pub datacenter: Cow<'a, str>,

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_json::free_form;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
@@ -44,7 +45,7 @@ pub struct ConnectProxy {
     #[serde(skip_serializing_if = "CatalogText::is_hidden")]
     pub mode: CatalogText,
     /// Arbitrary settings.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "free_form::map", skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, Value>,
     /// The services that it connects to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -55,10 +56,10 @@ pub struct ConnectProxy {
     /// The paths that it exposes.
     pub expose: Expose,
     /// Envoy extensions, since Consul 1.15.
-    #[serde(alias = "envoy_extensions", skip_serializing_if = "Vec::is_empty")]
+    #[serde(alias = "envoy_extensions", deserialize_with = "free_form::list", skip_serializing_if = "Vec::is_empty")]
     pub envoy_extensions: Vec<Value>,
     /// How requests are logged, since Consul 1.15.
-    #[serde(alias = "access_logs", skip_serializing_if = "Option::is_none")]
+    #[serde(alias = "access_logs", deserialize_with = "free_form::optional", skip_serializing_if = "Option::is_none")]
     pub access_logs: Option<Value>,
 }
 
@@ -217,7 +218,7 @@ pub struct Upstream {
     #[serde(alias = "local_bind_socket_mode", skip_serializing_if = "String::is_empty")]
     pub local_bind_socket_mode: String,
     /// Arbitrary settings.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "free_form::map", skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, Value>,
     /// The mesh gateway.
     #[serde(alias = "mesh_gateway")]
@@ -235,9 +236,13 @@ pub struct ServiceConnect {
     #[serde(skip_serializing_if = "is_false")]
     pub native: bool,
     /// A proxy to register together with the service.
-    #[serde(alias = "sidecar_service", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        alias = "sidecar_service",
+        deserialize_with = "free_form::optional",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub sidecar_service: Option<Value>,
     /// Names under which an imported service is known.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "free_form::optional", skip_serializing_if = "Option::is_none")]
     pub peer_meta: Option<Value>,
 }

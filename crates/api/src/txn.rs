@@ -154,7 +154,7 @@ pub struct TxnServiceEntry {
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'static, Option<Locality>>,
     /// Its role among AI agents, from newer clients.
-    #[serde(rename = "AI")]
+    #[serde(rename = "AI", deserialize_with = "crate::kept::free_form")]
     pub ai: Kept<'static, Option<Value>>,
     /// The cluster it was imported from.
     #[serde(skip_serializing_if = "String::is_empty")]

@@ -1,7 +1,6 @@
 //! Which of an instance's ports a name asks for.
 
-use quorate_api::{Kept, ServicePort};
-use quorate_state::Service;
+use quorate_state::{NamedPort, Service};
 
 /// Whether an instance has the port that is asked for. Without a name, any instance will do.
 pub(crate) fn has(service: &Service, name: Option<&str>) -> bool {
@@ -12,7 +11,7 @@ pub(crate) fn has(service: &Service, name: Option<&str>) -> bool {
 pub(crate) fn number(service: &Service, name: Option<&str>) -> u16 {
     let port = match name {
         Some(name) => named(service, name),
-        None if service.port == 0 => find(service, |port| port.default),
+        None if service.port == 0 => find(service, |port| port.is_default),
         None => Some(service.port),
     };
     port.and_then(|port| u16::try_from(port).ok()).unwrap_or(0)
@@ -22,7 +21,6 @@ fn named(service: &Service, name: &str) -> Option<i64> {
     find(service, |port| port.name.eq_ignore_ascii_case(name))
 }
 
-fn find(service: &Service, is_wanted: impl Fn(&ServicePort) -> bool) -> Option<i64> {
-    let ports = Kept::<Vec<ServicePort>>::from_text(&service.ports).part().ok()?;
-    ports.into_iter().find(is_wanted).map(|port| port.port)
+fn find(service: &Service, is_wanted: impl Fn(&NamedPort) -> bool) -> Option<i64> {
+    service.ports.get()?.iter().find(|port| is_wanted(port)).map(|port| port.port)
 }

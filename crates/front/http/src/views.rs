@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
+use quorate_mesh::parts;
 use quorate_protocol::Instance;
 use quorate_state as state;
 
@@ -51,7 +52,7 @@ pub(crate) fn node<'a>(node: &'a state::Node, datacenter: &'a str) -> api::Node<
         peer_name: "".into(),
         tagged_addresses: or_null(&node.tagged_addresses),
         meta: or_null(&node.meta),
-        locality: api::Kept::from_text(&node.locality),
+        locality: parts::shown(&node.locality),
         create_index: node.stamp.created,
         modify_index: node.stamp.modified,
     }
@@ -84,11 +85,11 @@ pub(crate) fn service(service: &state::Service) -> api::NodeService<'_> {
         socket_path: (&*service.socket_path).into(),
         weights: Some(weights(service.weights)),
         enable_tag_override: service.enable_tag_override,
-        proxy: api::Kept::from_text(&service.proxy),
-        connect: api::Kept::from_text(&service.connect),
-        ports: api::Kept::from_text(&service.ports),
-        locality: api::Kept::from_text(&service.locality),
-        ai: api::Kept::from_text(&service.ai),
+        proxy: parts::shown(&service.proxy),
+        connect: parts::shown(&service.connect),
+        ports: parts::shown(&service.ports),
+        locality: parts::shown(&service.locality),
+        ai: parts::shown(&service.ai),
         peer_name: "".into(),
         create_index: service.stamp.created,
         modify_index: service.stamp.modified,
@@ -120,9 +121,9 @@ pub(crate) fn catalog_service<'a>(
         service_port: service.port,
         service_socket_path: (&*service.socket_path).into(),
         service_enable_tag_override: service.enable_tag_override,
-        service_proxy: api::Kept::from_text(&service.proxy),
-        service_connect: api::Kept::from_text(&service.connect),
-        service_locality: api::Kept::from_text(&service.locality),
+        service_proxy: parts::shown(&service.proxy),
+        service_connect: parts::shown(&service.connect),
+        service_locality: parts::shown(&service.locality),
         peer_name: "".into(),
         create_index: service.stamp.created,
         modify_index: service.stamp.modified,
@@ -146,7 +147,7 @@ pub(crate) fn check(check: &state::Check) -> api::HealthCheck<'_> {
         timeout: (&*check.timeout).into(),
         exposed_port: check.exposed_port,
         peer_name: "".into(),
-        definition: api::Kept::from_text(&check.definition),
+        definition: parts::shown(&check.definition),
         create_index: check.stamp.created,
         modify_index: check.stamp.modified,
     }

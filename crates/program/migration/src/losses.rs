@@ -176,13 +176,13 @@ fn dropped_by_consul(record: &Record, release: Release) -> Option<Loss> {
         Record::Config(entry) if release < (1, 16) && entry.body.contains("\"JWT\":{") => {
             ("JWT requirements of config entries", format!("{}/{}", entry.kind, entry.name))
         }
-        Record::Service(service) if release < (1, 22) && !service.ports.is_empty() => {
+        Record::Service(service) if release < (1, 22) && service.ports.get().is_some() => {
             ("named ports of services", service.name.clone())
         }
-        Record::Service(service) if release < (1, 16) && !service.locality.is_empty() => {
+        Record::Service(service) if release < (1, 16) && service.locality.get().is_some() => {
             ("localities of services", service.name.clone())
         }
-        Record::Node(node) if release < (1, 16) && !node.locality.is_empty() => {
+        Record::Node(node) if release < (1, 16) && node.locality.get().is_some() => {
             ("localities of nodes", node.name.clone())
         }
         _ => return None,

@@ -76,7 +76,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     ("consul-rpc", &["acl", "api", "archive", "base", "ca", "mesh", "node", "peer", "protocol", "state", "tls"]),
     ("agent", &["api", "base", "mesh", "node", "protocol", "state", "tls"]),
-    ("dns", &["api", "base", "node", "protocol", "state"]),
+    ("dns", &["base", "node", "protocol", "state"]),
     ("failover", &["base", "node", "protocol", "state", "topology"]),
     ("failover-http", &["api", "base", "failover", "node", "protocol", "tls", "topology"]),
     (

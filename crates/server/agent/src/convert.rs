@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use quorate_api as api;
+use quorate_mesh::parts;
+use quorate_protocol::validate;
 use quorate_state::{CheckStatus, Service, ServiceAddress, Stamp, Weights, validate_tags};
 
 use crate::definition::*;
@@ -26,6 +28,7 @@ impl TryFrom<api::ServiceDefinition> for ServiceDefinition {
         if body.address == "0.0.0.0" || body.address == "::" || body.address == "[::]" {
             return Err(wrong("Invalid service address"));
         }
+        validate::service_names(&body.id, &body.name).map_err(wrong)?;
         check_meta(&body.meta)?;
         let ports = body.ports.part().map_err(|error| wrong(error.to_string()))?;
         api::ServicePort::check(&ports).map_err(|error| wrong(error.to_string()))?;
@@ -128,7 +131,7 @@ fn service(id: String, body: api::ServiceDefinition) -> Result<Service, Definiti
             tagged_addresses.entry(format!("{purpose}_{family}")).or_insert(own);
         }
     }
-    Ok(Service {
+    let service = Service {
         node: String::new(),
         id,
         name: body.name,
@@ -141,13 +144,17 @@ fn service(id: String, body: api::ServiceDefinition) -> Result<Service, Definiti
         weights: Weights { passing: weights.passing, warning: weights.warning },
         enable_tag_override: body.enable_tag_override,
         kind: body.kind,
-        proxy: body.proxy.into_text(),
-        connect: body.connect.into_text(),
-        ports: body.ports.into_text(),
-        locality: body.locality.into_text(),
-        ai: body.ai.into_text(),
+        proxy: parts::repaired(body.proxy),
+        connect: parts::repaired(body.connect),
+        ports: parts::repaired(body.ports),
+        locality: parts::repaired(body.locality),
+        ai: parts::repaired(body.ai),
         stamp: Stamp::default(),
-    })
+    };
+    match service.problem() {
+        Some(problem) => Err(wrong(problem)),
+        None => Ok(service),
+    }
 }
 
 /// The family of an address. An IPv4 address mapped to IPv6 counts as IPv4, as in Go.
@@ -203,6 +210,7 @@ fn check_meta(meta: &api::catalog::TextMap) -> Result<(), DefinitionError> {
 
 /// Refuses a check that can't run or contradicts itself.
 fn validate(check: &api::AgentCheckDefinition) -> Result<(), String> {
+    validate::headers(check.header.iter().map(|(name, values)| (name.as_str(), values.len())))?;
     let is_alias = !check.alias_node.is_empty() || !check.alias_service.is_empty();
     let runs = [&check.http, &check.h2ping, &check.tcp, &check.udp, &check.grpc, &check.os_service];
     let runs = !check.script_args.is_empty() || runs.iter().any(|text| !text.is_empty());

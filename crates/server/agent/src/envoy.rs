@@ -12,7 +12,7 @@ impl ServiceDefinition {
     /// Those parts of the service and its sidecar, by their keys in configuration files.
     pub fn keys_for_envoy(&self) -> Vec<String> {
         let of_sidecar = self.sidecar.iter().flat_map(|it| keys(&it.body.kind, it.body.proxy.text()));
-        let own = keys(&self.service.kind, &self.service.proxy).map(str::to_owned);
+        let own = keys(&self.service.kind, self.service.proxy.json()).map(str::to_owned);
         own.chain(of_sidecar.map(|key| format!("connect.sidecar_service.{key}"))).collect()
     }
 }

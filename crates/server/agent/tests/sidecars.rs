@@ -92,7 +92,7 @@ async fn defaults_are_followed_and_survive_a_restart() {
     let (disk, catalog) = (disk(), mesh());
     let agent = start(&disk, &catalog, files(&["a"]), Vec::new());
     agent.register_service(with_sidecar("b"), false).await.unwrap();
-    let merged = |held: &Held| held.services.values().filter(|service| service.proxy.contains("grpc")).count();
+    let merged = |held: &Held| held.services.values().filter(|service| service.proxy.json().contains("grpc")).count();
     let grpc = r#"{"Service":{"Protocol":"grpc"}}"#;
     for (defaults, count) in [(grpc, 2), ("{}", 0), (grpc, 2)] {
         catalog.with(|held| held.defaults = defaults);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use quorate_archive::{ArchiveError, ArchiveReader, ArchiveWriter, Contents, Next};
 use quorate_base::Coordinate;
 use quorate_base::msgpack::{put_list, put_map, put_text};
+use quorate_mesh::parts::read as part;
 use quorate_state::{
     ANONYMOUS_TOKEN, AclEntry, AuthMethod, Autopilot, BindingRule, Check, CheckStatus, Failover, FailoverTarget,
     Grants, Header, Key, KeyEntry, Link, MANAGEMENT_POLICY, Node, NodeCoordinate, NodeIdentity, Policy, PreparedQuery,
@@ -33,7 +34,7 @@ fn records() -> Vec<Record> {
         address: text("10.0.0.7"),
         tagged_addresses: map("lan", "10.0.0.7"),
         meta: map("rack", "7"),
-        locality: text(r#"{"Region":"eu","Zone":"a"}"#),
+        locality: part(r#"{"Region":"eu","Zone":"a"}"#),
         stamp: STAMP,
     };
     let service = Service {
@@ -49,11 +50,11 @@ fn records() -> Vec<Record> {
         weights: Weights { passing: 10, warning: 2 },
         enable_tag_override: true,
         kind: text("connect-proxy"),
-        proxy: text(r#"{"DestinationServiceName":"db","Mode":"","Config":{"limit":7},"MeshGateway":{},"Expose":{}}"#),
-        connect: text(r#"{"Native":true}"#),
-        ports: text(r#"[{"Name":"admin","Port":81,"Default":true}]"#),
-        locality: text(r#"{"Region":"eu","Zone":"b"}"#),
-        ai: text(r#"{"Model":"m"}"#),
+        proxy: part(r#"{"DestinationServiceName":"db","Mode":"","Config":{"limit":7},"MeshGateway":{},"Expose":{}}"#),
+        connect: part(r#"{"Native":true}"#),
+        ports: part(r#"[{"Name":"admin","Port":81,"Default":true}]"#),
+        locality: part(r#"{"Region":"eu","Zone":"b"}"#),
+        ai: part(r#"{"Model":"m"}"#),
         stamp: STAMP,
     };
     let check = Check {
@@ -70,7 +71,7 @@ fn records() -> Vec<Record> {
         interval: text("10s"),
         timeout: text("1s"),
         exposed_port: 21500,
-        definition: text(r#"{"Interval":"10s","Timeout":"1s","HTTP":"http://localhost/","TTL":15000000000}"#),
+        definition: part(r#"{"Interval":"10s","Timeout":"1s","HTTP":"http://localhost/","TTL":15000000000}"#),
         stamp: STAMP,
     };
     let of_session = Session {
@@ -204,11 +205,11 @@ fn records_of_consul() -> Vec<Record> {
     records.truncate(8);
     for record in &mut records {
         match record {
-            Record::Node(node) => Arc::make_mut(node).locality.clear(),
+            Record::Node(node) => Arc::make_mut(node).locality = Default::default(),
             Record::Service(service) => {
                 let service = Arc::make_mut(service);
                 (service.ports, service.locality, service.ai) = Default::default();
-                service.proxy = text(concat!(
+                service.proxy = part(concat!(
                     r#"{"DestinationServiceName":"db","Mode":"","#,
                     r#""Config":{"limit":7,"list":[1,null,{"a":true}],"ratio":0.5,"text":"x"},"#,
                     r#""Upstreams":[{"DestinationType":"","DestinationName":"u","Datacenter":"","LocalBindPort":5432,"#,
@@ -216,7 +217,7 @@ fn records_of_consul() -> Vec<Record> {
                 ));
             }
             Record::Check(check) => {
-                Arc::make_mut(check).definition = text(concat!(
+                Arc::make_mut(check).definition = part(concat!(
                     r#"{"Interval":"10s","Timeout":"1s","DeregisterCriticalServiceAfter":"72h0m0s","#,
                     r#""HTTP":"http://localhost/","Header":{"A":["b"]},"TTL":15000000000}"#,
                 ));
@@ -502,7 +503,7 @@ fn settings_of_a_proxy_are_restored_however_deep() {
     for record in &mut records {
         if let Record::Service(service) = record {
             Arc::make_mut(service).proxy =
-                format!(r#"{{"Mode":"","Config":{{"deep":{config}}},"MeshGateway":{{}},"Expose":{{}}}}"#);
+                part(format!(r#"{{"Mode":"","Config":{{"deep":{config}}},"MeshGateway":{{}},"Expose":{{}}}}"#));
         }
     }
     assert_eq!(read(&archive(&records), 1_000), Ok(records));

@@ -56,11 +56,6 @@ pub(crate) fn collect(state: &State, context: &Context<'_>, service: &str, upstr
     defaults
 }
 
-/// The services in the `Upstreams` of a `Proxy` in the API's JSON.
-pub fn upstream_names(proxy: &str) -> Vec<String> {
-    tree::stored(proxy).items("Upstreams").iter().map(|upstream| upstream.text("DestinationName").into()).collect()
-}
-
 /// Only the kind and the name come before the protocol, so the rest needn't be parsed.
 fn protocol_in(body: &str) -> Value {
     let rest = body.split_once(r#","Protocol":"#).unwrap_or_default().1;

@@ -23,6 +23,7 @@ mod graph;
 mod intentions;
 mod kinds;
 mod lookup;
+pub mod parts;
 mod permissions;
 mod plan;
 mod query;
@@ -36,7 +37,7 @@ mod warnings;
 
 pub use chain::chain_options;
 pub use context::{Context, Error, Need};
-pub use defaults::{merge_defaults, resolve_defaults, upstream_names};
+pub use defaults::{merge_defaults, resolve_defaults};
 pub use entry::{ENTRY_BYTES_MAX, Entry};
 pub use intentions::{Decision, Identity, Intention, IntentionId, Rules};
 pub use kinds::Kind;

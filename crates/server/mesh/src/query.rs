@@ -68,7 +68,7 @@ pub enum ConfigQuery {
     ProxyDefaults {
         /// The service behind the proxy.
         service: String,
-        /// From [`upstream_names`](crate::upstream_names).
+        /// The services that the proxy connects to.
         upstreams: Vec<String>,
     },
 }

@@ -214,8 +214,10 @@ fn the_more_specific_default_wins() {
     assert_eq!(merged["Upstreams"][0]["Config"], json!({"protocol": "tcp", "connect_timeout_ms": 4}));
     assert_eq!(merged["Upstreams"][1]["Config"], json!({"protocol": "http", "connect_timeout_ms": 3}));
     cluster.put("service-defaults", r#"name = "unrelated" protocol = "grpc""#).unwrap();
-    let own =
-        cluster.read(ConfigQuery::ProxyDefaults { service: "web".into(), upstreams: crate::upstream_names(proxy) });
+    let own = cluster.read(ConfigQuery::ProxyDefaults {
+        service: "web".into(),
+        upstreams: crate::parts::read::<quorate_state::Proxy>(proxy).get().unwrap().upstreams.clone(),
+    });
     assert!(!own.contains("unrelated"), "{own}");
     assert_eq!(stored(&merge_defaults(&own, proxy)), merged);
     let list = cluster.read(ConfigQuery::Entries { kind: "service-defaults".into(), filter: "Protocol == tcp".into() });

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_protocol::{Consistency, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected};
+use quorate_protocol::{Consistency, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected, validate};
 use quorate_state::{Response, Session, SessionId};
 
 use crate::acl::Acl;
@@ -27,6 +27,7 @@ impl Writes {
         proposal: &Proposal,
         wait: LeaderWait,
     ) -> Result<Response, Refusal> {
+        validate::operation(&proposal.operation).map_err(Refusal::Other)?;
         match self.acl.without_effect(permissions, &proposal.operation, wait).await? {
             Some(response) => Ok(response),
             None => Ok(self.role.commit(&proposal.operation, proposal.term, wait).await?),
@@ -50,6 +51,7 @@ impl Writes {
         if !denied.is_empty() {
             return Ok(txn.denied(denied, &self.store.published()));
         }
+        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Other)?;
         if !txn.writes {
             let freshness = self.role.ready(txn.consistency, wait).await?;
             if !txn.may_read_much() {

@@ -80,8 +80,8 @@ impl Select for ServiceFields<'_> {
             "SocketPath" => Place::Text(&service.socket_path),
             "Weights" => Place::Record(&self.weights),
             "EnableTagOverride" => Place::Bool(service.enable_tag_override),
-            "Proxy" => kept(&self.proxy, &service.proxy),
-            "Connect" => kept(&self.connect, &service.connect),
+            "Proxy" => kept(&self.proxy, service.proxy.json()),
+            "Connect" => kept(&self.connect, service.connect.json()),
             _ => Place::Nothing,
         }
     }

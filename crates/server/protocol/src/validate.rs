@@ -2,13 +2,51 @@
 
 use quorate_base::duration::GoDuration;
 use quorate_state::{
-    CatalogVerb, Index, KeyValue, KeyVerb, Node, Service, SessionBehavior, SessionReference, TxnOperation, quote,
+    CatalogVerb, Index, KeyValue, KeyVerb, Node, Operation, Service, SessionBehavior, SessionReference, TxnOperation,
+    quote,
 };
 
 use crate::txn::InvalidStep;
 
 /// The most checks in one registration: about a thousand times as many as a service has. Consul has no limit.
 const CHECKS_MAX: usize = 1_024;
+
+/// The longest name of a node, and the longest name or id of a service. Each of its checks repeats them, so without a
+/// limit one request could take gigabytes. Consul has none.
+const NAME_BYTES_MAX: usize = 4_096;
+
+/// The most headers that a definition or a setting may add to a message. The HTTP library panics at about 25,000.
+const HEADERS_MAX: usize = 1_024;
+/// How many bytes their names may take. A name is repeated for each of its values.
+const HEADER_NAMES_BYTES_MAX: usize = 64 << 10;
+
+/// Refuses too many headers. Each name comes with the number of its values.
+pub fn headers<'a>(headers: impl Iterator<Item = (&'a str, usize)>) -> Result<(), String> {
+    let (mut count, mut bytes) = (0, 0);
+    for (name, values) in headers {
+        count += values;
+        bytes += name.len() * values;
+    }
+    if count > HEADERS_MAX {
+        return Err(format!("{count} headers exceed the limit of {HEADERS_MAX}"));
+    }
+    if bytes > HEADER_NAMES_BYTES_MAX {
+        return Err(format!("the names of the headers take {bytes} bytes, and the limit is {HEADER_NAMES_BYTES_MAX}"));
+    }
+    Ok(())
+}
+
+/// Refuses the id and the name of a service if one is too long.
+pub fn service_names(id: &str, name: &str) -> Result<(), String> {
+    name_length("the id of a service", id).and_then(|()| name_length("the name of a service", name))
+}
+
+fn name_length(what: &str, name: &str) -> Result<(), String> {
+    if name.len() > NAME_BYTES_MAX {
+        return Err(format!("{what} has {} bytes, and the limit is {NAME_BYTES_MAX}", name.len()));
+    }
+    Ok(())
+}
 
 /// Refuses a registration with too many checks.
 pub fn check_count(checks: usize) -> Result<(), String> {
@@ -18,8 +56,46 @@ pub fn check_count(checks: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Refuses a proxy without a destination, with Consul's list of errors.
-pub fn proxy(service: &Service) -> Result<(), String> {
+/// Refuses an operation that would store what clients can't decode, or names that are too long. No node proposes one,
+/// but `apply` still takes those that earlier releases committed.
+pub fn operation(operation: &Operation) -> Result<(), String> {
+    match operation {
+        Operation::Register(registration) => {
+            stored_node(&registration.node)?;
+            registration.service.iter().try_for_each(stored_service)?;
+            registration.checks.iter().try_for_each(|check| no_problem(check.definition.problem()))
+        }
+        Operation::Txn(steps) => steps.iter().try_for_each(step),
+        _ => Ok(()),
+    }
+}
+
+/// Refuses a step of a transaction, like [`operation`].
+pub fn step(step: &TxnOperation) -> Result<(), String> {
+    use CatalogVerb::{Cas, Set};
+    match step {
+        TxnOperation::Node(Set | Cas(_), node) => stored_node(node),
+        TxnOperation::Service(Set | Cas(_), service) => stored_service(service),
+        TxnOperation::Check(Set | Cas(_), check) => no_problem(check.definition.problem()),
+        _ => Ok(()),
+    }
+}
+
+fn stored_node(node: &Node) -> Result<(), String> {
+    name_length("the name of a node", &node.name).and_then(|()| no_problem(node.locality.problem()))
+}
+
+fn stored_service(service: &Service) -> Result<(), String> {
+    service_names(&service.id, &service.name).and_then(|()| no_problem(service.problem()))
+}
+
+fn no_problem(problem: Option<&str>) -> Result<(), String> {
+    problem.map_or(Ok(()), |problem| Err(problem.to_owned()))
+}
+
+/// Refuses a service that can't be stored, and a proxy without a destination.
+pub fn service(service: &Service) -> Result<(), String> {
+    stored_service(service)?;
     if service.kind != "connect-proxy" {
         return Ok(());
     }

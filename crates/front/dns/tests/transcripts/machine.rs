@@ -124,10 +124,10 @@ impl Machine {
                     let number = |text: &str| text.parse().expect("a weight");
                     service.weights = Weights { passing: number(passing), warning: number(warning) };
                 }
-                "native" => service.connect = format!(r#"{{"Native":{value}}}"#),
+                "native" => service.connect = quorate_mesh::parts::read(format!(r#"{{"Native":{value}}}"#)),
                 "proxy_for" => {
                     service.kind = "connect-proxy".into();
-                    service.proxy = format!(r#"{{"DestinationServiceName":"{value}"}}"#);
+                    service.proxy = quorate_mesh::parts::read(format!(r#"{{"DestinationServiceName":"{value}"}}"#));
                 }
                 _ => {
                     let tag = key.strip_prefix("tagged.").expect("a part of a service");

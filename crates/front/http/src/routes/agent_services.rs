@@ -10,6 +10,7 @@ use quorate_agent::machine::Services;
 use quorate_agent::{Agent, AgentError};
 use quorate_api as api;
 use quorate_filter::CATALOG_NODE;
+use quorate_mesh::parts;
 use quorate_protocol::{Access, Resource, bytes_of};
 use quorate_state::Service;
 use tokio::time::Instant;
@@ -92,18 +93,18 @@ pub(super) fn view<'a>(service: &'a Service, datacenter: &'a str) -> api::AgentS
         tags: (&*service.tags).into(),
         meta: Cow::Borrowed(&service.meta),
         port: service.port,
-        ports: api::Kept::from_text(&service.ports),
+        ports: parts::shown(&service.ports),
         address: (&*service.address).into(),
         socket_path: (&*service.socket_path).into(),
         tagged_addresses: views::address_map(&service.tagged_addresses),
         weights: views::weights(service.weights),
         enable_tag_override: service.enable_tag_override,
         content_hash: "".into(),
-        proxy: IS_PROXY.contains(&&*service.kind).then(|| proxy(&service.proxy)),
-        connect: (!service.connect.is_empty()).then(|| api::Kept::from_text(&service.connect)),
-        ai: api::Kept::from_text(&service.ai),
+        proxy: IS_PROXY.contains(&&*service.kind).then(|| proxy(service.proxy.json())),
+        connect: (!service.connect.json().is_empty()).then(|| parts::shown(&service.connect)),
+        ai: parts::shown(&service.ai),
         datacenter: datacenter.into(),
-        locality: api::Kept::from_text(&service.locality),
+        locality: parts::shown(&service.locality),
     }
 }
 
@@ -196,6 +197,7 @@ async fn one(call: Call) -> Result<Outcome, Refused> {
 async fn register(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let body: api::ServiceDefinition = call.take_decoded(DECODE_FAILED).await?;
+    parts::check_registration(&body).map_err(|problem| Refused::bad_request(format!("{DECODE_FAILED}: {problem}")))?;
     let replace = {
         let parameters = &call.parameters;
         let value = parameters.first("replace-existing-checks");

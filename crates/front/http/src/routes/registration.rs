@@ -1,6 +1,7 @@
 //! Converts the bodies of registrations and transactions to what the state takes.
 
 use quorate_api as api;
+use quorate_mesh::parts;
 use quorate_protocol::validate;
 use quorate_state as state;
 use quorate_state::{CheckStatus, Stamp};
@@ -27,26 +28,28 @@ pub(super) fn registration(body: api::Registration) -> Result<state::Registratio
         address: body.address,
         tagged_addresses: body.tagged_addresses,
         meta: body.node_meta,
-        locality: body.locality.into_text(),
+        locality: parts::of(body.locality),
         stamp: Stamp::default(),
     };
     let service = body.service.map(|body| service(&node.name, body));
+    if let Some(problem) = service.as_ref().and_then(state::Service::problem) {
+        return Err(Refused::bad_request(format!("{DECODE_FAILED}: {problem}")));
+    }
     service.iter().try_for_each(validate_service).map_err(Refused::internal)?;
     let checks = body.check.into_iter().chain(body.checks);
     Ok(state::Registration {
         skip_node_update: body.skip_node_update,
         service,
-        checks: checks.map(checked_kind).collect::<Result<_, _>>()?,
+        checks: checks.map(check_with_kind).collect(),
         node,
     })
 }
 
 /// Refuses a service that contradicts itself.
 pub(super) fn validate_service(service: &state::Service) -> Result<(), String> {
-    let ports =
-        api::Kept::<Vec<api::ServicePort>>::from_text(&service.ports).part().map_err(|error| error.to_string())?;
+    let ports = parts::shown(&service.ports).part().map_err(|error| error.to_string())?;
     api::ServicePort::check(&ports).map_err(|error| error.to_string())?;
-    validate::proxy(service)
+    validate::service(service)
 }
 
 /// Converts a service. Its stamp has the index that `cas` compares.
@@ -69,11 +72,11 @@ pub(super) fn service(node: &str, body: api::NodeService<'static>) -> state::Ser
         weights: state::Weights { passing: weights.passing, warning: weights.warning },
         enable_tag_override: body.enable_tag_override,
         kind: body.kind.into_owned(),
-        proxy: body.proxy.into_text(),
-        connect: body.connect.into_text(),
-        ports: body.ports.into_text(),
-        locality: body.locality.into_text(),
-        ai: body.ai.into_text(),
+        proxy: parts::of(body.proxy),
+        connect: parts::of(body.connect),
+        ports: parts::of(body.ports),
+        locality: parts::of(body.locality),
+        ai: parts::of(body.ai),
         stamp: Stamp { created: 0, modified: body.modify_index },
     }
 }
@@ -97,18 +100,18 @@ pub(super) fn check(body: api::HealthCheck<'static>) -> state::Check {
         interval: body.interval.into_owned(),
         timeout: body.timeout.into_owned(),
         exposed_port: body.exposed_port,
-        definition: body.definition.into_text(),
+        definition: parts::of(body.definition),
         stamp: Stamp { created: 0, modified: body.modify_index },
     }
 }
 
 /// Converts a check, deriving its type from the definition if it has none.
-fn checked_kind(mut body: api::HealthCheck<'static>) -> Result<state::Check, Refused> {
-    if body.kind.is_empty() {
-        let definition = body.definition.part().map_err(|error| Refused::internal(error.to_string()))?;
-        body.kind = definition.kind().into();
+fn check_with_kind(body: api::HealthCheck<'static>) -> state::Check {
+    let mut check = check(body);
+    if check.kind.is_empty() {
+        check.kind = check.definition.get().map_or("", |definition| definition.kind).to_owned();
     }
-    Ok(check(body))
+    check
 }
 
 /// Converts the node of a transaction. Its stamp has the index that `cas` compares.
@@ -119,7 +122,7 @@ pub(super) fn node(body: api::Node<'static>) -> state::Node {
         address: body.address.into_owned(),
         tagged_addresses: body.tagged_addresses.unwrap_or_default().into_owned(),
         meta: body.meta.unwrap_or_default().into_owned(),
-        locality: body.locality.into_text(),
+        locality: parts::of(body.locality),
         stamp: Stamp { created: 0, modified: body.modify_index },
     }
 }

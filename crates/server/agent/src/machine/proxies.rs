@@ -2,6 +2,8 @@
 //!
 //! Both are stored, so that a proxy is configured as before when its agent restarts, even if no server can be reached.
 
+use quorate_mesh::parts;
+
 use super::*;
 
 /// What is stored about a proxy, besides its registration. The default is not stored.
@@ -67,12 +69,12 @@ impl Machine {
         if proxy.following.as_ref().is_none_or(|(current, _)| *current != run) {
             return;
         }
-        let own = proxy.state.merge.as_ref().map_or(&entry.service.proxy, |(own, _)| own).clone();
+        let own = proxy.state.merge.as_ref().map_or(entry.service.proxy.stored(), |(own, _)| own).to_owned();
         let state = ProxyState { merge: merge(&defaults, &own), ..proxy.state };
         proxy.defaults = Some(defaults);
         proxy.is_answered = true;
         if state != proxy.state {
-            entry.service.proxy = state.merge.as_ref().map_or(own, |(_, merged)| merged.clone());
+            entry.service.proxy = parts::read(state.merge.as_ref().map_or(own, |(_, merged)| merged.clone()));
             let id = Id::from(id);
             self.set_proxy_state(&id, state);
             self.service_is_dirty(&id);
@@ -91,18 +93,20 @@ impl Machine {
             id,
             destination.map(|destination| DefaultsQuery {
                 destination,
-                upstreams: quorate_mesh::upstream_names(&service.proxy),
+                upstreams: service.proxy.get().map(|proxy| proxy.upstreams.clone()).unwrap_or_default(),
                 token: token.clone(),
                 source,
             }),
         );
         let proxy = self.proxies.entry(id.clone()).or_default();
         let merge = match &proxy.defaults {
-            Some(defaults) => merge(defaults, &service.proxy),
-            None => proxy.state.merge.clone().filter(|(own, _)| proxy.following.is_some() && *own == service.proxy),
+            Some(defaults) => merge(defaults, service.proxy.stored()),
+            None => {
+                proxy.state.merge.clone().filter(|(own, _)| proxy.following.is_some() && own == service.proxy.stored())
+            }
         };
         if let Some((_, merged)) = &merge {
-            service.proxy.clone_from(merged);
+            service.proxy = parts::read(merged.as_str());
         }
         self.set_proxy_state(id, ProxyState { sidecar_port: is_sidecar.then_some(service.port), merge });
     }

@@ -567,7 +567,7 @@ fn check_bytes(entry: &CheckEntry) -> usize {
 fn service_bytes(service: &Service) -> usize {
     let tags: usize = service.tags.iter().map(String::len).sum();
     let meta: usize = service.meta.iter().map(|(key, value)| key.len() + value.len()).sum();
-    let texts = [&service.proxy, &service.connect, &service.ports, &service.ai].map(String::len);
+    let texts = [service.proxy.json(), service.connect.json(), service.ports.json(), service.ai.json()].map(str::len);
     tags + meta + texts.iter().sum::<usize>()
 }
 

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::{CheckDefinition, Locality, ServiceConnect, ServicePort};
 use quorate_base::msgpack::Value;
 use quorate_state::{Check, CheckStatus, Node, Service, ServiceAddress, Weights};
 use serde_json::{Value as Json, json};
 
-use super::part::{definition, is_unset, kept, part_text, proxy_text};
+use super::part::{connect, definition, is_unset, kept, read_connect, read_part, read_proxy};
 use super::stamp::read_stamp;
 use crate::json::text_map;
 
@@ -20,7 +19,7 @@ pub fn node_fields(node: &Node, datacenter: &str) -> Json {
         "Address": node.address,
         "TaggedAddresses": filled(&node.tagged_addresses),
         "NodeMeta": filled(&node.meta),
-        "Locality": kept(&node.locality),
+        "Locality": kept(node.locality.json()),
         "CreateIndex": node.stamp.created,
         "ModifyIndex": node.stamp.modified,
     })
@@ -42,11 +41,11 @@ pub fn service_fields(service: &Service) -> Json {
         "SocketPath": service.socket_path,
         "Weights": {"Passing": service.weights.passing, "Warning": service.weights.warning},
         "EnableTagOverride": service.enable_tag_override,
-        "Proxy": kept(&service.proxy),
-        "Connect": kept(&service.connect),
-        "Ports": kept(&service.ports),
-        "Locality": kept(&service.locality),
-        "AI": kept(&service.ai),
+        "Proxy": kept(service.proxy.json()),
+        "Connect": connect(service.connect.json()),
+        "Ports": kept(service.ports.json()),
+        "Locality": kept(service.locality.json()),
+        "AI": kept(service.ai.json()),
         "CreateIndex": service.stamp.created,
         "ModifyIndex": service.stamp.modified,
     })
@@ -68,7 +67,7 @@ pub fn check_fields(check: &Check) -> Json {
         "Interval": check.interval,
         "Timeout": check.timeout,
         "ExposedPort": check.exposed_port,
-        "Definition": definition(&check.definition),
+        "Definition": definition(check.definition.json()),
         "CreateIndex": check.stamp.created,
         "ModifyIndex": check.stamp.modified,
     })
@@ -89,7 +88,7 @@ pub fn read_node(entry: &Value<'_>) -> Node {
             b"Address" => node.address = value.text(),
             b"TaggedAddresses" => node.tagged_addresses = text_map(value),
             b"Meta" | b"NodeMeta" => node.meta = text_map(value),
-            b"Locality" => node.locality = part_text::<Option<Locality>>(value),
+            b"Locality" => node.locality = read_part(value),
             _ => read_stamp(name, value, &mut node.stamp),
         }
     }
@@ -117,11 +116,11 @@ pub fn read_service_fields(fields: &mut dyn Iterator<Item = (&[u8], &Value<'_>)>
             b"SocketPath" => service.socket_path = value.text(),
             b"Weights" if *value != Value::Nil => service.weights = read_weights(value),
             b"EnableTagOverride" => service.enable_tag_override = value.is_true(),
-            b"Proxy" if !is_unset(value) => service.proxy = proxy_text(value),
-            b"Connect" if !is_unset(value) => service.connect = part_text::<ServiceConnect>(value),
-            b"Ports" => service.ports = part_text::<Vec<ServicePort>>(value),
-            b"Locality" => service.locality = part_text::<Option<Locality>>(value),
-            b"AI" => service.ai = part_text::<Option<Json>>(value),
+            b"Proxy" if !is_unset(value) => service.proxy = read_proxy(value),
+            b"Connect" if !is_unset(value) => service.connect = read_connect(value),
+            b"Ports" => service.ports = read_part(value),
+            b"Locality" => service.locality = read_part(value),
+            b"AI" => service.ai = read_part(value),
             _ => read_stamp(name, value, &mut service.stamp),
         }
     }
@@ -170,7 +169,7 @@ pub fn read_check(entry: &Value<'_>) -> Check {
             b"Interval" => check.interval = value.text(),
             b"Timeout" => check.timeout = value.text(),
             b"ExposedPort" => check.exposed_port = value.signed(),
-            b"Definition" if !is_unset(value) => check.definition = part_text::<CheckDefinition>(value),
+            b"Definition" if !is_unset(value) => check.definition = read_part(value),
             _ => read_stamp(name, value, &mut check.stamp),
         }
     }

@@ -1,31 +1,46 @@
-//! The parts of catalog entries that the state keeps as the API's JSON.
+//! The parts of catalog entries, between the API's JSON and Consul's structs.
 
-use quorate_api::{CheckDefinition, ConnectProxy, Kept};
+use quorate_api::{Kept, ServiceDefinition};
+use quorate_base::duration::GoDuration;
 use quorate_base::msgpack::Value;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use quorate_mesh::parts::{self, Schema};
+use quorate_state::{Connect, Part, Proxy};
 use serde_json::Value as Json;
 
-use crate::json::{field, settings_to_json, to_json};
+use crate::json::{field, given, settings_to_json, to_json};
 
-/// The fields of [`CheckDefinition`] that are nanoseconds in an archive, and text in JSON.
-const DURATIONS: [&str; 3] = ["Interval", "Timeout", "DeregisterCriticalServiceAfter"];
+/// The fields of checks that are nanoseconds in Consul's structs, and may be text in JSON.
+const DURATIONS: [&str; 4] = ["Interval", "Timeout", "TTL", "DeregisterCriticalServiceAfter"];
+const SIDECAR: &str = "SidecarService";
 
-/// A part that the state keeps as JSON text; nil if there is none.
-pub(super) fn kept(text: &str) -> Json {
-    quorate_json::value(text).unwrap_or_default()
+/// A part that is the same in both; nil if there is none.
+pub(super) fn kept(json: &str) -> Json {
+    quorate_json::value(json).unwrap_or_default()
 }
 
-pub(super) fn definition(text: &str) -> Json {
-    let Ok(part) = Kept::<CheckDefinition>::from_text(text).part() else { return Json::Null };
-    let mut fields = kept(text);
-    for (name, duration) in DURATIONS.iter().zip([part.interval, part.timeout, part.deregister_critical_service_after])
-    {
-        if let Some(field) = fields.get_mut(name) {
-            *field = duration.0.into();
+pub(super) fn definition(json: &str) -> Json {
+    let mut definition = kept(json);
+    to_nanoseconds(&mut definition);
+    definition
+}
+
+pub(super) fn connect(json: &str) -> Json {
+    let mut connect = kept(json);
+    if let Some(sidecar) = connect.get_mut(SIDECAR) {
+        sidecar.get_mut("Check").into_iter().for_each(to_nanoseconds);
+        sidecar.get_mut("Checks").and_then(Json::as_array_mut).into_iter().flatten().for_each(to_nanoseconds);
+    }
+    connect
+}
+
+fn to_nanoseconds(check: &mut Json) {
+    for name in DURATIONS {
+        if let Some(field) = check.get_mut(name)
+            && let Some(text) = field.as_str()
+        {
+            *field = GoDuration::parse(text).unwrap_or_default().0.into();
         }
     }
-    fields
 }
 
 /// Whether a struct has only zero values. Most parts do, and need no detour through JSON.
@@ -36,13 +51,38 @@ pub(super) fn is_unset(part: &Value<'_>) -> bool {
     })
 }
 
-/// A part as the state keeps it, which is the same text as after a registration; empty for the default.
-pub(super) fn part_text<T: DeserializeOwned + Serialize + Default>(value: &Value<'_>) -> String {
-    json_text::<T>(to_json(value))
+/// Reads a part. It is stored as the same text as after a registration.
+pub(super) fn read_part<T: Schema>(value: &Value<'_>) -> Part<T> {
+    from_json(to_json(value))
 }
 
-/// The same for a proxy. Since 1.15, Consul writes all settings for access logs with every service, set or not.
-pub(super) fn proxy_text(value: &Value<'_>) -> String {
+pub(super) fn read_proxy(value: &Value<'_>) -> Part<Proxy> {
+    from_json(proxy_json(value))
+}
+
+pub(super) fn read_connect(value: &Value<'_>) -> Part<Connect> {
+    let mut json = to_json(value);
+    if let Some(sidecar) = given(value, SIDECAR).and_then(sidecar_json) {
+        json[SIDECAR] = sidecar;
+    }
+    from_json(json)
+}
+
+/// Consul writes every field of a sidecar and of its check, set or not, and newer releases have more of them.
+fn sidecar_json(value: &Value<'_>) -> Option<Json> {
+    let mut json = to_json(value);
+    let fields = json.as_object_mut()?;
+    if let Some(proxy) = given(value, "Proxy") {
+        fields.insert("Proxy".to_owned(), proxy_json(proxy));
+    }
+    if is_unset(field(value, "Check")) {
+        fields.remove("Check");
+    }
+    serde_json::to_value(quorate_json::from_value::<ServiceDefinition>(json).ok()?).ok()
+}
+
+/// Since 1.15, Consul writes all settings for access logs with every service, set or not.
+fn proxy_json(value: &Value<'_>) -> Json {
     const ACCESS_LOGS: &str = "AccessLogs";
     let mut json = with_settings(value);
     if let Some(Json::Array(upstreams)) = json.get_mut("Upstreams") {
@@ -56,7 +96,7 @@ pub(super) fn proxy_text(value: &Value<'_>) -> String {
             proxy.remove(ACCESS_LOGS);
         }
     }
-    json_text::<ConnectProxy>(json)
+    json
 }
 
 /// A proxy or an upstream as JSON, with all of its `Config`.
@@ -68,11 +108,11 @@ fn with_settings(value: &Value<'_>) -> Json {
     json
 }
 
-fn json_text<T: DeserializeOwned + Serialize + Default>(json: Json) -> String {
+fn from_json<T: Schema>(json: Json) -> Part<T> {
     if json.is_null() {
-        return String::new();
+        return Part::default();
     }
-    let part = quorate_json::from_value(json.clone()).and_then(|part: T| Kept::new(&part));
-    // A part that isn't understood is kept as it is.
-    part.map_or_else(|_| json.to_string(), Kept::into_text)
+    let part = quorate_json::deserialize(&json).and_then(|part: T::Wire| Kept::new(&part));
+    // A part that isn't understood is stored as it is.
+    parts::read(part.map_or_else(|_| json.to_string(), Kept::into_text))
 }

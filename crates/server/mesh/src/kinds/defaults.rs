@@ -62,7 +62,7 @@ pub(crate) const EXTENSION: &[Field] = &[
     always("EnvoyVersion", Text),
 ];
 
-const ACCESS_LOGS: &[Field] =
+pub(crate) const ACCESS_LOGS: &[Field] =
     &[flag("Enabled"), flag("DisableListenerLogs"), text("Type"), text("Path"), text("JSONFormat"), text("TextFormat")];
 
 const DESTINATION: &[Field] = &[if_set("Addresses", TEXTS), if_set("Port", Int)];

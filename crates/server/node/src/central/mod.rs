@@ -7,7 +7,7 @@ mod combined;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_mesh::{ConfigQuery, merge_defaults};
+use quorate_mesh::{ConfigQuery, merge_defaults, parts};
 use quorate_protocol::{Answer, Answered, Ask, BoxFuture, Indexed, Query, Refusal, Reply, Served};
 use quorate_state::Service;
 
@@ -57,9 +57,9 @@ async fn merged(reads: &mut Reads, query: &Query) -> Result<Reply, Refusal> {
     let merge = move || {
         for (service, destination) in services(&mut answer).into_iter().zip(destinations) {
             let Some(Some(defaults)) = destination.and_then(|name| defaults.get(&name)) else { continue };
-            let proxy = merge_defaults(defaults, &service.proxy);
+            let proxy = merge_defaults(defaults, service.proxy.json());
             count(&mut bytes, &proxy)?;
-            Arc::make_mut(service).proxy = proxy;
+            Arc::make_mut(service).proxy = parts::read(proxy);
         }
         Ok::<_, Refusal>(answer)
     };

@@ -78,7 +78,7 @@ async fn the_proxies_of_a_service_are_followed_apart_from_its_instances() {
         let Operation::Register(mut registration) = register("one", "sidecar") else { panic!("a registration") };
         let sidecar = registration.service.as_mut().unwrap();
         sidecar.kind = "connect-proxy".into();
-        sidecar.proxy = format!(r#"{{"DestinationServiceName":"{destination}"}}"#);
+        sidecar.proxy = quorate_mesh::parts::read(format!(r#"{{"DestinationServiceName":"{destination}"}}"#));
         world.propose(5, Operation::Register(registration)).await;
         until("it is known", async || proxies() == Some(count)).await;
     }

@@ -16,6 +16,7 @@ mod federation;
 mod layout;
 mod mesh;
 mod migration;
+mod parts;
 pub(crate) mod wire;
 
 use bytes::Bytes;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use quorate_filter::{self as schema, OverBudget, Schema};
 use quorate_state::{Check, CheckStatus, Node, SERVER_SERVICE, Service, State};
-use serde_json::Value;
 
 use super::NodeEntries;
 use super::select::{FilterText, Run};
@@ -17,8 +16,6 @@ use crate::selection;
 const PROXY_KIND: &str = "connect-proxy";
 /// The key of the metadata with which a tool, such as Nomad, marks the instances that it registers.
 const EXTERNAL_SOURCE: &str = "external-source";
-/// Parsing this many bytes of a proxy's configuration takes about as long as looking at an entry.
-const PROXY_BYTES_PER_ENTRY: usize = 32;
 
 impl SummaryQuery {
     /// The query's filter and the fields it can use, if the query can have a filter.
@@ -35,7 +32,7 @@ impl SummaryQuery {
         if let Self::Node(name) = self {
             return state.services_on(name).nth(limit).is_some() || state.checks_on(name).nth(limit).is_some();
         }
-        let of_instance = |it: &Arc<Service>| 1 + it.tags.len() + it.proxy.len() / PROXY_BYTES_PER_ENTRY;
+        let of_instance = |it: &Arc<Service>| 1 + it.tags.len();
         let nodes_and_checks = state.nodes().map(|_| 1).chain(state.checks().map(|_| 1));
         let mut entries = nodes_and_checks.chain(state.services().map(of_instance));
         self.is_of_everything() && entries.try_fold(limit, usize::checked_sub).is_none()
@@ -125,11 +122,11 @@ impl<'a> Sums<'a> {
         if service.kind != PROXY_KIND {
             return;
         }
-        let proxy = parsed(&service.proxy);
-        let destination = proxy["DestinationServiceName"].as_str().unwrap_or_default();
+        let proxy = service.proxy.get();
+        let destination = proxy.map_or("", |proxy| &proxy.destination_service);
         let sum = self.0.entry(destination.to_owned()).or_default();
         sum.summary.proxies += 1;
-        sum.summary.transparent_proxies += usize::from(proxy["Mode"] == "transparent");
+        sum.summary.transparent_proxies += usize::from(proxy.is_some_and(|proxy| proxy.is_transparent));
         if destination != service.name {
             sum.add_checks(health);
         }
@@ -203,9 +200,4 @@ fn tally(checks: &[Arc<Check>]) -> Tally {
 
 fn worst<'a>(checks: impl Iterator<Item = &'a Arc<Check>>) -> CheckStatus {
     checks.map(|check| check.status).max().unwrap_or(CheckStatus::Passing)
-}
-
-/// A part of a registration that the state keeps as JSON; `null` if there is none.
-fn parsed(text: &str) -> Value {
-    quorate_json::value(text).unwrap_or_default()
 }

@@ -95,7 +95,7 @@ fn validate_size(node: &Node) -> Outcome {
     let pairs = node.tagged_addresses.iter().chain(&node.meta);
     let bytes = node.name.len()
         + node.address.len()
-        + node.locality.len()
+        + node.locality.stored().len()
         + pairs.map(|(name, value)| name.len() + value.len()).sum::<usize>();
     if bytes > NODE_BYTES_MAX {
         return Err(format!(

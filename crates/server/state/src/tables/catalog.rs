@@ -129,7 +129,7 @@ impl Catalog {
 
     /// The folded name of the service that a stored instance accepts connections of the mesh for.
     pub(crate) fn mesh_name(&self, service: &Service) -> Option<&Name> {
-        if service.proxy.is_empty() && service.connect.is_empty() {
+        if service.proxy.is_none() && service.connect.is_none() {
             return None;
         }
         self.mesh_names.get(&Lookup([&fold(&service.node), &fold(&service.id)]))

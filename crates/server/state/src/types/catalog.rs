@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::Stamp;
+use super::{AiRole, CheckMethod, Connect, Locality, NamedPort, Part, Proxy, Stamp};
 
 /// The service through which clients find the servers.
 pub const SERVER_SERVICE: &str = "consul";
@@ -26,8 +26,8 @@ pub struct Node {
     pub tagged_addresses: BTreeMap<String, String>,
     /// Arbitrary key-value pairs.
     pub meta: BTreeMap<String, String>,
-    /// The region and zone as JSON, returned as registered; empty for none.
-    pub locality: String,
+    /// Its region and zone.
+    pub locality: Part<Locality>,
     /// When it was created and last changed.
     pub stamp: Stamp,
 }
@@ -59,16 +59,16 @@ pub struct Service {
     pub enable_tag_override: bool,
     /// The kind (`connect-proxy` and so on), returned as registered; empty for a typical service.
     pub kind: String,
-    /// The `Proxy` part of the registration as JSON, returned as registered; empty for none.
-    pub proxy: String,
-    /// The `Connect` part of the registration as JSON, returned as registered; empty for none.
-    pub connect: String,
-    /// The named ports as JSON, returned as registered; empty for none.
-    pub ports: String,
-    /// The region and zone as JSON, returned as registered; empty for none.
-    pub locality: String,
-    /// The part of the registration for AI agents as JSON, returned as registered; empty for none.
-    pub ai: String,
+    /// Its settings as a proxy.
+    pub proxy: Part<Proxy>,
+    /// How it takes part in the mesh.
+    pub connect: Part<Connect>,
+    /// Its named ports.
+    pub ports: Part<Vec<NamedPort>>,
+    /// Its region and zone.
+    pub locality: Part<Locality>,
+    /// Its role among AI agents.
+    pub ai: Part<AiRole>,
     /// When it was created and last changed.
     pub stamp: Stamp,
 }
@@ -76,23 +76,25 @@ pub struct Service {
 impl Service {
     /// The service that it stands for, if it is a sidecar proxy.
     pub fn proxy_destination(&self) -> Option<String> {
-        let proxy = Some(&self.proxy).filter(|_| self.kind == "connect-proxy")?;
-        Some(json_field(proxy, "DestinationServiceName")?.as_str()?.to_owned())
+        let proxy = self.proxy.get().filter(|_| self.kind == "connect-proxy")?;
+        Some(proxy.destination_service.clone()).filter(|name| !name.is_empty())
     }
 
     /// Whether it speaks the mesh's mutual TLS itself.
     pub fn is_native(&self) -> bool {
-        !self.connect.is_empty() && json_field(&self.connect, "Native") == Some(true.into())
+        self.connect.get().is_some_and(|connect| connect.is_native)
+    }
+
+    /// Why one of its parts can't be written.
+    pub fn problem(&self) -> Option<&str> {
+        let Self { proxy, connect, ports, locality, ai, .. } = self;
+        proxy.problem().or(connect.problem()).or(ports.problem()).or(locality.problem()).or(ai.problem())
     }
 
     /// The service that it accepts connections of the mesh for.
     pub(crate) fn mesh_name(&self) -> Option<String> {
         self.proxy_destination().or_else(|| self.is_native().then(|| self.name.clone()))
     }
-}
-
-fn json_field(object: &str, name: &str) -> Option<serde_json::Value> {
-    Some(quorate_json::value(object).ok()?.get_mut(name)?.take())
 }
 
 /// How a client wants to reach a service, which decides what counts as its instances.
@@ -188,8 +190,8 @@ pub struct Check {
     pub timeout: String,
     /// The port that exposes it through a proxy; 0 for none.
     pub exposed_port: i64,
-    /// The definition as JSON, returned as registered; empty for none.
-    pub definition: String,
+    /// How it is run.
+    pub definition: Part<CheckMethod>,
     /// When it was created and last changed.
     pub stamp: Stamp,
 }
@@ -197,8 +199,8 @@ pub struct Check {
 impl Check {
     /// The name of the sessions that it follows, if it is of that type.
     pub(crate) fn session_name(&self) -> Option<String> {
-        let definition = Some(&self.definition).filter(|_| self.kind == "session")?;
-        json_field(definition, "SessionName")?.as_str().filter(|name| !name.is_empty()).map(str::to_owned)
+        let definition = self.definition.get().filter(|_| self.kind == "session")?;
+        Some(definition.session_name.clone()).filter(|name| !name.is_empty())
     }
 }
 

@@ -4,10 +4,10 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use quorate_base::Coordinate;
 use quorate_state::{
-    Autopilot, CatalogVerb, Check, CheckStatus, Command, ConfigChange, ConfigEdit, ConfigEntry, Deregistration,
-    FORMAT_OF_MESH, Header, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Node, NodeCoordinate, Operation,
-    PreparedQuery, Record, Registration, RestoreStep, Service, ServiceCa, ServiceCheckReference, ServiceRoot, Session,
-    SessionBehavior, SessionId, SessionReference, Stamp, Topic, TxnOperation,
+    Autopilot, CatalogVerb, Check, CheckStatus, Command, ConfigChange, ConfigEdit, ConfigEntry, Connect,
+    Deregistration, FORMAT_OF_MESH, Header, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Node, NodeCoordinate,
+    Operation, PreparedQuery, Proxy, Record, Registration, RestoreStep, Service, ServiceCa, ServiceCheckReference,
+    ServiceRoot, Session, SessionBehavior, SessionId, SessionReference, Stamp, Topic, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -295,12 +295,12 @@ fn node() -> impl Strategy<Value = Node> {
 fn service() -> impl Strategy<Value = Service> {
     let tags = prop::collection::vec(select(&["v1", "v2"][..]).prop_map(str::to_owned), 0..3);
     let place = (prop_oneof![1 => Just(String::new()), 1 => name(&ADDRESSES)], 0..2i64);
-    let mesh = (name(&["", "connect-proxy"]), name(&SERVICES), name(&["", r#"{"Native":true}"#]));
+    let mesh = (name(&["", "connect-proxy"]), name(&SERVICES), prop::bool::ANY);
     (name(&NODES), name(&SERVICE_IDS), name(&SERVICES), tags, place, mesh).prop_map(
-        |(node, id, name, tags, (address, port), (kind, destination, connect))| Service {
+        |(node, id, name, tags, (address, port), (kind, destination, is_native))| Service {
             kind,
-            proxy: format!(r#"{{"DestinationServiceName":"{destination}"}}"#),
-            connect,
+            proxy: crate::part(Proxy { destination_service: destination, ..Proxy::default() }),
+            connect: if is_native { crate::part(Connect { is_native }) } else { Default::default() },
             node,
             id,
             name,

@@ -171,7 +171,10 @@ impl<'a> Arguments<'a> {
             service_id: self.text("service"),
             interval: self.text("interval"),
             kind: self.text("type"),
-            definition: self.get("follows").map(|name| format!(r#"{{"SessionName":"{name}"}}"#)).unwrap_or_default(),
+            definition: self
+                .get("follows")
+                .map(|name| crate::part(quorate_state::CheckMethod { kind: "", session_name: name.to_owned() }))
+                .unwrap_or_default(),
             ..Check::default()
         }
     }

@@ -1,6 +1,5 @@
 //! Writes to the catalog.
 
-use quorate_api::{CheckDefinition, Kept};
 use quorate_archive::structs::{field, given, read_check, read_node, read_service};
 use quorate_base::msgpack::Value;
 use quorate_protocol::{Refusal, validate};
@@ -42,7 +41,7 @@ fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
         return Err(Refusal::Other("cannot register requests with PeerName in them".to_owned()));
     }
     let service = given(arguments, "Service").map(|it| service(&node.name, it)).transpose()?;
-    service.iter().try_for_each(validate::proxy).map_err(Refusal::Other)?;
+    service.iter().try_for_each(validate::service).map_err(Refusal::Other)?;
     let checks = checks.iter().chain(given(arguments, "Check")).map(|it| check(it).map(with_kind));
     let skip_node_update = field(arguments, "SkipNodeUpdate").is_true();
     Ok(Registration { node, skip_node_update, service, checks: checks.collect::<Result<_, _>>()? })
@@ -66,7 +65,7 @@ pub(super) fn check(entry: &Value<'_>) -> Result<Check, Refusal> {
 /// Derives a check's type from its definition, if it has none.
 fn with_kind(mut check: Check) -> Check {
     if check.kind.is_empty() {
-        check.kind = Kept::<CheckDefinition>::from_text(&check.definition).part().map_or("", |it| it.kind()).to_owned();
+        check.kind = check.definition.get().map_or("", |it| it.kind).to_owned();
     }
     check
 }

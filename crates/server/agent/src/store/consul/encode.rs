@@ -65,7 +65,7 @@ fn service(body: &api::ServiceDefinition, all: &Records) -> Option<Value> {
     stored["ID"] = json!(complete.id);
     stored["Service"] = take(&mut stored, "Name");
     stored["Weights"] = json!(body.weights.unwrap_or_default());
-    stored["Proxy"] = quorate_json::value(&complete.proxy).unwrap_or_default();
+    stored["Proxy"] = quorate_json::value(complete.proxy.json()).unwrap_or_default();
     let token = take(&mut stored, "Token");
     let proxy = all.get(&StoreKey::Proxy(complete.id.into()));
     let is_sidecar = matches!(proxy, Some(Record::Proxy { state, .. }) if state.sidecar_port.is_some());

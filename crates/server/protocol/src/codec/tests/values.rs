@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_mesh::parts;
 use quorate_state::*;
 use uuid::Uuid;
 
@@ -26,7 +27,7 @@ pub(crate) fn node() -> Node {
         address: "10.0.0.1".into(),
         tagged_addresses: pairs("lan"),
         meta: pairs("meta"),
-        locality: r#"{"Region":"r"}"#.into(),
+        locality: parts::read(r#"{"Region":"r"}"#),
         stamp: stamp(),
     }
 }
@@ -46,11 +47,11 @@ pub(crate) fn service() -> Service {
         weights: Weights { passing: 10, warning: 2 },
         enable_tag_override: true,
         kind: "connect-proxy".into(),
-        proxy: r#"{"Mode":"direct"}"#.into(),
-        connect: r#"{"Native":true}"#.into(),
-        ports: r#"[{"Name":"http"}]"#.into(),
-        locality: r#"{"Zone":"z"}"#.into(),
-        ai: r#"{"Model":"m"}"#.into(),
+        proxy: parts::read(r#"{"Mode":"direct"}"#),
+        connect: parts::read(r#"{"Native":true}"#),
+        ports: parts::read(r#"[{"Name":"http"}]"#),
+        locality: parts::read(r#"{"Zone":"z"}"#),
+        ai: parts::read(r#"{"Model":"m"}"#),
         stamp: stamp(),
     }
 }
@@ -70,7 +71,7 @@ pub(crate) fn check(status: CheckStatus) -> Check {
         interval: "10s".into(),
         timeout: "1s".into(),
         exposed_port: 21_500,
-        definition: r#"{"HTTP":"http://10.0.0.3/"}"#.into(),
+        definition: parts::read(r#"{"HTTP":"http://10.0.0.3/"}"#),
         stamp: stamp(),
     }
 }
