@@ -1,6 +1,7 @@
 //! No request ends the real binary.
 
 use quorate_json::RESERVED_KEY;
+use serde_json::{Map, Value, json};
 
 use crate::running::Agent;
 
@@ -48,4 +49,39 @@ fn json_inside_strings_does_not_overflow_the_stack() {
     std::io::copy(&mut agent.send("GET", "/v1/snapshot", ""), &mut archive).unwrap();
     assert!(archive.starts_with(b"HTTP/1.1 200 "));
     assert!(agent.ask("GET", "/v1/catalog/service/s", "").trim_end().ends_with("[]"));
+}
+
+#[test]
+fn what_is_repeated_for_each_header_or_check_is_limited() {
+    let agent = Agent::start_in_memory(&[]);
+    let check = |header: Value| json!({"Name": "c", "HTTP": "http://127.0.0.1:1/", "Interval": "1s", "Header": header});
+    let many: Map<_, _> = (0..25_000).map(|number| (format!("h{number}"), json!([""]))).collect();
+    let long = "x".repeat(100_000);
+    let service = json!({"Service": long});
+    for (route, body) in [
+        ("agent/check/register", check(many.into())),
+        ("agent/check/register", check(json!({&long: vec![""; 100]}))),
+        ("agent/service/register", json!({"Name": "s", "ID": long})),
+        ("agent/service/register", json!({"Name": long})),
+        ("catalog/register", json!({"Node": "n", "Address": "a", "Service": service})),
+        ("catalog/register", json!({"Node": long, "Address": "a"})),
+        ("txn", json!([{"Service": {"Verb": "set", "Node": "n", "Service": service}}])),
+    ] {
+        let answer = agent.ask("PUT", &format!("/v1/{route}"), &body.to_string());
+        assert!(!answer.starts_with("HTTP/1.1 200") && answer.contains("the limit"), "{route}: {answer:.300}");
+    }
+}
+
+#[test]
+fn wide_and_deep_values_can_be_shown() {
+    let agent = Agent::start_in_memory(&[]);
+    let deep = (0..100).fold(json!(vec![0; 10_000]), |inner, _| json!([inner]));
+    let service = json!({"Service": "s", "Proxy": {"Config": {"deep": deep}}});
+    let body = json!({"Node": "n", "Address": "x".repeat(65_535), "Service": service});
+    assert!(agent.ask("PUT", "/v1/catalog/register", &body.to_string()).starts_with("HTTP/1.1 200"));
+    assert!(agent.tell(&["catalog", "nodes"], b"").contains("xxxx"));
+    let answer = agent.ask("GET", "/v1/catalog/service/s?pretty", "");
+    let text = answer.split_once("\r\n\r\n").unwrap().1;
+    assert!(text.len() < 200_000, "{}", text.len());
+    assert_eq!(quorate_json::value(text).unwrap()[0]["ServiceProxy"]["Config"]["deep"], deep);
 }

@@ -14,7 +14,8 @@
 //!
 //! Two differences remain. The Unicode classes include some that only the crate knows (`\p{Alphabetic}`). And patterns
 //! are refused if all those of a filter together take more than [`COMPILED_BYTES_MAX`](crate::COMPILED_BYTES_MAX), or
-//! if they nest deeper than [`GROUP_DEPTH_MAX`], where Go allows 128 MB and a depth of 1000.
+//! if one exceeds [`GROUP_DEPTH_MAX`], [`PATTERN_BYTES_MAX`] or [`UNICODE_CLASSES_MAX`], where
+//! Go allows 128 MB and a depth of 1000.
 
 use regex::bytes::{Regex, RegexBuilder};
 
@@ -32,6 +33,18 @@ const COUNT_MAX: u32 = 1000;
 /// How deeply groups may be nested in a pattern. Go allows 1000, but here each level takes some of the compiler's
 /// stack.
 const GROUP_DEPTH_MAX: u32 = 100;
+
+/// The longest pattern. Parsing it takes time and memory before the size of the result is known.
+const PATTERN_BYTES_MAX: usize = 64 << 10;
+/// The most Unicode classes in a pattern. Each takes kilobytes, and that too is known only afterwards.
+const UNICODE_CLASSES_MAX: usize = 64;
+
+/// Whether the groups of a pattern capture. The engine's memory grows with their number times the pattern's size.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Groups {
+    Captured,
+    Ignored,
+}
 
 /// Why a pattern is invalid, in Go's words.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -83,9 +96,18 @@ impl Pattern {
 
 /// Compiles a pattern in Go's syntax, unless it takes more than this many bytes.
 pub(crate) fn compile(pattern: &[u8], bytes_max: usize) -> Translated<Pattern> {
+    compile_with(Groups::Ignored, pattern, bytes_max)
+}
+
+/// Like [`compile`], with a choice about groups.
+pub(crate) fn compile_with(groups: Groups, pattern: &[u8], bytes_max: usize) -> Translated<Pattern> {
     let pattern = std::str::from_utf8(pattern)
         .or_else(|error| refused("invalid UTF-8", String::from_utf8_lossy(&pattern[error.valid_up_to()..])))?;
-    let translated = translate(pattern)?;
+    let unicode_classes = pattern.matches("\\p").count() + pattern.matches("\\P").count();
+    if pattern.len() > PATTERN_BYTES_MAX || unicode_classes > UNICODE_CLASSES_MAX {
+        return refused("expression too large", pattern);
+    }
+    let translated = translate(pattern, groups)?;
     for size in SIZES.into_iter().filter(|size| *size <= bytes_max) {
         let built = RegexBuilder::new(&translated)
             .size_limit(size)
@@ -103,9 +125,10 @@ pub(crate) fn compile(pattern: &[u8], bytes_max: usize) -> Translated<Pattern> {
 }
 
 /// A pattern on its way to the syntax of the `regex` crate.
-fn translate(pattern: &str) -> Translated<String> {
+fn translate(pattern: &str, groups: Groups) -> Translated<String> {
     let mut translator = Translator {
         whole: pattern,
+        opening: if groups == Groups::Captured { "(" } else { "(?:" },
         rest: pattern,
         output: String::new(),
         flags: String::new(),
@@ -123,6 +146,8 @@ fn translate(pattern: &str) -> Translated<String> {
 
 struct Translator<'a> {
     whole: &'a str,
+    /// How a group starts in the output.
+    opening: &'static str,
     /// The unread rest.
     rest: &'a str,
     /// The output so far.
@@ -154,10 +179,7 @@ impl<'a> Translator<'a> {
             },
             ('(', text) if text.starts_with("(?P<") || text.starts_with("(?<") => self.open_named_group(),
             ('(', text) if text.starts_with("(?") => self.flags(),
-            ('(', _) => {
-                self.open()?;
-                self.copy(1, false)
-            }
+            ('(', text) => self.open_group(&text[1..]),
             (')', _) => {
                 let Some(outside) = self.groups.pop() else { return refused("unexpected )", self.whole) };
                 let inside = std::mem::replace(&mut self.counts, outside);
@@ -243,8 +265,12 @@ impl<'a> Translator<'a> {
         if name.is_empty() || !name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_') {
             return refused("invalid named capture", &self.rest[..=end]);
         }
+        self.open_group(&self.rest[end + 1..])
+    }
+
+    fn open_group(&mut self, after: &'a str) -> Translated<()> {
         self.open()?;
-        self.write("(", &self.rest[end + 1..])?;
+        self.write(self.opening, after)?;
         self.operand = false;
         Ok(())
     }

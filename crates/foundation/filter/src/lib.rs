@@ -105,6 +105,12 @@ impl Pattern {
         go_regex::compile(text.as_bytes(), COMPILED_BYTES_MAX).map(Self).map_err(|error| error.to_string())
     }
 
+    /// Like [`Self::parse`], for [`Self::groups`]. The caller must bound [`Self::weight_bytes_with_groups`].
+    pub fn parse_with_groups(text: &str) -> Result<Self, String> {
+        let compiled = go_regex::compile_with(go_regex::Groups::Captured, text.as_bytes(), COMPILED_BYTES_MAX);
+        compiled.map(Self).map_err(|error| error.to_string())
+    }
+
     /// Whether it matches anywhere in a text.
     pub fn matches(&self, text: &str, budget: &mut Budget) -> Result<bool, OverBudget> {
         self.0.matches(text.as_bytes(), budget)

@@ -180,7 +180,7 @@ impl Frame<'_> {
                 writer.out.truncate(start);
                 break;
             }
-            counts[2] += u16::from(place.is_some());
+            counts[2] = counts[2].saturating_add(place.is_some().into());
         }
         if let Some(edns) = self.query.edns {
             writer.edns(edns, 0, if answer.is_for_client { edns.prefix_bits() } else { 0 });

@@ -184,7 +184,10 @@ fn http(written: WrittenHttp) -> Result<Handler, (&'static str, String)> {
         return Err(("timeout", format!("{timeout} is not above 0s and at most {TIMEOUT_MAX}")));
     }
     let mut headers: Vec<(String, String)> = Vec::new();
-    for (name, values) in written.header.unwrap_or_default() {
+    let given = written.header.unwrap_or_default();
+    let counts = given.iter().map(|(name, values)| (name.as_str(), values.len()));
+    quorate_protocol::validate::headers(counts).map_err(|problem| ("header", problem))?;
+    for (name, values) in given {
         headers.extend(values.into_iter().map(|value| (name.clone(), value)));
     }
     let agent = format!("Quorate/{}", version::QUORATE);

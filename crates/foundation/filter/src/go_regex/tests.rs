@@ -129,3 +129,12 @@ fn counts_inside_one_another_are_bounded_by_their_product() {
         assert_eq!((error.what, &*error.fragment), ("invalid repeat count", fragment), "{pattern}");
     }
 }
+
+#[test]
+fn patterns_are_bounded_before_they_are_compiled() {
+    let compiled = |pattern: String| compile(pattern.as_bytes(), crate::COMPILED_BYTES_MAX);
+    assert_eq!(compiled("()(?P<name>a)".repeat(1_000)).unwrap().regex.captures_len(), 1);
+    for pattern in [format!("[{}]", r"\pL".repeat(UNICODE_CLASSES_MAX + 1)), "(?i)".repeat(PATTERN_BYTES_MAX)] {
+        assert_eq!(compiled(pattern).unwrap_err().what, "expression too large");
+    }
+}

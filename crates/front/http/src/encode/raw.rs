@@ -7,6 +7,9 @@ use std::io;
 
 use serde_json::ser::Formatter;
 
+/// How many levels of the text are indented. Each level adds four bytes to every line, so deeper values stay on one line.
+const INDENTED_LEVELS_MAX: usize = 16;
+
 /// Writes JSON text token by token.
 pub(super) fn write<F: Formatter, W: ?Sized + io::Write>(
     formatter: &mut F,
@@ -16,11 +19,28 @@ pub(super) fn write<F: Formatter, W: ?Sized + io::Write>(
     let mut walk = Walk { formatter, writer, open: Vec::new() };
     let mut rest = text;
     while !rest.is_empty() {
-        let (token, after) = rest.split_at(token_length(rest));
+        let length = if walk.open.len() < INDENTED_LEVELS_MAX { token_length(rest) } else { value_length(rest) };
+        let (token, after) = rest.split_at(length);
         walk.token(token)?;
         rest = after;
     }
     Ok(())
+}
+
+/// The length of the list or object at the start, or else of the first token.
+fn value_length(text: &str) -> usize {
+    let (mut length, mut depth) = (0, 0_usize);
+    loop {
+        match text.as_bytes()[length] {
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        length += token_length(&text[length..]);
+        if depth == 0 || length == text.len() {
+            return length;
+        }
+    }
 }
 
 /// The length of the first token: a string, a punctuation mark, a number or a word.

@@ -191,6 +191,9 @@ pub(super) fn go_json(value: &impl Serialize, indent: &str) -> Result<String, se
     Ok(json)
 }
 
+/// How far a column is padded. One very long cell would otherwise widen every row, and the formatter panics beyond 65,535.
+const COLUMN_WIDTH_MAX: usize = 4_096;
+
 /// Aligns rows in columns, `gap` spaces apart. The last column is not padded.
 pub(super) fn columns(rows: &[Vec<String>], indent: &str, gap: usize) -> String {
     let rows: Vec<Vec<_>> = rows.iter().map(|row| row.iter().map(|cell| printable::line(cell)).collect()).collect();
@@ -201,7 +204,7 @@ pub(super) fn columns(rows: &[Vec<String>], indent: &str, gap: usize) -> String 
         let mut line = indent.to_owned();
         for (column, cell) in row.iter().enumerate() {
             let is_last = column + 1 == row.len();
-            let width = if is_last { 0 } else { widths[column] + gap };
+            let width = if is_last { 0 } else { (widths[column] + gap).min(COLUMN_WIDTH_MAX) };
             line.push_str(&format!("{cell:width$}"));
         }
         line

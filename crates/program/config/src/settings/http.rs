@@ -155,6 +155,10 @@ impl Resolver<'_> {
     fn response_headers(&self) -> BTreeMap<String, String> {
         const PATH: &str = "http_config.response_headers";
         let headers = self.entry(PATH).and_then(|entry| entry.value.as_object());
+        let names = headers.into_iter().flatten().map(|(name, _)| (name.as_str(), 1));
+        if let Err(problem) = quorate_protocol::validate::headers(names) {
+            self.report(PATH, problem);
+        }
         let mut checked = BTreeMap::new();
         for (name, value) in headers.into_iter().flatten() {
             let value = value.as_str().unwrap_or_default();

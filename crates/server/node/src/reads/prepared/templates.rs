@@ -82,10 +82,11 @@ impl Templates {
         if let Some(compiled) = self.patterns().get(&regexp) {
             return compiled.clone();
         }
-        let compiled = Pattern::parse(&regexp).and_then(|pattern| match pattern.weight_bytes_with_groups() {
-            0..=PATTERN_BYTES_MAX => Ok(Arc::new(pattern)),
-            bytes => Err(format!("it takes {bytes} bytes when compiled, and the limit is {PATTERN_BYTES_MAX}")),
-        });
+        let compiled =
+            Pattern::parse_with_groups(&regexp).and_then(|pattern| match pattern.weight_bytes_with_groups() {
+                0..=PATTERN_BYTES_MAX => Ok(Arc::new(pattern)),
+                bytes => Err(format!("it takes {bytes} bytes when compiled, and the limit is {PATTERN_BYTES_MAX}")),
+            });
         let bytes = compiled.as_ref().map_or(FAILURE_BYTES, |pattern| pattern.weight_bytes_with_groups());
         self.patterns().insert(regexp, compiled.clone(), bytes);
         compiled
