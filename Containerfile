@@ -11,8 +11,10 @@ COPY . .
 RUN cargo build --release --locked --package quorate
 
 FROM ${BASE}
-# Compose files and test fixtures run curl inside the container to see whether the agent answers.
-RUN command -v curl || { apt-get update && apt-get install -y --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/*; }
+# Health checks and scripts that were written for the official image use curl, wget and jq. The entrypoint uses dumb-init.
+RUN { command -v curl && command -v wget && command -v jq && command -v dumb-init; } || { \
+    apt-get update && apt-get install -y --no-install-recommends ca-certificates curl wget jq dumb-init && \
+    rm -rf /var/lib/apt/lists/*; }
 COPY --from=build /source/target/release/quorate /usr/bin/quorate
 COPY packaging/container-entrypoint /usr/bin/docker-entrypoint.sh
 # The official image's user and group have these numbers, so volumes can be shared with it.
