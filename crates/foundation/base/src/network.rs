@@ -11,17 +11,23 @@
 //! them.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use socket2::SockRef;
+use socket2::{Domain, SockRef, Socket, Type};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 
 /// A machine's end of a network.
 pub trait Network: Send + Sync + 'static {
     /// Opens a stream to the listener at `to`. The system may try for minutes, so callers set their own time-out.
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>>;
+    /// Opens such a stream from one of this machine's addresses, unless `from` is a wildcard or can't reach `to`. The
+    /// default is for machines with a single address.
+    fn connect_from(&self, _from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        self.connect(to)
+    }
     /// Listens for streams at one of this machine's addresses. Port 0 means any free port.
     fn listen(&self, at: SocketAddr) -> io::Result<Box<dyn Listener>>;
     /// Opens a socket for datagrams at one of this machine's addresses. Port 0 means any free port.
@@ -64,12 +70,23 @@ impl Network for RealNetwork {
         Box::pin(async move { responsive(TcpStream::connect(to).await?) })
     }
 
+    fn connect_from(&self, from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        if !can_be_source(from, to.ip()) {
+            return self.connect(to);
+        }
+        Box::pin(async move {
+            let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+            match socket.bind(SocketAddr::new(from, 0)) {
+                // The machine doesn't have that address, so the system chooses one.
+                Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {}
+                bound => bound?,
+            }
+            responsive(socket.connect(to).await?)
+        })
+    }
+
     fn listen(&self, at: SocketAddr) -> io::Result<Box<dyn Listener>> {
-        let listener = std::net::TcpListener::bind(at)?;
-        // It listens already, with a standard length of 128.
-        SockRef::from(&listener).listen(WAITING_MAX)?;
-        listener.set_nonblocking(true)?;
-        Ok(Box::new(TcpListener::from_std(listener)?))
+        Ok(Box::new(TcpListener::from_std(tcp_listener(at, Wildcard::DualStack)?)?))
     }
 
     fn bind(&self, at: SocketAddr) -> io::Result<Box<dyn Datagrams>> {
@@ -77,6 +94,64 @@ impl Network for RealNetwork {
         socket.set_nonblocking(true)?;
         Ok(Box::new(UdpSocket::from_std(socket)?))
     }
+}
+
+fn can_be_source(from: IpAddr, to: IpAddr) -> bool {
+    !from.is_unspecified() && from.is_ipv4() == to.is_ipv4() && (!from.is_loopback() || to.is_loopback())
+}
+
+/// A network whose streams leave from one address, unless the caller names a different one.
+pub struct WithSource {
+    /// The network itself.
+    pub network: Arc<dyn Network>,
+    /// The address.
+    pub source: IpAddr,
+}
+
+impl Network for WithSource {
+    fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        self.network.connect_from(self.source, to)
+    }
+
+    fn connect_from(&self, from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        self.network.connect_from(from, to)
+    }
+
+    fn listen(&self, at: SocketAddr) -> io::Result<Box<dyn Listener>> {
+        self.network.listen(at)
+    }
+
+    fn bind(&self, at: SocketAddr) -> io::Result<Box<dyn Datagrams>> {
+        self.network.bind(at)
+    }
+}
+
+/// A join address without the `node/` before it. As in Consul, whoever answers there is joined, whatever its name.
+pub fn without_node_name(address: &str) -> &str {
+    address.split_once('/').filter(|(node, _)| !node.is_empty()).map_or(address, |(_, rest)| rest)
+}
+
+/// Whom a socket at `[::]` serves. It makes no difference at any other address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wildcard {
+    /// Clients of both families.
+    DualStack,
+    /// Only those of IPv6, since IPv4 has its own socket.
+    V6Only,
+}
+
+/// A listening socket of the system that does not block.
+pub fn tcp_listener(at: SocketAddr, wildcard: Wildcard) -> io::Result<std::net::TcpListener> {
+    let socket = Socket::new(Domain::for_address(at), Type::STREAM, None)?;
+    if at.is_ipv6() && at.ip().is_unspecified() {
+        socket.set_only_v6(wildcard == Wildcard::V6Only)?;
+    }
+    // The connections of an earlier process may linger.
+    socket.set_reuse_address(true)?;
+    socket.bind(&at.into())?;
+    socket.listen(WAITING_MAX)?;
+    socket.set_nonblocking(true)?;
+    Ok(socket.into())
 }
 
 /// How many connections may wait to be accepted. When a server dies, thousands of client agents turn to the others at

@@ -9,8 +9,9 @@ use std::sync::{Arc, Mutex};
 
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
+use quorate_base::network::{Wildcard, tcp_listener};
 use quorate_node::Handle;
-use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, ipproto, listen, socket_with, sockopt};
+use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, ipproto, socket_with, sockopt};
 use tokio::sync::mpsc;
 
 use crate::respond::Transport;
@@ -21,8 +22,6 @@ use crate::zone::Zone;
 
 /// How much of a burst a UDP socket can hold until its thread gets to it. The kernel may grant less.
 const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
-/// How many connections wait in the kernel to be accepted. The kernel has its own limit (`net.core.somaxconn`).
-const BACKLOG: i32 = 4_096;
 /// How many tasks run before the sockets are polled again, so that busy clients don't delay what arrives.
 const TASKS_BETWEEN_EVENTS: u32 = 8;
 /// The most sockets for one address. More threads would only compete with each other.
@@ -40,15 +39,17 @@ impl Listeners {
     /// Binds an address for UDP and TCP; port 0 picks a free one. `udp_sockets` is how many sockets share it, 0 for one
     /// per processor.
     pub fn bind(address: SocketAddr, udp_sockets: usize) -> io::Result<Self> {
+        Self::bind_as(address, Wildcard::DualStack, udp_sockets)
+    }
+
+    /// Binds an address, with a choice of what `[::]` covers.
+    pub fn bind_as(address: SocketAddr, wildcard: Wildcard, udp_sockets: usize) -> io::Result<Self> {
         // TCP first: its port is not shared, so this detects a second server on the same address.
-        let tcp = TcpListener::bind(address)?;
-        // It is already listening, but a burst of a few hundred clients would fill the default backlog.
-        listen(&tcp, BACKLOG)?;
-        tcp.set_nonblocking(true)?;
+        let tcp = tcp_listener(address, wildcard)?;
         let address = tcp.local_addr()?;
         let processors = || std::thread::available_parallelism().map_or(1, usize::from);
         let count = if udp_sockets == 0 { processors() } else { udp_sockets };
-        let udp = (0..count.min(UDP_SOCKETS_MAX)).map(|_| udp_socket(address)).collect::<io::Result<_>>()?;
+        let udp = (0..count.min(UDP_SOCKETS_MAX)).map(|_| udp_socket(address, wildcard)).collect::<io::Result<_>>()?;
         Ok(Self { udp, tcp, address })
     }
 
@@ -59,9 +60,12 @@ impl Listeners {
 }
 
 /// A socket that shares its address with others in this process.
-fn udp_socket(address: SocketAddr) -> io::Result<UdpSocket> {
+fn udp_socket(address: SocketAddr, wildcard: Wildcard) -> io::Result<UdpSocket> {
     let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
     let socket = socket_with(family, SocketType::DGRAM, SocketFlags::CLOEXEC, Some(ipproto::UDP))?;
+    if address.is_ipv6() && address.ip().is_unspecified() {
+        sockopt::set_ipv6_v6only(&socket, wildcard == Wildcard::V6Only)?;
+    }
     sockopt::set_socket_reuseport(&socket, true)?;
     // A smaller buffer still works.
     let _ = sockopt::set_socket_recv_buffer_size(&socket, RECEIVE_BUFFER_BYTES);

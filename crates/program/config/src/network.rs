@@ -134,6 +134,13 @@ pub(super) fn host_and_port(text: &str, default_port: u16) -> Option<(String, u1
     is_host.then(|| (host.to_owned(), port))
 }
 
+/// The host and port of a join address, which may start with `NODE/`.
+pub(super) fn member_host_and_port(text: &str, default_port: u16) -> Option<(String, u16)> {
+    let address = quorate_base::network::without_node_name(text);
+    // 10.0.0.0/8 is a network.
+    host_and_port(address, default_port).filter(|(host, _)| address == text || host.parse::<u8>().is_err())
+}
+
 /// The one IP address that `text` is; an error is the end of a sentence about it.
 pub(super) fn parse_ip(text: &str) -> Result<IpAddr, String> {
     match parse_ips(text)?[..] {

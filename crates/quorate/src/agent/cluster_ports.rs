@@ -5,12 +5,12 @@
 
 use std::future::pending;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::BoxFuture;
-use quorate_base::network::{Accepted, Datagrams, Listener, Stream};
+use quorate_base::network::{Accepted, Datagrams, Listener, Stream, WithSource};
 use quorate_base::{Host, Network, text_file};
 use quorate_gossip::MEMBERS_FILE;
 use quorate_gossip::pool::SavedState;
@@ -22,6 +22,12 @@ use quorate_config::settings::{Mode, PortsNeeded};
 
 /// Well above the size of gossip's list of members.
 const MEMBERS_BYTES_MAX: usize = 1 << 20;
+
+/// The host for calls to other nodes, which leave from `bind_addr`. Servers and firewalls know an agent by that address.
+pub(super) fn calling_host(settings: &Settings, host: &Host) -> Host {
+    let network = WithSource { network: host.network.clone(), source: settings.addresses.nodes.ip() };
+    Host { network: Arc::new(network), ..host.clone() }
+}
 
 /// How a node reaches others.
 pub(super) struct ClusterPorts {
@@ -35,7 +41,7 @@ pub(super) struct ClusterPorts {
 impl ClusterPorts {
     /// Decides whether the ports are used. Call it once the ports for clients are open, since those take precedence.
     pub(super) fn open(settings: &Settings, host: &Host, directory: &Path) -> anyhow::Result<Self> {
-        let ports = Self::choose(settings, host, directory);
+        let ports = Self::choose(settings, &calling_host(settings, host), directory);
         if let (Some(reason), Mode::Disk(directory)) = (&ports.closed, &settings.mode) {
             // If the log can't be read, the node's start says why.
             let has_others = Recovery::new(directory).is_ok_and(|recovery| !recovery.plan.dropped.is_empty());
@@ -114,6 +120,10 @@ fn take<T>(sockets: &Mutex<Vec<(SocketAddr, T)>>, at: SocketAddr) -> Option<T> {
 impl Network for Reserved {
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
         self.network.connect(to)
+    }
+
+    fn connect_from(&self, from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        self.network.connect_from(from, to)
     }
 
     fn listen(&self, at: SocketAddr) -> io::Result<Box<dyn Listener>> {

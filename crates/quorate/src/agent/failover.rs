@@ -74,8 +74,7 @@ impl<'a> Prepared<'a> {
         let host = Host { tasks: thread.clone(), ..host.clone() };
         let listeners = {
             let _within = thread.runtime().enter();
-            let bound = |address: &_| bind(*address).with_context(|| format!("failover API address {address}"));
-            settings.api.addresses.iter().map(bound).collect::<anyhow::Result<_>>()?
+            bind("failover API", &settings.api.addresses)?
         };
         let (databases, tls) = (databases(settings, host.clone())?, certificates(&settings.api)?);
         let consul = settings.consul.as_ref().map(Consul::new).transpose()?;
@@ -93,8 +92,10 @@ impl<'a> Prepared<'a> {
         let rules = watch::Sender::new(settings.api.rules.clone());
         let gateway: Arc<dyn FailoverGateway> = Arc::new(Gateway::new(failover.clone(), rules.subscribe()));
         node.set_failover_gateway(Arc::downgrade(&gateway));
-        for (listener, address) in listeners.into_iter().zip(&settings.api.addresses) {
-            info!(%address, "serving the failover API");
+        for listener in listeners {
+            if let Ok(address) = listener.local_addr() {
+                info!(%address, "serving the failover API");
+            }
             let (tls, rules) = (tls.as_ref().map(Tls::server_config), rules.subscribe());
             host.spawn(quorate_failover_http::serve(listener, tls, failover.clone(), rules));
         }

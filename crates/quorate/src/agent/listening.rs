@@ -1,17 +1,19 @@
 //! Opens the addresses and sockets on which clients are served by HTTP and DNS.
 
-use std::net::SocketAddr;
+use std::io;
+use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
+use quorate_base::network::{Wildcard, tcp_listener};
 use quorate_dns::{Listeners, Zone};
 use quorate_http::Listener;
 use quorate_http::tls::Tls;
 use quorate_node::Handle;
 use tokio::net::TcpListener;
-use tracing::info;
+use tracing::{info, warn};
 
 use super::files::{self, Temporary};
 use quorate_config::Settings;
@@ -20,35 +22,51 @@ use quorate_config::settings::DnsSettings;
 /// The HTTP listeners, the HTTPS certificates, and the socket files.
 pub(super) type Listening = (Vec<Listener>, Option<Arc<Tls>>, Vec<Temporary>);
 
-/// How many connections may wait in the kernel to be accepted; the kernel has a bound of its own
-/// (`net.core.somaxconn`).
-const BACKLOG: i32 = 4_096;
+/// Opens each address of one protocol. As in Consul, `0.0.0.0` includes IPv6, unless IPv6 has addresses of its own.
+///
+/// IPv6 gets a second socket. So clients of IPv4 keep their addresses, and a host without IPv6 does without it.
+fn open_all<T>(
+    protocol: &str,
+    addresses: &[SocketAddr],
+    open: impl Fn(SocketAddr, Wildcard) -> io::Result<T>,
+) -> anyhow::Result<Vec<T>> {
+    let wildcard = if addresses.iter().any(SocketAddr::is_ipv4) { Wildcard::V6Only } else { Wildcard::DualStack };
+    let mut opened = Vec::new();
+    for address in addresses {
+        opened.push(open(*address, wildcard).with_context(|| format!("{protocol} address {address}"))?);
+    }
+    if let Some(all) = addresses.iter().find(|address| address.ip().is_unspecified())
+        && addresses.iter().all(SocketAddr::is_ipv4)
+    {
+        let address = SocketAddr::from((Ipv6Addr::UNSPECIFIED, all.port()));
+        match open(address, Wildcard::V6Only) {
+            Ok(socket) => opened.push(socket),
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+                warn!(%address, %error, "{protocol} is served over IPv4 only");
+            }
+            Err(error) => info!(%address, %error, "{protocol} is served over IPv4 only"),
+        }
+    }
+    Ok(opened)
+}
 
-/// Opens an address in the runtime in which this is called.
-pub(super) fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
-    let listener = std::net::TcpListener::bind(address)?;
-    listener.set_nonblocking(true)?;
-    // The socket is already listening, but a burst of a few hundred clients would fill its backlog, so extend it.
-    rustix::net::listen(&listener, BACKLOG)?;
-    TcpListener::from_std(listener)
+/// Opens the TCP addresses of one protocol in the runtime in which this is called.
+pub(super) fn bind(protocol: &str, addresses: &[SocketAddr]) -> anyhow::Result<Vec<TcpListener>> {
+    open_all(protocol, addresses, |address, wildcard| TcpListener::from_std(tcp_listener(address, wildcard)?))
 }
 
 /// Opens the HTTP addresses and sockets. They belong to the runtime in which this is called.
 pub(super) fn listen(settings: &Settings) -> anyhow::Result<Listening> {
     let http = &settings.http;
-    let (mut listeners, mut sockets) = (Vec::new(), Vec::new());
-    for address in &settings.addresses.http {
-        let listener = bind(*address).with_context(|| format!("HTTP address {address}"))?;
-        listeners.push(Listener::Tcp(listener));
-    }
+    let mut listeners = Vec::from_iter(bind("HTTP", &settings.addresses.http)?.into_iter().map(Listener::Tcp));
     let tls = http.tls.as_ref().map(Tls::new).transpose();
     let tls = tls.map_err(|error| anyhow::anyhow!(http.tls_problem(&error)))?.map(Arc::new);
-    for address in &http.https {
-        let listener = bind(*address).with_context(|| format!("HTTPS address {address}"))?;
+    for listener in bind("HTTPS", &http.https)? {
         if let Some(tls) = &tls {
             listeners.push(Listener::Tls(listener, tls.clone()));
         }
     }
+    let mut sockets = Vec::new();
     for path in &http.sockets {
         let (listener, file) = files::listen(path, &http.socket_access)?;
         listeners.push(Listener::Unix(listener));
@@ -59,10 +77,8 @@ pub(super) fn listen(settings: &Settings) -> anyhow::Result<Listening> {
 
 /// Opens the addresses of DNS.
 pub(super) fn listen_dns(settings: &Settings) -> anyhow::Result<Vec<Listeners>> {
-    let bind = |address: &SocketAddr| {
-        Listeners::bind(*address, settings.dns.zone.udp_sockets).with_context(|| format!("DNS address {address}"))
-    };
-    settings.dns.addresses.iter().map(bind).collect()
+    let udp_sockets = settings.dns.zone.udp_sockets;
+    open_all("DNS", &settings.dns.addresses, |address, wildcard| Listeners::bind_as(address, wildcard, udp_sockets))
 }
 
 /// The zone of an agent that was started with `settings`, configured by `dns`.

@@ -23,7 +23,7 @@ use tracing::{info, warn};
 
 use super::adoption::{self, Adopted};
 use super::certificates::Enrolled;
-use super::cluster_ports::ClusterPorts;
+use super::cluster_ports::{ClusterPorts, calling_host};
 use super::data_directory::raft_directory;
 use super::files::Temporary;
 use super::identity::Identity;
@@ -228,7 +228,7 @@ async fn prepare(
     let settings = &configuration.settings;
     let (host, directory) = storage(settings);
     let tls = cluster::tls(settings, &host)?;
-    let enrolled = certificates::enrol(settings, &host, &directory, tls.clone()).await?;
+    let enrolled = certificates::enrol(settings, &calling_host(settings, &host), &directory, tls.clone()).await?;
     let is_introduced = enrolled.as_ref().is_some_and(Enrolled::is_introduced);
     let configuration = if is_introduced { reload::read().map_err(anyhow::Error::msg)? } else { configuration };
     Ok((configuration, tls, enrolled))
@@ -259,7 +259,8 @@ async fn start_node(
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
     let (account, name) = (config.account.clone(), &settings.node.name);
-    let consul = Arc::new(ConsulServers::new(host.clone(), tls.clone(), account, &settings.datacenter, name));
+    let consul =
+        Arc::new(ConsulServers::new(calling_host(settings, host), tls.clone(), account, &settings.datacenter, name));
     let config = Config { issuing: certificates::issuing(settings, host)?, foreign: Some(consul.clone()), ..config };
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;

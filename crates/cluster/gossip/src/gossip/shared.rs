@@ -44,6 +44,8 @@ pub(super) struct Shared {
     pub(super) name: Name,
     /// Where the others reach this member.
     pub(super) address: SocketAddr,
+    /// Where its sockets are. Streams leave from there, as datagrams do.
+    pub(super) bound: SocketAddr,
     pub(super) options: Options,
     pub(super) metrics: Metrics,
     /// The start of the pool's time.

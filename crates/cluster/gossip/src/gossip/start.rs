@@ -48,6 +48,7 @@ pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> R
         owner,
         name: pool.name().clone(),
         address,
+        bound,
         options: settings.options,
         metrics: Metrics::new(&settings.metrics),
         started,

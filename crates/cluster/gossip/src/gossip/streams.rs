@@ -151,7 +151,8 @@ impl Shared {
     /// Sends a request and waits for its answer.
     pub(super) async fn request(&self, to: SocketAddr, request: Frame) -> Result<Frame, RequestError> {
         let answer = async {
-            let mut stream = self.host.network.connect(to).await.map_err(RequestError::Connect)?;
+            let connected = self.host.network.connect_from(self.bound.ip(), to).await;
+            let mut stream = connected.map_err(RequestError::Connect)?;
             self.send(&mut *stream, request, Turn::Request).await?;
             // This member made the request, so the peer is not charged.
             let mut charge = self.capacity.account.open(None);

@@ -83,3 +83,14 @@ async fn programs_talk_over_memory() {
 async fn programs_talk_over_the_system() {
     converse(&RealNetwork, &RealNetwork, Ipv4Addr::LOCALHOST.into()).await;
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_stream_leaves_from_the_given_address_if_it_can() {
+    let mut listener = RealNetwork.listen((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+    let to = listener.local_address().unwrap();
+    for (from, seen) in [("127.0.0.7", "127.0.0.7"), ("0.0.0.0", "127.0.0.1"), ("::1", "127.0.0.1")] {
+        let _stream = RealNetwork.connect_from(from.parse().unwrap(), to).await.unwrap();
+        assert_eq!(listener.accept().await.unwrap().1.ip().to_string(), seen);
+    }
+}

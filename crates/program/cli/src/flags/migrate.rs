@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use clap::{Args, Subcommand};
 use quorate_base::duration::GoDuration;
+use quorate_base::network::without_node_name;
 
 use super::{HttpFlags, go_bool, go_duration};
 
@@ -85,5 +86,5 @@ pub(crate) struct SwitchFlags {
 }
 
 fn gossip_address(text: &str) -> Result<SocketAddr, &'static str> {
-    text.parse().map_err(|_| "expected an IP address with a gossip port, such as 10.0.0.1:8311")
+    without_node_name(text).parse().map_err(|_| "expected an IP address with a gossip port, such as 10.0.0.1:8311")
 }

@@ -55,17 +55,30 @@ pub fn is_query(text: &str) -> bool {
     text.contains("provider=")
 }
 
+/// Whether an entry is for a cloud that can't be asked.
+pub fn names_unknown_provider(text: &str) -> bool {
+    let name = Options::parse(text).ok().and_then(|mut options| options.text("provider"));
+    name.is_some_and(|name| provider_named(&name).is_none())
+}
+
+type NewProvider = fn(&mut Options) -> Result<Arc<dyn Provider>, String>;
+
+fn provider_named(name: &str) -> Option<NewProvider> {
+    match name {
+        "aws" => Some(|options| Ok(Arc::new(aws::Aws::new(options)?))),
+        "azure" => Some(|options| Ok(Arc::new(azure::Azure::new(options)?))),
+        "gce" => Some(|options| Ok(Arc::new(gce::Gce::new(options)?))),
+        "k8s" => Some(|options| Ok(Arc::new(k8s::Kubernetes::new(options)?))),
+        _ => None,
+    }
+}
+
 impl Query {
     /// Reads an entry in the syntax of HashiCorp's go-discover. An error quotes no value.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut options = Options::parse(text)?;
-        let provider: Arc<dyn Provider> = match options.text("provider").as_deref() {
-            Some("aws") => Arc::new(aws::Aws::new(&mut options)?),
-            Some("azure") => Arc::new(azure::Azure::new(&mut options)?),
-            Some("gce") => Arc::new(gce::Gce::new(&mut options)?),
-            Some("k8s") => Arc::new(k8s::Kubernetes::new(&mut options)?),
-            _ => return Err("provider must be aws, azure, gce or k8s; elsewhere, use a DNS name".to_owned()),
-        };
+        let new = options.text("provider").as_deref().and_then(provider_named);
+        let provider = new.ok_or("provider must be aws, azure, gce or k8s; elsewhere, use a DNS name")?(&mut options)?;
         Ok(Self { options, provider })
     }
 

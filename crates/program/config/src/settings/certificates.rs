@@ -147,7 +147,7 @@ impl Resolver<'_> {
     /// As in Consul, servers are expected on the machines that this agent joins, at the port that it has for servers.
     fn servers_to_join(&self, cluster: &ClusterSettings, port: u16) -> Vec<String> {
         let members = cluster.start_join.iter().chain(&cluster.retry_join);
-        let hosts = members.filter_map(|member| network::host_and_port(member, port));
+        let hosts = members.filter_map(|member| network::member_host_and_port(member, port));
         let servers: Vec<String> = hosts.map(|(host, _)| address((host, port))).collect();
         if servers.is_empty() && cluster.clouds.is_empty() && self.is_clean() {
             self.report(ASKS_WITH_TOKEN, "it needs servers to ask: retry_join");
@@ -160,7 +160,11 @@ impl Resolver<'_> {
         if self.texts(PATH).iter().all(|text| text.trim().is_empty()) {
             self.report(ASKS_WITH_INTRO_TOKEN, format_args!("it needs servers to ask: {PATH}"));
         }
-        self.members_to_join(PATH).iter().filter_map(|text| network::host_and_port(text, port)).map(address).collect()
+        self.members_to_join(PATH)
+            .iter()
+            .filter_map(|text| network::member_host_and_port(text, port))
+            .map(address)
+            .collect()
     }
 
     fn intro_token(&self) -> Credential {

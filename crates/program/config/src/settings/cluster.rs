@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
-use quorate_cloud::join::{Query, is_query};
+use quorate_cloud::join::{Query, is_query, names_unknown_provider};
 
 use super::resolver::{DAY, seconds};
 use super::{AutopilotSettings, Resolver};
@@ -164,17 +164,32 @@ impl Resolver<'_> {
     /// The entries of a list that ask a cloud.
     pub(super) fn clouds(&self, path: &str) -> Vec<Query> {
         let parse = |text: &String| {
-            let query = Query::parse(text).map_err(|problem| self.refuse_entry(path, text, &problem)).ok()?;
+            let query = Query::parse(text).map_err(|problem| self.refuse_query(path, text, &problem)).ok()?;
             query.warnings().iter().for_each(|warning| self.warn(path, warning));
             Some(query)
         };
         self.texts(path).iter().filter(|text| is_query(text)).filter_map(parse).collect()
     }
 
+    /// As in Consul, an agent does without a provider that it doesn't know, if it has a different way to find others.
+    fn refuse_query(&self, path: &str, text: &str, problem: &str) {
+        if names_unknown_provider(text) && self.has_usable_entry(path) {
+            self.warn(path, format_args!("an entry is skipped: {problem}"));
+        } else {
+            self.refuse_entry(path, text, problem);
+        }
+    }
+
+    fn has_usable_entry(&self, path: &str) -> bool {
+        let at_start = if path == "retry_join" { self.texts("start_join") } else { Vec::new() };
+        let is_address = |text: &str| !text.contains('=') && !text.trim().is_empty();
+        self.texts(path).iter().chain(&at_start).any(|text| is_address(text) || Query::parse(text).is_ok())
+    }
+
     /// Whether a text names a member. One with an equals sign is never quoted, since it may contain secrets.
     fn is_member(&self, path: &str, text: &str) -> bool {
         const NO_PROVIDER: &str = "the options for a cloud must be in one entry with provider=";
-        let is_host = network::host_and_port(text, ANY_PORT).is_some();
+        let is_host = network::member_host_and_port(text, ANY_PORT).is_some();
         match (text.contains('='), is_host) {
             (false, true) => return true,
             (false, false) => {

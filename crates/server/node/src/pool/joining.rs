@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_base::Host;
+use quorate_base::network::without_node_name;
 use quorate_gossip::{Gossip, JoinError, JoinProblem};
 use quorate_protocol::BoxFuture;
 use tokio::sync::Mutex;
@@ -37,7 +38,7 @@ pub trait Discovery: Send + Sync {
 /// How to find the pool.
 #[derive(Clone)]
 pub struct Joining {
-    /// Members of the pool, each `host` or `host:port`. A name is resolved for each attempt, and may have many
+    /// Members of the pool, each `[node/]host[:port]`. A host name is resolved for each attempt, and may have many
     /// addresses.
     pub addresses: Vec<String>,
     /// Where more members are looked up.
@@ -167,6 +168,7 @@ async fn attempt(host: &Host, gossip: &Gossip, addresses: &[String], discovery: 
 }
 
 async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+    let text = without_node_name(text);
     if let Ok(address) = text.parse::<SocketAddr>() {
         return Ok(vec![address]);
     }
