@@ -98,6 +98,8 @@ class Aws(Cloud):
         else:
             assert (action, request.fields["WebIdentityToken"]) == ("AssumeRoleWithWebIdentity", PROOF)
         assert request.fields["RoleSessionName"]
+        if request.fields["RoleArn"] == "customer":
+            assert (self.caller, request.fields["ExternalId"]) == ("broker", "shop")
         key = xml(AccessKeyId=f"ASIA{request.fields['RoleArn']}", SecretAccessKey=SECRET, SessionToken=BEARER)
         return xml(**{f"{action}Response": xml(**{f"{action}Result": xml(Credentials=key)})})
 

@@ -19,6 +19,7 @@ from server import DIE_WITH_PARENT, QUORATE_BIN
 
 QUORATE = os.path.abspath(QUORATE_BIN)
 CA, CERTIFICATE, KEY = "consul-agent-ca.pem", "dc1-server-consul-0.pem", "dc1-server-consul-0-key.pem"
+AWS_NAMES = ["*.eu-test-1.amazonaws.com", "*.eu-test-1.api.aws"]
 _numbers = itertools.count(1)
 
 
@@ -32,7 +33,7 @@ def isolated():
     with tempfile.TemporaryDirectory(prefix="cloud-join-") as directory:
         os.chdir(directory)
         subprocess.check_output([QUORATE, "tls", "ca", "create"])
-        subprocess.check_output([QUORATE, "tls", "cert", "create", "-server"])
+        subprocess.check_output([QUORATE, "tls", "cert", "create", "-server", *(f"-additional-dnsname={it}" for it in AWS_NAMES)])
         yield
 
 

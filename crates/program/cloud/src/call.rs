@@ -9,10 +9,11 @@ use http::{HeaderValue, Method, Request, Response};
 use quorate_base::{Host, percent};
 use serde_json::Value;
 
-use crate::client::{Client, authority};
+use crate::client::Client;
 use crate::error::Error;
 use crate::json;
 use crate::local::offload;
+use crate::origin::authority;
 use crate::secret::{HIDDEN, Secret};
 use crate::xml::Element;
 
@@ -72,7 +73,12 @@ impl Call {
     }
 
     pub(crate) fn metadata(method: Method, url: &str) -> Result<Self, Error> {
-        Ok(Self { timeout: METADATA_TIMEOUT, ..Self::new(method, url, String::new())? })
+        Ok(Self { timeout: METADATA_TIMEOUT, ..Self::new(method, url, String::new())?.without_proxy() })
+    }
+
+    pub(crate) fn without_proxy(mut self) -> Self {
+        self.client.is_direct = true;
+        self
     }
 
     pub(crate) fn through(self, client: &Client) -> Self {
@@ -169,7 +175,7 @@ fn words_of_json(body: &[u8]) -> Option<[Option<String>; 2]> {
     ])
 }
 
-/// Those of EC2, STS or S3.
+/// Those of EC2, STS, S3 or Azure Storage.
 fn words_of_xml(body: &[u8]) -> Option<[Option<String>; 2]> {
     let root = Element::parse(body).ok()?;
     let error = root.all("Errors/Error").into_iter().chain(root.all("Error")).next().unwrap_or(&root);

@@ -1,4 +1,4 @@
-//! Sends one HTTP request on a connection of its own.
+//! Sends one HTTP request on a connection of its own, directly or through a proxy.
 //!
 //! The client of `quorate-api` takes its certificate only from files, and a kubeconfig has it inline.
 
@@ -6,70 +6,38 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{CONTENT_LENGTH, HOST, USER_AGENT};
-use http::{HeaderValue, Method, Request, Response, Uri};
+use http::header::{CONTENT_LENGTH, HOST, PROXY_AUTHORIZATION, USER_AGENT};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper_util::rt::TokioIo;
 use quorate_tls::{OwnCertificate, Roots, Setup, Trust};
 use rustls::client::ResolvesClientCert;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::error::Error;
-use crate::local::offload;
+use crate::local::{Environment, offload};
+use crate::origin::{Origin, authority};
+use crate::proxy::Proxy;
 
-/// An HTTP client. By default it trusts the machine's CAs.
+/// The longest head of a proxy's answer to CONNECT.
+const PROXY_HEAD_BYTES_MAX: usize = 16 << 10;
+
+/// An HTTP client. By default it trusts the machine's CAs, and uses the proxy that the environment names.
 #[derive(Clone, Default)]
 pub struct Client {
     pub(crate) trust: Option<Trust>,
     pub(crate) own: Option<OwnCertificate>,
     /// The name in the server's certificate, if it is not the host.
     pub(crate) server_name: Option<String>,
-}
-
-/// The server that a URL names.
-#[derive(PartialEq, Eq)]
-pub(crate) struct Origin {
-    pub(crate) is_tls: bool,
-    pub(crate) host: String,
-    port: u16,
+    /// Whether it ignores proxies. To a proxy, the metadata service would be that of the proxy's machine.
+    pub(crate) is_direct: bool,
 }
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
-
-impl Origin {
-    pub(crate) fn parse(url: &str) -> Result<Self, Error> {
-        Self::of(&url.parse().map_err(|_| Error::new("the URL is malformed"))?)
-    }
-
-    fn of(uri: &Uri) -> Result<Self, Error> {
-        let (Some(scheme @ ("http" | "https")), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
-            return Err(Error::new("the URL must start with http:// or https://"));
-        };
-        if authority.as_str().contains('@') {
-            return Err(Error::new("the URL can't have a user or a password"));
-        }
-        if authority.port_u16().is_none() && authority.as_str() != authority.host() {
-            return Err(Error::new("the URL's port is invalid"));
-        }
-        let (is_tls, host) = (scheme == "https", authority.host().trim_matches(['[', ']']).to_ascii_lowercase());
-        Ok(Self { is_tls, host, port: authority.port_u16().unwrap_or(if is_tls { 443 } else { 80 }) })
-    }
-}
-
-/// An endpoint as the start of URLs. A bare host name means HTTPS.
-pub(crate) fn base_url(endpoint: &str) -> String {
-    let scheme = if endpoint.contains("://") { "" } else { "https://" };
-    format!("{scheme}{}", endpoint.trim_end_matches('/'))
-}
-
-/// The host and port of a URL, as they were written.
-pub(crate) fn authority(uri: &Uri) -> &str {
-    uri.authority().map_or("", |authority| authority.as_str())
-}
 
 impl Client {
     /// Sends a request with an absolute URL, and reads an answer of any status and at most `bytes_max`.
@@ -81,8 +49,17 @@ impl Client {
     ) -> Result<Response<Bytes>, Error> {
         let uri = request.uri().clone();
         let origin = Origin::of(&uri)?;
-        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-        *request.uri_mut() = format!("{}{query}", uri.path()).parse().map_err(Error::new)?;
+        let proxy = if self.is_direct { None } else { Proxy::of(&origin, &Environment::of_process())? };
+        // Without TLS there is no tunnel. The proxy gets the request itself, with the whole URL.
+        if let Some(proxy) = proxy.as_ref().filter(|_| !origin.is_tls) {
+            if let Some(value) = &proxy.authorization {
+                let value = HeaderValue::from_str(value.expose()).map_err(Error::new)?;
+                request.headers_mut().insert(PROXY_AUTHORIZATION, value);
+            }
+        } else {
+            let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+            *request.uri_mut() = format!("{}{query}", uri.path()).parse().map_err(Error::new)?;
+        }
         if [Method::POST, Method::PUT].contains(request.method()) {
             let length = request.body().len();
             request.headers_mut().insert(CONTENT_LENGTH, length.into());
@@ -90,7 +67,7 @@ impl Client {
         request.headers_mut().entry(HOST).or_insert(HeaderValue::from_str(authority(&uri)).map_err(Error::new)?);
         request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static("quorate"));
         let answer = Box::pin(async {
-            let stream = self.connect(origin).await?;
+            let stream = self.connect(&origin, proxy.as_ref()).await?;
             exchange(stream, request, bytes_max).await
         });
         let answer = tokio::time::timeout(timeout, answer).await;
@@ -98,12 +75,22 @@ impl Client {
         answer.map_err(|error| error.about(authority(&uri)))
     }
 
-    async fn connect(&self, origin: Origin) -> Result<Box<dyn Stream>, Error> {
+    async fn connect(&self, origin: &Origin, proxy: Option<&Proxy>) -> Result<Box<dyn Stream>, Error> {
+        let stream = match proxy {
+            Some(proxy) => {
+                let stream = through(proxy, origin).await;
+                stream.map_err(|error| error.about(format_args!("proxy {}", proxy.origin)))?
+            }
+            None => tcp(origin).await?,
+        };
+        self.secure(stream, origin).await
+    }
+
+    /// Does the TLS handshake, if the server uses TLS.
+    async fn secure(&self, stream: Box<dyn Stream>, origin: &Origin) -> Result<Box<dyn Stream>, Error> {
         static MACHINE: OnceLock<Arc<Roots>> = OnceLock::new();
-        let stream = TcpStream::connect((origin.host.as_str(), origin.port)).await.map_err(Error::new)?;
-        stream.set_nodelay(true).map_err(Error::new)?;
         if !origin.is_tls {
-            return Ok(Box::new(stream));
+            return Ok(stream);
         }
         let of_machine = || Ok(MACHINE.get_or_init(|| quorate_tls::files::machine_roots().0.into()).clone());
         let trust = match &self.trust {
@@ -111,10 +98,43 @@ impl Client {
             None => Trust::Verified(offload(of_machine).await?),
         };
         let own = self.own.as_ref().map(|own| own.resolver() as Arc<dyn ResolvesClientCert>);
-        let name = ServerName::try_from(self.server_name.clone().unwrap_or(origin.host)).map_err(Error::new)?;
+        let name = self.server_name.as_ref().unwrap_or(&origin.host);
+        let name = ServerName::try_from(name.clone()).map_err(Error::new)?;
         let connector = TlsConnector::from(Arc::new(Setup::default().client(trust, own)));
         let stream = connector.connect(name, stream).await;
         Ok(Box::new(stream.map_err(|error| Error::new(quorate_tls::explain_io(&error)))?))
+    }
+}
+
+async fn tcp(origin: &Origin) -> Result<Box<dyn Stream>, Error> {
+    let stream = TcpStream::connect((origin.host.as_str(), origin.port)).await.map_err(Error::new)?;
+    stream.set_nodelay(true).map_err(Error::new)?;
+    Ok(Box::new(stream))
+}
+
+/// Connects to a proxy. For a server with TLS, it also asks for a tunnel.
+async fn through(proxy: &Proxy, server: &Origin) -> Result<Box<dyn Stream>, Error> {
+    // A client's CAs and certificate are meant for the server, not for the proxy.
+    let mut stream = Client::default().secure(tcp(&proxy.origin).await?, &proxy.origin).await?;
+    if !server.is_tls {
+        return Ok(stream);
+    }
+    let login = proxy.authorization.as_ref().map(|value| format!("Proxy-Authorization: {}\r\n", value.expose()));
+    let request = format!("CONNECT {server} HTTP/1.1\r\nHost: {server}\r\n{}\r\n", login.unwrap_or_default());
+    stream.write_all(request.as_bytes()).await.map_err(Error::new)?;
+    stream.flush().await.map_err(Error::new)?;
+    // Byte by byte, since whatever follows the head belongs to the tunnel.
+    let mut head = Vec::new();
+    while !head.ends_with(b"\n\r\n") && !head.ends_with(b"\n\n") {
+        if head.len() == PROXY_HEAD_BYTES_MAX {
+            return Err(Error::new(format!("the answer is longer than {PROXY_HEAD_BYTES_MAX} bytes")));
+        }
+        head.push(stream.read_u8().await.map_err(Error::new)?);
+    }
+    match head.split(u8::is_ascii_whitespace).nth(1).and_then(|code| StatusCode::from_bytes(code).ok()) {
+        Some(status) if status.is_success() => Ok(stream),
+        Some(status) => Err(Error::new(status)),
+        None => Err(Error::new("the answer is not HTTP")),
     }
 }
 

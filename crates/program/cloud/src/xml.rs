@@ -1,4 +1,4 @@
-//! The XML of AWS: elements with text or other elements. Attributes and namespaces are dropped, and a DTD is refused.
+//! The XML of AWS and Azure: elements with text or other elements. Attributes and namespaces are dropped, and a DTD is refused.
 
 use roxmltree::{Document, Node, ParsingOptions};
 

@@ -8,10 +8,10 @@ use serde_json::Value;
 
 use super::signature::Credentials;
 use crate::call::Call;
-use crate::client::{Origin, base_url};
 use crate::error::Error;
 use crate::json;
 use crate::local::{Environment, read_token};
+use crate::origin::{Origin, base_url};
 use crate::secret::Secret;
 
 const OF_INSTANCE: &str = "http://169.254.169.254";
@@ -31,11 +31,30 @@ pub(super) async fn region(endpoint: Option<&str>, environment: &Environment) ->
     Ok(json::required(&identity, "region")?.to_owned())
 }
 
+/// The credentials of the container if it has a role, or else those of the instance.
 pub(super) async fn credentials(endpoint: Option<&str>, environment: &Environment) -> Result<Credentials, Error> {
-    let answer = match container_url(endpoint, environment)? {
-        Some(url) => of_container(&url, environment).await?,
-        None => Instance::open(endpoint, environment).await?.role().await?,
-    };
+    match container_credentials(endpoint, environment).await? {
+        Some(credentials) => Ok(credentials),
+        None => instance_credentials(endpoint, environment).await,
+    }
+}
+
+pub(super) async fn container_credentials(
+    endpoint: Option<&str>,
+    environment: &Environment,
+) -> Result<Option<Credentials>, Error> {
+    let Some(url) = container_url(endpoint, environment)? else { return Ok(None) };
+    key_in(&of_container(&url, environment).await?).map(Some)
+}
+
+pub(super) async fn instance_credentials(
+    endpoint: Option<&str>,
+    environment: &Environment,
+) -> Result<Credentials, Error> {
+    key_in(&Instance::open(endpoint, environment).await?.role().await?)
+}
+
+fn key_in(answer: &Value) -> Result<Credentials, Error> {
     Credentials::of(["AccessKeyId", "SecretAccessKey", "Token"].map(|name| json::text(&answer[name])))
         .ok_or_else(|| Error::new(format!("{:.80}", json::text(&answer["Code"]).unwrap_or("the answer has no key"))))
 }

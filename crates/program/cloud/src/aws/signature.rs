@@ -8,9 +8,9 @@ use quorate_base::percent::{self, AsciiSet};
 use ring::{digest, hmac};
 
 use crate::call::Call;
-use crate::client::authority;
 use crate::error::Error;
 use crate::local::now_ms;
+use crate::origin::authority;
 use crate::secret::Secret;
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";

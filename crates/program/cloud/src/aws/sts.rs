@@ -4,37 +4,49 @@ use std::path::Path;
 
 use super::signature::Credentials;
 use crate::call::{Call, form};
+use crate::client::Client;
 use crate::error::Error;
 use crate::local::read_token;
 
-/// A role, and where to assume it.
+/// A role to assume.
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Role<'a> {
     pub(super) arn: &'a str,
-    pub(super) session: &'a str,
-    pub(super) endpoint: String,
+    pub(super) session: Option<&'a str>,
+    pub(super) external_id: Option<&'a str>,
+    pub(super) duration_seconds: Option<&'a str>,
 }
 
-impl Role<'_> {
-    pub(super) async fn assume(&self, own: &Credentials, region: &str) -> Result<Credentials, Error> {
+/// Where roles are assumed.
+pub(super) struct Sts<'a> {
+    pub(super) endpoint: String,
+    pub(super) region: &'a str,
+    pub(super) client: &'a Client,
+}
+
+impl Sts<'_> {
+    pub(super) async fn assume(&self, role: &Role<'_>, own: &Credentials) -> Result<Credentials, Error> {
         const ACTION: &str = "AssumeRole";
-        granted(ACTION, own.signed(self.call(ACTION, "")?, region, "sts")?).await
+        let call = self.call(ACTION, role, ("ExternalId", role.external_id.unwrap_or_default()))?;
+        granted(ACTION, own.signed(call, self.region, "sts")?).await
     }
 
-    pub(super) async fn assume_with_token(&self, file: &Path) -> Result<Credentials, Error> {
+    pub(super) async fn assume_with_token(&self, role: &Role<'_>, file: &Path) -> Result<Credentials, Error> {
         const ACTION: &str = "AssumeRoleWithWebIdentity";
         let token = read_token(file).await?;
-        granted(ACTION, self.call(ACTION, token.expose())?.hiding(&token)).await
+        granted(ACTION, self.call(ACTION, role, ("WebIdentityToken", token.expose()))?.hiding(&token)).await
     }
 
-    fn call(&self, action: &str, token: &str) -> Result<Call, Error> {
+    fn call(&self, action: &str, role: &Role<'_>, proof: (&str, &str)) -> Result<Call, Error> {
         let fields = [
             ("Action", action),
             ("Version", "2011-06-15"),
-            ("RoleArn", self.arn),
-            ("RoleSessionName", self.session),
-            ("WebIdentityToken", token),
+            ("RoleArn", role.arn),
+            ("RoleSessionName", role.session.unwrap_or("quorate")),
+            ("DurationSeconds", role.duration_seconds.unwrap_or_default()),
+            proof,
         ];
-        Call::post_form(&format!("{}/", self.endpoint), form(&fields))
+        Ok(Call::post_form(&format!("{}/", self.endpoint), form(&fields))?.through(self.client))
     }
 }
 

@@ -6,8 +6,9 @@ use serde_json::{Value, json};
 use super::options::Options;
 use super::pages::Pages;
 use super::{Machine, Provider};
-use crate::aws::{Access, Credentials, endpoint, is_region};
+use crate::aws::{Access, Credentials, SharedConfig, is_region};
 use crate::call::{Call, Pending, escaped, form};
+use crate::client::Client;
 use crate::error::Error;
 use crate::json::{list, text};
 use crate::local::Environment;
@@ -37,6 +38,7 @@ struct Session {
     url: String,
     region: String,
     credentials: Credentials,
+    client: Client,
 }
 
 impl Aws {
@@ -74,10 +76,11 @@ impl Aws {
     }
 
     async fn session(&self, environment: &Environment, service: &str) -> Result<Session, Error> {
-        let region = self.access.nearest_region(environment).await?;
-        let credentials = self.access.credentials(environment, &region).await?;
-        let url = self.endpoint.clone().unwrap_or_else(|| endpoint(environment, service, &region)) + "/";
-        Ok(Session { url, region, credentials })
+        let shared = SharedConfig::load(environment).await?;
+        let region = self.access.nearest_region(&shared).await?;
+        let credentials = self.access.credentials(&shared, &region).await?;
+        let url = self.endpoint.clone().map_or_else(|| shared.endpoint(service, &region), Ok)? + "/";
+        Ok(Session { url, region, credentials, client: shared.client().clone() })
     }
 
     async fn instances(&self, environment: &Environment, address: &str) -> Result<Vec<Machine>, Error> {
@@ -95,7 +98,7 @@ impl Aws {
             // A tag's value is sent even if it is empty.
             let call =
                 Call::post_form(&session.url, format!("{fields}&Filter.2.Value.1={}", escaped(&self.tag_value)))?;
-            let page = session.credentials.signed(call, &session.region, "ec2")?.xml().await?;
+            let page = session.signed(call, "ec2")?.xml().await?;
             if page.name != "DescribeInstancesResponse" {
                 return Err(Error::new("the answer is not from EC2").about(&session.url));
             }
@@ -153,11 +156,15 @@ impl Provider for Aws {
 }
 
 impl Session {
+    fn signed(&self, call: Call, service: &str) -> Result<Call, Error> {
+        self.credentials.signed(call.through(&self.client), &self.region, service)
+    }
+
     async fn ecs(&self, action: &str, request: &Value) -> Result<Value, Error> {
         let call = Call::new(Method::POST, &self.url, request.to_string())?
             .header("content-type", "application/x-amz-json-1.1")?
             .header("x-amz-target", &format!("AmazonEC2ContainerServiceV20141113.{action}"))?;
-        self.credentials.signed(call, &self.region, "ecs")?.json().await.map_err(|error| error.about(action))
+        self.signed(call, "ecs")?.json().await.map_err(|error| error.about(action))
     }
 
     async fn ecs_list(&self, action: &str, mut request: Value, field: &str) -> Result<Vec<String>, Error> {

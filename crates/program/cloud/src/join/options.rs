@@ -2,7 +2,7 @@
 //! option stays hidden too.
 
 use super::syntax;
-use crate::client::{Origin, base_url};
+use crate::origin::{Origin, base_url};
 use crate::secret::{HIDDEN, Secret};
 
 #[derive(Clone, Copy, PartialEq, Eq)]

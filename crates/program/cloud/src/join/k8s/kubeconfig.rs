@@ -9,10 +9,11 @@ use serde_json::Value;
 
 use super::plugin;
 use super::server::Server;
-use crate::client::{Client, Origin, base_url};
+use crate::client::Client;
 use crate::error::Error;
 use crate::json::{list, required, text};
 use crate::local::{Environment, existing, offload, read, read_token};
+use crate::origin::{Origin, base_url};
 
 /// Ignoring one of these would mean a different route or identity.
 const UNSUPPORTED: [&str; 4] = ["proxy-url", "auth-provider", "username", "as"];
