@@ -7,10 +7,10 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use futures_util::future::BoxFuture;
 
+use crate::object_store::{ObjectStore, list};
 use crate::retention::expired;
-use crate::s3::{Bucket, Objects};
 use crate::snapshot::Snapshot;
-use crate::{directory, in_time, offload};
+use crate::{azure, directory, google, in_time, offload, s3};
 
 /// A place for snapshots.
 #[derive(Clone, Debug)]
@@ -18,19 +18,29 @@ pub enum Destination {
     /// A directory, which is created if needed.
     Directory(PathBuf),
     /// S3-compatible storage.
-    Bucket(Box<Bucket>),
+    S3(Box<s3::Bucket>),
+    /// Azure Blob Storage.
+    Azure(Box<azure::Container>),
+    /// Google Cloud Storage.
+    Google(Box<google::Bucket>),
+}
+
+/// A destination that is ready for use.
+enum Opened<'a> {
+    Directory(PathBuf),
+    Store(Box<dyn ObjectStore + 'a>),
 }
 
 impl Destination {
     /// Stores a snapshot. It appears in full or not at all.
     pub fn store<'a>(&'a self, snapshot: &'a Snapshot) -> BoxFuture<'a, Result<()>> {
         Box::pin(in_time(async move {
-            match self {
-                Self::Directory(path) => {
-                    let (path, snapshot) = (path.clone(), snapshot.clone());
+            match self.open().await? {
+                Opened::Directory(path) => {
+                    let snapshot = snapshot.clone();
                     offload(move || Ok(directory::store(&path, &snapshot)?)).await
                 }
-                Self::Bucket(bucket) => Objects::of(bucket).await?.store(snapshot).await,
+                Opened::Store(store) => store.store(snapshot).await,
             }
         }))
     }
@@ -45,10 +55,12 @@ impl Destination {
     ) -> BoxFuture<'a, Result<()>> {
         let (saved, bytes) = (saved.id, saved.bytes);
         Box::pin(in_time(async move {
+            if matches!(self, Self::S3(bucket) if bucket.static_name.is_some()) {
+                return Ok(());
+            }
             let mut outcome = Ok(());
-            match self {
-                Self::Directory(path) => {
-                    let path = path.clone();
+            match self.open().await? {
+                Opened::Directory(path) => {
                     let prune = move || {
                         for id in expired(&directory::list(&path, saved)?, saved, bytes, retain, interval)? {
                             outcome = outcome.and(directory::delete(&path, id).context(id.name()));
@@ -57,17 +69,25 @@ impl Destination {
                     };
                     offload(prune).await
                 }
-                Self::Bucket(bucket) if bucket.static_name.is_some() => Ok(()),
-                Self::Bucket(bucket) => {
-                    let objects = Objects::of(bucket).await?;
-                    let listing = objects.list(saved).await.context("can't list the bucket")?;
+                Opened::Store(store) => {
+                    let listing = list(&*store, saved).await.context("can't list the bucket")?;
                     for id in expired(&listing, saved, bytes, retain, interval)? {
-                        outcome = outcome.and(objects.delete(id).await.context(id.name()));
+                        outcome = outcome.and(store.delete(id).await.context(id.name()));
                     }
                     outcome
                 }
             }
         }))
+    }
+
+    /// Looks up the credentials anew, because temporary ones expire between snapshots.
+    async fn open(&self) -> Result<Opened<'_>> {
+        Ok(match self {
+            Self::Directory(path) => Opened::Directory(path.clone()),
+            Self::S3(bucket) => Opened::Store(Box::new(s3::Objects::of(bucket).await?)),
+            Self::Azure(container) => Opened::Store(Box::new(azure::Blobs::of(container).await?)),
+            Self::Google(bucket) => Opened::Store(Box::new(google::Objects::of(bucket).await?)),
+        })
     }
 }
 
@@ -75,7 +95,9 @@ impl std::fmt::Display for Destination {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Directory(path) => write!(f, "{}", path.display()),
-            Self::Bucket(bucket) => write!(f, "s3://{}/{}", bucket.name, bucket.key("")),
+            Self::S3(bucket) => write!(f, "s3://{}/{}", bucket.name, bucket.key("")),
+            Self::Azure(container) => write!(f, "{container}/"),
+            Self::Google(bucket) => write!(f, "gs://{}/", bucket.name),
         }
     }
 }

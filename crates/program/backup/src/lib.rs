@@ -1,4 +1,4 @@
-//! Verifies snapshots, and keeps them in directories and S3 buckets. `quorate snapshot agent` decides when.
+//! Verifies snapshots, and keeps them in directories and object stores. `quorate snapshot agent` decides when.
 //!
 //! **Invariant:** a [`Snapshot`] has been read back to its end, and its checksums match. Nothing else can be stored.
 //!
@@ -7,9 +7,14 @@
 //!
 //! Errors only go to an operator, so they are plain text with their context.
 
+pub mod azure;
 mod destination;
 mod directory;
+mod endpoint;
+pub mod google;
 mod id;
+mod object_store;
+mod requests;
 mod retention;
 pub mod s3;
 mod snapshot;
@@ -19,6 +24,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 
 pub use self::destination::Destination;
+pub use self::endpoint::Endpoint;
 pub use self::id::Id;
 pub use self::snapshot::Snapshot;
 

@@ -2,7 +2,6 @@
 
 mod bucket;
 mod objects;
-mod requests;
 
-pub use self::bucket::{Bucket, Encryption, Endpoint};
+pub use self::bucket::{Bucket, Encryption};
 pub(crate) use self::objects::Objects;

@@ -1,8 +1,11 @@
 //! The configuration of `snapshot agent`: the block `snapshot_agent` of some files, and flags, which override them.
 
+mod azure;
 mod destinations;
 mod files;
+mod google;
 mod keys;
+mod s3;
 mod values;
 
 use std::collections::BTreeMap;

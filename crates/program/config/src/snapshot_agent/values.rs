@@ -2,11 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use quorate_backup::Endpoint;
 use quorate_base::duration::GoDuration;
 
 use crate::entry::Origin;
 use crate::findings::{Finding, Findings};
 use crate::input;
+
+/// What an endpoint must be.
+pub(super) const URL: &str = "a URL such as https://HOST:PORT";
+
+/// A name that needs no escaping in a URL.
+pub(super) fn plain_name(text: &str) -> Option<String> {
+    text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte)).then(|| text.to_owned())
+}
 
 /// The last value of each key.
 #[derive(Default)]
@@ -52,6 +61,10 @@ impl Reader<'_> {
     pub(super) fn duration(&mut self, path: &str) -> Option<GoDuration> {
         let parse = |text: &str| GoDuration::parse(text).ok().filter(|duration| duration.0 >= 0);
         self.parse(path, "a duration such as 30m or 24h, or 0", parse)
+    }
+
+    pub(super) fn endpoint(&mut self, path: &str) -> Option<Endpoint> {
+        self.parse(path, URL, Endpoint::parse)
     }
 
     /// A key of the store or of a bucket, without slashes around it, that means the same to every server.
