@@ -45,8 +45,7 @@ def a_subscription_leaves_a_lost_server_only_for_a_better_one(stage: Stage):
     with blocked(*(f"from {agent.address} to {it.address} dport {RPC_PORT}" for it in others)):
         eventually(lambda: agent.request("PUT", f"agent/join/{first.address}")[0] == 200, "it had joined")
         check_watch(first, agent, "web-before")
-    # Quorate's connections come from the machine's first address.
-    with blocked(f"from 127.0.0.1 to {lost.address} dport {RPC_PORT}"):
+    with blocked(*(f"from {it.address} to {lost.address} dport {RPC_PORT}" for it in others)):
         check_watch(others[0], agent, "web-meanwhile")
         for server in (lost, others[1]):
             server.kill()
