@@ -80,7 +80,7 @@ impl Profiles {
         self.by_name.get(profile)?.get(key).map(String::as_str)
     }
 
-    /// How the chosen profile gets credentials. Only the default profile may say nothing about that.
+    /// How the chosen profile gets credentials. If it says nothing about that, the machine has them.
     pub(super) fn chain(&self) -> Result<Chain<'_>, Error> {
         let (mut name, mut roles) = (self.chosen.as_str(), Vec::new());
         while roles.len() <= ROLES_MAX {
@@ -91,7 +91,7 @@ impl Profiles {
             let Some(arn) = value("role_arn").filter(|_| !stands_for_key) else {
                 let source = match self.key(name).map_err(failed)? {
                     Some(key) => Source::Key(key),
-                    None if name == DEFAULT && roles.is_empty() => Source::Machine,
+                    None if roles.is_empty() && (name == DEFAULT || self.has_only_settings(name)) => Source::Machine,
                     None => return Err(failed(Error::new("it has no access key and no role_arn"))),
                 };
                 return Ok((source, roles));
@@ -115,6 +115,10 @@ impl Profiles {
             }
         }
         Err(Error::new(format!("AWS profile {:?}: source_profile leads to more than {ROLES_MAX} roles", self.chosen)))
+    }
+
+    fn has_only_settings(&self, name: &str) -> bool {
+        self.by_name.get(name).is_some_and(|profile| !UNSUPPORTED.iter().any(|key| profile.contains_key(*key)))
     }
 
     fn source_of_role(&self, name: &str) -> Result<Source<'static>, Error> {
@@ -202,13 +206,14 @@ mod tests {
     fn roles_are_assumed_from_the_source_outwards() {
         let config = "[profile two]\nrole_arn=2\nsource_profile=one\n[profile one]\nrole_arn=1\nsource_profile=own\n\
                       [profile own]\nrole_arn=0\nsource_profile=own\naws_session_token=old\n\
-                      [profile vm]\nrole_arn=3\ncredential_source=Ec2InstanceMetadata";
+                      [profile vm]\nrole_arn=3\ncredential_source=Ec2InstanceMetadata\n[profile eu]\nregion=eu";
         let credentials = "[own]\naws_access_key_id=id\naws_secret_access_key=s";
         for (chosen, source, arns) in [
             ("two", key("id"), vec!["1", "2"]),
             ("own", key("id"), vec!["0"]),
             ("vm", Source::Instance, vec!["3"]),
             (DEFAULT, Source::Machine, vec![]),
+            ("eu", Source::Machine, vec![]),
         ] {
             let all = profiles(chosen, &[config, credentials]);
             let (found, roles) = all.chain().unwrap();
