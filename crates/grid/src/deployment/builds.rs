@@ -3,13 +3,13 @@
 #![cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts compare builds in detail"))]
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::fmt::{self, Write as _};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
 use super::layout::Layout;
-use crate::schema::{Contact, KeyGroup, Role, Schema};
+use crate::schema::{Contact, KeyGroup, Link, Role, Schema, State};
 
 /// A hash of the contacts, states and links of a system, written as 16 hexadecimal digits.
 ///
@@ -61,20 +61,42 @@ impl From<BuildId> for String {
     }
 }
 
-/// One line for each item of these systems.
-fn describe(schema: &Schema, counts: impl Fn(usize) -> bool) -> Vec<String> {
-    let contacts = schema.contacts.iter().filter(|it| counts(it.system)).map(|it| {
-        let crosses = if it.crosses { " that crosses" } else { "" };
-        let key = if it.is_keyed { " with a key" } else { "" };
-        format!("the contact {} ({:?} of {}{crosses}{key})", it.path, it.role, values_of(it))
-    });
-    let states = schema.states.iter().filter(|it| counts(it.system));
-    let states = states.map(|it| format!("the state {} ({})", it.path, it.type_name));
-    let links = schema.links.iter().filter(|it| counts(it.system)).map(|it| {
-        let state = it.state.map(|state| format!(" with {}", schema.states[state].path)).unwrap_or_default();
-        let stops: String = it.stops().iter().map(|stop| format!(" until {}", schema.contacts[*stop].path)).collect();
-        format!("the link {} from {} to [{}]{state}{stops}", it.label, schema.way(&[it.from]), schema.way(&it.to))
-    });
+/// An item of a schema, which prints as one line. Links repeat paths, so all lines together may be far longer than the
+/// schema. They are hashed without being kept.
+enum Item<'a> {
+    Contact(&'a Contact),
+    State(&'a State),
+    Link(&'a Schema, &'a Link),
+}
+
+impl fmt::Display for Item<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Contact(it) => {
+                let crosses = if it.crosses { " that crosses" } else { "" };
+                let key = if it.is_keyed { " with a key" } else { "" };
+                write!(f, "the contact {} ({:?} of {}{crosses}{key})", it.path, it.role, values_of(it))
+            }
+            Self::State(it) => write!(f, "the state {} ({})", it.path, it.type_name),
+            Self::Link(schema, it) => {
+                let path = |contact: usize| &schema.contacts[contact].path;
+                write!(f, "the link {} from {} to [", it.label, path(it.from))?;
+                for (position, contact) in it.to.iter().enumerate() {
+                    write!(f, "{}{}", if position == 0 { "" } else { " -> " }, path(*contact))?;
+                }
+                f.write_str("]")?;
+                it.state.iter().try_for_each(|state| write!(f, " with {}", schema.states[*state].path))?;
+                it.stops().iter().try_for_each(|stop| write!(f, " until {}", path(*stop)))
+            }
+        }
+    }
+}
+
+/// The items of these systems.
+fn describe(schema: &Schema, counts: impl Fn(usize) -> bool) -> Vec<Item<'_>> {
+    let contacts = schema.contacts.iter().filter(|it| counts(it.system)).map(Item::Contact);
+    let states = schema.states.iter().filter(|it| counts(it.system)).map(Item::State);
+    let links = schema.links.iter().filter(|it| counts(it.system)).map(|it| Item::Link(schema, it));
     contacts.chain(states).chain(links).collect()
 }
 
@@ -83,9 +105,20 @@ fn values_of(contact: &Contact) -> String {
 }
 
 /// FNV-1a. It only has to catch accidental differences.
-fn hash(description: &[String]) -> u64 {
-    let bytes = description.iter().flat_map(|line| line.bytes().chain([b'\n']));
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+struct Fnv(u64);
+
+impl fmt::Write for Fnv {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        self.0 = text.bytes().fold(self.0, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
+        Ok(())
+    }
+}
+
+fn hash(description: &[Item<'_>]) -> u64 {
+    let mut hash = Fnv(0xcbf2_9ce4_8422_2325);
+    // Hashing can't fail.
+    let _ = description.iter().try_for_each(|item| writeln!(hash, "{item}"));
+    hash.0
 }
 
 /// A hash of what runs in one subsystem.
@@ -95,14 +128,17 @@ pub(crate) fn shape(layout: &Layout, subsystem: usize) -> u64 {
 
 pub(crate) fn first_difference(ours: &Schema, theirs: &Schema) -> String {
     let [ours, theirs] = [ours, theirs].map(|schema| describe(schema, |_| true));
-    let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours == theirs).count();
-    let [ours, theirs] = [&ours, &theirs].map(|lines| lines.get(same).map_or("nothing", String::as_str));
+    let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours.to_string() == theirs.to_string()).count();
+    let [ours, theirs] = [&ours, &theirs].map(|lines| lines.get(same).map_or("nothing".to_owned(), Item::to_string));
     format!("where this host has {ours}, that one has {theirs}")
 }
 
 /// Why a subsystem of one build can't call a subsystem of the other. Anything inside a subsystem may differ.
 pub(crate) fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
     let mut obstacles = Vec::new();
+    if old.schema() == new.schema() {
+        return obstacles;
+    }
     if old.schema().name != new.schema().name {
         obstacles.push(format!("the name of the system changes from {} to {}", old.schema().name, new.schema().name));
     }

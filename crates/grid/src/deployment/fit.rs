@@ -5,6 +5,9 @@ use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread, is_setting};
 use super::layout::Layout;
 use crate::schema::{KeyGroup, ROOT, Role};
 
+/// How many subsystems are suggested for a path that is none.
+const PATHS_LISTED_MAX: usize = 20;
+
 /// The error has a line for each reason why the system can't be deployed.
 pub(crate) fn check_marks(layout: &Layout) -> Result<(), String> {
     if !layout.subsystems.contains(&ROOT) {
@@ -40,8 +43,8 @@ pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), Stri
         problems.push(format!("{path}: it has {} hosts, and must have 1 to {INSTANCES_MAX}", place.hosts.len()));
     }
     for (path, place) in &descriptor.places {
-        let settings = place.hosts.iter().filter(|name| is_setting(name));
-        problems.extend(settings.map(|name| format!("{path}: {name:?} is a setting, not a host")));
+        let setting = place.hosts.iter().find(|name| is_setting(name));
+        problems.extend(setting.map(|name| format!("{path}: {name:?} is a setting, not a host")));
     }
     for KeyGroup { whole, count, .. } in layout.partitioned() {
         let hosts = descriptor.places.get(whole).map_or(0, |place| place.hosts.len());
@@ -66,7 +69,9 @@ fn why_no_place(layout: &Layout, path: &str) -> String {
     }
     let mut paths = Vec::from_iter(layout.paths().map(whole));
     paths.dedup();
-    format!("there is no such system; there are {}", paths.join(", "))
+    let others = paths.drain(PATHS_LISTED_MAX.min(paths.len())..).count();
+    let more = if others == 0 { String::new() } else { format!(" and {others} more") };
+    format!("there is no such system; there are {}{more}", paths.join(", "))
 }
 
 fn problem_with(layout: &Layout, subsystem: usize, descriptor: &Descriptor) -> Option<String> {

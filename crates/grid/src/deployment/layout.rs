@@ -1,17 +1,26 @@
 //! How a system divides into subsystems.
 
+use std::collections::BTreeSet;
+
 use crate::schema::{KeyGroup, ROOT, Role, Schema, UNHANDLED};
 
 pub(crate) struct Layout {
     schema: Schema,
     /// The systems whose boundaries cross. Each comes before those in it.
     pub(crate) subsystems: Vec<usize>,
+    /// For each system, the subsystem that it runs in.
+    around: Vec<usize>,
 }
 
 impl Layout {
     pub(crate) fn new(schema: &Schema) -> Self {
-        let crosses = |it: &usize| schema.contacts.iter().any(|contact| contact.system == *it && contact.crosses);
-        Self { schema: schema.clone(), subsystems: (0..schema.systems.len()).filter(crosses).collect() }
+        let subsystems = BTreeSet::from_iter(schema.contacts.iter().filter(|it| it.crosses).map(|it| it.system));
+        let mut around = Vec::with_capacity(schema.systems.len());
+        for (position, system) in schema.systems.iter().enumerate() {
+            let outer = system.parent.and_then(|parent| around.get(parent).copied()).unwrap_or(ROOT);
+            around.push(if subsystems.contains(&position) { position } else { outer });
+        }
+        Self { schema: schema.clone(), subsystems: subsystems.into_iter().collect(), around }
     }
 
     pub(crate) fn schema(&self) -> &Schema {
@@ -43,7 +52,7 @@ impl Layout {
 
     /// The subsystem that a system runs in.
     pub(crate) fn around(&self, system: usize) -> usize {
-        self.schema.outwards(system).find(|it| self.subsystems.contains(it)).unwrap_or(ROOT)
+        self.around[system]
     }
 
     /// The subsystem that calls this one.

@@ -69,8 +69,9 @@ impl Overview {
         for (name, it) in &mut all {
             it.trouble = self.troubles.iter().find(|trouble| trouble.subsystem == *name).cloned();
         }
-        let blocked =
-            BTreeSet::from_iter(all.iter().filter(|(_, it)| it.is_stuck()).flat_map(|(name, _)| around(name)));
+        // Unlike `collect`, this drops duplicates as they come.
+        let mut blocked = BTreeSet::new();
+        blocked.extend(all.iter().filter(|(_, it)| it.is_stuck()).flat_map(|(name, _)| around(name)));
         let finished = all.iter().map(|(name, it)| Subsystem {
             name: name.clone(),
             caller: around(name).find(|path| all.contains_key(*path)).map(str::to_owned),

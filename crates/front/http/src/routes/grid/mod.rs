@@ -1,22 +1,22 @@
 //! `/v1/grids` and `/v1/grid/`: what `quorate grid` does, through the same keys and with the caller's token.
 
+mod bounds;
 mod render;
 mod store;
 
-use std::collections::BTreeMap;
-
 use futures_util::future::try_join_all;
 use hyper::StatusCode;
-use quorate_grid::deployment::{BuildId, Descriptor, Keys, Plan};
-use quorate_grid::schema::Schema;
+use quorate_grid::deployment::{Descriptor, Keys, Plan};
 use quorate_protocol::{Access, Resource};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb};
 use serde_json::{Value, json};
 
-use self::store::{Grid, TOO_LARGE};
+use self::bounds::TOO_LARGE;
+use self::store::{RunningSchemas, Stored};
 use super::{Action, HandlerFuture, kv};
 use crate::call::Call;
-use crate::reply::{Outcome, Refused, show_filtered};
+use crate::encode;
+use crate::reply::{self, Outcome, Refused, show_filtered};
 
 pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
 pub(super) const GET: Action = Action::Do(|call| Box::pin(get(call)) as HandlerFuture);
@@ -39,8 +39,12 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
 }
 
 async fn row(call: &Call, name: String) -> Result<Value, Refused> {
-    match store::read(call, &name).await {
-        Ok(grid) => Ok(call.server.node.offload(move || render::summary(&name, &grid)).await?),
+    let summary = async {
+        let (stored, name) = (store::read(call, &name).await?, name.clone());
+        call.server.node.offload(move || stored.parse().map(|grid| render::summary(&name, &grid))).await?
+    };
+    match summary.await {
+        Ok(row) => Ok(row),
         // One such grid must not hide the others.
         Err(Refused { status: StatusCode::FORBIDDEN | TOO_LARGE, text }) => Ok(render::unknown(&name, &text)),
         Err(refused) => Err(refused),
@@ -49,11 +53,19 @@ async fn row(call: &Call, name: String) -> Result<Value, Refused> {
 
 async fn get(call: Call) -> Result<Outcome, Refused> {
     let name = name(&call)?;
-    let grid = store::read(&call, &name).await?;
-    if grid.overview.is_empty() && grid.schema.is_none() {
-        return Err(Refused::not_found(format!("There is no grid {name:?}")));
-    }
-    call.json_offloaded(grid.freshness, move || render::detail(&name, &grid)).await
+    let stored = store::read(&call, &name).await?;
+    let (freshness, pretty) = (stored.freshness, call.pretty());
+    let detail = move || {
+        let grid = stored.parse()?;
+        if grid.overview.is_empty() && grid.schema.is_none() {
+            return Err(Refused::not_found(format!("There is no grid {name:?}")));
+        }
+        Ok(encode::json(&render::detail(&name, &grid), pretty))
+    };
+    let mut reply = reply::json(call.server.node.offload(detail).await??);
+    reply.headers_mut().insert(reply::KNOWN_LEADER, reply::truth(freshness.known_leader));
+    reply.headers_mut().insert(reply::LAST_CONTACT, freshness.last_contact_ms.into());
+    Ok(Outcome::Ready(reply))
 }
 
 async fn put(mut call: Call) -> Result<Outcome, Refused> {
@@ -64,30 +76,39 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
         cas.ok_or_else(|| Refused::bad_request("The parameter cas is missing; use the Index of the grid"))?;
     }
     let text = kv::take_value(&mut call).await?;
-    let grid = store::read(&call, &name).await?;
-    let (index, value) = (grid.overview.index, KeyValue { value: (&*text).into(), flags: 0 });
+    let stored = store::read(&call, &name).await?;
+    let (index, value) = (stored.index(), KeyValue { value: (&*text).into(), flags: 0 });
     if cas.is_some_and(|cas| cas != index) {
         return Err(conflict());
     }
-    let running = store::running_schemas(&call, &name, &grid).await?;
-    let (version, plan) = call.server.node.offload(move || plan(&grid, &running, &text)).await??;
+    let running = store::running_schemas(&call, &name, &stored).await?;
+    let pretty = call.pretty();
+    let answer = move || {
+        let (version, plan) = plan(&stored, &running, &text)?;
+        let steps = Vec::from_iter(plan.to_string().lines().map(str::to_owned));
+        Ok::<_, Refused>(encode::json(&json!({ "Version": version, "Written": writes, "Steps": steps }), pretty))
+    };
+    let answer = call.server.node.offload(answer).await??;
     if writes && !kv::apply(&call, KeyOperation { key: key.as_str().into(), verb: KeyVerb::Cas(value, index) }).await? {
         return Err(conflict());
     }
-    let steps = Vec::from_iter(plan.to_string().lines().map(str::to_owned));
-    Ok(Outcome::Ready(call.json(&json!({ "Version": version, "Written": writes, "Steps": steps }))))
+    Ok(Outcome::Ready(reply::json(answer)))
 }
 
 /// The version of a new descriptor, and what it changes. The schema stays, so that never takes a restart.
-fn plan(grid: &Grid, running: &BTreeMap<BuildId, Schema>, text: &[u8]) -> Result<(u64, Plan), Refused> {
+fn plan(stored: &Stored, running: &RunningSchemas, text: &[u8]) -> Result<(u64, Plan), Refused> {
+    let (grid, running) = (stored.parse()?, running.parse()?);
     let text = str::from_utf8(text).map_err(|_| Refused::bad_request("The descriptor is not UTF-8"))?;
     let descriptor =
         Descriptor::parse(text).map_err(|error| Refused::bad_request(format!("The descriptor is invalid: {error}")))?;
-    store::check_descriptor(&descriptor)?;
+    bounds::check_descriptor(&descriptor)?;
     let Some(schema) = &grid.schema else {
         return Err(Refused::bad_request("The store has no schema of this grid; start one of its hosts first"));
     };
-    let plan = grid.overview.plan(Some(schema), running, (schema, &descriptor)).map_err(Refused::bad_request)?;
+    for schema in running.values().chain([schema]) {
+        bounds::check_instances(schema, &descriptor)?;
+    }
+    let plan = grid.overview.plan(Some(schema), &running, (schema, &descriptor)).map_err(Refused::bad_request)?;
     Ok((descriptor.version, plan))
 }
 

@@ -8,6 +8,9 @@ use serde_json::{Value, json};
 use super::store::Grid;
 use crate::encode::text_of;
 
+/// A row has this much of its problem, which may quote a whole key.
+const PROBLEM_BYTES_MAX: usize = 4 << 10;
+
 /// A row of the list.
 pub(super) fn summary(name: &str, grid: &Grid) -> Value {
     let (state, problems) = condition(grid, &grid.overview.subsystems(grid.schema.as_ref()));
@@ -16,7 +19,7 @@ pub(super) fn summary(name: &str, grid: &Grid) -> Value {
         "Version": grid.overview.descriptor().map(|it| it.version),
         "Hosts": grid.overview.hosts.len(),
         "State": state,
-        "Problem": problems.first().map_or("", String::as_str),
+        "Problem": problems.first().map_or("", |problem| &problem[..problem.floor_char_boundary(PROBLEM_BYTES_MAX)]),
     })
 }
 
