@@ -14,9 +14,12 @@ use quorate_base::WallClock as _;
 use quorate_base::host::RealWallClock;
 use quorate_config::settings::{AuditFile, LogFileSettings};
 
-use super::file::LogFile;
+use super::file::{LogFile, end_last_line};
 use super::lost::Lost;
 use super::queue::{Place, Queue};
+
+/// How many bytes of events may wait for a file. The event of a transaction names all its keys, and may be large.
+const BYTES_WAITING_MAX: usize = 16 << 20;
 
 /// Starts the thread that writes one file.
 pub(super) fn start(settings: &AuditFile, lost: &Lost) -> io::Result<Queue> {
@@ -27,7 +30,7 @@ pub(super) fn start(settings: &AuditFile, lost: &Lost) -> io::Result<Queue> {
         String::new()
     };
     let writer = Writer { settings: settings.clone(), output: None, is_failing: false };
-    Queue::start("log-audit", writer, lost.clone(), say_lost)
+    Queue::with_room("log-audit", BYTES_WAITING_MAX, writer, lost.clone(), say_lost)
 }
 
 struct Writer {
@@ -116,6 +119,9 @@ fn append_to(path: &Path, mode: u32) -> io::Result<File> {
     if is_new {
         // The umask may have taken some away.
         file.set_permissions(Permissions::from_mode(mode))?;
+    } else if file.metadata()?.is_file() {
+        // A file may allow appending without reading.
+        let _ = OpenOptions::new().read(true).append(true).open(path).and_then(|mut file| end_last_line(&mut file));
     }
     Ok(file)
 }

@@ -1,12 +1,12 @@
 //! The log file, which is replaced by a new one when it is large or old enough.
 //!
 //! As in Consul, the name of each file has the time when it was started, `consul-1700000000000000000.log`, in
-//! nanoseconds since 1970; the newest is written to. A line that can't be written is lost here, but still goes to
-//! standard output.
+//! nanoseconds since 1970; the newest is written to, also after a restart. So a restart removes no history. A line
+//! that can't be written is lost here, but still goes to standard output.
 
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -33,15 +33,22 @@ pub(super) struct LogFile {
 }
 
 impl LogFile {
-    /// Begins a file, and removes old ones past their number.
+    /// Continues the newest file, or else begins one.
     pub(super) fn open(settings: LogFileSettings, now: Duration) -> io::Result<Self> {
         Self::with_mode(settings, PRIVATE, now)
     }
 
     /// The same with these permissions for its files.
     pub(super) fn with_mode(settings: LogFileSettings, mode: u32, now: Duration) -> io::Result<Self> {
-        prune(&settings)?;
-        let begun_ns = nanoseconds(now);
+        // A directory may allow writing without listing.
+        let newest = existing(&settings.path).ok().and_then(|mut files| files.pop());
+        if let Some((begun_ns, path)) = &newest
+            && let Ok((file, bytes)) = reopen(path, mode)
+        {
+            return Ok(Self { settings, mode, file, begun_ns: *begun_ns, bytes });
+        }
+        // Old files go at the next rotation.
+        let begun_ns = nanoseconds(now).max(newest.map_or(0, |(begun_ns, _)| begun_ns.saturating_add(1)));
         let file = create(&settings.path, mode, begun_ns)?;
         Ok(Self { settings, mode, file, begun_ns, bytes: 0 })
     }
@@ -58,7 +65,7 @@ impl LogFile {
         if is_full || age >= self.settings.age_max {
             prune(&self.settings)?;
             // The clock may stand still or go back; names must not.
-            self.begun_ns = nanoseconds(now).max(self.begun_ns + 1);
+            self.begun_ns = nanoseconds(now).max(self.begun_ns.saturating_add(1));
             self.file = create(&self.settings.path, self.mode, self.begun_ns)?;
             self.bytes = 0;
         }
@@ -95,8 +102,7 @@ fn directory(path: &Path) -> &Path {
 fn create(path: &Path, mode: u32, begun_ns: u64) -> io::Result<File> {
     let (before, after) = name_parts(path);
     let name = format!("{before}{begun_ns:0TIME_DIGITS$}{after}");
-    let file =
-        OpenOptions::new().create(true).write(true).truncate(true).mode(mode).open(directory(path).join(name))?;
+    let file = OpenOptions::new().create(true).append(true).mode(mode).open(directory(path).join(name))?;
     if mode != PRIVATE {
         // The umask may have taken some away.
         file.set_permissions(Permissions::from_mode(mode))?;
@@ -104,22 +110,50 @@ fn create(path: &Path, mode: u32, begun_ns: u64) -> io::Result<File> {
     Ok(file)
 }
 
+/// Opens a file of an earlier run to append to it, and returns its length.
+fn reopen(path: &Path, mode: u32) -> io::Result<(File, u64)> {
+    // In a directory that others may write to, it may be a trap.
+    let found = path.symlink_metadata()?;
+    let mut file = OpenOptions::new().read(true).append(true).open(path)?;
+    if !found.is_file() || found.uid() != rustix::process::geteuid().as_raw() || found.ino() != file.metadata()?.ino() {
+        return Err(io::ErrorKind::PermissionDenied.into());
+    }
+    file.set_permissions(Permissions::from_mode(mode))?;
+    // On a full disk this fails, and so will the next lines. A new file would not help.
+    let _ = end_last_line(&mut file);
+    Ok((file, found.len()))
+}
+
+/// Ends a line that a crash has cut short, so that it doesn't spoil the next one.
+pub(super) fn end_last_line(file: &mut File) -> io::Result<()> {
+    let Some(last) = file.metadata()?.len().checked_sub(1) else { return Ok(()) };
+    let mut byte = [0];
+    file.read_exact_at(&mut byte, last)?;
+    if byte == *b"\n" { Ok(()) } else { file.write_all(b"\n") }
+}
+
+/// The files of a log with their times, the oldest first.
+fn existing(path: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+    let (before, after) = name_parts(path);
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(directory(path))? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let time = name.strip_prefix(&before).and_then(|rest| rest.strip_suffix(&after));
+        if let Some(time) = time.filter(|time| time.len() == TIME_DIGITS).and_then(|time| time.parse().ok()) {
+            files.push((time, entry.path()));
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
 /// Removes the oldest files past the number that is kept.
 fn prune(settings: &LogFileSettings) -> io::Result<()> {
     if settings.files_max == 0 {
         return Ok(());
     }
-    let (before, after) = name_parts(&settings.path);
-    let mut old: Vec<(u64, PathBuf)> = Vec::new();
-    for entry in std::fs::read_dir(directory(&settings.path))? {
-        let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let time = name.strip_prefix(&before).and_then(|rest| rest.strip_suffix(&after));
-        if let Some(time) = time.filter(|time| time.len() == TIME_DIGITS).and_then(|time| time.parse().ok()) {
-            old.push((time, entry.path()));
-        }
-    }
-    old.sort();
+    let old = existing(&settings.path)?;
     let kept = usize::try_from(settings.files_max).unwrap_or(0);
     for (_, path) in old.iter().take(old.len().saturating_sub(kept)) {
         std::fs::remove_file(path)?;
@@ -130,6 +164,27 @@ fn prune(settings: &LogFileSettings) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_restart_continues_the_newest_file_until_it_is_due() {
+        let directory = std::env::temp_dir().join(format!("quorate-log-restarts-{}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
+        let path = directory.join("agent.txt");
+        let settings = LogFileSettings { path, bytes_max: 12, age_max: Duration::from_secs(60), files_max: 2 };
+        let run = |seconds, line: &str| {
+            let now = Duration::from_secs(seconds);
+            LogFile::open(settings.clone(), now).unwrap().write_line(line.as_bytes(), now).unwrap();
+            let files = existing(&settings.path).unwrap();
+            Vec::from_iter(files.iter().map(|(_, path)| std::fs::read_to_string(path).unwrap()))
+        };
+        for (seconds, line) in [(1, "a\n"), (2, "b\n"), (3, "cut"), (4, "c\n")] {
+            assert_eq!(run(seconds, line).len(), 1);
+        }
+        assert_eq!(run(5, "d\n"), ["a\nb\ncut\nc\nd\n"]);
+        assert_eq!(run(6, "full\n"), ["a\nb\ncut\nc\nd\n", "full\n"]);
+        assert_eq!(run(66, "old\n")[1..], ["full\n", "old\n"]);
+        std::fs::remove_dir_all(&directory).unwrap();
+    }
 
     #[test]
     fn files_are_replaced_by_size_and_age_and_only_so_many_are_kept() {

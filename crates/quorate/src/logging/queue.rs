@@ -29,6 +29,7 @@ pub(super) struct Queue {
 
 struct Shared {
     waiting: Mutex<Waiting>,
+    bytes_max: usize,
     /// The thread waits for it.
     filled: Condvar,
     /// A flush waits for it.
@@ -52,8 +53,19 @@ impl Queue {
         lost: Lost,
         say_lost: impl Fn(u64) -> String + Send + 'static,
     ) -> std::io::Result<Self> {
+        Self::with_room(name, BYTES_WAITING_MAX, place, lost, say_lost)
+    }
+
+    /// The same with room for this many bytes of lines.
+    pub(super) fn with_room(
+        name: &str,
+        bytes_max: usize,
+        place: impl Place,
+        lost: Lost,
+        say_lost: impl Fn(u64) -> String + Send + 'static,
+    ) -> std::io::Result<Self> {
         let (waiting, filled, emptied) = (Mutex::default(), Condvar::new(), Condvar::new());
-        let shared = Arc::new(Shared { waiting, filled, emptied, lost });
+        let shared = Arc::new(Shared { waiting, bytes_max, filled, emptied, lost });
         let writer = shared.clone();
         std::thread::Builder::new().name(name.to_owned()).spawn(move || writer.write_to(place, say_lost))?;
         Ok(Self { shared })
@@ -62,7 +74,7 @@ impl Queue {
     /// Puts a line into the queue if there is room.
     pub(super) fn put(&self, line: &[u8]) {
         let mut waiting = self.shared.lock();
-        if waiting.lines.len() + line.len() > BYTES_WAITING_MAX {
+        if waiting.lines.len() + line.len() > self.shared.bytes_max {
             waiting.lost += 1;
             self.shared.lost.count(1);
             return;
