@@ -24,10 +24,10 @@ def until(what, condition):
 class Configured(Agent):
     """An agent. DIR in its configuration stands for its own directory."""
 
-    def __init__(self, directory, arguments):
+    def __init__(self, directory, arguments, wan_port=-1):
         self.directory = directory
         (directory / "config").mkdir(parents=True)
-        arguments = [f"-config-dir={directory}/config", "-serf-wan-port=-1", *arguments]
+        arguments = [f"-config-dir={directory}/config", f"-serf-wan-port={wan_port}", *arguments]
         super().__init__(str(directory), directory.name, False, arguments, "")
 
     def configure(self, text, name="agent.hcl"):

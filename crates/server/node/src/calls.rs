@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::{Buf, Bytes, BytesMut};
 use quorate_base::Host;
 use quorate_peer::{Call, CallError, CallStream, Endpoint, Outcome, Target};
+use quorate_protocol::{Body, FederationRequest};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -18,6 +19,13 @@ pub(crate) const ARCHIVE: u8 = 3;
 pub(crate) const BOOTSTRAP: u8 = 4;
 /// A call about a migration from Consul.
 pub(crate) const MIGRATION: u8 = 5;
+/// A pull, whose answer is a stream of [pages](crate::pages).
+pub(crate) const PAGES: u8 = 6;
+
+/// Whether a request is sent as [`PAGES`].
+pub(crate) fn is_paged(body: &Body) -> bool {
+    matches!(body, Body::Federation(request) if matches!(**request, FederationRequest::Pull(_)))
+}
 
 /// How long an archive may take to arrive. A slow reader may need hours.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_hours(24);
@@ -51,7 +59,7 @@ pub(crate) async fn fetch_archive(
 /// The longest encoded reply before an archive.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
-/// What precedes the pieces of an archive: the length of the encoded reply, then the reply.
+/// An encoded reply in a stream: its length, then the reply.
 pub(crate) fn with_length(head: &Bytes) -> Bytes {
     [&(head.len() as u32).to_le_bytes()[..], head].concat().into()
 }

@@ -14,8 +14,8 @@ use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration, Servic
 use crate::Wan;
 use crate::acl::{AclConfig, AgentTokens};
 use crate::ca::Issuing;
-use crate::client::RequestRate;
 use crate::route::{LeaderWait, Links, Peers, Timeouts};
+use crate::throttle::RequestRate;
 
 /// The usual [`Config::read_wait`]: just enough to replace a leader that has fallen silent.
 pub const READ_WAIT: Duration = Duration::from_millis(950);

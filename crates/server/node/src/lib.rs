@@ -45,6 +45,7 @@ mod local;
 mod members;
 mod migrator;
 mod node;
+mod pages;
 mod pool;
 mod reads;
 mod restore;
@@ -52,12 +53,14 @@ mod role;
 mod route;
 #[cfg(feature = "sabotage")]
 mod sabotage;
+mod secrets;
 mod server;
 mod service_ca;
 mod start;
 mod store;
 #[cfg(test)]
 mod tests;
+mod throttle;
 mod wan;
 mod workers;
 mod writes;
@@ -69,7 +72,7 @@ pub use quorate_consensus::{
 
 pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
 pub use self::ca::{Introducer, Issuing, Newcomer};
-pub use self::client::{RequestRate, Subject};
+pub use self::client::Subject;
 pub use self::cluster::{
     ANY_POOL_FILE, COURSE_FILE, Cluster, ClusterConfig, ClusterError, KeepCluster, OWN_POOL_FILE, WanConfig,
     start as start_cluster, uses_own_servers,
@@ -97,5 +100,6 @@ pub use self::server::{Leadership, LeadershipWatch};
 #[cfg(feature = "sabotage")]
 pub use self::store::clocks::history::last_change_of_leader;
 pub use self::store::watch::{Watch, Woken};
+pub use self::throttle::RequestRate;
 pub use self::wan::{ForeignDatacenters, Wan};
 pub use self::workers::{Permit, Permits};

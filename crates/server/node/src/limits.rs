@@ -1,23 +1,25 @@
-//! Limits the rates of reads and writes that a server accepts from all clients together.
+//! Limits the rates of reads and writes that a server accepts from all clients together. Its sources
+//! [share](crate::throttle) each rate.
 //!
 //! What keeps a cluster alive, or lets an operator repair it, is never limited.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use quorate_base::metrics::{Counter, MetricName, Registry};
 use quorate_base::throttle::LogThrottle;
-use quorate_protocol::{Body, ConfigQuery, Query, Refusal, Request};
+use quorate_protocol::{Body, Caller, ConfigQuery, Query, Refusal, Request};
 use quorate_state::Operation;
 use tokio::time::Instant;
 
-use crate::client::{RequestRate, Throttle};
+use crate::acl::Acl;
+use crate::throttle::{RequestRate, Source, Throttle, TokenStanding};
 
 /// The prefix of the keys of database leases. Reading one is not limited: without its lease, a database stops writing.
 pub const LEASE_PREFIX: &str = "quorate/leases/";
 
-/// How many seconds' worth of requests may come at once, as in Consul.
+/// How many seconds' worth of requests may come from one source at once, as in Consul.
 const BURST_SECONDS: f64 = 10.0;
 /// How often an exceeded limit is logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -94,6 +96,15 @@ impl Kind {
     }
 }
 
+/// What this node knows about a caller's token without asking anybody.
+fn token_standing(caller: &Caller, acl: &Arc<Acl>) -> TokenStanding {
+    match caller.token() {
+        None => TokenStanding::Missing,
+        Some(_) if acl.permissions_now(caller).is_some_and(|known| known.is_ok()) => TokenStanding::Accepted,
+        Some(_) => TokenStanding::Unknown,
+    }
+}
+
 /// Applies the limits.
 pub(crate) struct Limiter {
     /// Whether there is any limit. Without one, a request takes no lock.
@@ -146,11 +157,12 @@ impl Limiter {
     }
 
     /// Counts a request, and returns its refusal if it must not be served.
-    pub(crate) fn refusal(&self, request: &Request, leads: impl FnOnce() -> bool) -> Option<Refusal> {
+    pub(crate) fn refusal(&self, request: &Request, acl: &Arc<Acl>, leads: impl FnOnce() -> bool) -> Option<Refusal> {
         let kind = Kind::of(&request.body).filter(|_| !request.caller.is_itself())?;
+        let source = Source::of(request, token_standing(&request.caller, acl));
         let buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         let bucket = if kind == Kind::Read { &buckets.reads } else { &buckets.writes };
-        bucket.as_ref().filter(|bucket| bucket.throttle.admit().is_err())?.exceeded.increment();
+        bucket.as_ref().filter(|bucket| !bucket.throttle.admit(source))?.exceeded.increment();
         let limit_enforced = buckets.limits.is_enforced;
         drop(buckets);
         self.log.write(self.started.elapsed(), kind, |more| {

@@ -64,6 +64,8 @@ pub(super) struct SyncState {
     pub(super) failures: u32,
     /// Whether a pause after a failure is under way.
     is_pausing: bool,
+    /// Whether a pause has just ended. A backlog may take long then, as under a rate limit, so statuses go first.
+    has_paused: bool,
     /// Whether aliases are being evaluated.
     pub(super) is_evaluating: bool,
 }
@@ -178,6 +180,7 @@ impl Machine {
 
     pub(super) fn retry_is_due(&mut self) {
         self.sync.is_pausing = false;
+        self.sync.has_paused = true;
         self.emit(Effect::Sync);
     }
 
@@ -232,6 +235,12 @@ impl Machine {
             let node = self.settings.node.clone();
             return Some(Step::Register(Box::new(Registration { node, ..Registration::default() })));
         }
+        if self.sync.has_paused {
+            match self.take_statuses() {
+                Some(step) => return Some(step),
+                None => self.sync.has_paused = false,
+            }
+        }
         let node = self.settings.node.name.clone();
         if let Some(id) = self.sync.gone_services.pop_first() {
             return Some(Step::Deregister(Deregistration {
@@ -263,6 +272,20 @@ impl Machine {
         };
         let checks = if fitting.is_empty() { vec![first] } else { fitting };
         Some(self.registration(None, checks))
+    }
+
+    /// A write of new statuses, for checks that don't wait for their service.
+    fn take_statuses(&mut self) -> Option<Step> {
+        let is_ready = |id: &&Id| {
+            let service = self.checks.get(*id).map(|entry| &*entry.definition.service_id);
+            service.is_some_and(|service| !self.sync.dirty_services.contains(service))
+                && !self.sync.output_only.contains(*id)
+                && !self.sync.is_sent_alone(Entry::Check((*id).clone()))
+        };
+        let mut ready = self.sync.dirty_checks.iter().filter(is_ready).take(CHECKS_IN_STEP_MAX).peekable();
+        let writer = self.writer_of_check(ready.peek()?);
+        let checks = self.fitting(ready, &writer, 0);
+        (!checks.is_empty()).then(|| self.registration(None, checks))
     }
 
     /// The checks that are registered together with a service, so that it never appears without them: as many as fit.

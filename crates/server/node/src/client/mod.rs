@@ -10,7 +10,6 @@
 mod contact;
 mod follow;
 mod lookups;
-mod rate;
 mod route;
 mod views;
 
@@ -24,8 +23,6 @@ use tokio::time::Instant;
 
 use self::contact::Contact;
 pub(crate) use self::lookups::Lookups;
-pub use self::rate::RequestRate;
-pub(crate) use self::rate::Throttle;
 use self::route::ToServers;
 pub use self::views::Subject;
 #[cfg(test)]
@@ -35,6 +32,7 @@ pub(crate) use self::views::{Known, Part, ViewKey};
 use crate::local::Local;
 use crate::route::{LeaderWait, Links, Marks, Route as _, Router, SharedQueries, next_try};
 use crate::store::Store;
+use crate::throttle::RequestRate;
 use crate::workers::Workers;
 
 /// See the module's description.

@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::contact::Contact;
-use super::rate::{RequestRate, Throttle};
 use crate::route::{Marks, Peers, Route, Router, Target};
+use crate::throttle::{RequestRate, Source, Throttle, TokenStanding};
 
 /// The pause before retrying servers that did not answer.
 const RETRY: Duration = Duration::from_millis(250);
@@ -75,8 +75,15 @@ impl Route for ToServers {
         self.peers.as_ref().map_or(FORMAT_FIRST, |peers| peers.format().min(self.format_newest))
     }
 
-    fn prepare(&self, _: &mut Body) -> Result<(), Refusal> {
-        self.throttle.as_ref().map_or(Ok(()), Throttle::admit).inspect_err(|_| self.throttled.increment())
+    fn prepare(&self, request: &mut Request) -> Result<(), Refusal> {
+        // Only servers know which tokens exist.
+        let token = request.caller.token().map_or(TokenStanding::Missing, |_| TokenStanding::Accepted);
+        if self.throttle.as_ref().is_none_or(|throttle| throttle.admit(Source::of(request, token))) {
+            return Ok(());
+        }
+        self.throttled.increment();
+        // The words are Consul's.
+        Err(Refusal::Other("RPC rate limit exceeded".to_owned()))
     }
 
     fn marks(&self) -> Option<&Marks> {

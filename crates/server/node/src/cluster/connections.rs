@@ -12,6 +12,7 @@ use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, Tra
 use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
 use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 use quorate_protocol::tags::PoolKind;
+use quorate_protocol::{Refusal, Reply};
 use quorate_state::{FORMAT_FIRST, FORMAT_NEWEST, Format};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -21,6 +22,7 @@ use super::admission::Admission;
 use super::choice::Choice;
 use crate::calls::{CONSENSUS, MIGRATION, REQUEST, fetch_archive};
 use crate::members::{Presence, Servers, distinct};
+use crate::pages;
 use crate::route::{Fault, Foreign, Peers, Switch};
 
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
@@ -137,6 +139,20 @@ impl Peers for Connections {
         Box::pin(
             async move { fetch_archive(&host, &endpoint, &target, request).await.map_err(|error| failure(&error)) },
         )
+    }
+
+    fn pull(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: Bytes,
+        silence_max: Duration,
+    ) -> BoxFuture<'static, Result<Result<Reply, Refusal>, TransportError>> {
+        let (host, endpoint) = (self.host.clone(), self.endpoint.clone());
+        let target = self.target(to, &member.address);
+        Box::pin(async move {
+            pages::fetch(&host, &endpoint, &target, request, silence_max).await.map_err(|error| failure(&error))
+        })
     }
 
     fn server(&self) -> Option<(NodeId, Member)> {

@@ -13,8 +13,9 @@ use uuid::Uuid;
 use super::bootstrap::Bootstrap;
 use super::identity::ClusterId;
 use super::registrar::Issuer;
-use crate::calls::{ARCHIVE, BOOTSTRAP, CONSENSUS, MIGRATION, REQUEST, with_length};
-use crate::node::{Asker, Node, serve_archive, serve_bytes};
+use crate::calls::{ARCHIVE, BOOTSTRAP, CONSENSUS, MIGRATION, PAGES, REQUEST, with_length};
+use crate::node::{Asker, Node, serve_archive, serve_bytes, serve_pull};
+use crate::pages;
 use crate::server::Server;
 
 /// The context needed to handle calls from other nodes.
@@ -49,6 +50,11 @@ impl Handler for Incoming {
     fn stream(&self, request: Request, mut stream: CallStream) -> BoxFuture<'static, Result<(), Refusal>> {
         let (node, asker) = (self.node.clone(), self.asker(&request.from));
         async move {
+            let gone = |_| Refusal::Unanswered("the node that asked is gone".to_owned());
+            if request.kind == PAGES {
+                let (reply, format) = serve_pull(&node, &request.body, asker).await;
+                return pages::send(&mut stream, reply, format).await.map_err(gone);
+            }
             if request.kind != ARCHIVE {
                 let kind = request.kind;
                 return Err(Refusal::Refused(format!(
@@ -56,7 +62,6 @@ impl Handler for Incoming {
                 )));
             }
             let (head, archive) = serve_archive(&node, &request.body, asker).await;
-            let gone = |_| Refusal::Unanswered("the node that asked is gone".to_owned());
             stream.send(with_length(&head)).await.map_err(gone)?;
             let Some(mut archive) = archive else { return Ok(()) };
             while let Some(piece) = archive.recv().await {

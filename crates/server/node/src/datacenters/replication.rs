@@ -1,10 +1,10 @@
 //! Keeps one copy up to date: pulls changes from its source, and commits them here.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use quorate_protocol::{
     Caller, Delta, FederationReply, FederationRequest, Pull, Refusal, ReplicationStatus, Reply, Request, Update,
-    bytes_of,
 };
 use quorate_state::{
     ANONYMOUS_TOKEN, Change, Cursor, FederationOperation, Feed, Index, Operation, Response, Revocation, State, Topic,
@@ -16,6 +16,7 @@ use super::foreign_source::{ForeignSource, continues_copy, has_deleted};
 use super::progress::Listed;
 use crate::AgentToken;
 use crate::leader::Leader;
+use crate::pages::{PAGE_BYTES, take_page};
 use crate::wan::Link;
 
 /// How long a pull waits for a change. After a failure, the lag is too high by this much at most.
@@ -23,9 +24,6 @@ const PULL_WAIT: Duration = Duration::from_secs(5);
 
 /// Failed rounds back off from the first to the second. News from a link, a new token or consent end a pause.
 const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(10)];
-
-/// Roughly how many bytes go into one log entry: few enough to let other writes through in between.
-const STEP_BYTES: usize = 256 << 10;
 
 /// How often the log repeats that replication fails.
 const REMINDER: Duration = Duration::from_secs(60);
@@ -169,7 +167,7 @@ impl Replicator<'_> {
             Change::Revoked(token) if state.token(token.accessor).is_some() && !state.is_revoked(token) => Some(*token),
             _ => None,
         });
-        let tokens: Vec<_> = tokens.take(STEP_BYTES / size_of::<Revocation>()).collect();
+        let tokens: Vec<_> = tokens.take(PAGE_BYTES / size_of::<Revocation>()).collect();
         if !tokens.is_empty() && state.has_read_only_acls() {
             self.leader.propose(&Operation::Federation(FederationOperation::Revoke(tokens).into())).await?;
         }
@@ -275,7 +273,7 @@ impl Replicator<'_> {
     }
 
     async fn report_revocations(&self, link: &Link, caller: Caller, tokens: &[Revocation]) -> Result<(), Refusal> {
-        for tokens in tokens.chunks(STEP_BYTES / size_of::<Revocation>()) {
+        for tokens in tokens.chunks(PAGE_BYTES / size_of::<Revocation>()) {
             match link
                 .send(Request::by(caller.clone(), FederationRequest::Revoke(tokens.to_vec()).into()).to(&self.source))
                 .await
@@ -291,19 +289,9 @@ impl Replicator<'_> {
     }
 
     async fn commit(&self, Update { changes, end, .. }: Update) -> Result<(), Refusal> {
-        let mut rest = &changes[..];
+        let mut rest = VecDeque::from(changes);
         for step in 0.. {
-            let mut bytes = 0;
-            let count = rest
-                .iter()
-                .take_while(|change| {
-                    let fits = bytes < STEP_BYTES;
-                    bytes += size(change);
-                    fits
-                })
-                .count();
-            let changes = rest[..count].into();
-            rest = &rest[count..];
+            let changes = take_page(&mut rest).into();
             let copy = FederationOperation::Copy {
                 feed: self.pull.feed.clone(),
                 step,
@@ -352,16 +340,4 @@ impl Replicator<'_> {
             (status.last_error, status.is_failing, progress.is_behind) = (Some((now_ms, error)), true, true);
         });
     }
-}
-
-/// Roughly how many bytes a change takes in the log.
-fn size(change: &Change) -> usize {
-    const FIXED: usize = 64;
-    FIXED
-        + match change {
-            Change::Key(key, entry) => key.as_bytes().len() + entry.as_ref().map_or(0, |entry| entry.value.len()),
-            Change::Config(edit) => bytes_of(edit),
-            Change::Acl(entry) => bytes_of(entry),
-            Change::AclGone(_) | Change::Revoked(_) | Change::TokenChanged(_) => 0,
-        }
 }

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_protocol::{Body, Caller, FederationReply, FederationRequest, Refusal, Reply, Request, message};
-use quorate_state::{FORMAT_OF_MESH, Feed};
+use quorate_state::{FORMAT_OF_MESH, Feed, Format};
 
 use super::Node;
+use crate::calls::is_paged;
+use crate::throttle::Source;
 
 /// Who sent an encoded request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,19 +23,33 @@ pub enum Asker {
     Removed,
 }
 
-/// Handles an encoded request from another node. A server's request is never forwarded again: retrying elsewhere is
-/// up to the sender. A client agent's request is forwarded, because the agent doesn't know the leader.
+/// A server's request is never forwarded again: retrying elsewhere is up to the sender. A client agent's request is
+/// forwarded, because the agent doesn't know the leader.
+async fn serve_from(node: &Arc<Node>, request: Request, from: Asker) -> Result<Reply, Refusal> {
+    let wait = node.leader_wait().for_others();
+    match from {
+        Asker::Server => node.serve_here(&request, wait).await.reply().await,
+        Asker::Client(_) => node.serve(request, wait).await.reply().await,
+        Asker::Remote(_) | Asker::Removed => node.serve_for_remote(request, wait).await.reply().await,
+    }
+}
+
+/// Answers an encoded pull. Also returns the format for its pages.
+pub(crate) async fn serve_pull(node: &Arc<Node>, request: &[u8], from: Asker) -> (Result<Reply, Refusal>, Format) {
+    match read_request(request, from) {
+        Ok((request, format)) if is_paged(&request.body) => (serve_from(node, request, from).await, format),
+        Ok((_, format)) => (Err(Refusal::Other("only a pull is answered in pages".to_owned())), format),
+        Err(refusal) => (Err(refusal), quorate_state::FORMAT_FIRST),
+    }
+}
+
+/// Handles an encoded request from another node.
 pub(crate) async fn serve_bytes(node: &Arc<Node>, request: &[u8], from: Asker) -> Bytes {
     let (request, format) = match read_request(request, from) {
         Ok(read) => read,
         Err(refusal) => return message::encode_reply(&Err(refusal), quorate_state::FORMAT_FIRST),
     };
-    let wait = node.leader_wait().for_others();
-    let mut reply = match from {
-        Asker::Server => node.serve_here(&request, wait).await.reply().await,
-        Asker::Client(_) => node.serve(request, wait).await.reply().await,
-        Asker::Remote(_) | Asker::Removed => node.serve_for_remote(request, wait).await.reply().await,
-    };
+    let mut reply = serve_from(node, request, from).await;
     // An older client agent still learns about the other copies.
     if format < FORMAT_OF_MESH
         && let Ok(Reply::Federation(reply)) = &mut reply
@@ -77,7 +93,7 @@ pub(crate) async fn serve_archive(
     }
 }
 
-pub(crate) fn read_request(bytes: &[u8], from: Asker) -> Result<(Request, quorate_state::Format), Refusal> {
+pub(crate) fn read_request(bytes: &[u8], from: Asker) -> Result<(Request, Format), Refusal> {
     let read = message::decode_request(bytes);
     let (mut request, format) =
         read.map_err(|error| Refusal::Other(format!("a node sent a request that can't be read: {error}")))?;
@@ -85,8 +101,11 @@ pub(crate) fn read_request(bytes: &[u8], from: Asker) -> Result<(Request, quorat
     request.client = match from {
         Asker::Server => return Ok((request, format)),
         Asker::Client(_) if is_heartbeat => return Err(Refusal::denied("only servers may ask this")),
-        // Requests that originate on the agent's own host are charged to that host.
-        Asker::Client(address) => request.client.filter(|client| !client.is_loopback()).or(Some(address)),
+        Asker::Client(_) if Source::syncing_node(&request).is_some() => None,
+        // Requests that originate on the agent's own host are charged to that host, unless it is this one.
+        Asker::Client(address) => {
+            request.client.filter(|client| !client.is_loopback() || address.is_loopback()).or(Some(address))
+        }
         Asker::Remote(address) => Some(address),
         Asker::Removed if is_heartbeat => None,
         Asker::Removed => return Err(Refusal::NoPath),

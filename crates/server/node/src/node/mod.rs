@@ -13,7 +13,7 @@ use quorate_protocol::{
 use tokio::time::Instant;
 
 pub use self::encoded::Asker;
-pub(crate) use self::encoded::{read_request, serve_archive, serve_bytes};
+pub(crate) use self::encoded::{read_request, serve_archive, serve_bytes, serve_pull};
 use crate::acl::{Acl, AclWriter};
 use crate::ca::Ca;
 use crate::config_entries::ConfigWriter;
@@ -158,7 +158,7 @@ impl Node {
         }
         let is_leader = || self.status().role == quorate_consensus::Role::Leader;
         if self.limiter.is_on()
-            && let Some(refusal) = self.limiter.refusal(request, is_leader)
+            && let Some(refusal) = self.limiter.refusal(request, &self.acl, is_leader)
         {
             return Served::Now(Err(refusal));
         }

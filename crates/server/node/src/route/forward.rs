@@ -19,6 +19,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::switch::{Switch, passes_hold};
 use super::{Fault, Foreign, LATE, LeaderWait, Peers, Router, Target, is_from_lost_server, next_try};
+use crate::calls::is_paged;
 
 /// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
 /// receiver's may be older still.
@@ -69,7 +70,7 @@ impl Forwarded {
     /// that a stale answer does not go back in time.
     async fn reply(&mut self) -> Result<Option<Reply>, Refusal> {
         let route = self.router.route.clone();
-        route.prepare(&mut self.request.body)?;
+        route.prepare(&mut self.request)?;
         let (Some(marks), Body::Ask(ask)) = (route.marks().filter(|_| !self.is_remote()), &self.request.body) else {
             return self.first_reply().await;
         };
@@ -257,6 +258,9 @@ impl Forwarded {
         if let Body::Save(_) = &self.request.body {
             return self.router.fetch(server, &self.request).await;
         }
+        if is_paged(&self.request.body) {
+            return self.router.pull(server, &self.request).await;
+        }
         if let Some(wait) = self.wait().copied() {
             return self.router.send(server, &self.request, wait.at_most + self.router.timeouts.request).await;
         }
@@ -372,6 +376,14 @@ impl Router {
             Reply::Archive(archive) => Ok(Reply::Archive(Archive { pieces, ..archive })),
             other => Err(Failure::answered(unexpected_reply(&other))),
         }
+    }
+
+    /// The same for a pull, whose answer comes in pages.
+    async fn pull(&self, from: &Target, request: &Request) -> Result<Reply, Failure> {
+        let started = Instant::now();
+        let (peers, bytes) = self.encode(request)?;
+        let pulled = peers.pull(from.0, &from.1, bytes, self.timeouts.request).await;
+        pulled.map_err(|error| Failure::of(&error, false, started))?.map_err(Failure::answered)
     }
 
     /// The encoded request, and the transport to send it over.

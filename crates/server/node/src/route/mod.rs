@@ -63,7 +63,7 @@ pub(crate) trait Route: Send + Sync + 'static {
     fn format(&self) -> Format;
 
     /// Prepares a request before it is first sent, or refuses to send it.
-    fn prepare(&self, body: &mut Body) -> Result<(), Refusal>;
+    fn prepare(&self, request: &mut Request) -> Result<(), Refusal>;
 
     /// The indices of recent answers, if the next target's state may be older than the last one's.
     fn marks(&self) -> Option<&Marks>;

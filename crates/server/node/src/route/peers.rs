@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_consensus::{BoxFuture, Member, NodeId, TransportError};
 use quorate_protocol::migration::{MigrationReply, MigrationRequest};
+use quorate_protocol::{Refusal, Reply, message};
 use quorate_state::Format;
 use tokio::sync::mpsc;
 
@@ -46,6 +47,20 @@ pub trait Peers: Send + Sync + 'static {
         member: &Member,
         request: Bytes,
     ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>>;
+
+    /// The same for a pull, whose answer may be longer than a message. The server may be silent for `silence_max`.
+    fn pull(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: Bytes,
+        silence_max: Duration,
+    ) -> BoxFuture<'static, Result<Result<Reply, Refusal>, TransportError>> {
+        let answer = self.ask(to, member, request, silence_max);
+        Box::pin(async move {
+            message::decode_reply(&answer.await?).map_err(|error| TransportError::Failed(error.to_string()))
+        })
+    }
 
     /// A server for a client agent to ask. The choice is sticky as long as that server responds.
     fn server(&self) -> Option<(NodeId, Member)>;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_consensus::{BoxFuture, Consensus, NodeId, Role};
-use quorate_protocol::{Body, Refusal, Reply};
+use quorate_protocol::{Refusal, Reply, Request};
 use quorate_state::Format;
 use tokio::time::Instant;
 
@@ -56,8 +56,8 @@ impl Route for ToLeader {
         self.store.published().format()
     }
 
-    fn prepare(&self, body: &mut Body) -> Result<(), Refusal> {
-        demand_newest(body);
+    fn prepare(&self, request: &mut Request) -> Result<(), Refusal> {
+        demand_newest(&mut request.body);
         Ok(())
     }
 

@@ -18,7 +18,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::link::{Link, REQUESTS_MAX, WAITS_MAX};
 use super::remote::Remote;
-use crate::calls::{REQUEST, fetch_archive};
+use crate::calls::{REQUEST, fetch_archive, is_paged};
+use crate::pages;
 use crate::route::{LeaderWait, decode, next_try};
 
 /// How long a query waits at a server of Consul at a time. It can't be cancelled, so long waits would pile up there.
@@ -165,6 +166,9 @@ impl Link {
                 Reply::Archive(archive) => Ok(Reply::Archive(Archive { pieces, ..archive })),
                 _ => Err(Refusal::wrong_reply()),
             }));
+        }
+        if is_paged(&request.body) {
+            return Box::pin(pages::fetch(host, &self.endpoint, target, bytes, self.context.timeouts.request)).await;
         }
         let answer =
             self.endpoint.call(target, Call { kind: REQUEST, is_urgent: false, deadline, request: bytes }).await?;
