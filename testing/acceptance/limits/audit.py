@@ -3,6 +3,7 @@
 import json
 import os
 import socket
+import urllib.parse
 
 from lib.checks import call, same
 from stage import staged, until
@@ -143,7 +144,80 @@ def removed_files_come_back_and_other_files_stay(stage):
     assert dated.exists()
 
 
+@staged
+def events_show_what_acted(stage):
+    agent = stage.start(AUDIT)
+    padding = "&".join(f"dummy{number}=1" for number in range(30)) + "&pretty" * 30
+    same(agent.ask("DELETE", f"/v1/kv/{'%61' * 1000}%2Fb?{padding}&recurse").status, 200)
+    request = completed(agent, f"/v1/kv/{'a' * 1000}/b")["request"]
+    same([request["query_params"], request["unknown_params"]], [{"pretty": "", "recurse": ""}, 30])
+    agent.ask("GET", f"/v1/health/service/web?tag=a&tag=b&index={'0' * 300}7&index=8&wait=1ms")
+    request = completed(agent, "/v1/health/service/web")["request"]
+    same([request["query_params"], request["repeated_params"]], [{"index": "7", "tag": "a", "wait": "1ms"}, {"tag": ["b"]}])
+
+    steps = [{"KV": {"Verb": "set", "Key": f"{number:0>1000}", "Value": "czNjcmV0"}} for number in range(126)]
+    steps += [{"KV": {"Verb": "delete-tree", "Key": "app/"}}]
+    steps += [{"Service": {"Verb": "delete", "Node": agent.node, "Service": {"ID": "web-1", "Service": "web"}}}]
+    call(agent.http_port, "txn", steps)
+    expected = [{"type": "KV", "verb": step["KV"]["Verb"], "name": step["KV"]["Key"]} for step in steps[:-1]]
+    expected += [{"type": "Service", "verb": "delete", "name": "web-1", "node": agent.node}]
+    same(completed(agent, "/v1/txn")["operations"], expected)
+    call(agent.http_port, "catalog/deregister", {"Datacenter": "dc1", "Node": "db"})
+    expected = [{"type": "Node", "verb": "deregister", "node": "db", "datacenter": "dc1"}]
+    same(completed(agent, "/v1/catalog/deregister")["operations"], expected)
+    assert "czNjcmV0" not in (agent.directory / "audit/a.json").read_text()
+
+
+@staged
+def no_log_has_a_secret_wherever_it_was_put(stage):
+    settings = ACL + AUDIT + 'log_level = "debug"'
+    server, client = stage.start(settings), stage.start(settings, "client")
+    server.wait_for(f"/v1/acl/token/self?token={ROOT}", bool)
+    token = call(server.http_port, "acl/token", {}, ROOT)
+    for agent in [server, client]:
+        for secret in [token["SecretID"], "s3cret-recovery"]:
+            escaped = "".join(f"%{byte:02X}" for byte in secret.encode())
+            places = ["acl/explain?accessor=", "kv/a%3Ftoken=", "kv/a?", "kv/a?x=", "kv/a?dc=", "kv/a?raw=", "kv/", "nothing/"]
+            places += ["acl/policy/", "ACL/token/", "%61cl/token/", "acl/tokens?filter=SecretID==", "kv/a?a;b&token="]
+            for target in (f"/v1/{place}{form}" for place in places for form in [secret, escaped, escaped.replace("%", "%25")]):
+                agent.ask("GET", target, None, [("User-Agent", secret), ("Via", secret)])
+            agent.ask("PUT", "/v1/txn", json.dumps([{"KV": {"Verb": "get", "Key": secret}}]).encode())
+        for target in ["acl/explain?accessor=unknown-s3cret", "kv/a%253FTOKEN%253Dunknown-s3cret", "kv/last"]:
+            agent.ask("GET", f"/v1/{target}")
+        completed(agent, "/v1/kv/last")
+        agent.logs("url=/v1/kv/last")
+        for path in [agent.directory / "audit/a.json", agent.log_path]:
+            text = urllib.parse.unquote(urllib.parse.unquote(path.read_text()))
+            same([line for line in text.splitlines() if token["SecretID"][9:] in line or "s3cret" in line][:1], [])
+    # Other ids are shown by an agent that can tell.
+    key = "/v1/kv/adf4238a-882b-9ddc-4a9d-5b6758e4159e"
+    for agent, endpoint, accessor in [(server, key, token["AccessorID"]), (client, "/v1/kv/adf4238a-<hidden>", "<hidden>")]:
+        agent.ask("GET", f"{key}?accessor={token['AccessorID']}")
+        same(completed(agent, endpoint)["request"]["query_params"], {"accessor": accessor})
+
+
+@staged
+def restarts_keep_the_history(stage):
+    audit = 'audit { enabled = true sink "a" { path = "DIR/a.json" rotate_duration = "24h" rotate_max_files = 1 } }'
+    agent = stage.start(audit + ' log_file = "DIR/b.log" log_rotate_max_files = 1 log_level = "debug"')
+
+    def has_first_request(pattern):
+        return any("/v1/kv/first" in file.read_text() for file in agent.directory.glob(pattern))
+
+    agent.ask("GET", "/v1/kv/first")
+    until("it is logged", lambda: has_first_request("a-*.json") and has_first_request("b-*.log"))
+    for _ in range(4):
+        agent.kill()
+        agent.start()
+    agent.ask("GET", "/v1/kv/last")
+    until("it is audited", lambda: any("/v1/kv/last" in file.read_text() for file in agent.directory.glob("a-*.json")))
+    same([has_first_request("a-*.json"), has_first_request("b-*.log")], [True, True])
+
+
 TESTS = [
+    events_show_what_acted,
+    no_log_has_a_secret_wherever_it_was_put,
+    restarts_keep_the_history,
     events_name_the_token_but_no_secret,
     long_requests_are_audited,
     sinks_rotate_fail_and_stall_independently,

@@ -1,8 +1,10 @@
 //! The events of the audit log, in the format of Consul Enterprise: one before a request is handled, and one after.
 //!
-//! **Invariant:** an event has no body, and no token from a header, the query or the path.
+//! **Invariant:** of a body, an event has only the names of what it touches. Every text from the client has passed
+//! through a [`Redactor`](crate::redact::Redactor).
 
 mod auth;
+mod operations;
 mod request;
 
 use std::sync::Arc;
@@ -15,6 +17,8 @@ use quorate_protocol::Caller;
 use serde::Serialize;
 
 use self::auth::{Auth, Identities};
+pub(crate) use self::operations::Operations;
+use self::operations::Touched;
 pub(crate) use self::request::AuditedRequest;
 
 /// Takes each event as a line of JSON. It must not block.
@@ -36,9 +40,14 @@ impl Auditor {
     }
 
     /// Writes the first event of a request.
-    pub(crate) async fn start(self: Arc<Self>, caller: Caller, request: AuditedRequest) -> Operation {
+    pub(crate) async fn start(
+        self: Arc<Self>,
+        caller: Caller,
+        request: AuditedRequest,
+        operations: Operations,
+    ) -> Operation {
         let auth = self.identities.of(&caller).await;
-        let operation = Operation { auditor: self, caller, auth, request, status: None };
+        let operation = Operation { auditor: self, caller, auth, request, operations, status: None };
         operation.write("OperationStart", None);
         operation
     }
@@ -50,6 +59,7 @@ pub(crate) struct Operation {
     caller: Caller,
     auth: Option<Auth>,
     request: AuditedRequest,
+    operations: Operations,
     status: Option<StatusCode>,
 }
 
@@ -72,6 +82,7 @@ impl Operation {
             timestamp: now,
             auth: self.auth.as_ref().unwrap_or(&nobody),
             request: &self.request,
+            operations: self.operations.noted(),
             response,
             stage,
         };
@@ -105,6 +116,9 @@ struct Payload<'a> {
     timestamp: Time,
     auth: &'a Auth,
     request: &'a AuditedRequest,
+    /// Known once the body has been read, so never in the first event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    operations: Option<&'a [Touched]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     response: Option<Response<'a>>,
     stage: &'static str,

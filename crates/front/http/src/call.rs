@@ -3,6 +3,7 @@
 mod body;
 
 use std::borrow::Cow;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -14,6 +15,7 @@ use quorate_protocol::{
     Access, Caller, Consistency, FederationReply, FederationRequest, Permissions, Resource, Served,
 };
 
+use crate::audit::Operations;
 use crate::body::RequestBody;
 use crate::encode;
 use crate::options::Options;
@@ -153,8 +155,15 @@ impl Call {
 
     /// The same in a datacenter that the body names; empty for this one.
     pub(crate) async fn serve_in(&self, datacenter: &str, body: protocol::Body) -> Served {
-        let request =
-            protocol::Request { datacenter: datacenter.into(), caller: self.caller(), client: self.peer, body };
+        if let Some(operations) = self.head.extensions.get::<Operations>() {
+            operations.note(&self.server.node, datacenter, &body);
+        }
+        let client = match body {
+            // A write without a client would count as the agent's own, so a Unix socket stands for this host.
+            protocol::Body::Propose(_) => self.peer.or(Some(Ipv4Addr::LOCALHOST.into())),
+            _ => self.peer,
+        };
+        let request = protocol::Request { datacenter: datacenter.into(), caller: self.caller(), client, body };
         if self.server.node.is_on_standby() && !self.server.node.is_remote(datacenter) {
             return Box::pin(self.serve_on_standby(request)).await;
         }

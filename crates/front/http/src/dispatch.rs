@@ -35,8 +35,10 @@ use crate::ui;
 
 /// Answers a request, or parks it.
 pub(crate) async fn answer(server: Arc<Shared>, peer: Peer, request: Request<RequestBody>) -> Outcome {
-    let last_step =
-        LastStep { log: RequestLog::new(&request, peer), permission: server.in_force().rules.permission(&request) };
+    let last_step = LastStep {
+        log: RequestLog::new(&request, peer, &server.node),
+        permission: server.in_force().rules.permission(&request),
+    };
     match answer_without_headers(server.clone(), peer, request).await {
         Outcome::Ready(reply) => Outcome::Ready(last_step.finish(&server, reply)),
         // Many queries are parked, so one is wrapped only if there is something to add or to log.
@@ -91,7 +93,7 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
         Ok(held) => held,
         Err(error) => return Outcome::Ready(common.add_to(Refused::from(error).into_reply())),
     };
-    let call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters };
+    let call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters: parameters.for_route() };
     let outcome = match (check_own_permission(&call, route, place).await, action) {
         (Err(refused), _) => Outcome::Ready(refused.into_reply()),
         (Ok(()), Action::Ask(parse)) => ask::answer(call, parse, common.gzip).await,

@@ -41,6 +41,7 @@ mod origins;
 mod path;
 mod prepared;
 mod query;
+mod redact;
 mod render;
 mod reply;
 mod request_log;

@@ -1,5 +1,7 @@
 //! The query of a request, parsed once, the way Go's `net/url` parses it.
 
+pub(crate) mod known;
+
 use std::borrow::Cow;
 
 use quorate_base::percent::{decode_form, encode_form};
@@ -8,6 +10,8 @@ use quorate_base::percent::{decode_form, encode_form};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parameters {
     pairs: Vec<Parameter>,
+    /// Whether a route reads them.
+    is_for_route: bool,
 }
 
 /// A name and a value.
@@ -26,7 +30,12 @@ impl Parameters {
             let (name, value) = at.map_or((pair, &[][..]), |at| (&pair[..at], &pair[at + 1..]));
             Ok((decoded(name)?, decoded(value)?))
         });
-        Ok(Self { pairs: pairs.collect::<Result<_, _>>()? })
+        Ok(Self { pairs: pairs.collect::<Result<_, _>>()?, is_for_route: false })
+    }
+
+    /// Hands them to a route. Tests then fail if it reads a parameter that the audit log would leave out.
+    pub(crate) fn for_route(self) -> Self {
+        Self { is_for_route: true, ..self }
     }
 
     /// Names and values in order; invalid UTF-8 becomes U+FFFD. A name without a value has an empty one.
@@ -34,7 +43,8 @@ impl Parameters {
         self.pairs.iter().map(|(name, value)| (String::from_utf8_lossy(name), String::from_utf8_lossy(value)))
     }
 
-    fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+    fn values<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a [u8]> {
+        debug_assert!(!self.is_for_route || known::kind_of(name).is_some(), "add {name:?} to query/known.rs");
         self.pairs.iter().filter(move |(other, _)| **other == *name.as_bytes()).map(|(_, value)| &**value)
     }
 
@@ -50,13 +60,12 @@ impl Parameters {
 
     /// Like [`Self::first`], as bytes.
     pub fn first_bytes(&self, name: &str) -> &[u8] {
-        let found = self.pairs.iter().find(|(other, _)| **other == *name.as_bytes());
-        found.map_or(&[], |(_, value)| value)
+        self.values(name).next().unwrap_or_default()
     }
 
     /// Whether a parameter is present, with or without a value.
     pub fn has(&self, name: &str) -> bool {
-        self.pairs.iter().any(|(other, _)| **other == *name.as_bytes())
+        self.values(name).next().is_some()
     }
 
     /// All parameters, sorted by name and encoded again, as Go's `Values.Encode` writes them.

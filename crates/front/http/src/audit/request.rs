@@ -1,37 +1,49 @@
-//! A request as the audit log shows it: without secrets, and of bounded size.
+//! A request as the audit log shows it: as the server reads it, without secrets, and of bounded size.
+//!
+//! Each known parameter has room of its own, so nothing that a client adds can push out one that acts.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use hyper::Request;
-use quorate_node::Handle;
+use quorate_base::percent::{self, AsciiSet};
 use serde::Serialize;
 
 use crate::query::Parameters;
-use crate::request_log::{HIDDEN, path_without_tokens};
+use crate::query::known::{Kind, kind_of};
+use crate::redact::{Redactor, Tokens};
+use crate::routes::{self, Found};
 
 /// A longer path is cut. With the next two limits, this keeps a few huge requests from filling the log's queue.
 const PATH_BYTES_MAX: usize = 2_048;
 /// The same for every other text.
 const TEXT_BYTES_MAX: usize = 256;
-/// Further parameters are left out.
-const PARAMETERS_MAX: usize = 24;
+/// How many values of a repeated parameter are shown. Routes refuse more tags and more metadata than this.
+const VALUES_MAX: usize = 64;
 
-/// A token, and what an OIDC provider sends back to the web UI.
-const SECRET_PARAMETERS: [&str; 3] = ["token", "code", "state"];
+/// What stays escaped in a path.
+const ESCAPED_IN_PATH: &AsciiSet = &percent::component_except(b"/!$&'()*+,;=:@[]");
+
 /// The headers in which proxies name the real client.
 const PROXY_HEADERS: [&str; 5] = ["Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"];
 
 /// The field `request` of an event.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub(crate) struct AuditedRequest {
     operation: String,
     endpoint: String,
     remote_addr: String,
     user_agent: String,
     host: String,
+    /// The first value of each known parameter.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     query_params: BTreeMap<String, String>,
+    /// The further values of those of which all count.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    repeated_params: BTreeMap<String, Vec<String>>,
+    /// How many parameters no route reads. Even their names may be secrets.
+    #[serde(skip_serializing_if = "is_zero")]
+    unknown_params: usize,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     headers: BTreeMap<&'static str, String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -43,37 +55,61 @@ impl AuditedRequest {
         request: &Request<B>,
         parameters: &Parameters,
         from: Option<SocketAddr>,
-        node: &Handle,
+        tokens: &dyn Tokens,
     ) -> Self {
-        let mut truncated = parameters.iter().count() > PARAMETERS_MAX;
-        let mut cut = |text: &str, bytes_max: usize| {
-            truncated |= text.len() > bytes_max;
-            text[..text.floor_char_boundary(bytes_max)].to_owned()
-        };
-        let mut query_params = BTreeMap::new();
-        for (name, value) in parameters.iter().take(PARAMETERS_MAX) {
-            let is_secret = SECRET_PARAMETERS.iter().any(|secret| name.eq_ignore_ascii_case(secret));
-            // `?raw?token=...` is a common slip.
-            let is_secret = is_secret || name.to_ascii_lowercase().ends_with("token") || value.contains("token=");
-            let value = cut(if is_secret { HIDDEN } else { &value }, TEXT_BYTES_MAX);
-            query_params.entry(cut(&name, TEXT_BYTES_MAX)).or_insert(value);
-        }
-        let present = PROXY_HEADERS.into_iter().filter(|name| request.headers().contains_key(*name));
-        let headers = present.map(|name| (name, cut(&header(request, name), TEXT_BYTES_MAX))).collect();
+        let redactor = Redactor::new(tokens);
+        let mut this = Self::default();
+        this.endpoint = this.cut(&redactor.path(&normalized(request.uri().path())), PATH_BYTES_MAX);
+        // That is Go's name for the client of a Unix socket.
+        this.remote_addr = from.map_or_else(|| "@".to_owned(), |from| from.to_string());
         // HTTP/2 has the host in the URL, where a password may precede it.
-        let host = request.uri().authority().and_then(|authority| authority.as_str().rsplit('@').next());
-        Self {
-            operation: cut(request.method().as_str(), TEXT_BYTES_MAX),
-            endpoint: cut(&endpoint(request.uri().path(), node), PATH_BYTES_MAX),
-            // That is Go's name for the client of a Unix socket.
-            remote_addr: from.map_or_else(|| "@".to_owned(), |from| from.to_string()),
-            user_agent: cut(&header(request, "user-agent"), TEXT_BYTES_MAX),
-            host: cut(host.unwrap_or(&header(request, "host")), TEXT_BYTES_MAX),
-            query_params,
-            headers,
-            truncated,
+        let host = request.uri().authority().map_or_else(|| header(request, "host"), ToString::to_string);
+        let texts = [request.method().as_str(), &header(request, "user-agent"), host.rsplit('@').next().unwrap_or("")]
+            .map(|text| this.cut(&redactor.text(text), TEXT_BYTES_MAX));
+        [this.operation, this.user_agent, this.host] = texts;
+        for name in PROXY_HEADERS.into_iter().filter(|name| request.headers().contains_key(*name)) {
+            let value = this.cut(&redactor.text(&header(request, name)), TEXT_BYTES_MAX);
+            this.headers.insert(name, value);
+        }
+        for (name, value) in parameters.iter() {
+            this.add_parameter(&redactor, &name, &value);
+        }
+        this
+    }
+
+    fn add_parameter(&mut self, redactor: &Redactor<'_>, name: &str, value: &str) {
+        let Some(kind) = kind_of(name) else {
+            self.unknown_params += 1;
+            return;
+        };
+        if !self.query_params.contains_key(name) {
+            let value = if kind == Kind::Setting { without_leading_zeros(value) } else { value };
+            let shown = self.cut(&redactor.value(kind, value), TEXT_BYTES_MAX);
+            self.query_params.insert(name.to_owned(), shown);
+        } else if kind == Kind::Texts {
+            if self.repeated_params.get(name).is_some_and(|values| values.len() + 1 >= VALUES_MAX) {
+                self.truncated = true;
+                return;
+            }
+            let shown = self.cut(&redactor.value(kind, value), TEXT_BYTES_MAX);
+            self.repeated_params.entry(name.to_owned()).or_default().push(shown);
         }
     }
+
+    fn cut(&mut self, text: &str, bytes_max: usize) -> String {
+        self.truncated |= text.len() > bytes_max;
+        text[..text.floor_char_boundary(bytes_max)].to_owned()
+    }
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
+}
+
+/// A number as it is read. Otherwise zeros could push its digits past the cut.
+fn without_leading_zeros(value: &str) -> &str {
+    let zeros = value.as_bytes().windows(2).take_while(|pair| pair[0] == b'0' && pair[1].is_ascii_digit()).count();
+    &value[zeros..]
 }
 
 fn header<B>(request: &Request<B>, name: &str) -> String {
@@ -81,16 +117,12 @@ fn header<B>(request: &Request<B>, name: &str) -> String {
     values.map(|value| String::from_utf8_lossy(value.as_bytes())).collect::<Vec<_>>().join(", ")
 }
 
-/// The path. A token's id is shown only if it is known to be an accessor, and so no secret.
-fn endpoint(path: &str, node: &Handle) -> String {
-    // The first is a slip for `?token=`, and the second takes a token's id.
-    for mark in ["&token=", "/v1/acl/rules/translate/"] {
-        if let Some((before, _)) = path.split_once(mark) {
-            return format!("{}{mark}{HIDDEN}", path_without_tokens(before));
-        }
+/// A path with one spelling for the name in it, so that escapes neither disguise a key nor push it past the cut.
+fn normalized(raw: &str) -> String {
+    let Found::Route(_, rest_at) = routes::find(raw) else { return raw.to_owned() };
+    let (pattern, rest) = raw.split_at(rest_at);
+    match percent::decode(rest.as_bytes()) {
+        Ok(name) => format!("{pattern}{}", percent::encode(&name, ESCAPED_IN_PATH)),
+        Err(_) => raw.to_owned(),
     }
-    let id = path.strip_prefix("/v1/acl/token/").map(|rest| rest.strip_suffix("/clone").unwrap_or(rest));
-    let is_accessor = id.and_then(|id| node.stored_token(id.parse().ok()?)).is_some();
-    let has_no_id = matches!(path, "/v1/acl/token/self" | "/v1/acl/oidc/auth-url" | "/v1/acl/oidc/callback");
-    if is_accessor || has_no_id { path.to_owned() } else { path_without_tokens(path) }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use hyper::Request;
 
-use crate::audit::{AuditedRequest, Auditor};
+use crate::audit::{AuditedRequest, Auditor, Operations};
 use crate::body::RequestBody;
 use crate::call::{caller_with, token_of};
 use crate::dispatch;
@@ -30,15 +30,17 @@ pub(super) fn answer<'a>(
     server: &'a Arc<Shared>,
     auditor: &'a Arc<Auditor>,
     (peer, port): (Peer, u16),
-    request: Request<RequestBody>,
+    mut request: Request<RequestBody>,
 ) -> BoxFuture<'a, Outcome> {
     // A malformed query is refused later.
     let parameters = Parameters::parse(request.uri().query().unwrap_or("")).unwrap_or_default();
     let caller = caller_with(&token_of(&parameters, request.headers()), server);
     let from = peer.map(|address| SocketAddr::new(address.to_canonical(), port));
     let audited = AuditedRequest::new(&request, &parameters, from, &server.node);
+    let operations = Operations::default();
+    request.extensions_mut().insert(operations.clone());
     Box::pin(async move {
-        let operation = auditor.clone().start(caller, audited).await;
+        let operation = auditor.clone().start(caller, audited, operations).await;
         match dispatch::answer(server.clone(), peer, request).await {
             Outcome::Ready(reply) => {
                 operation.complete(reply.status()).await;

@@ -1,0 +1,134 @@
+//! What a request touches, where only its body says so: the steps of a transaction, and writes to the catalog.
+
+use std::sync::{Arc, OnceLock};
+
+use quorate_protocol::Body;
+use quorate_state::{CatalogVerb, Deregistration, KeyVerb, Operation, Registration, TxnOperation};
+use serde::Serialize;
+
+use crate::redact::{Redactor, Tokens};
+
+/// A longer name is cut.
+const NAME_BYTES_MAX: usize = 2_048;
+/// The same for a datacenter, which each operation repeats.
+const DATACENTER_BYTES_MAX: usize = 64;
+/// The names of one request share this much. No operation is ever left out; with very many, names are cut earlier.
+const NAMES_BYTES_MAX: usize = 4 << 20;
+
+/// Where a route leaves the operations of an audited request. It travels in the request's extensions.
+#[derive(Clone, Default)]
+pub(crate) struct Operations(Arc<OnceLock<Vec<Touched>>>);
+
+/// One item of the field `operations` of an event. It never has a value.
+#[derive(Serialize)]
+pub(super) struct Touched {
+    r#type: &'static str,
+    verb: &'static str,
+    /// The key, or the id of the service or the check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<String>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    datacenter: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    truncated: bool,
+}
+
+impl Operations {
+    /// Notes what is about to be asked of the node.
+    pub(crate) fn note(&self, tokens: &dyn Tokens, datacenter: &str, body: &Body) {
+        let mut all = match body {
+            Body::Txn(txn) => txn.operations.iter().map(step).collect(),
+            Body::Propose(proposal) => match &proposal.operation {
+                Operation::Register(registration) => registered(registration),
+                Operation::Deregister(deregistration) => vec![deregistered(deregistration)],
+                _ => return,
+            },
+            _ => return,
+        };
+        let redactor = Redactor::new(tokens);
+        let datacenter = redactor.text(datacenter);
+        let bytes_max = NAME_BYTES_MAX.min(NAMES_BYTES_MAX / (3 * all.len().max(1)));
+        let datacenter = &datacenter[..datacenter.floor_char_boundary(bytes_max.min(DATACENTER_BYTES_MAX))];
+        for touched in &mut all {
+            touched.datacenter = datacenter.to_owned();
+            for name in touched.name.iter_mut().chain(&mut touched.node) {
+                *name = redactor.text(name);
+                touched.truncated |= name.len() > bytes_max;
+                *name = name[..name.floor_char_boundary(bytes_max)].to_owned();
+            }
+        }
+        self.0.get_or_init(|| all);
+    }
+
+    pub(super) fn noted(&self) -> Option<&[Touched]> {
+        self.0.get().map(Vec::as_slice)
+    }
+}
+
+impl Touched {
+    fn new(r#type: &'static str, verb: &'static str, name: Option<&str>, node: Option<&str>) -> Self {
+        let [name, node] = [name, node].map(|text| text.map(str::to_owned));
+        Self { r#type, verb, name, node, datacenter: String::new(), truncated: false }
+    }
+}
+
+fn step(operation: &TxnOperation) -> Touched {
+    match operation {
+        TxnOperation::Key(it) => {
+            Touched::new("KV", key_verb(&it.verb), Some(&String::from_utf8_lossy(it.key.as_bytes())), None)
+        }
+        // A node may be named by its id alone.
+        TxnOperation::Node(verb, it) => {
+            Touched::new("Node", catalog_verb(*verb), Some(&*it.id).filter(|id| !id.is_empty()), Some(&it.name))
+        }
+        TxnOperation::Service(verb, it) => Touched::new("Service", catalog_verb(*verb), Some(&it.id), Some(&it.node)),
+        TxnOperation::Check(verb, it) => Touched::new("Check", catalog_verb(*verb), Some(&it.id), Some(&it.node)),
+    }
+}
+
+/// The node comes first, and is not repeated for what is on it.
+fn registered(Registration { node, service, checks, .. }: &Registration) -> Vec<Touched> {
+    let node = Touched::new("Node", "register", None, Some(&node.name));
+    let service = service.iter().map(|it| Touched::new("Service", "register", Some(&it.id), None));
+    let checks = checks.iter().map(|it| Touched::new("Check", "register", Some(&it.id), None));
+    std::iter::once(node).chain(service).chain(checks).collect()
+}
+
+fn deregistered(Deregistration { node, service_id, check_id }: &Deregistration) -> Touched {
+    let (r#type, name) = match (&**service_id, &**check_id) {
+        ("", "") => ("Node", None),
+        ("", check) => ("Check", Some(check)),
+        (service, _) => ("Service", Some(service)),
+    };
+    Touched::new(r#type, "deregister", name, Some(node))
+}
+
+fn key_verb(verb: &KeyVerb) -> &'static str {
+    match verb {
+        KeyVerb::Set(_) => "set",
+        KeyVerb::Cas(..) => "cas",
+        KeyVerb::Lock(..) => "lock",
+        KeyVerb::Unlock(..) => "unlock",
+        KeyVerb::Delete => "delete",
+        KeyVerb::DeleteCas(_) => "delete-cas",
+        KeyVerb::DeleteTree => "delete-tree",
+        KeyVerb::Get => "get",
+        KeyVerb::GetOrEmpty => "get-or-empty",
+        KeyVerb::GetTree => "get-tree",
+        KeyVerb::CheckIndex(_) => "check-index",
+        KeyVerb::CheckSession(_) => "check-session",
+        KeyVerb::CheckNotExists => "check-not-exists",
+    }
+}
+
+fn catalog_verb(verb: CatalogVerb) -> &'static str {
+    match verb {
+        CatalogVerb::Set => "set",
+        CatalogVerb::Cas(_) => "cas",
+        CatalogVerb::Get => "get",
+        CatalogVerb::Delete => "delete",
+        CatalogVerb::DeleteCas(_) => "delete-cas",
+    }
+}

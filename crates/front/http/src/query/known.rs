@@ -1,0 +1,67 @@
+//! Every parameter that a route reads, and what a log may show of it. The logs leave out all others.
+
+/// What a parameter holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// Nothing, a truth value, a number or a duration.
+    Setting,
+    /// A name or other text. Only the first value counts.
+    Text,
+    /// The same, but every value counts.
+    Texts,
+    /// The accessor of a token, which people confuse with its secret.
+    Accessor,
+    /// A secret.
+    Secret,
+}
+
+/// The kind of a parameter; `None` if no route reads it.
+pub(crate) fn kind_of(name: &str) -> Option<Kind> {
+    Some(match name {
+        "acls"
+        | "before"
+        | "cached"
+        | "cas"
+        | "config-entries"
+        | "connect"
+        | "consistent"
+        | "dry-run"
+        | "enable"
+        | "epoch"
+        | "expanded"
+        | "flags"
+        | "force"
+        | "global"
+        | "index"
+        | "keys"
+        | "leader"
+        | "limit"
+        | "local-only"
+        | "logjson"
+        | "max_stale"
+        | "merge-central-config"
+        | "must-exist"
+        | "passing"
+        | "pem"
+        | "pretty"
+        | "prune"
+        | "raw"
+        | "recurse"
+        | "rehearsal"
+        | "relay-factor"
+        | "replace-existing-checks"
+        | "stale"
+        | "wait"
+        | "wan" => Kind::Setting,
+        "access" | "acquire" | "address" | "authmethod" | "below" | "by" | "cluster" | "comment" | "compile-dc"
+        | "dc" | "depth" | "destination" | "filter" | "format" | "hash" | "id" | "join" | "kind" | "loglevel"
+        | "near" | "node" | "note" | "ns" | "owner" | "partition" | "peer" | "plan" | "policy" | "prefix" | "q"
+        | "reason" | "release" | "resource" | "role" | "sameness-group" | "segment" | "separator" | "seperator"
+        | "server" | "service" | "servicename" | "source" | "successor" => Kind::Text,
+        "name" | "node-meta" | "source-type" | "tag" => Kind::Texts,
+        "accessor" => Kind::Accessor,
+        // An OIDC provider sends the last two to the web UI.
+        "token" | "code" | "state" => Kind::Secret,
+        _ => return None,
+    })
+}
