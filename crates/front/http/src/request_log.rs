@@ -8,6 +8,9 @@ use crate::query::known::kind_of;
 use crate::redact::{HIDDEN, Redactor, Tokens};
 use crate::stream::{ClientAddress, Peer};
 
+/// The longest name of an unknown parameter that is shown. Generated secrets are longer, or have digits.
+const WORD_BYTES_MAX: usize = 16;
+
 /// A request that is logged once it is answered.
 pub(crate) struct RequestLog {
     started: Instant,
@@ -34,7 +37,7 @@ impl RequestLog {
     }
 }
 
-/// The path and query of a request as they were sent, except for secrets and unknown parameters.
+/// The path and query of a request as they were sent, except for secrets and what may be one.
 fn redacted(uri: &Uri, redactor: &Redactor<'_>) -> String {
     let path = redactor.path(uri.path());
     let Some(query) = uri.query() else { return path };
@@ -45,7 +48,13 @@ fn redacted(uri: &Uri, redactor: &Redactor<'_>) -> String {
 fn redacted_pair(pair: &str, redactor: &Redactor<'_>) -> Option<String> {
     let parsed = Parameters::parse(pair).ok()?;
     let Some((name, value)) = parsed.iter().next() else { return Some(String::new()) };
-    let shown = redactor.value(kind_of(&name)?, &value);
+    let Some(kind) = kind_of(&name) else {
+        // A misspelt name helps to find a client's bug.
+        let is_word = name.len() <= WORD_BYTES_MAX && name.chars().all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
+        let equals = if value.is_empty() { String::new() } else { format!("={HIDDEN}") };
+        return is_word.then(|| redactor.text(&name) + &equals);
+    };
+    let shown = redactor.value(kind, &value);
     Some(if shown == value { pair.to_owned() } else { format!("{name}={shown}") })
 }
 
@@ -60,7 +69,8 @@ mod tests {
             ("/v1/kv/a%20b?raw&index=5", "/v1/kv/a%20b?raw&index=5"),
             ("/v1/kv/a?token=secret&dc=x&token=", "/v1/kv/a?token=<hidden>&dc=x&token=<hidden>"),
             ("/v1/kv/a?%74oken=secret", "/v1/kv/a?token=<hidden>"),
-            ("/v1/kv/a?raw?token=secret&secret&%zz", "/v1/kv/a?<hidden>&<hidden>&<hidden>"),
+            ("/v1/kv/a?raw?token=secret&s3cret&%zz", "/v1/kv/a?<hidden>&<hidden>&<hidden>"),
+            ("/v1/kv/a?recurze&Token=secret&root", "/v1/kv/a?recurze&Token=<hidden>&<hidden>"),
             ("/v1/kv/a%3Ftoken=secret?dc=x?token=secret", "/v1/kv/a%3Ftoken=<hidden>?dc=x?token=<hidden>"),
             ("/v1/acl/explain?accessor=secret", "/v1/acl/explain?accessor=<hidden>"),
             ("/v1/acl/rules/translate/secret", "/v1/acl/rules/<hidden>"),
