@@ -17,6 +17,10 @@ pub struct Config {
     pub tombstone_timeout: Duration,
     /// Whether a member that has left finds its pool again when it is restarted.
     pub rejoin_after_leave: bool,
+    /// Whether a restarted member keeps calling the members that it remembers, until it has found each of them. Without
+    /// this, it stops at the first. Servers need it: if all return on new addresses, they find each other first, and
+    /// the other members don't know where to call.
+    pub seeks_all_saved: bool,
 }
 
 /// The tag by which a member says how long the others should remember it, as a Go duration.
@@ -39,6 +43,7 @@ impl Default for Config {
             reconnect_timeout: Duration::from_hours(72),
             tombstone_timeout: Duration::from_hours(24),
             rejoin_after_leave: false,
+            seeks_all_saved: false,
         }
     }
 }

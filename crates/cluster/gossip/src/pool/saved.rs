@@ -9,6 +9,7 @@
 //!
 //! Version 1 is frozen in `fixtures/v1`.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -90,10 +91,17 @@ impl SavedState {
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// The first pause. Each further one is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
+/// The shortest pause between two calls to missing members. They may need some seconds to give up the old addresses.
+const MISSING_PAUSE_MIN: Duration = Duration::from_secs(1);
+/// After that, the pause is this fraction of the time since the start.
+const MISSING_PAUSE_PART: u32 = 16;
+/// How long missing members are sought. Some are gone for good, and their addresses go to other machines.
+const MISSING_SOUGHT_FOR: Duration = Duration::from_hours(1);
 
 /// Finds the pool again, through one remembered address after the other.
 pub(super) struct Search {
     addresses: Vec<SocketAddr>,
+    started: Duration,
     next: Duration,
     pause: Duration,
 }
@@ -103,7 +111,7 @@ impl Search {
         // Members that are restarted together should not all ask the same one first.
         let first = random.below(addresses.len());
         addresses.rotate_left(first);
-        Self { addresses, next: now, pause: PAUSE_MIN }
+        Self { addresses, started: now, next: now, pause: PAUSE_MIN }
     }
 
     pub(super) fn due(&self) -> Option<Duration> {
@@ -124,19 +132,34 @@ impl Pool {
         let others = self.members.values().map(|entry| &entry.member).filter(|member| *member.name() != self.name);
         let mut there: Vec<_> = others.filter(|member| is_there(member.status)).collect();
         there.sort_by_key(|member| member.since);
-        let members = there.iter().take(SAVED_MEMBERS_MAX).map(|member| member.address());
+        let members = there.iter().map(|member| member.address());
         // Until a member is found, the old addresses are still the best.
-        let sought = self.search.addresses.iter().copied().filter(|_| there.is_empty());
-        SavedState { times, members: members.chain(sought).collect() }
+        let sought = if there.is_empty() { self.search.addresses.clone() } else { self.missing_addresses() };
+        SavedState { times, members: members.chain(sought).take(SAVED_MEMBERS_MAX).collect() }
     }
 
-    /// Asks to join through the next remembered address, as long as this member is alone.
+    /// The remembered addresses that are still sought although this member is no longer alone.
+    fn missing_addresses(&self) -> Vec<SocketAddr> {
+        if !self.config.seeks_all_saved || self.search.addresses.is_empty() {
+            return Vec::new();
+        }
+        let known: BTreeSet<_> = self.members().map(|member| member.address()).collect();
+        self.search.addresses.iter().copied().filter(|address| !known.contains(address)).collect()
+    }
+
+    /// Asks to join through the next remembered address, as long as this member is alone or others are missing.
     pub(super) fn search_if_due(&mut self, now: Duration) {
         if self.search.due().is_none_or(|due| now < due) {
             return;
         }
-        if self.swim.present() > 1 || self.departure.is_some() {
+        let (is_alone, elapsed) = (self.swim.present() <= 1, now.saturating_sub(self.search.started));
+        if self.departure.is_some() || !is_alone && elapsed >= MISSING_SOUGHT_FOR {
             self.search.addresses.clear();
+        } else if !is_alone {
+            self.search.addresses = self.missing_addresses();
+            self.search.pause = (elapsed / MISSING_PAUSE_PART).clamp(MISSING_PAUSE_MIN, PAUSE_MAX);
+        }
+        if self.search.addresses.is_empty() {
             return;
         }
         self.search.next = now + self.search.pause;
