@@ -3,6 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::dial::Target;
-use crate::error::CallError;
+use crate::error::{CallError, DialError, DialProblem};
 use crate::identity::Identity;
 use crate::inbound::Handler;
 use crate::links::Links;
@@ -70,6 +71,11 @@ impl Endpoint {
         }
     }
 
+    /// Says whether a different node has this node's id. While it does, all calls fail without being sent.
+    pub fn set_duplicate(&self, is_duplicate: bool) {
+        self.local.is_duplicate.store(is_duplicate, Ordering::Relaxed);
+    }
+
     /// Waits until a node is connected. Calls do the same, so this is for callers that have something else to do if it
     /// takes long.
     pub async fn reach(&self, to: &Target) -> Result<(), CallError> {
@@ -110,6 +116,9 @@ impl Endpoint {
         call: Call,
         start: impl Fn(&Arc<Outbound>, Call) -> Result<T, NotStarted>,
     ) -> Result<T, CallError> {
+        if self.local.is_duplicate.load(Ordering::Relaxed) {
+            return Err(DialError { address: to.address.clone(), problem: DialProblem::Duplicate }.into());
+        }
         let link = self.links.to(to);
         loop {
             let connection = link.open(to, call.deadline.min(Instant::now() + self.connection_wait)).await?;

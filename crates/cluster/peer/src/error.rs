@@ -118,6 +118,9 @@ pub enum DialProblem {
     /// TLS failed.
     #[error("TLS failed: {0}")]
     Tls(String),
+    /// This node makes no calls, because the others would take them for those of a different node.
+    #[error("a different node has this node's id")]
+    Duplicate,
     /// A different node answered.
     #[error("{found} answered instead of {wanted}")]
     WrongNode {

@@ -1,6 +1,7 @@
 //! This node's identity and resources, shared by all of its connections.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use quorate_base::Host;
 use tokio::sync::watch;
@@ -15,12 +16,14 @@ pub(crate) struct Local {
     pub(crate) host: Host,
     pub(crate) tls: Arc<Tls>,
     pub(crate) metrics: Metrics,
+    /// See [`Endpoint::set_duplicate`](crate::Endpoint::set_duplicate).
+    pub(crate) is_duplicate: AtomicBool,
     identity: watch::Sender<Identity>,
 }
 
 impl Local {
     pub(crate) fn new(host: Host, identity: Identity, tls: Arc<Tls>, metrics: Metrics) -> Self {
-        Self { host, tls, metrics, identity: watch::Sender::new(identity) }
+        Self { host, tls, metrics, is_duplicate: AtomicBool::new(false), identity: watch::Sender::new(identity) }
     }
 
     /// This node's current identity.

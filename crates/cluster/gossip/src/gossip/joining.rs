@@ -30,8 +30,13 @@ impl Shared {
     pub(super) async fn join(&self, address: SocketAddr, turn: impl Future) -> Result<(), JoinError> {
         let failed = |reason| JoinError { address, reason };
         self.prepare_join(address).await.map_err(failed)?;
-        let _turn = turn.await;
-        self.exchange(address, true).await.map_err(failed)
+        let turn = turn.await;
+        let joined = self.exchange(address, true).await;
+        drop(turn);
+        if let Err(JoinProblem::RefusesUs(_)) = joined {
+            self.owner.join_refused(self.address, Box::pin(self.preview(address))).await;
+        }
+        joined.map_err(failed)
     }
 
     async fn prepare_join(&self, address: SocketAddr) -> Result<(), JoinProblem> {
@@ -61,9 +66,11 @@ impl Shared {
 
     /// Looks for the pool that this member was in before it was restarted.
     pub(super) async fn rejoin(self: Arc<Self>, address: SocketAddr) {
+        let is_alone = self.with_pool(|pool, _| pool.swim().present() <= 1);
         match self.join(address, ready(())).await {
             Ok(()) => tracing::info!("found the pool again through {address}"),
-            Err(error) => tracing::info!("still looking for the pool: {error}"),
+            Err(error) if is_alone => tracing::info!("still looking for the pool: {error}"),
+            Err(error) => tracing::debug!("still looking for a former member: {error}"),
         }
     }
 

@@ -37,6 +37,11 @@ pub trait Owner: Send + Sync + 'static {
         Box::pin(ready(Ok(None)))
     }
 
+    /// Looks at a pool that has refused this member, whose address is `own`.
+    fn join_refused<'a>(&'a self, _own: SocketAddr, _preview: Preview<'a>) -> BoxFuture<'a, ()> {
+        Box::pin(ready(()))
+    }
+
     /// Answers a user query, or ignores it. After [`Asked::until`] nobody is waiting any more, and the future is
     /// dropped.
     fn answer(&self, _asked: &Asked) -> BoxFuture<'static, Option<Bytes>> {

@@ -4,7 +4,7 @@
 //! knows a server, only the end of a migration changes its decision. docs/internals/gossip.md has the reasons for each
 //! rule.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -18,9 +18,9 @@ use quorate_protocol::tags::{PoolKind, Welcome, is_in_consuls_wan, is_server};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::cut_off;
 use super::identity::ClusterId;
 use super::stance::{Stance, TO_MIGRATE, check_newcomer, refuse_consuls_pool, witness};
+use super::{cut_off, duplicate};
 use crate::members::{Own, Presence, Server, Tags};
 
 /// How long a pool of Consul waits for the names of the other join addresses to be resolved.
@@ -38,6 +38,8 @@ pub(super) struct Admission {
     is_passive: AtomicBool,
     /// Each preview in flight holds a receiver.
     previews: watch::Sender<()>,
+    /// The member that has this server's id, in the last pool that refused it for that.
+    pub(super) original: watch::Sender<Option<Previewed>>,
     /// Who answers [`cut_off::QUERY`].
     pub(super) server: OnceLock<Weak<crate::server::Server>>,
 }
@@ -51,8 +53,8 @@ impl Admission {
         kind: Option<PoolKind>,
     ) -> Self {
         let stance = watch::Sender::new(Stance::new(kind, own.server.map(|_| own.allows_consul_agents)));
-        let (is_passive, previews, server) = Default::default();
-        Self { own, cluster, is_allowed, stance, is_passive, previews, server }
+        let (is_passive, previews, original, server) = Default::default();
+        Self { own, cluster, is_allowed, stance, is_passive, previews, original, server }
     }
 
     /// `None` while this agent is undecided.
@@ -228,6 +230,18 @@ impl Owner for Admission {
             }
             // A server's tags have changed since it started.
             Ok((self.own.server.is_none() && self.kind().is_some()).then(|| self.tags()))
+        })
+    }
+
+    fn join_refused<'a>(&'a self, own: SocketAddr, preview: Preview<'a>) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            // A client agent finds servers only through gossip, so it has nobody to call.
+            if self.own.server.is_some()
+                && let Ok(members) = preview.await
+                && let Some(original) = duplicate::original(self.own.id, own, members)
+            {
+                self.original.send_replace(Some(original));
+            }
         })
     }
 

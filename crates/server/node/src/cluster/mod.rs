@@ -18,6 +18,7 @@ mod connections;
 mod coordinates;
 mod course;
 mod cut_off;
+mod duplicate;
 mod elections;
 mod foreign;
 mod formation;

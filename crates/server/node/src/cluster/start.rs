@@ -25,7 +25,7 @@ use super::connections::Connections;
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
 use super::wan::{WanConfig, WanMember};
-use super::{coordinates, course, cut_off, elections, foreign, moves, pool_files};
+use super::{coordinates, course, cut_off, duplicate, elections, foreign, moves, pool_files};
 use crate::config::Config;
 use crate::guests::ForeignPort;
 use crate::handle::Handle;
@@ -138,7 +138,11 @@ async fn start_member(
     let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), kind));
     let endpoint = Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
     let gossip = quorate_gossip::Settings { tags: admission.tags(), ..cluster.gossip };
+    let originals = admission.original.subscribe();
     let gossip = Gossip::start(host, gossip, admission.clone())?;
+    if is_server {
+        host.spawn(duplicate::hold_calls(originals, gossip.clone(), endpoint.clone()));
+    }
     if let (None, Some(directory)) = (kind, directory.clone()) {
         host.spawn(pool_files::note_own_pool(host.clone(), directory, admission.changes()));
     }
