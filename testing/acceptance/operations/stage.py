@@ -49,13 +49,13 @@ class Stage:
         self.directory = directory
         directory.mkdir()
 
-    def start(self, name: str, **settings) -> Agent:
-        """Starts an agent with these configuration keys, and waits until it answers."""
+    def start(self, name: str, *flags: str, **settings) -> Agent:
+        """Starts an agent at a new address with these flags and configuration keys, and waits until it answers."""
         address = network.SUBNET.format(self._number, len(self._agents) + 1)
         self._host.add_address(address)
         file = self.directory / f"{name}.json"
         file.write_text(json.dumps(SETTINGS | settings))
-        agent = Agent(self._host, self.directory, [f"-config-file={file}"], name=name, address=address)
+        agent = Agent(self._host, self.directory, [f"-config-file={file}", *flags], name=name, address=address)
         self._agents.append(agent)
         start(agent)
         return agent

@@ -73,6 +73,7 @@ pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSetting
         check_output_bytes_max: checks.output_bytes_max,
         mesh: settings.sidecars.clone(),
         is_guarded: true,
+        boot_id: std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok(),
         commands_max: open_files::commands_of_checks(defaults.commands_max),
         docker_socket: docker_socket().unwrap_or(defaults.docker_socket),
         connections_max: open_files::share_of_checks(defaults.connections_max),

@@ -47,6 +47,8 @@ struct Inner {
     runs_host: Host,
     /// Whether any check has ever run.
     has_run: AtomicBool,
+    /// See [`Agent::freeze_checks`].
+    is_stopping: AtomicBool,
     started: Instant,
     machine: Mutex<Machine>,
     catalog: Arc<dyn Catalog>,
@@ -113,6 +115,7 @@ impl Agent {
             runner: Runner::new(settings.clone(), runs_host.clone(), catalog.clone()),
             runs_host,
             has_run: AtomicBool::new(false),
+            is_stopping: AtomicBool::new(false),
             catalog,
             store,
             cancels: Mutex::default(),
@@ -127,9 +130,12 @@ impl Agent {
         };
         let agent = Self { inner: Arc::new(inner), client: None, permissions: Permissions::all(Caller::anonymous()) };
         agent.restore(records, services, checks);
+        // This asks for the first comparison, which must precede all writes: it fails if the node is not this agent's.
+        agent.act(|machine, now| machine.handle_timeout(now));
         agent.repeat(Self::drive);
         agent.repeat(Self::keep_catalog);
         host.spawn(agent.clone().watch_catalog());
+        host.spawn(agent.clone().watch_restores());
         host.spawn(agent.clone().watch_tokens());
         host.spawn(agent.clone().watch_for_mesh());
         if agent.inner.store.is_some() {
@@ -345,6 +351,16 @@ impl Agent {
         self.machine().refusal_of_files(services, checks)
     }
 
+    /// Ignores the results of checks from now on. They may fail only because the agent is stopping: its scripts get the
+    /// same signal, and its ports close.
+    pub fn freeze_checks(&self) {
+        self.inner.is_stopping.store(true, Ordering::Relaxed);
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.inner.is_stopping.load(Ordering::Relaxed)
+    }
+
     /// Waits for the writes to the catalog that are under way, and makes no more. An agent that leaves would otherwise
     /// register its node again as soon as the leader has removed it.
     pub async fn stop_syncing(&self) {
@@ -439,6 +455,11 @@ impl Agent {
             Effect::KeepState(id, TtlState { status, output, left_ms }) => {
                 let expires_ms = self.inner.host.wall.now_ms().saturating_add(left_ms);
                 let record = Record::State { id: id.to_string(), status, output, expires_ms };
+                return self.keep(&StoreKey::State(id), record);
+            }
+            Effect::KeepStatus(id, TtlState { status, output, left_ms }) => {
+                let until_ms = self.inner.host.wall.now_ms().saturating_add(left_ms);
+                let record = Record::Status { id: id.to_string(), status, output, until_ms };
                 return self.keep(&StoreKey::State(id), record);
             }
             Effect::KeepProxy(id, state) => {

@@ -33,12 +33,15 @@ pub struct AliasView {
 
 /// A catalog. Errors that are texts are for the log; the agent retries those in any case.
 pub trait Catalog: Send + Sync + 'static {
-    /// The entries of a node.
+    /// The entries of this agent's node. Fails unless the node is this agent's to write.
     fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>>;
     /// Makes a write, and waits for its outcome.
     fn write(&self, step: &Step, writer: &Writer) -> BoxFuture<Outcome>;
     /// The index of the last change to the entries of a node, once it is larger than `seen`.
     fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>>;
+    /// An index that changes with each restore of a snapshot, and seldom otherwise. Unless `seen` is 0, this waits a
+    /// while for a larger one.
+    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, String>>;
     /// The health of a service of a node, or of the node itself, as far as this token may see it.
     fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, String>>;
     /// Succeeds if the servers have service identities.
@@ -118,6 +121,7 @@ impl Catalog for NodeCatalog {
         Box::pin(async move {
             let (index, NodeEntries { node, services, checks }) =
                 catalog.entries(catalog.0.agent_caller(), &node).await?;
+            catalog.0.require_own_node(node.is_some())?;
             let ignores_methods = catalog.0.uses_foreign_servers();
             Ok(NodeView { index, ignores_methods, members: catalog.0.members_alive(), node, services, checks })
         })
@@ -153,6 +157,18 @@ impl Catalog for NodeCatalog {
                     return Ok(index);
                 }
             }
+        })
+    }
+
+    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, String>> {
+        // No node has the empty name, so only a restore touches it. Its index also rises when tombstones are reaped.
+        let (catalog, query) = (self.clone(), Query::NodeChange("".into()));
+        let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
+        Box::pin(async move {
+            if catalog.0.uses_foreign_servers() {
+                return Err("Consul's servers don't report restores".to_owned());
+            }
+            Ok(catalog.ask(catalog.0.agent_caller(), query, wait).await?.answer.index)
         })
     }
 

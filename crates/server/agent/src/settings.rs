@@ -19,6 +19,9 @@ pub struct Settings {
     /// Whether checks start with the status that the catalog has, because a different agent ran on this node until a
     /// moment ago. Only read at the start.
     pub inherits_statuses: bool,
+    /// Differs after each boot of the machine. Checks keep their status over a restart only if it is known, and the
+    /// same.
+    pub boot_id: Option<String>,
     /// Whether scripts may be registered through the API as well. If other machines can reach the API, this lets them
     /// run commands here.
     pub enable_script_checks: bool,
@@ -83,6 +86,7 @@ impl Default for Settings {
             protected: Vec::new(),
             directory: None,
             inherits_statuses: false,
+            boot_id: None,
             enable_script_checks: false,
             enable_local_script_checks: false,
             is_guarded: false,

@@ -115,6 +115,20 @@ async fn all_entries_are_read_only_after_changes_by_others() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn unknown_entries_are_removed_right_after_a_restore() {
+    let catalog = Memory::default();
+    let settings = Settings { full_sync_interval: Duration::from_hours(1), ..Settings::default() };
+    let (host, there) = (Host::seeded(1), Arc::new(catalog.clone()));
+    let _agent = Agent::start(settings, host.clone(), host, there, Vec::new(), Vec::new()).unwrap();
+    catalog.until("registered", |held| held.node.is_some()).await;
+    catalog.with(|held| held.services.insert("old".into(), Service { id: "old".into(), ..Service::default() }));
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!(catalog.look(|held| held.services.len()), 1, "what was written directly stays for a while");
+    catalog.with(|held| held.restores += 1);
+    catalog.until("removed", |held| held.services.is_empty()).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_agent_that_leaves_does_not_register_again() {
     let catalog = Memory::default();
     let agent = start(&disk(), &catalog, Vec::new(), Vec::new());

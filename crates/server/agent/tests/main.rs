@@ -3,6 +3,7 @@
 mod agent;
 mod http_check;
 mod inherit;
+mod resume;
 mod sidecars;
 mod support;
 mod targets;

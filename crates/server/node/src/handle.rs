@@ -3,6 +3,8 @@
 //! Its large futures are boxed. The body of an `async fn` is compiled again in every crate that awaits it, and behind
 //! [`Handle::serve`] is the whole node.
 
+mod ownership;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};

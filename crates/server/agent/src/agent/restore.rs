@@ -22,12 +22,15 @@ impl Agent {
         let by_file: HashSet<String> = services.iter().map(|service| service.service.id.clone()).collect();
         let of_services = services.iter().flat_map(|service| &service.checks);
         let mut checks_by_file: HashSet<String> = of_services.chain(&checks).map(|check| check.id.clone()).collect();
-        let registrations =
-            records.iter().filter(|record| !matches!(record, Record::State { .. } | Record::Proxy { .. })).count();
+        let is_addition =
+            |it: &&Record| matches!(it, Record::State { .. } | Record::Status { .. } | Record::Proxy { .. });
+        let registrations = records.len() - records.iter().filter(is_addition).count();
         if registrations > 0 {
             tracing::info!(registrations, "restoring what clients had registered before the restart");
         }
         let mut states = Vec::new();
+        let mut statuses = Vec::new();
+        let wall_ms = self.inner.host.wall.now_ms();
         let mut of_checks = Vec::new();
         // Before the services that they are about.
         records.sort_by_key(|record| !matches!(record, Record::Proxy { .. }));
@@ -36,6 +39,9 @@ impl Agent {
                 Record::Service(body) => self.restore_service(*body, &by_file),
                 Record::Proxy { id, state } => self.machine().restore_proxy(&id, state),
                 Record::State { .. } => states.push(record),
+                Record::Status { id, status, output, until_ms } => {
+                    statuses.push((id, TtlState { status, output, left_ms: until_ms.saturating_sub(wall_ms) }));
+                }
                 other => of_checks.push(other),
             }
         }
@@ -48,7 +54,7 @@ impl Agent {
         for record in of_checks {
             self.restore_check(record, &checks_by_file);
         }
-        let wall_ms = self.inner.host.wall.now_ms();
+        self.act(|machine, now| machine.resume(now, statuses));
         for record in states {
             let Record::State { id, status, output, expires_ms } = record else { continue };
             match expires_ms.saturating_sub(wall_ms) {
@@ -109,7 +115,7 @@ impl Agent {
                 }
                 put.map(|_| ())
             }
-            Record::Service(_) | Record::State { .. } | Record::Proxy { .. } => Ok(()),
+            Record::Service(_) | Record::State { .. } | Record::Status { .. } | Record::Proxy { .. } => Ok(()),
         };
         if let Err(error) = restored {
             tracing::warn!(%error, "a check that was registered before the restart was refused");

@@ -38,6 +38,7 @@ impl Agent {
                 _ = cancelled => None,
             };
             agent.cancels().remove(&run);
+            let result = result.filter(|_| !agent.is_stopping());
             agent.act(|machine, now| machine.run_ended(now, run, &check.id, result));
         });
     }
@@ -63,6 +64,9 @@ impl Agent {
             // Asked before the lookup, so that no change is missed.
             let index = catalog.changed(&alias.node, 0).await;
             let result = self.inner.runner.run(check).await;
+            if self.is_stopping() {
+                return;
+            }
             self.act(|machine, now| machine.followed(now, run, &check.id, result));
             let changed = async {
                 let changed = catalog.changed(&alias.node, index?).await;
@@ -165,6 +169,25 @@ impl Agent {
         let Some(mut changes) = self.inner.catalog.token_changes() else { return };
         while changes.changed().await.is_ok() {
             self.act(|machine, _| machine.compare_soon(Extent::All));
+        }
+    }
+
+    /// Asks for a full comparison after each restore, which brings back what was deregistered since the snapshot.
+    pub(super) async fn watch_restores(self) {
+        // Only after the first comparison is it known what kind of servers there are. The sender is in `self`.
+        let _ = self.inner.seen.subscribe().wait_for(|seen| seen.index > 0).await;
+        let (mut last, mut wait_after, mut pause) = (None, 0, REPAIR_DELAY);
+        loop {
+            let restored = self.inner.catalog.restored(wait_after).await.ok();
+            if let Some(index) = restored
+                && last.replace(index).is_some_and(|last| last != index)
+            {
+                self.act(|machine, _| machine.compare_soon(Extent::All));
+            }
+            // After a failure the servers may be new ones, whose indices are lower.
+            wait_after = restored.unwrap_or(0);
+            pause = if restored.is_some() { REPAIR_DELAY } else { WATCH_RETRY.min(pause + REPAIR_DELAY) };
+            tokio::time::sleep(pause).await;
         }
     }
 

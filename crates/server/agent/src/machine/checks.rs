@@ -59,16 +59,28 @@ impl Machine {
             run: None,
             is_queued: false,
             was_slow: false,
+            is_resumed: false,
         };
         self.checks.insert(id.clone(), entry);
         self.checks_of.entry(definition.service_id.as_str().into()).or_default().insert(id.clone());
         self.sync.gone_checks.remove(&id);
         self.check_is_dirty(&id);
         self.start_check(now, &id, &definition);
+        if source == Source::Api {
+            self.keep_initial_status(now, &id);
+        }
         if gives_up {
             self.watch_critical(now, &id);
         }
         self.refresh_aliases(now, &definition.service_id);
+    }
+
+    /// Stores a status that a client gave with the definition. After a restart, the definition alone means critical.
+    fn keep_initial_status(&mut self, now: u64, id: &Id) {
+        let is_initial = |entry: &CheckEntry| entry.definition.status == Some(entry.status) && entry.output.is_empty();
+        if self.checks.get(id).is_some_and(|entry| entry.status != CheckStatus::Critical && is_initial(entry)) {
+            self.keep_status(now, id);
+        }
     }
 
     /// Some clients register again instead of sending a heartbeat, so this restarts the time until a check expires or
@@ -77,6 +89,7 @@ impl Machine {
         let Some(entry) = self.checks.get(id) else { return };
         if let Check::Ttl(ttl) = entry.definition.check {
             self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(ms(ttl)));
+            self.keep_initial_status(now, id);
         }
         let timer = Timer::GiveUp(id.clone());
         if self.timers.at(&timer).is_some() {
@@ -116,7 +129,7 @@ impl Machine {
     /// The health of an alias's target, as found by this run. Ignored if that run has been replaced.
     pub fn followed(&mut self, now: u64, run: u64, check: &str, result: RunResult) {
         // Until the servers are found, a lookup fails whatever the target's health is.
-        if self.awaits_catalog() && result.status == CheckStatus::Critical {
+        if (self.awaits_catalog() || self.is_reconnecting(now, check)) && result.status == CheckStatus::Critical {
             return;
         }
         let entry = self.checks.get_key_value(check).filter(|(_, entry)| entry.run == Some(run));
@@ -158,7 +171,7 @@ impl Machine {
         self.sync.gone_checks.insert(id.clone());
         self.keep_former_token(sync::Entry::Check(id.clone()), &entry.definition.token);
         self.emit(Effect::Forget(StoreKey::Check(id.clone())));
-        if matches!(entry.definition.check, Check::Ttl(_)) {
+        if self.keeps_statuses() || matches!(entry.definition.check, Check::Ttl(_)) {
             self.emit(Effect::Forget(StoreKey::State(id.clone())));
         }
         self.emit(Effect::Sync);
@@ -220,6 +233,7 @@ impl Machine {
             // The thresholds need more failures: each further TTL without a report counts as one.
             self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(ms(ttl)));
         }
+        self.keep_status(now, id);
     }
 
     pub(super) fn run_is_due(&mut self, id: &Id) {
@@ -253,12 +267,16 @@ impl Machine {
         let was_slow = self.turns.end(now, run);
         let entry = self.checks.get_key_value(check).filter(|(_, entry)| entry.run == Some(run));
         if let Some((id, definition)) = entry.map(|(id, entry)| (id.clone(), entry.definition.clone())) {
-            let next = now + self.run_interval(&definition);
-            self.timers.set(Timer::Run(id.clone()), next);
+            let mut delay = self.run_interval(&definition);
             if let Some(entry) = self.checks.get_mut(&id) {
                 entry.run = None;
                 entry.was_slow = was_slow;
+                // All checks that resumed have just run together.
+                if std::mem::take(&mut entry.is_resumed) {
+                    delay -= self.random.below(delay);
+                }
             }
+            self.timers.set(Timer::Run(id.clone()), now + delay);
             if let Some(result) = result {
                 self.weigh(now, &id, result);
             }
@@ -321,6 +339,7 @@ impl Machine {
         if has_new_status {
             self.timers.clear(&Timer::Output(id.clone()));
             self.check_is_dirty(id);
+            self.keep_result(now, id);
         } else {
             self.defer_output(now, id);
         }
@@ -331,12 +350,17 @@ impl Machine {
     fn defer_output(&mut self, now: u64, id: &Id) {
         let interval = ms(self.settings.check_update_interval);
         if interval == 0 {
-            return self.output_is_dirty(id);
+            return self.output_is_due(now, id);
         }
         if self.timers.at(&Timer::Output(id.clone())).is_none() && !self.sync.dirty_checks.contains(id) {
             let delay = interval / 2 + self.random.below(interval);
             self.timers.set(Timer::Output(id.clone()), now.saturating_add(delay));
         }
+    }
+
+    pub(super) fn output_is_due(&mut self, now: u64, id: &Id) {
+        self.output_is_dirty(id);
+        self.keep_result(now, id);
     }
 
     /// Starts or stops the timer after which a critical service is deregistered. It starts with a result: a check that

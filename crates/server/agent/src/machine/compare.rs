@@ -11,6 +11,7 @@ use super::*;
 impl Machine {
     /// Compares all entries with the catalog's. Only the full comparison retries entries that the catalog refused.
     pub fn compare(&mut self, view: &NodeView, extent: Extent) {
+        self.has_compared = true;
         self.sync.failures = 0;
         self.sync.members = view.members;
         let is_known = view.node.as_ref().is_some_and(|there| is_same_node(&self.settings.node, there));

@@ -7,6 +7,7 @@
 //! - `sync`: what the catalog doesn't know yet;
 //! - `compare`: finding out by comparing everything;
 //! - `inherit`: the statuses that a different agent has left in the catalog;
+//! - `resume`: the statuses that this agent had before a quick restart;
 //! - `tokens`: on whose behalf each write is made;
 //! - `turns`: which checks may run, and which wait;
 //! - `timers`: the one table of deadlines.
@@ -19,6 +20,7 @@ mod checks;
 mod compare;
 mod inherit;
 mod proxies;
+mod resume;
 mod services;
 mod sidecars;
 mod sync;
@@ -86,6 +88,8 @@ pub enum Effect {
     },
     /// Store the report of a TTL check.
     KeepState(Id, TtlState),
+    /// Store a status for a quick restart.
+    KeepStatus(Id, TtlState),
     /// Store what the agent has added to a proxy.
     KeepProxy(Id, ProxyState),
     /// Remove this file.
@@ -112,13 +116,13 @@ pub enum StoreKey {
     Service(Id),
     /// The definition of a check.
     Check(Id),
-    /// The last report of a TTL check.
+    /// The last report of a TTL check, or the status of any check.
     State(Id),
     /// What the agent has added to a proxy.
     Proxy(Id),
 }
 
-/// The last report of a TTL check.
+/// The last report of a TTL check, or a status for a quick restart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TtlState {
     /// Its status.
@@ -174,6 +178,8 @@ pub struct CheckEntry {
     is_queued: bool,
     /// Whether its last run was slow.
     was_slow: bool,
+    /// Whether its status is from before a restart.
+    is_resumed: bool,
 }
 
 /// Services by id. Copies are cheap snapshots.
@@ -219,6 +225,8 @@ pub struct Machine {
     awaiting_mesh: Option<(Vec<ServiceDefinition>, Vec<CheckDefinition>)>,
     /// While this is set, nothing is written to the catalog.
     inheritance: Option<Inheritance>,
+    /// Whether the catalog was read since the start.
+    has_compared: bool,
     timers: Timers,
     turns: Turns,
     runs_started: u64,
@@ -240,6 +248,7 @@ impl Machine {
             checks: OrdMap::new(),
             checks_of: OrdMap::new(),
             aliases_of: OrdMap::new(),
+            has_compared: false,
             timers: Timers::default(),
             turns: Turns::default(),
             runs_started: 0,
@@ -296,10 +305,11 @@ impl Machine {
                 Timer::Run(id) => self.run_is_due(&id),
                 Timer::Ttl(id) => self.ttl_expired(now, &id),
                 Timer::GiveUp(id) => self.give_up(now, &id),
-                Timer::Output(id) => self.output_is_dirty(&id),
+                Timer::Output(id) => self.output_is_due(now, &id),
                 Timer::FullSync => self.full_sync_is_due(now),
                 Timer::SyncRetry => self.retry_is_due(),
                 Timer::Inheritance => self.end_inheritance(),
+                Timer::Heartbeat => self.heartbeat_is_due(now),
                 Timer::Turn => {}
             }
         }

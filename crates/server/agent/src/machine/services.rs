@@ -133,8 +133,9 @@ impl Machine {
         Ok(())
     }
 
-    /// Restores a check that a client had registered, alone or with its service. It is critical until its first result,
-    /// whatever its definition says: a service that was unhealthy when the agent stopped must not appear healthy now.
+    /// Restores a check that a client had registered, alone or with its service. Unless it resumes, it is critical
+    /// until its first result, whatever its definition says: a service that was unhealthy when the agent stopped must
+    /// not appear healthy now.
     pub fn restore_check(
         &mut self,
         now: u64,

@@ -23,6 +23,8 @@ pub(super) enum Timer {
     Turn,
     /// Writes to the catalog stop waiting for the first results of checks.
     Inheritance,
+    /// The agent notes on disk that the stored statuses still hold.
+    Heartbeat,
 }
 
 /// The deadlines, at most one for each timer.

@@ -1,5 +1,5 @@
-//! The agent's files: one for each service and check that a client registered, one for the last report of each TTL
-//! check, and one for each proxy that the agent has added to.
+//! The agent's files: one for each service and check that a client registered, one for the last report or status of
+//! each check, and one for each proxy that the agent has added to.
 //!
 //! A file is written under a temporary name and renamed, so after a crash it is either the old one or the new one.
 //! Definitions are synced, with their directory, before the client gets its answer. Reports of TTL checks are not
@@ -11,8 +11,8 @@
 //! registration is missing until a client repeats it. A damaged report is logged and removed, since the next one
 //! replaces it. Definitions of the first version have no checksum and are written anew at the start.
 //!
-//! **Bounds.** A queue has at most one entry per file, and there are no more files than services, proxies, checks and
-//! TTL checks.
+//! **Bounds.** A queue has at most one entry per file, and there are no more files than services, proxies and twice the
+//! checks, plus one.
 
 pub mod consul;
 #[cfg(test)]
@@ -84,7 +84,7 @@ impl Store {
                     records.push(record);
                 }
                 Err(Unusable::Damaged(reason)) if is_state => {
-                    tracing::warn!(file = %path.display(), reason, "the last report of a TTL check is damaged and ignored");
+                    tracing::warn!(file = %path.display(), reason, "the last status of a check is damaged and ignored");
                     host.disk.remove(&path)?;
                 }
                 Err(Unusable::Damaged(reason)) => {

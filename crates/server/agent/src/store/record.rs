@@ -6,11 +6,14 @@
 //! {"version":2,"kind":"check","definition":{"Name":"disk",...},"is_of_service":false,"crc32c":...}
 //! {"version":2,"kind":"maintenance","service_id":"web","notes":"why","crc32c":...}
 //! {"version":2,"kind":"state","id":"disk","status":"passing","output":"fine","expires_ms":1795420220999,"crc32c":...}
+//! {"version":2,"kind":"state","id":"ping","status":"passing","output":"","expires_ms":0,"resumes_until_ms":1,...}
 //! {"version":3,"kind":"proxy","id":"web-sidecar-proxy","sidecar_port":21000,"merge":["{...}","{...}"],"crc32c":...}
 //! ```
 //!
 //! The checksum covers every byte before `,"crc32c"`. Version 1 is the same without it. Version 3 only adds a kind, so
 //! the other kinds stay at 2, which older agents can read.
+//!
+//! A status for a quick restart is stored as a report that has expired, so older agents remove it.
 //!
 //! A registration keeps its token: in the definition, or as `"token"` of a maintenance mode.
 //!
@@ -70,6 +73,17 @@ pub enum Record {
         /// When the report expires, in milliseconds since the Unix epoch.
         expires_ms: u64,
     },
+    /// The status that a check continues with after a quick restart.
+    Status {
+        /// The check.
+        id: String,
+        /// Its status.
+        status: CheckStatus,
+        /// Its output.
+        output: String,
+        /// When it stops being valid, in milliseconds since the Unix epoch.
+        until_ms: u64,
+    },
     /// What the agent has added to a proxy.
     Proxy {
         /// The proxy.
@@ -121,6 +135,8 @@ enum Content {
         status: String,
         output: String,
         expires_ms: u64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        resumes_until_ms: Option<u64>,
     },
     Proxy {
         id: String,
@@ -137,7 +153,7 @@ impl Record {
             Self::Service(service) => StoreKey::Service(id_or_name(&service.id, &service.name)),
             Self::Check { definition, .. } => StoreKey::Check(id_or_name(&definition.id, &definition.name)),
             Self::Maintenance { service_id, .. } => StoreKey::Check(maintenance_of(service_id).into()),
-            Self::State { id, .. } => StoreKey::State(id.as_str().into()),
+            Self::State { id, .. } | Self::Status { id, .. } => StoreKey::State(id.as_str().into()),
             Self::Proxy { id, .. } => StoreKey::Proxy(id.as_str().into()),
         }
     }
@@ -161,6 +177,14 @@ impl Record {
                 status: status.as_str().to_owned(),
                 output: output.clone(),
                 expires_ms: *expires_ms,
+                resumes_until_ms: None,
+            },
+            Self::Status { id, status, output, until_ms } => Content::State {
+                id: id.clone(),
+                status: status.as_str().to_owned(),
+                output: output.clone(),
+                expires_ms: 0,
+                resumes_until_ms: Some(*until_ms),
             },
             Self::Proxy { id, state } => {
                 Content::Proxy { id: id.clone(), sidecar_port: state.sidecar_port, merge: state.merge.clone() }
@@ -203,9 +227,12 @@ impl Record {
                 Self::Maintenance { service_id, notes, token: (&*token).into() }
             }
             Content::Proxy { id, sidecar_port, merge } => Self::Proxy { id, state: ProxyState { sidecar_port, merge } },
-            Content::State { id, status, output, expires_ms } => {
+            Content::State { id, status, output, expires_ms, resumes_until_ms } => {
                 let status = CheckStatus::from_word(&status).ok_or("unknown status")?;
-                Self::State { id, status, output, expires_ms }
+                match resumes_until_ms {
+                    Some(until_ms) => Self::Status { id, status, output, until_ms },
+                    None => Self::State { id, status, output, expires_ms },
+                }
             }
         })
     }

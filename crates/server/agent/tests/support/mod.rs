@@ -52,6 +52,8 @@ pub(crate) struct Held {
     pub(crate) writes: usize,
     /// How often all entries were read.
     pub(crate) views: usize,
+    /// How many snapshots were restored.
+    pub(crate) restores: u64,
     /// Whether its servers have `connect`.
     pub(crate) has_mesh: bool,
     /// The central defaults of all proxies.
@@ -153,6 +155,17 @@ impl Catalog for Memory {
         Box::pin(
             async move { changed.wait_for(|index| *index > seen).await.map(|index| *index).map_err(|_| "gone".into()) },
         )
+    }
+
+    fn restored(&self, seen: Index) -> BoxFuture<Result<Index, String>> {
+        let (catalog, mut changed) = (self.clone(), self.changed.subscribe());
+        Box::pin(async move {
+            let index = || catalog.look(|held| held.restores + 1);
+            while index() <= seen {
+                changed.changed().await.map_err(|_| "gone")?;
+            }
+            Ok(index())
+        })
     }
 
     fn find_mesh(&self) -> BoxFuture<Result<(), Refusal>> {

@@ -382,6 +382,7 @@ fn shown(effect: &Effect) -> String {
             let output = brief(&state.output);
             format!("keep the state of {id}: {} {output:?} for {} ms", state.status.as_str(), state.left_ms)
         }
+        Effect::KeepStatus(id, state) => format!("keep the status of {id}: {}", state.status.as_str()),
         Effect::Forget(StoreKey::Service(id)) => format!("forget service {id}"),
         Effect::Forget(StoreKey::Check(id)) => format!("forget check {id}"),
         Effect::Forget(StoreKey::State(id)) => format!("forget the state of {id}"),

@@ -52,7 +52,7 @@ pub fn encode(record: &Record, defined: &Defined, all: &BTreeMap<StoreKey, Recor
         Record::State { id, status, output, expires_ms } => {
             json!({"CheckID": id, "Output": output, "Status": status.as_str(), "Expires": expires_ms / 1_000})
         }
-        Record::Proxy { .. } => return None,
+        Record::Status { .. } | Record::Proxy { .. } => return None,
     };
     prune(&mut file);
     Some(file.to_string().into_bytes())

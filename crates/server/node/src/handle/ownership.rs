@@ -1,0 +1,27 @@
+//! Whether this agent's node in the catalog is its own. A copy of an agent's disk has the original's id, and whatever
+//! it wrote would replace the original's services and checks, and end its sessions.
+
+use quorate_gossip::pool::ID_TAG;
+
+use super::Handle;
+
+impl Handle {
+    /// Refuses, with the reason, unless this agent may write its node. `is_registered` says whether the catalog has a
+    /// node with its name.
+    ///
+    /// A client agent knows servers only once gossip has admitted it. A server knows them from its disk, so it needs a
+    /// call from a leader, which only the original gets.
+    pub fn require_own_node(&self, is_registered: bool) -> Result<(), String> {
+        if self.is_server() && self.last_contact().is_none() {
+            return Err("no leader has contacted this server yet".to_owned());
+        }
+        // Registering its id under a new name would rename the node that has it.
+        let Some(gossip) = self.0.pool.gossip.as_ref().filter(|_| !is_registered) else { return Ok(()) };
+        let id = self.id().to_string();
+        let mut others = gossip.members().into_iter().filter(|member| member.address() != gossip.address());
+        match others.find(|member| !member.is_gone() && member.has_tag(ID_TAG, &id)) {
+            Some(owner) => Err(format!("the member {:?} at {} has this node's id", owner.name(), owner.address())),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,71 @@
+"""Copies of an agent's data directory, started beside the original."""
+
+import shutil
+
+from lib.agents import Agent, have_formed, leader_of
+from returns import put
+from stage import Checks, Stage, eventually, health, logs, require, writes
+
+
+def hold_session(original: Agent) -> None:
+    """Registers a check that is in no copy made before, and a session that depends on it."""
+    put(original, "agent/check/register", {"Name": "later", "TTL": "1h", "Status": "passing"})
+    session = {"NodeChecks": ["serfHealth", "later"]}
+    require(lambda: original.request("PUT", "/v1/session/create", session)[0] == 200, "the session was created")
+
+
+def copy_disk(stage: Stage, original: Agent, *names: str) -> None:
+    """Copies its data directory, as a snapshot of the machine would."""
+    original.freeze()
+    for name in names:
+        shutil.copytree(original.data, stage.directory / name)
+    original.thaw()
+
+
+def start_copies(stage: Stage, observer: Agent, original: Agent, **settings: object) -> Checks:
+    """One copy has a name of its own, and one has the original's."""
+    copy_disk(stage, original, "renamed", "namesake")
+    hold_session(original)
+    for name, flags in (("renamed", []), ("namesake", [f"-node={original.name}"])):
+        copy = stage.start(name, *flags, retry_join=[observer.address], **settings)
+        yield f"{name}: gossip refuses it", logs(copy, "is taken by")
+        # This lasts for seconds, in which the copy would write its node.
+        yield f"{name}: it takes no writes", not writes(copy, name)
+        stage.command(copy, "leave")
+        copy.wait_for_end()
+        node = (observer.get(f"/v1/catalog/node/{original.name}") or {}).get("Node", {})
+        yield f"{name}: the original keeps its node", node.get("Address") == original.address
+        yield f"{name}: and its session", len(observer.get("/v1/session/list")) == 1
+    yield "the original is healthy", eventually(lambda: health(observer, original) == "passing")
+
+
+def copied_server(stage: Stage) -> Checks:
+    """The copy finds the leader in its log."""
+    servers = stage.servers(3)
+    leader = leader_of(servers)
+    original = next(server for server in servers if server is not leader)
+    yield from start_copies(stage, leader, original, server=True)
+    yield "it keeps its vote", have_formed(servers)
+
+
+def copied_client(stage: Stage) -> Checks:
+    """The copy finds no server."""
+    [server] = stage.servers(1)
+    yield from start_copies(stage, server, stage.client("c1"))
+
+
+def admitted_copy(stage: Stage) -> Checks:
+    """Gossip admits a copy while the original has failed. Then both are alive, and must not take turns."""
+    [server] = stage.servers(1)
+    original = stage.client("c1")
+    copy_disk(stage, original, "copy")
+    original.freeze()
+    require(lambda: health(server, original) == "critical", "the original had failed")
+    copy = stage.start("copy", retry_join=[server.address])
+    hold_session(copy)
+    original.thaw()
+    yield "the agent without the node says why", logs(original, "has this node's id")
+    yield "the one with the node keeps its session", len(server.get("/v1/session/list")) == 1
+
+
+STORIES = [copied_server, copied_client, admitted_copy]
