@@ -88,25 +88,46 @@ groups:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors"
           description: "Raise the limit, or find the client that leaks connections."
 
-      # Only servers: the certificates that client agents get from them last 72 hours.
+      # The certificates that servers issue to client agents last 72 hours. Older releases have only Consul's gauge.
       - alert: QuorateCertificateExpiring
         expr: |
-          consul_agent_tls_cert_expiry{job=~"quorate.*"} < 14 * 86400
+          quorate_certificate_expiry_seconds{job=~"quorate.*", certificate!="issued"} < 14 * 86400
+          or on (job, instance) consul_agent_tls_cert_expiry{job=~"quorate.*"} < 14 * 86400
           and on (job, instance) consul_server_isLeader{job=~"quorate.*"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The HTTPS certificate of the server {{ $labels.instance }} has less than 14 days left"
-          description: "Renew it, and run `quorate reload`."
+          summary: "The certificate {{ or $labels.certificate `https` }} of {{ $labels.instance }} has less than 14 days left"
+          description: "Renew it. The agent's log names it, and says how."
 
       - alert: QuorateCertificateNearlyExpired
         expr: |
-          consul_agent_tls_cert_expiry{job=~"quorate.*"} < 12 * 3600
+          quorate_certificate_expiry_seconds{job=~"quorate.*"} < 12 * 3600
+          or on (job, instance) consul_agent_tls_cert_expiry{job=~"quorate.*"} < 12 * 3600
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The HTTPS certificate of {{ $labels.instance }} has less than 12 hours left"
+          summary: "The certificate {{ or $labels.certificate `https` }} of {{ $labels.instance }} has less than 12 hours left"
           description: "Renew it. If the servers issue it, the agent's log says why that fails."
+
+      - alert: QuorateReloadRefused
+        expr: |
+          quorate_config_last_reload_refused{job=~"quorate.*"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused its new configuration"
+          description: "It runs with the old one, and may not start again. Fix what its log names, and run `quorate reload`."
+
+      # The gauge may drop for a moment while the snapshot agents change leaders.
+      - alert: QuorateBackupsFailing
+        expr: |
+          max by (job) (avg_over_time(quorate_backups_failing{job=~"quorate.*"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The snapshot agents of {{ $labels.job }} save no snapshots"
+          description: "Check that one runs. Its log and its check say which destination fails."
 
       - alert: QuorateMembersFlapping
         expr: |

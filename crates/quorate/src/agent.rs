@@ -20,6 +20,7 @@ mod config_entries;
 mod consul_port;
 mod data_directory;
 mod events;
+mod expiry;
 mod failover;
 mod files;
 mod identity;

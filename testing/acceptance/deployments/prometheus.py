@@ -25,8 +25,10 @@ CASES = {
     "SlowDisk": ("quorate_log_sync_sum", "0+900", "0+1100"),
     "ClientMemoryHigh": ("quorate_clients_held_bytes", "400000000+0", "450000000+0"),
     "FileDescriptorsLow": ("process_open_fds", "700+0", "900+0"),
-    "CertificateExpiring": ("consul_agent_tls_cert_expiry", "1300000-60", "1200000-60"),
-    "CertificateNearlyExpired": ("consul_agent_tls_cert_expiry", "1300000-60", "40000-60"),
+    "CertificateExpiring": ("quorate_certificate_expiry_seconds", "1300000-60", "1200000-60"),
+    "CertificateNearlyExpired": ("quorate_certificate_expiry_seconds", "1300000-60", "40000-60"),
+    "ReloadRefused": ("quorate_config_last_reload_refused", "0+0", "1+0"),
+    "BackupsFailing": ("quorate_backups_failing", "0+0", "1+0"),
     "MembersFlapping": ("consul_serf_member_flap", "50+0.2", "0+1"),
     "DatacenterUnreachable": ("quorate_federation_link_up", "1+0", "0+0"),
     "ReplicationLagging": ("quorate_federation_replication_lag_seconds", "5+0", "0+60"),
@@ -35,13 +37,20 @@ CASES = {
     "AuditEventsLost": ("quorate_audit_events_lost", "3+0", "0+1"),
     "RequestsLimited": ("consul_rpc_rate_limit_exceeded", "3+0", "0+1"),
 }
-HEALTHY = {metric: fine for metric, fine, _ in CASES.values()}
+# The same for metrics that raise these alerts too.
+MORE_CASES = {
+    "CertificateExpiring": ("consul_agent_tls_cert_expiry", "1300000-60", "1200000-60"),
+    "CertificateNearlyExpired": ("consul_agent_tls_cert_expiry", "1300000-60", "40000-60"),
+}
+HEALTHY = {metric: fine for metric, fine, _ in (*CASES.values(), *MORE_CASES.values())}
 HEALTHY |= {"consul_consul_members_servers": "3+0", "quorate_log_sync_count": "0+10", "process_max_fds": "1000+0"}
-LABELS = {"consul_rpc_rate_limit_exceeded": ', mode="enforcing"'}
+ISSUED = "quorate_certificate_expiry_seconds issued"
+# By metric. A second word tells apart the series of one metric.
+LABELS = {"consul_rpc_rate_limit_exceeded": ', mode="enforcing"', ISSUED: ', certificate="issued"'}
 # Job, instance and values of agents that must neither raise an alert nor hide one.
 BYSTANDERS = [
     ("quorate-west", "leader", HEALTHY),
-    ("quorate", "client", {"up": "1+0", "consul_agent_tls_cert_expiry": "80000-60"}),
+    ("quorate", "client", {"up": "1+0", "consul_agent_tls_cert_expiry": "80000-60", ISSUED: "80000-60"}),
     ("quorate", "former-leader", {"consul_server_isLeader": "0+0", "quorate_failover_clusters_without_writes": "1+0"}),
     ("other", "other", {"up": "0+0"}),
 ]
@@ -73,7 +82,7 @@ def expect_alerts(*names: str) -> None:
 def rule_test(values: dict[str, str], expression: str) -> dict:
     """A test for promtool: after half an hour of these values, the expression is 1."""
     series = [
-        {"series": f'{metric}{{job="{job}", instance="{instance}"{LABELS.get(metric, "")}}}', "values": f"{steps}x30"}
+        {"series": f'{metric.split()[0]}{{job="{job}", instance="{instance}"{LABELS.get(metric, "")}}}', "values": f"{steps}x30"}
         for job, instance, metrics in [("quorate", "leader", values), *BYSTANDERS]
         for metric, steps in metrics.items()
     ]
@@ -86,7 +95,7 @@ def each_alert_fires_on_its_fault_and_none_without(directory: pathlib.Path) -> N
     same({f"Quorate{name}" for name in CASES}, set(monitored.alerts()))
     single_server = HEALTHY | {"consul_consul_members_servers": "1+0", "consul_autopilot_failure_tolerance": "0+0"}
     tests = [rule_test(values, "absent(ALERTS)") for values in (HEALTHY, single_server)]
-    for name, (metric, _, bad) in CASES.items():
+    for name, (metric, _, bad) in (*CASES.items(), *MORE_CASES.items()):
         tests.append(rule_test(HEALTHY | {metric: bad}, f'count(ALERTS{{alertname="Quorate{name}", alertstate="firing"}})'))
     (directory / "rules.json").write_text(json.dumps({"rule_files": [str(MONITORING / "alerts.yml")], "tests": tests}))
     tools.run("promtool", "test", "rules", directory / "rules.json")

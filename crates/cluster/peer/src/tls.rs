@@ -20,7 +20,7 @@ use futures_util::future::BoxFuture;
 use quorate_base::network::Stream;
 use quorate_base::{Host, WallClock};
 use quorate_tls::{CipherSuite, OwnCertificate, Purpose, Refusal, Roots, Setup, TlsVersion, Trust};
-use rustls::client::Resumption;
+use rustls::client::{ResolvesClientCert as _, Resumption};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::sign::SingleCertAndKey;
 use rustls::time_provider::TimeProvider;
@@ -164,6 +164,16 @@ impl Tls {
         self.current().parts.roots.clone()
     }
 
+    /// The configured certificate with its intermediates; empty if there is none.
+    pub fn configured_chain(&self) -> Vec<CertificateDer<'static>> {
+        self.current().incoming.as_ref().map(|incoming| chain_of(&incoming.certificate)).unwrap_or_default()
+    }
+
+    /// The certificate that the servers have issued, with its intermediates; empty if there is none.
+    pub fn issued_chain(&self) -> Vec<CertificateDer<'static>> {
+        self.issued().as_deref().map(chain_of).unwrap_or_default()
+    }
+
     /// Whether a server's certificate must have the name of servers.
     pub fn verifies_server_name(&self) -> bool {
         self.current().server_name.is_some()
@@ -180,6 +190,10 @@ impl Tls {
     pub(crate) fn current(&self) -> Arc<Current> {
         self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
+}
+
+fn chain_of(certificate: &SingleCertAndKey) -> Vec<CertificateDer<'static>> {
+    certificate.resolve(&[], &[]).map(|key| key.cert.clone()).unwrap_or_default()
 }
 
 impl fmt::Debug for Tls {

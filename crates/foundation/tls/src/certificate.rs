@@ -15,11 +15,39 @@ use x509_parser::prelude::FromDer;
 use x509_parser::x509::X509Version;
 
 use crate::public_key::{Algorithm, PublicKey};
-use crate::refusal::{Purpose, Refusal};
+use crate::refusal::{Purpose, Refusal, date};
 
 /// When a certificate expires, in seconds since 1970; `None` if it is malformed.
 pub fn expires_at(certificate: &[u8]) -> Option<i64> {
     Some(Certificate::parse(certificate).ok()?.x509.validity.not_after.timestamp())
+}
+
+/// When a certificate is valid. Times are in seconds since 1970.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Validity {
+    /// Whose certificate it is, for people to read.
+    pub subject: String,
+    /// When it becomes valid.
+    pub not_before: i64,
+    /// When it expires.
+    pub not_after: i64,
+}
+
+impl Validity {
+    /// `None` if the certificate is malformed.
+    pub fn of(certificate: &[u8]) -> Option<Self> {
+        let x509 = Certificate::parse(certificate).ok()?.x509;
+        Some(Self {
+            subject: x509.subject.to_string(),
+            not_before: x509.validity.not_before.timestamp(),
+            not_after: x509.validity.not_after.timestamp(),
+        })
+    }
+
+    /// When it expires, for people to read.
+    pub fn expiry_date(&self) -> String {
+        date(self.not_after)
+    }
 }
 
 /// Whether a certificate names itself as its issuer.

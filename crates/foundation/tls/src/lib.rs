@@ -30,7 +30,7 @@ mod tests;
 mod verifiers;
 mod words;
 
-pub use self::certificate::{expires_at, is_self_issued, is_service_identity};
+pub use self::certificate::{Validity, expires_at, is_self_issued, is_service_identity};
 pub use self::chain::Roots;
 pub use self::names::ip_address;
 pub use self::own::{OwnCertificate, keys_match};

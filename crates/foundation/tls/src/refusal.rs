@@ -185,7 +185,7 @@ pub(crate) fn seconds(time: UnixTime) -> i64 {
     time.as_secs().try_into().unwrap_or(i64::MAX)
 }
 
-fn date(seconds: i64) -> String {
+pub(crate) fn date(seconds: i64) -> String {
     let Ok(time) = ASN1Time::from_timestamp(seconds).map(|time| time.to_datetime()) else {
         return "an impossible date".to_owned();
     };

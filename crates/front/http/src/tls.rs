@@ -8,7 +8,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 pub use quorate_tls::files::FileError as TlsError;
 pub use quorate_tls::{CipherSuite, TlsVersion};
-use quorate_tls::{Roots, Setup, files};
+use quorate_tls::{OwnCertificate, Roots, Setup, files};
 use rustls::server::{ClientHello, ResolvesServerCert, ServerConfig};
 use rustls::sign::CertifiedKey;
 use tokio::net::TcpStream;
@@ -48,8 +48,8 @@ pub struct Tls {
 struct Current {
     files: Arc<TlsFiles>,
     config: Arc<ServerConfig>,
-    /// When the server's certificate expires.
-    expires_at: Option<i64>,
+    own: OwnCertificate,
+    authorities: Arc<Roots>,
 }
 
 impl Tls {
@@ -74,7 +74,18 @@ impl Tls {
 
     /// When the server's certificate expires, in seconds since 1970; `None` if that can't be read.
     pub fn expires_at(&self) -> Option<i64> {
-        self.current().expires_at
+        quorate_tls::expires_at(self.current().own.certificate())
+    }
+
+    /// The server's certificate, unless the cluster's servers have issued it.
+    pub fn configured_certificate(&self) -> Option<OwnCertificate> {
+        let current = self.current();
+        current.files.issuer_file.is_none().then_some(current.own)
+    }
+
+    /// The configured CAs, even if clients are not verified.
+    pub fn authorities(&self) -> Arc<Roots> {
+        self.current().authorities
     }
 
     /// The rules as they are now, for a different server. Its certificate follows when the files are read again.
@@ -106,8 +117,10 @@ fn read(from: &TlsFiles) -> Result<Current, TlsError> {
     let setup = Setup { version_min: from.version_min, cipher_suites: from.cipher_suites.clone(), ..Setup::default() };
     let mut config = setup.server(own.resolver(), clients.map(Arc::new));
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    let expires_at = quorate_tls::expires_at(own.certificate());
-    Ok(Current { files: Arc::new(from.clone()), config: Arc::new(config), expires_at })
+    // These are only monitored. If clients are verified with them, an error has been reported above.
+    let authorities = files::roots(from.authority_file.as_deref(), from.authority_directory.as_deref());
+    let authorities = Arc::new(authorities.unwrap_or_default());
+    Ok(Current { files: Arc::new(from.clone()), config: Arc::new(config), own, authorities })
 }
 
 impl TlsFiles {

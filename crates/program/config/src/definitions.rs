@@ -21,6 +21,12 @@ use super::watches::{self, Watch};
 /// What a server registers about itself, and nobody else may define.
 pub const OF_THE_SERVER: [&str; 2] = [SERVER_SERVICE, MEMBERSHIP_CHECK];
 
+/// The service that snapshot agents register, unless they are configured otherwise.
+pub const SNAPSHOT_SERVICE: &str = "consul-snapshot";
+
+/// The name of the check in which the leading snapshot agent reports its last attempt.
+pub const SNAPSHOT_CHECK: &str = "Consul Snapshot Agent Saving Snapshots";
+
 /// All definitions, as they are written and as the agent runs them.
 #[derive(Clone, PartialEq)]
 pub struct Definitions {

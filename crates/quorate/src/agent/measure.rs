@@ -1,5 +1,6 @@
 //! Metrics of the process, under the names that Prometheus expects of every program, of the cluster's health as
-//! Consul's autopilot reports it, and of the certificate. They are measured when somebody reads the metrics.
+//! Consul's autopilot reports it, of backups, and of the HTTPS certificate under Consul's name. They are measured when
+//! somebody reads the metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +12,13 @@ use quorate_node::Handle;
 use quorate_protocol::{Body, Caller, ClusterHealth, Reply, Request};
 use rustix::process::{Resource, getrlimit};
 
+use quorate_config::definitions::{SNAPSHOT_CHECK, SNAPSHOT_SERVICE};
 use quorate_config::version;
 
 /// How often a follower asks the leader about the health of the servers. Consul's autopilot uses the same interval.
 const ASK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Registers these metrics. The certificate is measured if there is HTTPS, the cluster's health on servers.
+/// Registers these metrics. The certificate is measured if there is HTTPS, health and backups on servers.
 pub(super) fn register(registry: &Registry, node: &Handle, tls: Option<Arc<Tls>>) {
     let version = [("version", version::CONSUL_API), ("pre_release", "")];
     registry.gauge(MetricName::with_labels("consul.version", &version)).set(1.0);
@@ -24,6 +26,11 @@ pub(super) fn register(registry: &Registry, node: &Handle, tls: Option<Arc<Tls>>
     let autopilot = node.is_server().then(|| Autopilot::new(registry, node.clone()));
     if let Some(autopilot) = &autopilot {
         node.host().spawn(autopilot.clone().follow_leader());
+    }
+    if node.is_server() {
+        // Snapshot agents are separate processes, and report through their checks.
+        let (node, failing) = (node.clone(), registry.gauge("quorate.backups.failing"));
+        registry.before_reading(move || failing.set(node.services_failing(SNAPSHOT_CHECK, SNAPSHOT_SERVICE) as f64));
     }
     let certificate = tls.map(|tls| Certificate::new(registry, node.host().clone(), tls));
     registry.before_reading(move || {

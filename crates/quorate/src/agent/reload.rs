@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_agent::Agent;
+use quorate_base::metrics::{Counter, Gauge, Registry};
 use quorate_consul_rpc::ConsulPort;
 use quorate_dns::Zone;
 use quorate_http::Server;
@@ -127,6 +128,39 @@ pub(super) struct Parts {
     pub(super) dns: Option<quorate_dns::Server>,
     pub(super) telemetry: watch::Sender<TelemetrySettings>,
     pub(super) tokens: Arc<Tokens>,
+    pub(super) outcomes: Outcomes,
+}
+
+/// Publishes how reloads end.
+pub(super) struct Outcomes {
+    refused: Counter,
+    last_refused: Gauge,
+    accepted: watch::Sender<()>,
+}
+
+impl Outcomes {
+    pub(super) fn new(registry: &Registry) -> Self {
+        Self {
+            refused: registry.counter("quorate.config.reloads_refused"),
+            last_refused: registry.gauge("quorate.config.last_reload_refused"),
+            accepted: watch::Sender::new(()),
+        }
+    }
+
+    /// Signals each reload that was accepted.
+    pub(super) fn accepted(&self) -> watch::Receiver<()> {
+        self.accepted.subscribe()
+    }
+
+    fn note_accepted(&self) {
+        self.last_refused.set(0.0);
+        self.accepted.send_replace(());
+    }
+
+    fn note_refused(&self) {
+        self.last_refused.set(1.0);
+        self.refused.increment();
+    }
 }
 
 /// What the agent was started with, its current settings, and the parts that a reload affects.
@@ -184,6 +218,15 @@ impl Reloader {
     /// Reads the configuration again, and says which changes need a restart, if any. An error says why nothing was
     /// changed. If it is cancelled halfway, nothing but certificates has changed.
     pub(super) async fn reload(&mut self, trigger: Trigger) -> Result<String, String> {
+        let outcome = self.try_reload(trigger).await;
+        match outcome {
+            Ok(_) => self.parts.outcomes.note_accepted(),
+            Err(_) => self.parts.outcomes.note_refused(),
+        }
+        outcome
+    }
+
+    async fn try_reload(&mut self, trigger: Trigger) -> Result<String, String> {
         let configuration = apart(read).await??;
         if trigger == Trigger::FileChange {
             self.check_automatic(&configuration.merged)?;

@@ -25,9 +25,10 @@ use super::adoption::{self, Adopted};
 use super::certificates::Enrolled;
 use super::cluster_ports::{ClusterPorts, calling_host};
 use super::data_directory::raft_directory;
+use super::expiry::{Expiry, InUse};
 use super::files::Temporary;
 use super::identity::Identity;
-use super::reload::{Parts, Reloader};
+use super::reload::{Outcomes, Parts, Reloader};
 use super::side_thread::SideThread;
 use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
@@ -143,6 +144,10 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, &metrics)).unzip();
     serve_http(&http_host, &server, http);
     let lease_thread = lease.map(|prepared| prepared.start(&node));
+    let outcomes = Outcomes::new(&metrics);
+    let failover_tls = failover_api.as_ref().and_then(|api| api.tls.as_ref());
+    let in_use = InUse { settings, node: &node, node_tls: &node_tls, https: tls.as_ref(), failover_api: failover_tls };
+    Expiry::watch(&host, &metrics, in_use, outcomes.accepted());
     let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());
     host.spawn(telemetry::send(telemetry_settings, hostname(), metrics));
     let mut watches = Watches::new(&host, agent.guard());
@@ -163,6 +168,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         dns,
         telemetry,
         tokens,
+        outcomes,
     };
     let reloader = Reloader::new(configuration, parts);
     Ok(Running {
@@ -186,6 +192,7 @@ impl Running {
     /// Transfers leadership, lets watch handlers and clients finish, then stops the node. If `leaving` is set, it
     /// leaves the cluster permanently.
     pub(super) async fn end_in_order(&mut self, leaving: Option<Askers>) {
+        self.agent.freeze_checks();
         if let Some(port) = &self.consul_port {
             port.drain();
         }
@@ -201,7 +208,7 @@ impl Running {
         }
         let drain = self.reloader.current().drain;
         if tokio::time::timeout(drain, self.agent.settle()).await.is_err() {
-            warn!("the last reports of TTL checks are not on disk: writing them took too long");
+            warn!("the last statuses of checks are not on disk: writing them took too long");
         }
         if let Some(askers) = leaving {
             self.agent.stop_syncing().await;

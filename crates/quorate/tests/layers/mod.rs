@@ -174,6 +174,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "protocol",
             "scripts",
             "state",
+            "tls",
             "ui",
         ],
     ),

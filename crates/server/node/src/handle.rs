@@ -3,6 +3,7 @@
 //! Its large futures are boxed. The body of an `async fn` is compiled again in every crate that awaits it, and behind
 //! [`Handle::serve`] is the whole node.
 
+mod monitoring;
 mod ownership;
 
 use std::collections::BTreeMap;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_api::client::{Client, Error};
 use quorate_base::Host;
+use quorate_config::definitions::SNAPSHOT_CHECK;
 use quorate_config::snapshot_agent::Settings;
 use serde_json::json;
 use tokio::sync::watch;
@@ -65,7 +66,7 @@ impl<'a> Registration<'a> {
         if self.settings.deregister_after.0 > 0 {
             checks[0]["DeregisterCriticalServiceAfter"] = self.settings.deregister_after.to_string().into();
         }
-        checks.extend(saving.map(|it| check("saving", "Consul Snapshot Agent Saving Snapshots", &it.update().status)));
+        checks.extend(saving.map(|it| check("saving", SNAPSHOT_CHECK, &it.update().status)));
         let service = json!({ "ID": self.id, "Name": self.settings.service, "Checks": checks }).to_string();
         let parameters = [("replace-existing-checks", "true")];
         client.raw_put("/v1/agent/service/register", &parameters, service.into()).await?.success().map(drop)

@@ -1,0 +1,156 @@
+//! Reports when certificates and CAs expire: a gauge for each use, and a line in the log while time is running out.
+//!
+//! `sources` lists the uses. Each is asked for what it has in use right now, which covers reloads and renewals.
+
+mod sources;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::Host;
+use quorate_base::metrics::{MetricName, Registry};
+use quorate_tls::Validity;
+use tokio::sync::watch;
+use tracing::{error, warn};
+
+pub(super) use self::sources::InUse;
+use self::sources::{Renewal, Source};
+
+const GAUGE: &str = "quorate.certificate.expiry_seconds";
+
+/// How often the certificates are looked at, besides at each reload. Some last only minutes.
+const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+
+const HOUR: i64 = 3_600;
+const DAY: i64 = 24 * HOUR;
+
+/// How long before its end a certificate is first reported, in seconds.
+const NOTICE: i64 = 30 * DAY;
+/// From this time before its end, the report is an error.
+const LAST_NOTICE: i64 = 7 * DAY;
+
+/// How close a certificate is to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Urgency {
+    Soon,
+    Imminent,
+    Expired,
+}
+
+impl Urgency {
+    fn of(validity: &Validity, renewal: Renewal, now: i64) -> Option<Self> {
+        let (left, lifetime) = (validity.not_after - now, validity.not_after - validity.not_before);
+        let notice = match renewal {
+            Renewal::Manual => NOTICE,
+            Renewal::Automatic { overdue_part } => NOTICE.min(lifetime / overdue_part),
+        };
+        if left < 0 {
+            Some(Self::Expired)
+        } else if left > notice {
+            None
+        } else if left > LAST_NOTICE.min(lifetime / 10) {
+            Some(Self::Soon)
+        } else {
+            Some(Self::Imminent)
+        }
+    }
+
+    /// The seconds until the line is repeated.
+    fn repeat_after(self) -> i64 {
+        if self == Self::Soon { DAY } else { HOUR }
+    }
+}
+
+/// The last line about a use.
+struct Reported {
+    validity: Validity,
+    urgency: Urgency,
+    at: i64,
+}
+
+/// Watches all certificates of an agent.
+pub(super) struct Expiry {
+    host: Host,
+    registry: Registry,
+    sources: Vec<Source>,
+    /// When the agent started, in seconds since 1970.
+    started: i64,
+}
+
+impl Expiry {
+    /// Keeps the gauges current, and logs for as long as the agent runs. It looks again after each of the `reloads`.
+    pub(super) fn watch(host: &Host, registry: &Registry, in_use: InUse<'_>, reloads: watch::Receiver<()>) {
+        let (sources, started) = (in_use.sources(), seconds_now(host));
+        let expiry = Arc::new(Self { host: host.clone(), registry: registry.clone(), sources, started });
+        host.spawn(expiry.clone().keep_logging(reloads));
+        registry.before_reading(move || expiry.measure());
+    }
+
+    fn measure(&self) {
+        for source in &self.sources {
+            let name = MetricName::with_labels(GAUGE, &[("certificate", source.label)]);
+            match source.first_to_expire(self.started) {
+                Some(validity) => self.registry.gauge(name).set((validity.not_after - seconds_now(&self.host)) as f64),
+                None => self.registry.remove(&name),
+            }
+        }
+    }
+
+    async fn keep_logging(self: Arc<Self>, mut reloads: watch::Receiver<()>) {
+        let mut reports: Vec<Option<Reported>> = self.sources.iter().map(|_| None).collect();
+        loop {
+            for (source, last) in self.sources.iter().zip(&mut reports) {
+                *last = self.report(source, last.take());
+            }
+            tokio::select! {
+                () = tokio::time::sleep(LOOK_INTERVAL) => {}
+                Ok(()) = reloads.changed() => {}
+            }
+        }
+    }
+
+    /// Logs a certificate that is near its end, unless that was said recently. Returns what was said last.
+    fn report(&self, source: &Source, last: Option<Reported>) -> Option<Reported> {
+        let (validity, now) = (source.first_to_expire(self.started)?, seconds_now(&self.host));
+        let urgency = Urgency::of(&validity, source.renewal, now)?;
+        let is_same = |last: &Reported| last.validity == validity && last.urgency == urgency;
+        if let Some(last) = last.filter(|last| is_same(last) && now < last.at + urgency.repeat_after()) {
+            return Some(last);
+        }
+        let (certificate, subject, date) = (source.label, validity.subject.as_str(), validity.expiry_date());
+        let remedy = source.remedy;
+        match urgency {
+            Urgency::Soon => warn!(certificate, subject, "a certificate expires on {date}; {remedy}"),
+            Urgency::Imminent => error!(certificate, subject, "a certificate expires on {date}; {remedy}"),
+            Urgency::Expired => error!(certificate, subject, "a certificate expired on {date}; {remedy}"),
+        }
+        Some(Reported { validity, urgency, at: now })
+    }
+}
+
+fn seconds_now(host: &Host) -> i64 {
+    (host.wall.now_ms() / 1_000) as i64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_is_reported_in_time_but_not_before_its_renewal_is_overdue() {
+        let automatic = Renewal::Automatic { overdue_part: 5 };
+        for (renewal, lifetime, left, urgency) in [
+            (Renewal::Manual, 365 * DAY, 31 * DAY, None),
+            (Renewal::Manual, 365 * DAY, 29 * DAY, Some(Urgency::Soon)),
+            (Renewal::Manual, 365 * DAY, 6 * DAY, Some(Urgency::Imminent)),
+            (Renewal::Manual, 365 * DAY, -1, Some(Urgency::Expired)),
+            (Renewal::Manual, DAY, 12 * HOUR, Some(Urgency::Soon)),
+            (automatic, 72 * HOUR, 21 * HOUR, None),
+            (automatic, 72 * HOUR, 14 * HOUR, Some(Urgency::Soon)),
+            (automatic, 72 * HOUR, 7 * HOUR, Some(Urgency::Imminent)),
+        ] {
+            let validity = Validity { subject: String::new(), not_before: 0, not_after: lifetime };
+            assert_eq!(Urgency::of(&validity, renewal, lifetime - left), urgency, "{left} s of {lifetime} s");
+        }
+    }
+}
