@@ -34,6 +34,7 @@ use crate::raft::network::LostLogs;
 use crate::raft::receive::SnapshotReceiver;
 use crate::raft::state_machine::Machine;
 use crate::raft::type_config::{RaftId, RaftLogId, Reply, TypeConfig};
+use crate::stall::Stalls;
 use crate::status::{Follower, Progress, Removal, Role, Status};
 
 /// openraft's response to a write.
@@ -75,6 +76,7 @@ pub(crate) struct Server {
     pub(crate) candidates: Candidates,
     pub(crate) transfer: Transfer,
     pub(crate) removal: Arc<Removal>,
+    pub(crate) stalls: Arc<Stalls>,
     /// Whether the log has reported that this server can't follow the recovered cluster.
     pub(crate) has_diverged: AtomicBool,
     pub(crate) others: Others,
@@ -174,7 +176,7 @@ impl<A: Application> Consensus<A> {
     /// How long ago this server was last sure who leads. For a follower that is when it last heard from its leader; for
     /// a leader it is zero. `None` if it never was.
     pub fn since_contact(&self) -> Option<Duration> {
-        if self.0.metrics.borrow_watched().state == ServerState::Leader {
+        if self.0.leading_term().is_some() {
             return Some(Duration::ZERO);
         }
         self.0.promise.contact().map(|at| at.elapsed())
@@ -292,7 +294,7 @@ impl Server {
                 let reason = self.reason(fatal);
                 return Err(ProposeError::Stopped { reason, outcome: Outcome::Unchanged });
             }
-            if metrics.state != ServerState::Leader {
+            if !self.leads(&metrics) {
                 drop(metrics);
                 return Err(ProposeError::NotLeader { leader: self.known_leader() });
             }
@@ -300,13 +302,17 @@ impl Server {
         let admission = self.gate.enter(command.bytes().len())?;
         if self.transfer.is_under_way() {
             self.transfer.settled(deadline).await;
-            if self.metrics.borrow_watched().state != ServerState::Leader {
+            if self.leading_term().is_none() {
                 return Err(ProposeError::NotLeader { leader: self.known_leader() });
             }
         }
-        match reserve_room(&self.log, command_bytes(command), deadline).await {
-            Some(room) => Ok(admission.with_room(room)),
-            None => Err(self.disk_full()),
+        tokio::select! {
+            biased;
+            room = reserve_room(&self.log, command_bytes(command), deadline) => match room {
+                Some(room) => Ok(admission.with_room(room)),
+                None => Err(self.disk_full()),
+            },
+            () = self.deposed() => Err(ProposeError::NotLeader { leader: self.known_leader() }),
         }
     }
 
@@ -320,7 +326,7 @@ impl Server {
 
     /// Waits until this server has not led for as long as an election takes. By then the next leader has committed what
     /// this one left behind, or there is no telling when that will happen.
-    async fn deposed(&self) {
+    pub(crate) async fn deposed(&self) {
         let election = Duration::from_millis(self.config.election_ms_max);
         let mut status = self.status.clone();
         // An error means that the server is stopping, and then the proposal is answered, too.
@@ -381,14 +387,26 @@ impl Server {
             let last_contact = answered.get(id).copied().flatten().map(|at| Instant::now() - at.elapsed());
             let lag = next(metrics.last_log_index).saturating_sub(next(matched.map(|id| id.index)));
             let matched = matched.as_ref().map(convert::log_id);
-            (id.0, Follower { matched, lag, last_contact, has_lost_log: self.lost_logs.contains(id.0) })
+            let has_lost_log = self.lost_logs.contains(id.0);
+            (id.0, Follower { matched, lag, last_contact, has_lost_log, is_stalled: self.stalls.has_follower(id.0) })
         };
         matched.iter().filter(|(id, _)| id.0 != self.config.id).map(follower).collect()
     }
 
+    /// Whether this server leads. openraft alone can't say: while its disk hangs, it records no end of a term.
+    pub(crate) fn leads(&self, metrics: &RaftMetrics<TypeConfig>) -> bool {
+        metrics.state == ServerState::Leader && !self.stalls.has_ended(metrics.current_term)
+    }
+
+    /// The term in which this server leads, if it does.
+    pub(crate) fn leading_term(&self) -> Option<u64> {
+        let metrics = self.metrics.borrow_watched();
+        self.leads(&metrics).then_some(metrics.current_term)
+    }
+
     pub(crate) fn known_leader(&self) -> Option<(NodeId, Member)> {
         let metrics = self.metrics.borrow_watched();
-        let id = metrics.current_leader?.0;
+        let id = self.stalls.leader(self.config.id, metrics.current_term, metrics.current_leader.map(|id| id.0)).1?;
         Some((id, convert::member(&metrics.membership_config, id)?))
     }
 }

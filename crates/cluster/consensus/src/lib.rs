@@ -29,11 +29,13 @@ pub mod recovery;
 mod removal;
 mod serve;
 mod snapshot;
+mod stall;
 mod start;
 mod status;
 mod succession;
 mod transfer;
 mod transport;
+mod watchdog;
 pub mod wire;
 
 pub use application::{
@@ -51,6 +53,7 @@ pub use protocol::{
     AppendEntries, AppendReply, Command, Entry, LogId, Member, Membership, NodeId, Payload, Rpc, RpcReply,
     SnapshotChunk, SnapshotIdentity, SnapshotReply, TransferLeader, TransferReply, Vote, VoteReply, VoteRequest,
 };
+pub use stall::Stall;
 pub use status::{Follower, Progress, Role, Status};
 pub use transport::{BoxFuture, Transport};
 

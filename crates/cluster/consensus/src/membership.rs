@@ -114,7 +114,7 @@ impl Server {
     async fn try_change(&self, change: &MembershipChange) -> Result<Option<LogId>, ChangeError> {
         let (at, now) = {
             let metrics = self.metrics.borrow_watched();
-            if metrics.state != openraft::ServerState::Leader {
+            if !self.leads(&metrics) {
                 drop(metrics);
                 return Err(ChangeError::NotLeader { leader: self.known_leader() });
             }
@@ -132,7 +132,7 @@ impl Server {
             && let Err(why) = self.hear_majority(&next.voters[0]).await
         {
             // A deposed leader gets no responses. The next attempt reports the new leader.
-            let leads = self.metrics.borrow_watched().state == openraft::ServerState::Leader;
+            let leads = self.leading_term().is_some();
             return if leads { Err(ChangeError::Refused(why)) } else { Ok(None) };
         }
         match self.write_membership(change, next, at).await {

@@ -4,7 +4,6 @@
 use std::sync::Weak;
 use std::time::Duration;
 
-use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 
 use crate::config::Config;
@@ -42,20 +41,20 @@ pub(crate) async fn listen(server: Weak<Server>, heartbeat: Duration, mut stop: 
         let Some(server) = server.upgrade() else { return };
         let leading = {
             let metrics = server.metrics.borrow_watched();
-            (metrics.state == ServerState::Leader).then_some((metrics.current_term, metrics.last_quorum_acked))
+            server.leads(&metrics).then_some((metrics.current_term, metrics.last_quorum_acked))
         };
         match leading {
-            Some((term, acked)) => server.listen_to_followers(silence.count((Some(term), acked, None))).await,
+            Some((term, acked)) => server.listen_to_followers(term, silence.count((Some(term), acked, None))).await,
             None => server.listen_to_leader(silence.count((None, None, server.promise.contact()))).await,
         }
     }
 }
 
 impl Server {
-    async fn listen_to_followers(&self, silent_beats: u64) {
+    async fn listen_to_followers(&self, term: u64, silent_beats: u64) {
         let is_alone = self.status.borrow().members.is_sole_voter(self.config.id);
         if silent_beats * self.config.heartbeat_ms >= self.config.election_ms_max && !is_alone {
-            self.resign().await;
+            self.resign(term).await;
         }
         // An error means that the server has stopped.
         let _ = self.raft.trigger().heartbeat().await;
@@ -64,7 +63,7 @@ impl Server {
     /// A silent leader is either gone or no longer talking to this server.
     async fn listen_to_leader(&self, silent_beats: u64) {
         let is_removed = self.is_removed();
-        self.raft.runtime_config().elect(!is_removed && !self.awaits_first_leader());
+        self.raft.runtime_config().elect(!is_removed && !self.awaits_first_leader() && self.stalls.own().is_none());
         if silent_beats == 0 || !silent_beats.is_multiple_of(missed_after(&self.config)) || is_removed {
             return;
         }

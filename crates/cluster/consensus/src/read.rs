@@ -9,10 +9,10 @@
 
 use std::time::Duration;
 
+use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::rt::Instant as _;
-use openraft::{ReadPolicy, ServerState};
 use tokio::time::Instant;
 
 use crate::application::Application;
@@ -49,9 +49,18 @@ impl<A: Application> Consensus<A> {
     pub async fn confirmed_read_index(&self) -> Result<u64, ReadError> {
         let server = &self.0;
         server.check_running().map_err(|reason| ReadError::Stopped { reason })?;
+        if server.leading_term().is_none() {
+            return Err(ReadError::NotLeader { leader: server.known_leader() });
+        }
         server.served.verified.increment();
         let bound = Duration::from_millis(server.config.proposal_timeout_ms);
-        match tokio::time::timeout(bound, server.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await {
+        let confirmed = tokio::select! {
+            biased;
+            confirmed = tokio::time::timeout(bound, server.raft.get_read_linearizer(ReadPolicy::ReadIndex)) => confirmed,
+            // openraft does not answer while it waits for the disk.
+            () = server.deposed() => return Err(ReadError::NotLeader { leader: server.known_leader() }),
+        };
+        match confirmed {
             Ok(Ok(confirmed)) => Ok(confirmed.read_log_id().index()),
             Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to)))) => {
                 Err(ReadError::NotLeader { leader: leader(to) })
@@ -93,7 +102,7 @@ impl Server {
         if let Err(fatal) = &metrics.running_state {
             return Err(ReadError::Stopped { reason: self.reason(fatal) });
         }
-        if metrics.state != ServerState::Leader {
+        if !self.leads(&metrics) {
             drop(metrics);
             return Err(ReadError::NotLeader { leader: self.known_leader() });
         }

@@ -4,6 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::future::{Either, select};
+use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::TransferLeaderError;
 use tokio::time::Instant;
@@ -20,6 +21,7 @@ use crate::raft::convert;
 use crate::raft::receive::Received;
 use crate::raft::state_machine::raft_snapshot;
 use crate::raft::type_config::TypeConfig;
+use crate::stall::Stall;
 use crate::transport::BoxFuture;
 
 impl Server {
@@ -54,6 +56,9 @@ impl Server {
             self.check_history(request.vote, ids)?;
             self.lag.hear(request.vote.term, request.committed, self.machine.last_applied());
         }
+        if self.stalls.own().is_some() {
+            self.check_while_stalled(&rpc)?;
+        }
         match rpc {
             Rpc::Vote(request) if self.abstains(&request) => Ok(RpcReply::Vote(self.refusal())),
             Rpc::PreVote(request) if self.abstains(&request) => Ok(RpcReply::PreVote(self.refusal())),
@@ -82,6 +87,27 @@ impl Server {
                 Ok(RpcReply::CheckMembership { removed_at: self.removed_at(from, known) })
             }
         }
+    }
+
+    /// Notes who leads, and refuses a request for which openraft would have to sync a vote first.
+    fn check_while_stalled(&self, rpc: &Rpc) -> Result<(), RpcError> {
+        let leader = match rpc {
+            Rpc::Heartbeat(request) | Rpc::AppendEntries(request) => Some(request.vote),
+            Rpc::InstallSnapshot(chunk) => Some(chunk.vote),
+            Rpc::Vote(_) | Rpc::PreVote(_) | Rpc::EarlyPreVote(_) | Rpc::TransferLeader(_) => None,
+            Rpc::CheckMembership { .. } => return Ok(()),
+        };
+        if let Some(leader) = leader.filter(|leader| leader.committed && leader.term >= self.current_vote().term) {
+            self.promise.renew(leader.node);
+            if self.stalls.hear(leader) {
+                self.poke.notify_one();
+            }
+        }
+        let synced = convert::vote(&self.metrics.borrow_watched().vote);
+        if self.stalls.is_log_blocked() && leader != Some(synced) {
+            return Err(RpcError::Storage { reason: Stall::Log.to_string() });
+        }
+        Ok(())
     }
 
     /// Answers a leader, which may count on this server's promise from when it sent the request. If this server votes

@@ -33,9 +33,11 @@ use crate::raft::storage::LogStorage;
 use crate::raft::type_config::RaftId;
 use crate::recovered::hold_first_election;
 use crate::snapshot::SnapshotStore;
+use crate::stall::Stalls;
 use crate::status::{Removal, Status};
 use crate::succession::replace_lost_leaders;
 use crate::transport::{BoxFuture, Transport};
+use crate::watchdog;
 
 /// The name of the lock file.
 const LOCK_NAME: &str = "lock";
@@ -84,7 +86,8 @@ async fn start_on(
     let rpc_timeout = Duration::from_millis(config.rpc_timeout_ms);
     let others = Others { transport, status: status.clone(), rpc_timeout };
     let lost_logs = Arc::new(LostLogs::default());
-    let raft = start_raft(&config, &host, (others.clone(), lost_logs.clone()), &log, &machine).await?;
+    let stalls = Arc::new(Stalls::default());
+    let raft = start_raft(&config, &host, (others.clone(), lost_logs.clone(), stalls.clone()), &log, &machine).await?;
 
     let forgotten = vote.filter(|vote| vote.committed && vote.node != config.id).map(|vote| vote.node);
     let promise = Arc::new(Promise::new(Duration::from_millis(config.election_ms_min), forgotten));
@@ -95,7 +98,7 @@ async fn start_on(
     reporter.send_replace(chores::status(&raft, View { unreadable: failure.is_some(), failure, ..View::default() }));
     let mut roles = RoleCounter::new(metrics);
     roles.observe(&status.borrow(), None);
-    let view = view(&log, &machine, removal.clone());
+    let view = view(&log, &machine, removal.clone(), stalls.clone());
     let interval = Duration::from_millis(config.heartbeat_ms / 2);
     let reporter = (reporter, roles);
     let lag = Arc::new(Lag::new(Duration::from_millis(config.election_ms_min)));
@@ -120,6 +123,7 @@ async fn start_on(
         candidates: Candidates::default(),
         transfer: Transfer::default(),
         removal,
+        stalls,
         has_diverged: false.into(),
         others,
         #[cfg(feature = "sabotage")]
@@ -159,26 +163,28 @@ async fn read_directory(
     Ok((log, machine))
 }
 
-/// Starts the tasks that notice when the other servers are gone.
+/// Starts the tasks that notice when the other servers are gone, or this one is stalled.
 fn watch_cluster(server: &Arc<Server>) {
     let heartbeat = Duration::from_millis(server.config.heartbeat_ms);
     server.host.spawn(replace_lost_leaders(Arc::downgrade(server), server.stop.subscribe()));
     server.host.spawn(hold_first_election(Arc::downgrade(server), server.stop.subscribe()));
     server.host.spawn(pulse::listen(Arc::downgrade(server), heartbeat, server.stop.subscribe()));
+    server.host.spawn(watchdog::watch(Arc::downgrade(server), heartbeat, server.stop.subscribe()));
 }
 
 /// Starts openraft on what was read.
 async fn start_raft(
     config: &Config,
     host: &Host,
-    (others, lost_logs): (Others, Arc<LostLogs>),
+    (others, lost_logs, stalls): (Others, Arc<LostLogs>, Arc<Stalls>),
     log: &Log,
     machine: &Arc<Machine>,
 ) -> Result<Raft, StartError> {
     let snapshot_chunk_bytes = config.snapshot_chunk_bytes;
     let applied = machine.applied().subscribe();
     let (host_for_files, metrics) = (host.clone(), config.metrics.clone());
-    let network = NetworkFactory { host: host_for_files, others, lost_logs, applied, snapshot_chunk_bytes, metrics };
+    let network =
+        NetworkFactory { host: host_for_files, others, lost_logs, stalls, applied, snapshot_chunk_bytes, metrics };
     let mut storage = LogStorage::new(host.clone(), log.clone(), config.replication_bytes_max);
     let state_machine = StateMachine::new(machine.clone());
     let mut raft_config = raft_config(config)?;
@@ -289,7 +295,12 @@ fn spawn_chores(
 }
 
 /// Finds out what openraft doesn't know about the server's status.
-fn view(log: &Log, machine: &Arc<Machine>, removal: Arc<Removal>) -> impl Fn() -> View + Send + use<> {
+fn view(
+    log: &Log,
+    machine: &Arc<Machine>,
+    removal: Arc<Removal>,
+    stalls: Arc<Stalls>,
+) -> impl Fn() -> View + Send + use<> {
     let (log, machine) = (log.downgrade(), machine.clone());
     move || {
         let log = log.upgrade();
@@ -299,6 +310,7 @@ fn view(log: &Log, machine: &Arc<Machine>, removal: Arc<Removal>) -> impl Fn() -
             failure: log.as_ref().and_then(Log::failure).map(|failure| failure.to_string()).or(unreadable),
             disk_full: log.is_some_and(|log| log.space().is_full()),
             removal: removal.clone(),
+            stalls: stalls.clone(),
         }
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::protocol::{LogId, Membership, NodeId};
+use crate::stall::Stall;
 
 /// A server's role in the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,6 +48,8 @@ pub struct Status {
     pub unreadable: bool,
     /// Whether writes are refused because the disk has no room for more log.
     pub disk_full: bool,
+    /// What it has been waiting for, if that takes so long that it counts as failed.
+    pub stall: Option<Stall>,
     /// Whether it was removed from the cluster, as far as it knows. `members` may still include it.
     pub removed: bool,
 }
@@ -79,18 +82,26 @@ pub struct Follower {
     /// Whether it has lost entries that it had acknowledged: its disk was replaced or reset. It can't be trusted with a
     /// vote any more, and this leader sends it nothing. Remove it, and add it again.
     pub has_lost_log: bool,
+    /// Whether it answers, but has stored nothing of what it lacks for seconds.
+    pub is_stalled: bool,
 }
 
 /// How many entries a server may lack and still be given a vote or leadership. It catches up within a few round trips.
 const LAG_MAX: u64 = 1024;
 
 impl Follower {
+    /// Whether it has answered a request that was sent within this time.
+    pub(crate) fn answers_within(&self, time: Duration) -> bool {
+        self.last_contact.is_some_and(|at| at.elapsed() < time)
+    }
+
     /// Whether it can be given a vote or leadership now, or why not.
     pub(crate) fn check_ready(&self, election_ms_min: u64) -> Result<(), String> {
-        let answers = self.last_contact.is_some_and(|at| at.elapsed() < Duration::from_millis(election_ms_min));
+        let answers = self.answers_within(Duration::from_millis(election_ms_min));
         match self {
             _ if self.has_lost_log => Err("it has lost its log; remove it and add it again".to_owned()),
             _ if !answers => Err("it does not answer".to_owned()),
+            _ if self.is_stalled => Err("it does not store what it receives".to_owned()),
             _ if self.lag > LAG_MAX => Err(format!("it is {} entries behind", self.lag)),
             _ => Ok(()),
         }

@@ -60,7 +60,8 @@ impl Server {
         let deadline = Instant::now() + Duration::from_millis(self.config.election_ms_max);
         let (alive, follows) = loop {
             let alive = !self.promise.run_out(id).await;
-            let may_run = self.status.borrow().members.is_voter(id) && !self.is_removed();
+            let may_run =
+                self.status.borrow().members.is_voter(id) && !self.is_removed() && self.stalls.own().is_none();
             let follows = may_run && self.current_vote() == leader;
             if alive || !follows || Instant::now() > deadline {
                 break (alive, follows);
@@ -134,6 +135,9 @@ impl Server {
     /// Starts an election for this server, if its vote is still `standing` and owes nothing to a different leader.
     /// Returns whether it did.
     pub(crate) async fn run_for_office(&self, standing: Vote) -> bool {
+        if self.stalls.is_log_blocked() {
+            return false;
+        }
         let _casting = self.promise.casting().await;
         if self.current_vote() != standing || self.promise.bars(self.config.id).is_some() {
             return false;

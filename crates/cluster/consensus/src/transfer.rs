@@ -1,14 +1,15 @@
-//! Transfers leadership: to a chosen server on request, and to any server that the others elect if no majority answers.
+//! Transfers leadership: to a chosen server on request, and to any server that the others elect if no majority answers
+//! or the leader is [stalled](crate::stall).
 //!
 //! While leadership moves, proposals wait instead of failing. openraft accepts none in a term in which a transfer
 //! began, even if the successor never takes over. So a leader whose transfer failed starts a new term for itself
 //! immediately. The others owe it their votes, since their promise is to this very server (see [`crate::promise`]), and
 //! whatever the successor may still send belongs to an older term.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use openraft::ServerState;
+use futures_util::future::{join, join_all};
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::VoteRequest;
 use tokio::sync::oneshot;
@@ -20,6 +21,7 @@ use crate::handle::{Consensus, Server};
 use crate::protocol::{LogId, NodeId, Rpc, TransferLeader, Vote};
 use crate::raft::convert;
 use crate::raft::type_config::RaftId;
+use crate::stall::Stall;
 
 /// How long a chosen successor may take to become ready. An operator waits meanwhile.
 const READY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -83,7 +85,7 @@ impl Server {
             if let Some(leader) = self.hand_over(successor).await? {
                 return Ok(leader);
             }
-            if self.metrics.borrow_watched().state != ServerState::Leader {
+            if self.leading_term().is_none() {
                 break;
             }
             tracing::warn!(%successor, "leadership transfer failed; this server remains the leader");
@@ -96,7 +98,7 @@ impl Server {
 
     /// The voters that may take over, the best first.
     fn successors(&self, to: Option<NodeId>) -> Result<Vec<NodeId>, ChangeError> {
-        if self.metrics.borrow_watched().state != ServerState::Leader {
+        if self.leading_term().is_none() {
             return Err(ChangeError::NotLeader { leader: self.known_leader() });
         }
         let members = self.status.borrow().members.clone();
@@ -166,15 +168,41 @@ impl Server {
 
     /// Gives up leadership because no majority answers. The others may still hear this server, as if all were well, so
     /// it notifies them.
-    pub(crate) async fn resign(&self) {
+    pub(crate) async fn resign(&self, term: u64) {
         self.served.resignations.increment();
-        let standing = self.current_vote();
         tracing::warn!(
-            term = standing.term,
+            term,
             "no majority has answered this leader for {} ms; stepping down until quorum is restored",
             self.config.election_ms_max
         );
-        self.step_down(standing).await;
+        self.end_term(term);
+        self.leave_office(term).await;
+    }
+
+    /// Gives up leadership in `term` because this server is stalled. It takes no more commands from this moment on.
+    pub(crate) fn step_aside(self: &Arc<Self>, term: u64, stall: Stall) {
+        tracing::warn!(term, "stepping down as leader, because {stall} and the other servers can take over");
+        self.end_term(term);
+        let server = self.clone();
+        self.host.spawn(async move {
+            // The others commit the commands in progress meanwhile, so that their clients learn the outcome.
+            tokio::time::sleep(Duration::from_millis(2 * server.config.heartbeat_ms)).await;
+            server.leave_office(term).await;
+        });
+    }
+
+    fn end_term(&self, term: u64) {
+        self.stalls.end_term(term);
+        self.poke.notify_one();
+    }
+
+    /// Steps down and notifies the others. They must not wait for this server's disk.
+    async fn leave_office(&self, term: u64) {
+        let standing = Vote { term, node: self.config.id, committed: true };
+        join(self.step_down(standing), self.announce_resignation(standing)).await;
+    }
+
+    async fn announce_resignation(&self, standing: Vote) {
         let members = self.status.borrow().members.clone();
         let resignation = TransferLeader { from: standing, to: None, last_log: None };
         let others = members.members.iter().filter(|(id, _)| **id != self.config.id);

@@ -54,6 +54,7 @@ pub(crate) use crate::log::writer::Completion;
 use crate::log::writer::{Change, Job, VACATED_TO_BYTES, Writer};
 use crate::metrics::LogMetrics;
 use crate::protocol::{Entry, LogId, Vote};
+use crate::stall::Sample;
 
 /// The settings of a log.
 #[derive(Clone)]
@@ -115,6 +116,10 @@ struct State {
     durable: Option<u64>,
     /// How many bytes of log were written, in all files.
     stream: u64,
+    /// How many jobs were passed to the writer.
+    jobs_submitted: u64,
+    /// How many of them are durable.
+    jobs_written: u64,
     /// Why the log has stopped writing, if it has.
     failed: Option<Arc<str>>,
 }
@@ -182,6 +187,12 @@ impl Log {
     /// Why the log has stopped writing, if it has.
     pub(crate) fn failure(&self) -> Option<Arc<str>> {
         self.shared.state().failed.clone()
+    }
+
+    /// The writer's progress.
+    pub(crate) fn sample(&self) -> Sample {
+        let state = self.shared.state();
+        Sample { is_waiting: state.jobs_submitted > state.jobs_written, position: state.jobs_written }
     }
 
     /// Reserves room for entries.
@@ -376,9 +387,12 @@ impl Shared {
 
     /// Passes a job to the writer, or fails it if nothing is written any more.
     fn submit(self: &Arc<Self>, job: Job) {
-        if let Some(failure) = &self.state().failed {
+        let mut state = self.state();
+        if let Some(failure) = &state.failed {
             return job.refuse(failure);
         }
+        state.jobs_submitted += 1;
+        drop(state);
         self.space.queue(job.bytes());
         self.queue.push(self, job);
     }
@@ -400,7 +414,7 @@ impl Shared {
             Ok(changes) => {
                 self.config.metrics.wrote(entries, writer.stream - before, started.elapsed());
                 self.measure_files(writer);
-                self.publish(changes, writer.stream);
+                self.publish(changes, writer.stream, jobs.len());
                 self.space.wrote(queued, writer.active.capacity - writer.end, writer.active.capacity);
                 if !writer.garbage.is_empty() {
                     self.space.wanted().notify_one();
@@ -416,8 +430,9 @@ impl Shared {
     }
 
     /// Makes the changes of a batch visible to readers.
-    fn publish(&self, changes: Vec<Change>, stream: u64) {
+    fn publish(&self, changes: Vec<Change>, stream: u64, jobs: usize) {
         let mut state = self.state();
+        state.jobs_written += jobs as u64;
         state.stream = stream;
         for change in changes {
             match change {

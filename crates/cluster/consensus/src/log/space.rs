@@ -11,6 +11,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
 use crate::log::segment::{HEADER_BYTES, Segment};
+use crate::stall::Sample;
 
 /// What each reservation takes besides its records: the record of what is committed, which ends a batch.
 pub(crate) const BATCH_OVERHEAD_BYTES: u64 = 32;
@@ -46,6 +47,8 @@ struct Ledger {
     queued: u64,
     /// Whether anyone was told to wait for room.
     awaited: bool,
+    /// The sequence number of the file that the last request for room had to wait for, if it did.
+    missed: Option<u64>,
     /// Why the next file can't be created. Set from the first failure until it works again.
     shortage: Option<Arc<str>>,
 }
@@ -103,6 +106,7 @@ impl Space {
                 reserved: 0,
                 queued: 0,
                 awaited: false,
+                missed: None,
                 shortage: None,
             }),
             full: AtomicBool::new(false),
@@ -139,6 +143,7 @@ impl Space {
         let mut ledger = self.ledger();
         if ledger.room(self.headroom) >= bytes {
             ledger.reserved += bytes;
+            ledger.missed = None;
             return Room::Reserved(Reservation { space: self.clone(), bytes });
         }
         if matches!(ledger.next, Next::Full) {
@@ -149,7 +154,18 @@ impl Space {
             self.wanted.notify_one();
         }
         ledger.awaited = true;
+        ledger.missed = Some(ledger.next_sequence);
         Room::Pending
+    }
+
+    /// The progress of the next file, once commands depend on it.
+    pub(crate) fn sample(&self) -> Sample {
+        let ledger = self.ledger();
+        let is_settled = matches!(ledger.next, Next::Ready(_) | Next::Full);
+        Sample {
+            is_waiting: ledger.missed == Some(ledger.next_sequence) && !is_settled,
+            position: ledger.next_sequence,
+        }
     }
 
     /// Releases the ledger after a change that may have made room, and wakes those who wait for it.

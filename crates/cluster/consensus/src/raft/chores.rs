@@ -17,6 +17,7 @@ use crate::promise::Promise;
 use crate::raft::convert;
 use crate::raft::state_machine::{Machine, StateMachine};
 use crate::raft::type_config::TypeConfig;
+use crate::stall::Stalls;
 use crate::status::{Progress, Removal, Role, Status};
 
 /// How often to retry when the disk is full.
@@ -151,6 +152,8 @@ pub(crate) struct View {
     pub(crate) disk_full: bool,
     /// What the server knows about its own removal.
     pub(crate) removal: Arc<Removal>,
+    /// Whether it is stalled, and what it has learned meanwhile.
+    pub(crate) stalls: Arc<Stalls>,
 }
 
 /// Publishes the status: important changes immediately, positions after at most `interval`.
@@ -201,7 +204,7 @@ pub(crate) async fn report_status(
 
 /// The current status.
 pub(crate) fn status(raft: &Raft, view: View) -> Status {
-    let View { failure, unreadable, disk_full, removal } = view;
+    let View { failure, unreadable, disk_full, removal, stalls } = view;
     let metrics = raft.metrics();
     let metrics = metrics.borrow_watched();
     let fatal = match &metrics.running_state {
@@ -210,16 +213,23 @@ pub(crate) fn status(raft: &Raft, view: View) -> Status {
         Err(openraft::errors::Fatal::Stopped) => failure,
         Err(fatal) => Some(failure.unwrap_or_else(|| fatal.to_string())),
     };
+    let (term, leader) = stalls.leader(metrics.id.0, metrics.current_term, metrics.current_leader.map(|id| id.0));
+    let role = match role(metrics.state) {
+        Role::Leader if stalls.has_ended(metrics.current_term) => Role::Follower,
+        Role::Candidate if leader.is_some_and(|leader| leader != metrics.id.0) => Role::Follower,
+        role => role,
+    };
     Status {
         id: metrics.id.0,
-        role: role(metrics.state),
-        term: metrics.current_term,
-        leader: metrics.current_leader.map(|id| id.0),
+        role,
+        term,
+        leader,
         members: Arc::new(convert::membership(metrics.membership_config.membership())),
         progress: progress(raft),
         fatal,
         unreadable,
         disk_full,
+        stall: stalls.own(),
         removed: removal.applies(metrics.membership_config.log_id().as_ref().map(convert::log_id)),
     }
 }

@@ -28,6 +28,7 @@ use crate::raft::convert;
 use crate::raft::state_machine::{SnapshotData, blocking};
 use crate::raft::type_config::{RaftId, RaftSnapshot, RaftVote, TypeConfig};
 use crate::snapshot::SnapshotFile;
+use crate::stall::Stalls;
 
 /// After this many failed chunks in a row, the transfer of a snapshot is given up for now.
 const SNAPSHOT_FAILURES_MAX: u32 = 5;
@@ -61,6 +62,7 @@ pub(crate) struct NetworkFactory {
     pub(crate) host: Host,
     pub(crate) others: Others,
     pub(crate) lost_logs: Arc<LostLogs>,
+    pub(crate) stalls: Arc<Stalls>,
     /// The last entry that this server has applied.
     pub(crate) applied: watch::Receiver<Option<LogId>>,
     /// See `Config::snapshot_chunk_bytes`.
@@ -105,7 +107,17 @@ type CallError = RPCError<TypeConfig>;
 impl Network {
     async fn call(&self, rpc: Rpc) -> Result<RpcReply, CallError> {
         let (times, started) = (self.metrics.send(&rpc), Instant::now());
+        let has_data = match &rpc {
+            Rpc::AppendEntries(request) => !request.entries.is_empty(),
+            other => matches!(other, Rpc::InstallSnapshot(_)),
+        };
+        if has_data {
+            self.shared.stalls.unacknowledged().insert(self.target);
+        }
         let answer = self.shared.others.call(self.target, &self.member, rpc).await;
+        if has_data && answer.is_ok() {
+            self.shared.stalls.unacknowledged().remove(&self.target);
+        }
         if let (Some(times), Ok(_)) = (times, &answer) {
             times.record_duration(started.elapsed());
         }

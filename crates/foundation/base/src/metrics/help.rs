@@ -213,6 +213,7 @@ static HELP: &[(&str, &str)] = &[
     ("quorate.peer.refused_connections", "Connections to the server port that were refused; the log says why."),
     ("quorate.peer.request", "Time to answer a call from another node in ms; urgent ones are heartbeats and the like."),
     ("quorate.raft.leader_changes", "How often the cluster got a new leader."),
+    ("quorate.raft.stalled", "1 while this server's disk hangs or it applies no entries, otherwise 0."),
     ("quorate.raft.term", "The newest election term."),
     ("quorate.snapshot.bytes", "Size of the newest snapshot in bytes."),
     ("quorate.watches.parked", "Watches waiting for a state change."),
