@@ -60,6 +60,16 @@ groups:
           summary: "{{ $labels.instance }} has no room for its Raft log"
           description: "Free or add disk space. Never delete files in the data directory."
 
+      # QuorateSlowDisk only sees syncs that have ended.
+      - alert: QuorateServerStalled
+        expr: |
+          quorate_raft_stalled{job=~"quorate.*"} == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} can't store or apply its Raft log"
+          description: "Its disk probably hangs; its log says what it waits for. Repair the disk, or replace the server."
+
       - alert: QuorateSlowDisk
         expr: |
           rate(quorate_log_sync_sum{job=~"quorate.*"}[5m])

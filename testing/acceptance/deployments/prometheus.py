@@ -22,6 +22,7 @@ CASES = {
     "NoFailureTolerance": ("consul_autopilot_failure_tolerance", "1+0", "0+0"),
     "FrequentElections": ("quorate_raft_leader_changes", "50+0.2", "0+1"),
     "DiskFull": ("quorate_log_disk_full", "0+0", "1+0"),
+    "ServerStalled": ("quorate_raft_stalled", "0+0", "1+0"),
     "SlowDisk": ("quorate_log_sync_sum", "0+900", "0+1100"),
     "ClientMemoryHigh": ("quorate_clients_held_bytes", "400000000+0", "450000000+0"),
     "FileDescriptorsLow": ("process_open_fds", "700+0", "900+0"),

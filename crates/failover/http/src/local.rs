@@ -40,7 +40,7 @@ impl<'a> Here<'a> {
             Some(Ok(Reply::Servers(all))) => all.into_iter().filter(|it| it.healthy).map(|it| it.address).collect(),
             _ => Vec::new(),
         };
-        Self { status: node.status(), leads, is_healthy: node.is_in_touch(), healthy_members, headers }
+        Self { status: node.status(), leads, is_healthy: node.readiness().is_ok(), healthy_members, headers }
     }
 
     fn itself(&self) -> Option<&Server> {

@@ -211,7 +211,7 @@ impl Service {
         };
         let (mut out, mut foreign, mut outside_rounds) = (Vec::new(), Foreign::default(), 0);
         let (mut executed, mut fetched) = (Vec::new(), Vec::new());
-        let mut view = inner.node.view(&inner.caller(), consistency).await;
+        let mut view = inner.node.subject_view(&inner.caller(), consistency).await;
         for _ in 0..ROUNDS_MAX {
             match outcome {
                 Some(Outcome::Resolve(names)) if outside_rounds < OUTSIDE_ROUNDS_MAX => {

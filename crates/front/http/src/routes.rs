@@ -48,6 +48,7 @@ mod status;
 mod summary;
 mod table;
 mod txn;
+mod upgrade;
 
 use std::future::Future;
 use std::pin::Pin;

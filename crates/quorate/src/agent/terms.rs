@@ -79,6 +79,7 @@ pub(super) fn node_config(
         registration: registration::of_agent(settings, id),
         autopilot: autopilot(&settings.cluster.autopilot),
         format_newest: FORMAT_NEWEST,
+        format_automatic_max: quorate_protocol::FORMAT_AUTOMATIC_MAX,
         tombstone_ttl_ms: settings.limits.tombstone_ttl.as_millis() as u64,
         watches_max: PARKED_MAX + KEPT_ANSWERS_MAX,
         account: Account::new(CLIENT_MEMORY_BYTES_MAX, &metrics),

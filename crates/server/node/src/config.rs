@@ -8,7 +8,7 @@ use quorate_base::Account;
 use quorate_base::metrics::Registry;
 use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
-use quorate_protocol::ForeignServers;
+use quorate_protocol::{FORMAT_AUTOMATIC_MAX, ForeignServers};
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration, ServiceCaConfig};
 
 use crate::Wan;
@@ -59,6 +59,8 @@ pub struct Config {
     /// The newest format that the node claims to read: [`FORMAT_NEWEST`], or an older one
     /// to try out an upgrade.
     pub format_newest: Format,
+    /// The last format that becomes active by itself: [`FORMAT_AUTOMATIC_MAX`], or an older one to try out finalizing.
+    pub format_automatic_max: Format,
     /// How long a deleted key is remembered for clients that watch its prefix, in milliseconds; 15 min in Consul. If it
     /// is too short, clients that are away for longer get one unnecessary answer; if too long, mass deletes hold on to
     /// memory.
@@ -136,6 +138,7 @@ impl Config {
             registration: Registration { node, ..Registration::default() },
             autopilot: Autopilot::default(),
             format_newest: FORMAT_NEWEST,
+            format_automatic_max: FORMAT_AUTOMATIC_MAX,
             tombstone_ttl_ms: 900_000,
             watches_max: 1_024,
             account: Account::new(64 << 20, &metrics),

@@ -5,6 +5,7 @@
 
 mod monitoring;
 mod ownership;
+mod upgrade;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -29,7 +30,7 @@ use crate::limits::RequestLimits;
 use crate::node::{Asker, Node, serve_bytes};
 use crate::pool::EventReceiver;
 use crate::reads::{Templates, View, WaitPermit};
-use crate::server::LeadershipWatch;
+use crate::server::{LeadershipWatch, Unready};
 
 /// A running node: a server, or a client agent, which forwards requests to servers. Clones are cheap and share the
 /// node.
@@ -149,7 +150,17 @@ impl Handle {
         Box::pin(self.0.reads.view(caller, consistency))
     }
 
-    /// Adds the subjects that a client agent's view lacks, as a server knows them now.
+    /// The same for a caller that only looks up subjects, and [completes](Self::complete) the view. The rest of it may be
+    /// outdated, whatever the consistency.
+    pub fn subject_view<'a>(
+        &'a self,
+        caller: &'a Caller,
+        consistency: Consistency,
+    ) -> BoxFuture<'a, Result<View, Refusal>> {
+        Box::pin(self.0.reads.subject_view(caller, consistency))
+    }
+
+    /// Adds the subjects that a view lacks, as a sound server knows them now.
     pub fn complete(
         &self,
         view: View,
@@ -357,6 +368,11 @@ impl Handle {
     /// timeout. Never waits.
     pub fn is_in_touch(&self) -> bool {
         self.0.role.server().is_some_and(|server| server.is_in_touch())
+    }
+
+    /// Whether this is a server that makes progress, is current, and votes if it is meant to. Never waits.
+    pub fn readiness(&self) -> Result<(), Unready> {
+        self.0.role.server().ok_or(Unready::Client)?.readiness()
     }
 
     /// How many members the pool has now, this one included.

@@ -96,7 +96,7 @@ pub use self::route::{Fault, Foreign, Peers, Switch};
 pub use self::sabotage::Sabotage;
 #[cfg(feature = "sabotage")]
 pub use self::server::Inside;
-pub use self::server::{Leadership, LeadershipWatch};
+pub use self::server::{Leadership, LeadershipWatch, Unready};
 #[cfg(feature = "sabotage")]
 pub use self::store::clocks::history::last_change_of_leader;
 pub use self::store::watch::{Watch, Woken};

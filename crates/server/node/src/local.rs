@@ -21,6 +21,8 @@ pub(crate) struct Local {
     pub(crate) configured_primary: Option<String>,
     /// The newest format that this node claims to read.
     pub(crate) format_newest: Format,
+    /// See [`Config::format_automatic_max`](crate::Config::format_automatic_max).
+    pub(crate) format_automatic_max: Format,
     /// Whether service identities are on.
     pub(crate) connect: bool,
     /// Whether a connection without an intention is allowed.

@@ -82,6 +82,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         cluster: std::sync::OnceLock::new(),
         configured_primary: config.primary_datacenter,
         format_newest,
+        format_automatic_max: config.format_automatic_max,
         connect: config.connect,
         allows_by_default,
     });

@@ -39,6 +39,7 @@ mod status;
 pub mod tags;
 pub mod translate;
 mod txn;
+mod upgrade;
 pub mod validate;
 
 pub use caller::Caller;
@@ -78,3 +79,4 @@ pub use service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
 pub use tags::{ForeignServer, Member as PoolMember, Presence, Tags as PoolTags};
 pub use txn::{InvalidStep, Txn, TxnAnswer};
+pub use upgrade::{FORMAT_AUTOMATIC_MAX, Upgrade, UpgradeStage};

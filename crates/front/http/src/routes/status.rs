@@ -1,4 +1,4 @@
-//! Who leads, who takes part, and whether this server is in touch with them: `/v1/status/`.
+//! Who leads, who takes part, and whether this server is ready: `/v1/status/`.
 //!
 //! The two checks are for proxies and orchestration. They say what this server knows, and never wait.
 
@@ -72,11 +72,8 @@ fn error_status(code: u16) -> Option<StatusCode> {
 }
 
 async fn raft_health(call: Call) -> Result<Outcome, Refused> {
-    Ok(Outcome::Ready(match call.server.node.is_in_touch() {
-        true => reply::text(StatusCode::OK, "this server leads a majority, or hears from the leader"),
-        false if !call.server.node.is_server() => {
-            reply::text(StatusCode::INTERNAL_SERVER_ERROR, "this is a client agent; ask a server")
-        }
-        false => reply::text(StatusCode::INTERNAL_SERVER_ERROR, "this server has lost touch with the majority"),
+    Ok(Outcome::Ready(match call.server.node.readiness() {
+        Ok(()) => reply::text(StatusCode::OK, "this server leads a majority, or hears from the leader"),
+        Err(unready) => reply::text(StatusCode::INTERNAL_SERVER_ERROR, unready.to_string()),
     }))
 }

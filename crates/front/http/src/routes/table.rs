@@ -16,7 +16,7 @@ use super::{
 };
 use super::{
     authorize, autopilot, ca, catalog, config, coordinate, event, health, intentions, keyring, kv, pool, query, raft,
-    service_ca, session, snapshot, status, summary, txn,
+    service_ca, session, snapshot, status, summary, txn, upgrade,
 };
 
 pub(super) type Entry = (&'static str, &'static [Verb]);
@@ -109,6 +109,9 @@ const SERVED: &[Entry] = &[
     ),
     ("/v1/operator/raft/configuration", &[get(To(Operator, Read), raft::CONFIGURATION)]),
     ("/v1/operator/raft/peer", &[delete(Cluster(Operator, Write), raft::REMOVE)]),
+    // These two are our own.
+    ("/v1/operator/upgrade", &[get(To(Operator, Read), upgrade::STATUS)]),
+    ("/v1/operator/upgrade/finalize", &[put(Cluster(Operator, Write), upgrade::FINALIZE)]),
     // These two are newer than 1.13.
     ("/v1/operator/raft/transfer-leader", &[post(Cluster(Operator, Write), raft::TRANSFER)]),
     ("/v1/operator/usage", &[get(To(Operator, Read), summary::USAGE)]),

@@ -40,6 +40,7 @@ mod snapshot_agent;
 mod snapshot_decode;
 mod snapshot_inspect;
 mod tls;
+mod upgrade;
 mod usage;
 mod validate;
 mod version;
@@ -75,6 +76,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Operator(OperatorCommand::Raft(RaftCommand::TransferLeader(flags))) => {
             operator::transfer_leader(flags).await
         }
+        Command::Operator(OperatorCommand::Upgrade(command)) => upgrade::run(command).await,
         Command::Operator(OperatorCommand::Usage(UsageCommand::Instances(flags))) => usage::instances(&flags).await,
         Command::Acl(command) => acl::run(*command).await,
         Command::Catalog(CatalogCommand::Datacenters(flags)) => catalog::datacenters(flags).await,

@@ -1,4 +1,4 @@
-//! The flags of `operator`: those of Consul, and of `hand-back` and `raft recover`.
+//! The flags of `operator`: those of Consul, and of `hand-back`, `raft recover` and `upgrade`.
 
 use clap::{Args, Subcommand};
 use quorate_base::duration::GoDuration;
@@ -31,6 +31,9 @@ pub(crate) enum OperatorCommand {
     /// Shows the Raft cluster.
     #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
     Raft(RaftCommand),
+    /// Shows whether an upgrade can still be undone, and finalizes it.
+    #[command(subcommand, after_help = "Example: quorate operator upgrade status")]
+    Upgrade(UpgradeCommand),
     /// Shows how much is registered.
     #[command(subcommand, after_help = "Example: quorate operator usage instances")]
     Usage(UsageCommand),
@@ -68,6 +71,23 @@ pub(crate) enum RaftCommand {
     /// Hands leadership to a different server.
     #[command(after_help = "Example: quorate operator raft transfer-leader")]
     TransferLeader(TransferLeaderFlags),
+}
+
+/// What to do with an upgrade.
+#[derive(Debug, Subcommand)]
+pub(crate) enum UpgradeCommand {
+    /// Activates the newest storage format. After that, servers can't go back to a release that doesn't read it.
+    #[command(after_help = "Example: quorate operator upgrade finalize")]
+    Finalize(UpgradeFlags),
+    /// Prints the active storage format, those that wait, and what needs them.
+    #[command(after_help = "Example: quorate operator upgrade status")]
+    Status(UpgradeFlags),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct UpgradeFlags {
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
 }
 
 /// What to count.

@@ -11,7 +11,7 @@ use quorate_protocol::{
     Access, AclRequest, Body, CaRequest, Caller, Consistency, FederationRequest, Permissions, PoolRequest,
     ProposeError, ReadError, Refusal, ServiceCaRequest,
 };
-use quorate_state::{Changes, Command, Operation, Response, State};
+use quorate_state::{Changes, Command, Format, Operation, Response, State};
 
 use super::Acl;
 use super::needs::{Needs, is_void};
@@ -36,10 +36,12 @@ enum CheckedBy {
     Leader,
 }
 
-fn checked_by(body: &Body) -> CheckedBy {
+fn checked_by(body: &Body, format_automatic_max: Format) -> CheckedBy {
     match body {
         Body::Control(_) => CheckedBy::OnlyServers,
         Body::Propose(proposal) => match proposal.operation {
+            // An operator finalizes an upgrade.
+            Operation::ActivateFormat(format) if format > format_automatic_max => CheckedBy::Leader,
             // Clients have requests of their own for transactions and ACLs, which are checked more closely.
             Operation::Txn(_)
             | Operation::Acl(_)
@@ -126,7 +128,7 @@ impl Acl {
         let is_exempt = caller.is_itself() || self.config().is_none();
         let asks_servers = !caller.is_itself() && !self.role.is_server();
         let unlimited = || Ok(Permissions::all(caller.clone()));
-        let permissions = match checked_by(body) {
+        let permissions = match checked_by(body, self.local.format_automatic_max) {
             CheckedBy::OnlyServers if caller.is_itself() && self.role.is_server() => return unlimited(),
             CheckedBy::OnlyServers => return Err(Refusal::denied("only servers may ask this")),
             CheckedBy::Nobody => return unlimited(),

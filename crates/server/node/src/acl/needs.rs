@@ -284,7 +284,9 @@ impl Needs<'_> {
             Operation::Register(registration) => self.register(registration),
             Operation::Deregister(what) => self.deregister(what),
             Operation::UpdateCoordinates(updates) => updates.iter().try_for_each(|update| self.node(&update.node)),
-            Operation::SetAutopilot(..) => self.permissions.require(Resource::Operator, Write, ""),
+            Operation::SetAutopilot(..) | Operation::ActivateFormat(_) => {
+                self.permissions.require(Resource::Operator, Write, "")
+            }
             Operation::QueryCreate(query) => self.query(query),
             Operation::QueryUpdate(query) => self.query(query).and_then(|()| self.stored_query(query.id)),
             Operation::QueryDelete(id) => self.stored_query(*id),
@@ -293,7 +295,6 @@ impl Needs<'_> {
             Operation::Txn(_)
             | Operation::Acl(_)
             | Operation::Reap(_)
-            | Operation::ActivateFormat(_)
             | Operation::Federation(_)
             | Operation::Documents(_)
             | Operation::Config(_)

@@ -33,6 +33,13 @@ impl Acl {
 
     /// The same, even on a server that [distrusts its state](Self::distrusts_its_state).
     pub(crate) async fn last_known_permissions(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
+        if self.may_have_outdated_token(caller) {
+            match Box::pin(self.ask_for_permissions(caller)).await {
+                // The leader was lost meanwhile.
+                Err(Refusal::NotRead(_)) => {}
+                decided => return decided,
+            }
+        }
         match self.permissions_now(caller) {
             Some(Ok(permissions)) => Ok(permissions),
             // Boxed, so that the usual case doesn't pay for the size of these.
@@ -40,6 +47,14 @@ impl Acl {
             Some(Err(refusal)) => Err(refusal),
             None => Box::pin(self.permissions_from_servers(caller)).await,
         }
+    }
+
+    /// Whether this is a server for which the leader answers, and the caller's token is in the state.
+    fn may_have_outdated_token(&self, caller: &Caller) -> bool {
+        self.config().is_some()
+            && self.role.server().is_some_and(|server| server.stand_in().is_some())
+            && !caller.is_itself()
+            && !self.is_recovery_token(caller)
     }
 
     /// Whether `down_policy` denies everything here, because this server may have missed the deletion of a token.

@@ -30,10 +30,11 @@ impl Choice {
         // when a server comes or goes. Servers that gossip considers down are tried last: gossip may be wrong, or slow
         // to notice a recovery. If all have failed, each is retried in turn, starting with those known to be reachable:
         // they may have a leader by now. A server without a cluster comes last: it can only say that there is no
-        // leader.
+        // leader. One that is failing only passes requests on.
         there.min_by_key(|server| {
             let is_lost = server.presence != Presence::Alive;
-            (server.cluster.is_none(), is_lost, avoided.get(&server.id).copied(), preference(client, server.id))
+            let fault = avoided.get(&server.id).copied();
+            (server.cluster.is_none(), is_lost, fault, server.is_failing, preference(client, server.id))
         })
     }
 
@@ -83,6 +84,19 @@ fn preference(client: NodeId, server: NodeId) -> u64 {
 mod tests {
     use super::super::formation::tests::server;
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failing_server_is_asked_only_if_the_others_do_not_answer() {
+        let client = NodeId::from_u128(9);
+        for failing in 1..=2 {
+            let servers = [1, 2].map(|id| Server { is_failing: id == failing, ..server(id, 3) });
+            let choice = Choice::default();
+            let first = choice.best(client, &servers).expect("there are servers");
+            choice.avoid(first.id, Fault::Unreachable);
+            let second = choice.best(client, &servers).expect("there are servers");
+            assert_eq!((first.is_failing, second.is_failing), (false, true));
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn servers_that_have_failed_take_turns() {

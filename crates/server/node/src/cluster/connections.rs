@@ -207,6 +207,10 @@ impl Peers for Connections {
         present.map(|server| server.format_newest).min().unwrap_or(FORMAT_FIRST)
     }
 
+    fn format_finalized(&self) -> Option<Format> {
+        distinct(&self.servers.borrow()).filter_map(|server| server.format_finalized).max()
+    }
+
     fn avoid(&self, server: NodeId, fault: Fault) {
         match self.foreign() {
             Some(_) => self.choice.avoid_foreign(server, fault),

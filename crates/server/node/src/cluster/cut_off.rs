@@ -1,5 +1,5 @@
-//! Finds out whether this server has lost a leader that the others still have. Consul's agents should then subscribe
-//! elsewhere. If nobody leads, they are better off with stale answers than with none.
+//! Finds out whether this server has lost a leader that the others still have, or can't keep up with it. Consul's
+//! agents should then subscribe elsewhere. If nobody leads, they are better off with stale answers than with none.
 //!
 //! Raft can't tell the two apart. Gossip can, because client agents pass on a query and its answer.
 
@@ -12,6 +12,7 @@ use quorate_gossip::pool::Ask;
 use tokio::time::{Instant, sleep};
 
 use crate::node::Node;
+use crate::server::Server;
 
 /// Only the leader answers this.
 pub(super) const QUERY: &str = "quorate:who-leads";
@@ -24,7 +25,8 @@ const RELAYS: u8 = 2;
 
 /// Ends with the node.
 pub(super) async fn watch(node: Weak<Node>, gossip: Gossip) {
-    let is_lost = || node.upgrade().is_some_and(|node| node.role.server().is_some_and(|it| !it.is_in_touch()));
+    let is_useless = |server: &Server| !server.is_in_touch() || server.stand_in().is_some();
+    let is_lost = || node.upgrade().is_some_and(|node| node.role.server().is_some_and(|server| is_useless(server)));
     let mut answered = None;
     loop {
         let was_lost = is_lost();

@@ -155,6 +155,8 @@ pub(super) mod tests {
             cluster: None,
             expected,
             format_newest: 3,
+            format_finalized: None,
+            is_failing: false,
             is_read_replica: false,
             allows_consul_agents: false,
         }

@@ -14,6 +14,7 @@ mod addresses;
 mod admission;
 mod bootstrap;
 mod choice;
+mod condition;
 mod connections;
 mod coordinates;
 mod course;

@@ -4,7 +4,7 @@
 //! other nodes. Only then does it look for them, so any node that discovers it can talk to it.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
@@ -14,13 +14,14 @@ use quorate_gossip::Gossip;
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
 use quorate_protocol::tags::{MIXED_WAN_PORT, PoolKind, Standing, WAN_PORT};
 use quorate_protocol::{Body, Caller, Govern, Refusal, Request};
-use quorate_state::{Course, Migration};
+use quorate_state::Course;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::admission::Admission;
 use super::bootstrap::Bootstrap;
+use super::condition::Condition;
 use super::connections::Connections;
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
@@ -31,6 +32,7 @@ use crate::guests::ForeignPort;
 use crate::handle::Handle;
 use crate::leader::Duty;
 use crate::members::{Own, OwnServer, Tags, claims, follow_servers, live_servers};
+use crate::node::Node;
 use crate::pool::{CoordinateConfig, Entrance, Joining, NotJoined, join, join_once};
 use crate::route::Foreign;
 use crate::server::Server;
@@ -183,7 +185,7 @@ async fn start_member(
             let entrance = Entrance::new(gossip.clone(), cluster.is_allowed.clone());
             host.spawn(node.0.pool.entrance.get_or_init(|| entrance).clone().note_pruned());
         }
-        host.spawn(announce(own, id, node.0.store.migration_changes(), gossip.clone(), endpoint));
+        host.spawn(announce(own, id, Arc::downgrade(&node.0), gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
         let others = Joining { addresses, ..cluster.retry_join.clone() };
         host.spawn(found(bootstrap, server.clone(), connections.clone(), gossip.clone(), others));
@@ -355,15 +357,12 @@ fn has_other_server(gossip: &Gossip, own: NodeId) -> bool {
     live_servers(gossip).iter().any(|server| *server != own)
 }
 
-/// Announces this server's cluster to the other nodes once it has joined one, and its standing in a migration.
-async fn announce(
-    mut own: Own,
-    id: Arc<ClusterId>,
-    mut migration: watch::Receiver<Arc<Migration>>,
-    gossip: Gossip,
-    endpoint: Endpoint,
-) {
+/// Announces this server's cluster to the other nodes once it has joined one, its standing in a migration, and its
+/// [`Condition`].
+async fn announce(mut own: Own, id: Arc<ClusterId>, node: Weak<Node>, gossip: Gossip, endpoint: Endpoint) {
+    let Some(mut migration) = node.upgrade().map(|node| node.store.migration_changes()) else { return };
     let mut clusters = id.watch();
+    let mut condition = Condition::default();
     migration.mark_changed();
     loop {
         tokio::select! {
@@ -378,7 +377,11 @@ async fn announce(
                 own.standing = (!record.is_finished).then(|| Standing::of(&record));
                 own.has_served |= record.course.phase.is_at_quorate();
             }
-            else => return,
+            changed = condition.changed(&node) => {
+                let Some(changed) = changed else { return };
+                condition = changed;
+                condition.write(&mut own.others);
+            }
         }
         if let Err(error) = gossip.ensure_tags(own.server_tags()) {
             tracing::error!(%error, "announcing this server's cluster to the other nodes failed");

@@ -2,13 +2,17 @@
 //!
 //! The same rules apply to a view as to an answer: it must be fresh enough, and whoever reads it must leave out what
 //! its [ACL filter](View::acl_filter) hides. A server's view is its whole state. A client agent's has only what it
-//! knows of certain subjects; the others must be [added](crate::Handle::complete) first.
+//! knows of certain subjects; the others must be [added](crate::Handle::complete) first. An outdated server's view
+//! knows no subject, and the leader adds them.
 
 use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::time::Duration;
 
-use quorate_protocol::{Caller, Consistency, Freshness, Permissions, ReadError, Refusal};
+use quorate_protocol::{
+    Ask, Body, Caller, Consistency, Freshness, Permissions, ReadError, Refusal, Reply, Request, unexpected_reply,
+};
 use quorate_state::{Index, State};
 use tokio::time::Instant;
 
@@ -29,7 +33,7 @@ pub struct View {
     parts: Option<Parts>,
 }
 
-/// What a client agent knows.
+/// What a client agent or an outdated server knows.
 #[derive(Clone)]
 struct Parts {
     known: Arc<Known>,
@@ -57,6 +61,11 @@ impl View {
     /// has filtered already.
     pub fn acl_filter(&self) -> Option<&Permissions> {
         self.permissions.as_ref().filter(|permissions| self.parts.is_none() && !permissions.is_unlimited())
+    }
+
+    /// Whether every look-up can use the state that it dereferences to.
+    pub(super) fn is_whole(&self) -> bool {
+        self.parts.is_none()
     }
 
     pub(crate) fn caller(&self) -> &Caller {
@@ -135,6 +144,11 @@ impl Reads {
             return Some(self.view_of(caller, permissions, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
         }
         let server = self.role.server()?;
+        if matches!(consistency, Consistency::Stale(_))
+            && let Some(view) = self.relayed_view(caller)
+        {
+            return Some(view);
+        }
         let freshness = match consistency {
             // A view can't be forwarded, and its clients see no index that could go back.
             Consistency::Stale(age_max) if server.shown.has_caught_up() => freshness_within(&server.consensus, age_max),
@@ -166,7 +180,49 @@ impl Reads {
         }
     }
 
-    /// Adds the subjects that a client agent's view lacks, as a server knows them now.
+    /// Like [`view`](Self::view), but an outdated server doesn't wait until it has caught up.
+    pub(crate) async fn subject_view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
+        const LOOK: Duration = Duration::from_millis(50);
+        let relayed = async {
+            loop {
+                match self.relayed_view(caller) {
+                    Some(view) => return view,
+                    None => tokio::time::sleep(LOOK).await,
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            view = relayed, if self.role.is_server() => Ok(view),
+            view = self.view(caller, consistency) => view,
+        }
+    }
+
+    /// A view without subjects, if the leader answers for this server. The leader also checks the caller's token.
+    fn relayed_view(&self, caller: &Caller) -> Option<View> {
+        self.role.server()?.stand_in()?;
+        let mut known = Known::default();
+        known.index = self.store.published().index();
+        let parts = Parts { known: Arc::new(known), is_fresh: false, added: Vec::new() };
+        Some(self.view_of(caller, Some(Permissions::all(caller.clone())), Freshness::LEADER, Some(parts)))
+    }
+
+    /// What the leader knows about a subject.
+    async fn ask_leader_about(&self, ViewKey { permissions, subject }: &ViewKey) -> Result<Arc<Part>, Refusal> {
+        let answers = subject.queries().into_iter().map(async |query| {
+            let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
+            match self.role.router().ask(Request::by(permissions.caller().clone(), Body::Ask(ask))).await? {
+                Reply::Answered(answered) => Ok(answered.answer),
+                other => Err(unexpected_reply(&other)),
+            }
+        });
+        let answers = futures_util::future::try_join_all(answers).await?;
+        let is_long = answers.iter().any(|answer| answer.answer.is_long());
+        let subject = subject.clone();
+        self.workers.run_if_long(is_long, move || Arc::new(Part::new(&subject, &answers))).await
+    }
+
+    /// Adds the subjects that a view lacks, as a sound server knows them now.
     pub(crate) async fn complete(
         &self,
         mut view: View,
@@ -174,11 +230,15 @@ impl Reads {
         subjects: Vec<Subject>,
     ) -> Result<View, Refusal> {
         let permissions = view.permissions.as_ref().ok_or_else(Refusal::unknown_token)?;
-        if let (Some(parts), Some(client)) = (&mut view.parts, self.role.client()) {
+        if let Some(parts) = &mut view.parts {
             let view_keys = subjects.into_iter().map(|subject| ViewKey { permissions: permissions.clone(), subject });
             // A subject may have seemed unknown only because the caller's token had to be confirmed first.
             let learnt = view_keys.filter(|view_key| parts.get(view_key).is_none()).map(async |view_key| {
-                let part = match client.learn(&view_key, consistency).await {
+                let part = match self.role.client() {
+                    Some(client) => client.learn(&view_key, consistency).await,
+                    None => self.ask_leader_about(&view_key).await,
+                };
+                let part = match part {
                     // Servers that don't know of a mesh have nothing in it.
                     Err(refusal) if refusal.needs_newer_format() => Arc::new(Part::new(&view_key.subject, &[])),
                     part => part?,

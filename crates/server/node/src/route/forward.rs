@@ -389,7 +389,12 @@ impl Router {
     /// The encoded request, and the transport to send it over.
     fn encode(&self, request: &Request) -> Result<(&Arc<dyn Peers>, Bytes), Failure> {
         let Some(peers) = self.peers() else { return Err(unreachable(false)) };
-        let bytes = message::encode_request(request, self.route.format());
+        let bytes = match message::encode_request(request, self.format_in_use()) {
+            Err(message::Unsendable::NeedsNewerFormat(lack)) if lack.needed <= self.format_on_demand() => {
+                message::encode_request(request, lack.needed)
+            }
+            encoded => encoded,
+        };
         let bytes = bytes.map_err(|error| Failure::answered(Refusal::Other(error.to_string())))?;
         Ok((peers, bytes))
     }

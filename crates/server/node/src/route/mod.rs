@@ -6,6 +6,7 @@
 //! Consul, a client agent's requests go to `foreign` servers by the same rules, until a migration throws the `switch`.
 
 mod foreign;
+mod formats;
 mod forward;
 mod marks;
 mod peers;

@@ -100,6 +100,11 @@ pub trait Peers: Send + Sync + 'static {
     /// The newest format that all servers can read, for a client agent. Servers know that from their state.
     fn format(&self) -> Format;
 
+    /// The active format, if a server says that it is one that had to be finalized.
+    fn format_finalized(&self) -> Option<Format> {
+        None
+    }
+
     /// A server has failed. A different one may do better.
     fn avoid(&self, server: NodeId, fault: Fault);
 

@@ -1,11 +1,12 @@
 //! Commits operations. Only the leader can.
 
 use quorate_consensus::{Command as Proposal, NodeId, Role};
+use quorate_protocol::codec::NeedsNewerFormat;
 use quorate_protocol::{ProposeError, ReadError, codec};
 use quorate_state::{Command, Operation, Refusal, Response};
 use tokio::time::Instant;
 
-use super::Server;
+use super::{NotActivated, Server};
 use crate::route::{LeaderWait, next_try};
 use crate::store::clocks::Clocks;
 
@@ -14,6 +15,9 @@ pub(crate) struct Timestamp {
     term: u64,
     pub(crate) now_ms: u64,
 }
+
+/// The state's response, unless the active format can't express the operation.
+type Committed = Result<Response, NeedsNewerFormat>;
 
 /// A server that has just confirmed that it leads.
 #[derive(Clone, Copy)]
@@ -36,13 +40,53 @@ impl Server {
     }
 
     /// Commits and applies an operation, and returns the state's response. If there is no leader, waits a little for
-    /// one.
+    /// one. An operation that needs a format that is not automatic finalizes the upgrade, unless it is a leader's duty,
+    /// which names a `term`.
     pub(crate) async fn commit(
         &self,
         operation: &Operation,
         term: Option<u64>,
         wait: LeaderWait,
     ) -> Result<Response, ProposeError> {
+        let automatic_max = self.local.format_automatic_max;
+        // Boxed, so that the usual write doesn't pay for the size of these.
+        if let Operation::ActivateFormat(format) = *operation
+            && format > automatic_max
+        {
+            return match Box::pin(self.finalize(format, "an operator asked for it", wait)).await {
+                Ok(()) => Ok(Response::Done),
+                Err(NotActivated::NotCommitted(error)) => Err(error),
+                Err(error) => Ok(refused(error)),
+            };
+        }
+        match self.commit_in_active_format(operation, term, wait).await? {
+            Err(lack) if lack.needed > automatic_max && term.is_none() => {
+                Box::pin(self.finalize_and_commit(operation, lack, wait)).await
+            }
+            committed => Ok(committed.unwrap_or_else(refused)),
+        }
+    }
+
+    async fn finalize_and_commit(
+        &self,
+        operation: &Operation,
+        lack: NeedsNewerFormat,
+        wait: LeaderWait,
+    ) -> Result<Response, ProposeError> {
+        match self.finalize(lack.needed, "a write needs it", wait).await {
+            Ok(()) => Ok(self.commit_in_active_format(operation, None, wait).await?.unwrap_or_else(refused)),
+            Err(NotActivated::NotCommitted(error)) => Err(error),
+            Err(error) => Ok(refused(format!("{lack}: {error}"))),
+        }
+    }
+
+    /// Like [`commit`](Self::commit), but without finalizing anything.
+    pub(super) async fn commit_in_active_format(
+        &self,
+        operation: &Operation,
+        term: Option<u64>,
+        wait: LeaderWait,
+    ) -> Result<Committed, ProposeError> {
         let metrics = &self.store.metrics;
         metrics.proposals.increment();
         let started = Instant::now();
@@ -60,7 +104,7 @@ impl Server {
         Ok(response)
     }
 
-    async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Response, ProposeError> {
+    async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Committed, ProposeError> {
         let Timestamp { term: stamped_in, now_ms } = self.timestamp()?;
         // To the sender, fenced servers are like those without a leader: nothing was written, and it may try again.
         if self.store.is_migrating() && self.store.published().is_fenced_against(operation) {
@@ -68,7 +112,7 @@ impl Server {
         }
         let bytes = match codec::encode_operation(now_ms, operation, self.store.published().format()) {
             Ok(bytes) => bytes,
-            Err(error) => return Ok(Response::Refused(Refusal::Invalid(error.to_string()))),
+            Err(lack) => return Ok(Err(lack)),
         };
         // This server applies the original command; only the others decode it.
         let command = Proposal::with_bytes(Command { now_ms, operation: operation.clone() }, bytes);
@@ -80,7 +124,7 @@ impl Server {
             Ok(applied) if matches!(applied.response, Response::Refused(Refusal::Fenced)) => {
                 Err(ProposeError::NotLeader { leader: None })
             }
-            applied => Ok(applied?.response),
+            applied => Ok(Ok(applied?.response)),
         }
     }
 
@@ -112,4 +156,8 @@ impl Server {
         };
         Ok(Timestamp { term, now_ms })
     }
+}
+
+fn refused(reason: impl std::fmt::Display) -> Response {
+    Response::Refused(Refusal::Invalid(reason.to_string()))
 }

@@ -2,7 +2,7 @@
 //!
 //! The leader relies on its lease, or confirms with a quorum. Any other server asks the leader for the read index,
 //! waits until it has applied the log that far, and answers from its own state. So any server can serve any read at
-//! little cost to the leader. A server forwards a read to the leader only if it is lagging.
+//! little cost to the leader. A server forwards a read to the leader only if it is lagging, and then even a stale one.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -43,6 +43,11 @@ impl Server {
 
     /// Waits until the published state may answer a query with this consistency.
     pub(crate) async fn ready(&self, consistency: Consistency, wait: LeaderWait) -> Result<Freshness, ReadError> {
+        if matches!(consistency, Consistency::Stale(_))
+            && let Some(leader) = self.stand_in()
+        {
+            return Err(ReadError::NotLeader { leader });
+        }
         if let Some(freshness) = self.ready_now(consistency) {
             return Ok(freshness);
         }

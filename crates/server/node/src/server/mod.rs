@@ -3,11 +3,14 @@
 //! - `application`: the state as consensus drives it;
 //! - `commit`: writes; `consistency`, `read_index` and `shown`: when the state is fresh enough for a read;
 //! - `leadership`: who leads; `route`: how requests get there;
+//! - `health`: whether it makes progress; `formats`: when a newer one is activated;
 //! - `save`: the state as an archive; `migration`: what agents are told about one.
 
 mod application;
 mod commit;
 mod consistency;
+mod formats;
+mod health;
 #[cfg(feature = "sabotage")]
 mod inside;
 mod leadership;
@@ -30,6 +33,8 @@ use tokio::time::Instant;
 pub(crate) use self::application::Replicated;
 pub(crate) use self::commit::Leading;
 pub(crate) use self::consistency::freshness_within;
+pub(crate) use self::formats::NotActivated;
+pub use self::health::Unready;
 #[cfg(feature = "sabotage")]
 pub use self::inside::Inside;
 pub use self::leadership::{Leadership, LeadershipWatch};
@@ -58,6 +63,9 @@ pub(crate) struct Server {
     pub(crate) reports: Reports,
     /// The longest that the leader can be silent before a server may start an election.
     pub(crate) election_timeout: Duration,
+    /// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is
+    /// activated at that moment.
+    pub(crate) joining: tokio::sync::Mutex<()>,
 }
 
 impl Server {
@@ -81,8 +89,19 @@ impl Server {
             started: Instant::now(),
         };
         let router = Arc::new(Router::new(local.clone(), Arc::new(route), links));
-        let (read_indices, reports) = Default::default();
-        Ok(Arc::new(Self { local, store, gossip, router, consensus, shown, read_indices, reports, election_timeout }))
+        let (read_indices, reports, joining) = Default::default();
+        Ok(Arc::new(Self {
+            local,
+            store,
+            gossip,
+            router,
+            consensus,
+            shown,
+            read_indices,
+            reports,
+            election_timeout,
+            joining,
+        }))
     }
 
     /// Waits until the server has stopped for good, and returns the reason. One that stopped at a command it can't read

@@ -39,20 +39,24 @@ async fn reads_of_followers_do_not_wait_for_a_frozen_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_with_a_full_disk_reports_its_true_age() {
+async fn a_follower_with_a_full_disk_asks_the_leader_or_else_reports_its_true_age() {
     let world = World::start().await;
-    let [leader, full, _] = world.roles();
+    let [leader, full, other] = world.roles();
     sleep(SECOND).await;
     world.fill_disk(full);
     for number in 10..70 {
         world.write(leader, "a", &number.to_string().repeat(50_000)).await.unwrap();
     }
     sleep(5 * SECOND).await;
-    let read = async |age_max| world.ask(full, now(Query::Key("a".into()), Consistency::Stale(age_max))).await.unwrap();
-    let old = read(None).await;
-    assert!(old.freshness.known_leader && old.freshness.last_contact_ms > 4_000, "{:?}", old.freshness);
-    assert!(read(Some(SECOND)).await.answer.index > old.answer.index);
-    assert!(world.node(full).view_now(&Caller::anonymous(), Consistency::STALE).is_some(), "DNS still has answers");
+    let read =
+        async |node| world.ask(node, now(Query::Key("a".into()), Consistency::STALE)).await.unwrap().answer.index;
+    assert_eq!(read(full).await, read(leader).await);
+    assert_eq!(world.node(full).readiness(), Err(quorate_node::Unready::DiskFull));
+    assert_eq!(world.node(leader).cluster_health().map(|health| health.failure_tolerance), Some(0));
+    world.cut(full, &[leader, other]);
+    sleep(SECOND).await;
+    let view = world.node(full).view_now(&Caller::anonymous(), Consistency::STALE).expect("DNS still has answers");
+    assert!(view.about_node("n1").is_some() && view.freshness().last_contact_ms > 5_000, "{:?}", view.freshness());
 }
 
 #[tokio::test(start_paused = true)]

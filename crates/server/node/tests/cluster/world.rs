@@ -20,7 +20,8 @@ use quorate_node::*;
 use quorate_peer::{Limits, Tls, TlsSettings};
 use quorate_protocol::*;
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registration, Response};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// Longer than anything that a test waits for. The clock jumps when nothing else happens, so this costs no time.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -144,6 +145,11 @@ impl World {
         self.machines[usize::from(number) - 1].disk.set_capacity(0);
     }
 
+    /// Makes all offloaded work of a machine take this long, also that which is waiting.
+    pub(crate) fn slow_disk(&self, number: u8, delay: Duration) {
+        self.life(number).disk_delay.send_replace(delay);
+    }
+
     /// The leader, then the followers.
     pub(crate) fn roles(&self) -> [u8; 3] {
         let leader = self.leader();
@@ -188,7 +194,8 @@ impl World {
         self.metric(server, "consul.raft.apply")
     }
 
-    fn metric(&self, server: u8, name: &str) -> u64 {
+    /// The value of a gauge or a counter.
+    pub(crate) fn metric(&self, server: u8, name: &str) -> u64 {
         self.node(server).refresh_metrics();
         let readings = self.machines[usize::from(server) - 1].metrics.read().readings;
         match readings.iter().find(|reading| reading.name.name == name).map(|reading| &reading.value) {
@@ -281,7 +288,8 @@ impl Machine {
         disk: MemoryDisk,
         change: impl FnOnce(&mut Config, &mut ClusterConfig),
     ) -> Self {
-        let life = Arc::new(Life { powered: disk.switch_on(), state: Mutex::default() });
+        let life =
+            Arc::new(Life { powered: disk.switch_on(), state: Mutex::default(), disk_delay: watch::Sender::default() });
         let host = Host {
             disk: Arc::new(disk.clone()),
             network: network.switch_on(ip(number), life.powered.clone()),
@@ -350,6 +358,8 @@ struct Life {
     powered: Arc<AtomicBool>,
     /// The power state, and the tasks waiting for the machine to resume.
     state: Mutex<(Power, Vec<Waker>)>,
+    /// How long offloaded work takes.
+    disk_delay: watch::Sender<Duration>,
 }
 
 impl Life {
@@ -380,7 +390,15 @@ impl Spawn for Tasks {
 
     fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send + 'static>) {
         // In a task of its own, so that the caller continues first, as on a real machine.
-        self.spawn(Box::pin(async move { work() }));
+        let (mut delay, began) = (self.0.disk_delay.subscribe(), Instant::now());
+        self.spawn(Box::pin(async move {
+            loop {
+                let done = began + *delay.borrow_and_update();
+                if done <= Instant::now() || timeout_at(done, delay.changed()).await.is_err() {
+                    return work();
+                }
+            }
+        }));
     }
 }
 

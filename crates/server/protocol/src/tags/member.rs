@@ -9,8 +9,8 @@ use uuid::Uuid;
 
 use super::lan::{allows_consul_agents, is_of_consul, is_of_quorate, is_server};
 use super::names::{
-    ALONE, BUILD, CLUSTER, DATACENTER, EXPECTED, FORMAT, ID, IN_WAN, NOT_CONSUL, PORT, READ_REPLICA, ROLE,
-    ROLE_AMONG_CONSUL, SERVER, STANDING, Tags, USES_TLS,
+    ALONE, BUILD, CLUSTER, DATACENTER, EXPECTED, FAILING, FORMAT, FORMAT_FINALIZED, ID, IN_WAN, NOT_CONSUL, PORT,
+    READ_REPLICA, ROLE, ROLE_AMONG_CONSUL, SERVER, STANDING, Tags, USES_TLS,
 };
 use super::standing::Standing;
 use super::{builds, shield};
@@ -138,6 +138,8 @@ impl Member {
                 None => usize::from(tag(ALONE).is_some()),
             },
             format_newest: tag(FORMAT)?.parse().ok()?,
+            format_finalized: tag(FORMAT_FINALIZED).and_then(|format| format.parse().ok()),
+            is_failing: tag(FAILING).is_some(),
             is_read_replica: READ_REPLICA.into_iter().any(|name| tag(name).is_some()),
             allows_consul_agents: allows_consul_agents(&self.tags),
         })
@@ -175,6 +177,10 @@ pub struct Server {
     pub expected: usize,
     /// The newest format that it can read.
     pub format_newest: Format,
+    /// The active format, if that is one that had to be finalized.
+    pub format_finalized: Option<Format>,
+    /// Whether it says that it can't store or apply entries.
+    pub is_failing: bool,
     /// Whether it asks not to vote.
     pub is_read_replica: bool,
     /// Whether Consul's client agents may use it.

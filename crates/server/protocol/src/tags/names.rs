@@ -25,6 +25,10 @@ pub(super) const BUILD: &str = "build";
 pub(super) const ALONE: &str = "bootstrap";
 pub(super) const EXPECTED: &str = "expect";
 pub(super) const FORMAT: &str = "format";
+/// The active format, once that is one that had to be finalized.
+pub const FORMAT_FINALIZED: &str = "format_finalized";
+/// Marks a server that can't store or apply entries at the moment.
+pub const FAILING: &str = "failing";
 pub(super) const PORT: &str = "port";
 pub(super) const RAFT_VERSION: &str = "raft_vsn";
 /// The version of Consul's Raft protocol that tools expect of a server.

@@ -83,23 +83,18 @@ impl Leader {
     }
 }
 
-/// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is
-/// activated at that moment.
-type Joining = Arc<tokio::sync::Mutex<()>>;
-
 /// The duties that every node has.
 fn own_duties(state: &LeaderState) -> Vec<Arc<dyn Duty>> {
-    let joining = Joining::default();
     vec![
         while_serving(Arc::new(sessions::EndSessions)),
         while_serving(Arc::new(tombstones::ForgetTombstones { ttl: state.tombstone_ttl })),
         while_serving(Arc::new(registration::StayRegistered)),
         while_serving(Arc::new(members::FollowMembers)),
-        Arc::new(servers::KeepServers { joining: joining.clone() }),
+        Arc::new(servers::KeepServers),
         Arc::new(room::LeadWithRoom),
         Arc::new(restores::EndRestores),
         Arc::new(acl::KeepAcls),
-        Arc::new(formats::ActivateFormats { joining }),
+        Arc::new(formats::ActivateFormats),
         Arc::new(migration::EndHolds),
         while_serving(Arc::new(consul::AnnounceLeader)),
         while_serving(Arc::new(consul::ReportRivals)),

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::voters::{self, Condition, Peer, Step};
-use super::{Duty, Joining, Leader, interval};
+use super::{Duty, Leader, interval};
 use crate::members::{self, Presence, Server};
 
 /// How often the leader looks at the servers.
@@ -32,9 +32,7 @@ const SILENT_AFTER_TIMEOUTS: u32 = 2;
 const STANDBY_LAG_MAX: u64 = 1024;
 
 /// Keeps the membership in line with the pool and the autopilot configuration.
-pub(super) struct KeepServers {
-    pub(super) joining: Joining,
-}
+pub(super) struct KeepServers;
 
 impl Duty for KeepServers {
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
@@ -52,7 +50,7 @@ impl Duty for KeepServers {
                 let own = leader.local.id;
                 let pool = pool_servers(&leader);
                 // While a format is being activated, nobody joins.
-                let joining = self.joining.try_lock();
+                let joining = leader.server.joining.try_lock();
                 let active = leader.store.published().format();
                 let format = joining.as_ref().map_or(Format::MAX, |_| active);
                 if joining.is_ok() {
@@ -256,8 +254,14 @@ fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
         // After a start, gossip takes a while to find everyone.
         let answers = last_contact.is_some() && silence < silence_min;
         let is_alive = presence.map_or(answers && !is_replaced, |presence| presence == Presence::Alive);
-        let is_healthy =
-            is_alive && lag <= config.max_trailing_logs && last_contact.is_some_and(|contact| contact <= contact_max);
+        // The leader sees what a follower stores. Only the follower knows what it applies.
+        let is_failing = match follower {
+            _ if server.id == leader.local.id => leader.server.failure().is_some(),
+            Some(follower) if follower.is_stalled => true,
+            _ => pool.iter().any(|member| member.id == server.id && member.name == server.name && member.is_failing),
+        };
+        let keeps_up = lag <= config.max_trailing_logs && last_contact.is_some_and(|contact| contact <= contact_max);
+        let is_healthy = is_alive && keeps_up && !is_failing;
         let is_read_replica = is_read_replica(server, &pool, &state);
         let placement = match is_read_replica {
             Some(true) => Placement::ReadReplica,
@@ -473,6 +477,8 @@ mod tests {
             cluster: None,
             expected: 0,
             format_newest: 3,
+            format_finalized: None,
+            is_failing: false,
             is_read_replica: false,
             allows_consul_agents: false,
         }

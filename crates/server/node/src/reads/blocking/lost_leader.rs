@@ -1,7 +1,8 @@
 //! Ends blocking queries on a server that has lost its leader or can't keep up with it.
 //!
 //! Such a server's state stops changing, and waiters would never notice. So they ask again: callers that need the
-//! latest answer get a no-leader error, and client agents fail over to another server.
+//! latest answer get a no-leader error, and client agents fail over to another server. If the leader can answer instead,
+//! it does.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -35,7 +36,7 @@ pub(crate) async fn end_waits_when_lost(server: Weak<Server>, parked: Arc<Parked
     while let Some(server) = server.upgrade() {
         let is_leaderless = || server.router.route().lost_since().is_some_and(|since| since.elapsed() > LOST_AFTER);
         let is_lost = server.consensus.lag() > LOST_AFTER || is_leaderless();
-        if is_lost && !was_lost {
+        if is_lost && !was_lost || server.stand_in().is_some() {
             parked.nudge_all();
         }
         was_lost = is_lost;

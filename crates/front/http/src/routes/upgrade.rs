@@ -1,0 +1,93 @@
+//! How far an upgrade has come, and finalizing it: `/v1/operator/upgrade`. These routes are Quorate's own.
+
+use hyper::StatusCode;
+use quorate_protocol::{Consistency, Refusal, Upgrade, UpgradeStage};
+use quorate_state::{Format, Operation, Response};
+use serde::Serialize;
+
+use super::status::cluster_status;
+use super::{Action, HandlerFuture};
+use crate::call::Call;
+use crate::reply::{self, Outcome, Refused};
+use crate::stream::ClientAddress;
+
+pub(super) const STATUS: Action = Action::Do(|call| Box::pin(status(call)) as HandlerFuture);
+pub(super) const FINALIZE: Action = Action::Do(|call| Box::pin(finalize(call)) as HandlerFuture);
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct UpgradeView<'a> {
+    state: &'static str,
+    active_format: Format,
+    newest_format: Format,
+    servers: Vec<ServerView<'a>>,
+    waiting: Vec<FormatView>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ServerView<'a> {
+    name: &'a str,
+    newest_format: Option<Format>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct FormatView {
+    format: Format,
+    needed_for: &'static str,
+}
+
+fn view(upgrade: &Upgrade) -> UpgradeView<'_> {
+    UpgradeView {
+        state: match upgrade.stage() {
+            UpgradeStage::Complete => "complete",
+            UpgradeStage::Mixed => "mixed",
+            UpgradeStage::Activating => "activating",
+            UpgradeStage::Pending => "pending",
+        },
+        active_format: upgrade.active,
+        newest_format: upgrade.newest(),
+        servers: upgrade.servers.iter().map(|(name, format)| ServerView { name, newest_format: *format }).collect(),
+        waiting: upgrade.waiting().map(|(format, needed_for)| FormatView { format, needed_for }).collect(),
+    }
+}
+
+async fn upgrade(call: &Call, consistency: Consistency) -> Result<Upgrade, Refused> {
+    if call.remote_datacenter().is_some() {
+        return Err(Refused::bad_request("each datacenter is upgraded on its own; ask one of its agents"));
+    }
+    if call.server.node.uses_foreign_servers() {
+        return Err(Refusal::needs_own_servers("the state of an upgrade").into());
+    }
+    Ok(call.server.node.upgrade(&cluster_status(call, consistency).await?.servers))
+}
+
+async fn status(call: Call) -> Result<Outcome, Refused> {
+    let consistency = call.options()?.consistency;
+    call.server.node.require_operator_read(&call.caller(), consistency).await?;
+    Ok(Outcome::Ready(call.json(&view(&upgrade(&call, consistency).await?))))
+}
+
+async fn finalize(call: Call) -> Result<Outcome, Refused> {
+    let mut upgrade = upgrade(&call, Consistency::Default).await?;
+    let format = upgrade.newest();
+    match upgrade.stage() {
+        UpgradeStage::Complete | UpgradeStage::Activating => {}
+        UpgradeStage::Mixed => {
+            let behind = Vec::from_iter(upgrade.behind());
+            let text = format!("these servers are not known to read format {format}; upgrade them first: {behind:?}");
+            return Ok(Outcome::Ready(reply::text(StatusCode::CONFLICT, text)));
+        }
+        UpgradeStage::Pending => {
+            tracing::info!(format, client = %ClientAddress(call.peer), "finalizing the upgrade requested over HTTP");
+            match super::propose(&call, Operation::ActivateFormat(format)).await? {
+                Response::Refused(refusal) => {
+                    return Ok(Outcome::Ready(reply::text(StatusCode::CONFLICT, refusal.to_string())));
+                }
+                _ => upgrade.active = format,
+            }
+        }
+    }
+    Ok(Outcome::Ready(call.json(&view(&upgrade))))
+}
