@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_base::MemoryNetwork;
 use quorate_base::memory_network::Weather;
-use quorate_node::{Handle, start_cluster};
+use quorate_node::{Handle, LogWriter, start_cluster};
 use quorate_protocol::NodeId;
 use quorate_state::FORMAT_NEWEST;
 use tokio::sync::oneshot;
@@ -33,6 +33,8 @@ pub struct Cluster {
     pub(crate) has_acls: bool,
     /// How long its nodes trust what they know about a token.
     pub(crate) acl_ttl: Duration,
+    /// Whether no server writes its log on its own task.
+    pub(crate) offloads_all_logs: bool,
     /// When a fault last began or ended, except for frozen machines.
     pub(crate) disturbed: Instant,
     pub(crate) weather: Weather,
@@ -59,6 +61,7 @@ impl Cluster {
             initial_servers,
             has_acls: false,
             acl_ttl: settings::ACL_TTL,
+            offloads_all_logs: false,
             disturbed: Instant::now(),
             weather: Weather::FAIR,
             is_divided: false,
@@ -102,10 +105,14 @@ impl Cluster {
         if life.host.random.number().is_multiple_of(2) || self.has_acls {
             machine.format_newest = FORMAT_NEWEST;
         }
-        let config = quorate_node::Config {
+        let mut config = quorate_node::Config {
             acl: self.has_acls.then(|| settings::acl(self.acl_ttl)),
             ..settings::node(machine, &life)
         };
+        if let Some(consensus) = &mut config.consensus {
+            machine.offloads_log = self.offloads_all_logs || consensus.log_writer == LogWriter::Offload;
+            consensus.log_writer = if machine.offloads_log { LogWriter::Offload } else { LogWriter::Inline };
+        }
         let others = settings::others(machine, &life, &servers, expected);
         // Runs in a task of the host, so that everything the start itself spawns belongs to the host, too.
         let (sender, receiver) = oneshot::channel();

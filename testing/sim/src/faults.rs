@@ -9,6 +9,7 @@ use quorate_protocol::{NodeId, Status};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
+use crate::host::Life;
 use crate::machine::{DISK_BYTES, Machine};
 
 /// A fault of a machine's disk.
@@ -22,6 +23,8 @@ pub enum DiskFault {
     IsFull(u64),
     /// Work on it takes up to this many milliseconds.
     IsSlow(u64),
+    /// Work on it never ends.
+    Hangs,
 }
 
 impl Cluster {
@@ -47,6 +50,8 @@ impl Cluster {
             DiskFault::FailsToSync => machine.disk.fail_next_sync(),
             DiskFault::IsFull(left) => machine.disk.set_capacity(machine.disk.used_bytes() + left),
             DiskFault::IsSlow(ms_max) => machine.life().into_iter().for_each(|life| life.slow_disk(ms_max)),
+            // A server that writes its log itself would be frozen, which is a different fault.
+            DiskFault::Hangs => machine.life().filter(|_| machine.offloads_log).into_iter().for_each(Life::hang_disk),
         }
     }
 
@@ -58,7 +63,7 @@ impl Cluster {
         }
         machine.disk.set_capacity(DISK_BYTES);
         machine.disk.mend();
-        machine.life().into_iter().for_each(|life| life.slow_disk(0));
+        machine.life().into_iter().for_each(Life::repair_disk);
         self.disturb();
     }
 

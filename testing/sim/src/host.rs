@@ -1,7 +1,7 @@
 //! One life of a simulated machine: its disk, clocks, randomness, sockets and tasks. All of them end in a crash.
 //!
 //! The machine decides when its tasks run. Their order is drawn from its seed, they wait while the machine is frozen,
-//! and what they do on a slow disk takes longer.
+//! and what they do on a slow disk takes longer. On a hung disk it never ends.
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use quorate_base::host::{Host, Random, Spawn, Task, WallClock};
 use quorate_base::{MemoryDisk, MemoryNetwork};
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
 
@@ -48,6 +49,7 @@ impl Life {
             alive: alive.clone(),
             frozen: Mutex::default(),
             disk_delay_ms_max: AtomicU64::new(0),
+            is_disk_hung: watch::Sender::new(false),
             random: Mutex::new(random.fork()),
             handles: Mutex::default(),
         });
@@ -107,6 +109,22 @@ impl Life {
         self.scheduler.disk_delay_ms_max.store(ms_max, Ordering::Relaxed);
     }
 
+    /// Holds up all work on the disk, until it is [repaired](Self::repair_disk).
+    pub fn hang_disk(&self) {
+        self.scheduler.is_disk_hung.send_replace(true);
+    }
+
+    /// Whether its disk hangs.
+    pub fn is_disk_hung(&self) -> bool {
+        *self.scheduler.is_disk_hung.borrow()
+    }
+
+    /// Makes work on the disk take no time again.
+    pub fn repair_disk(&self) {
+        self.slow_disk(0);
+        self.scheduler.is_disk_hung.send_replace(false);
+    }
+
     /// Ends all its sockets and tasks, whatever they are doing.
     pub fn end(&self) {
         self.scheduler.alive.store(false, Ordering::Release);
@@ -143,6 +161,7 @@ struct Scheduler {
     /// While the machine is frozen: the tasks to wake when it resumes.
     frozen: Mutex<Option<Vec<Waker>>>,
     disk_delay_ms_max: AtomicU64,
+    is_disk_hung: watch::Sender<bool>,
     random: Mutex<fastrand::Rng>,
     handles: Mutex<Vec<AbortHandle>>,
 }
@@ -194,12 +213,15 @@ impl Spawn for Tasks {
 
     fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send + 'static>) {
         let delay = self.0.disk_delay();
+        let mut is_hung = self.0.is_disk_hung.subscribe();
         // Runs in a separate task, so that the caller continues first, as on a real machine.
         self.spawn(Box::pin(async move {
             if !delay.is_zero() {
                 sleep(delay).await;
             }
-            work();
+            if is_hung.wait_for(|is_hung| !is_hung).await.is_ok() {
+                work();
+            }
         }));
     }
 }

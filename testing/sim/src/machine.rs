@@ -45,6 +45,8 @@ pub struct Machine {
     pub(crate) address: IpAddr,
     /// Whether the disk is healthy.
     pub(crate) is_disk_sound: bool,
+    /// Whether its log is written by offloaded work in this life, so that the node goes on while the disk hangs.
+    pub(crate) offloads_log: bool,
     /// When it continues, if it was frozen.
     pub(crate) thaws_at: Option<Instant>,
     /// How many times longer its elections take than they should.
@@ -93,6 +95,7 @@ impl Machine {
             disk: empty_disk(seed ^ u64::from(number)),
             address: Ipv4Addr::new(10, 0, 0, number).into(),
             is_disk_sound: true,
+            offloads_log: false,
             thaws_at: None,
             timeout_factor: 1,
             is_replacement: false,

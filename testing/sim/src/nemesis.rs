@@ -1,5 +1,5 @@
-//! Injects faults, chosen by the seed: crashes, power failures, partitions, bad weather, failing, full and slow disks,
-//! frozen processes, stepped clocks, and operators who replace machines. At the end it repairs everything.
+//! Injects faults, chosen by the seed: crashes, power failures, partitions, bad weather, failing, full, slow and hung
+//! disks, frozen processes, stepped clocks, and operators who replace machines. At the end it repairs everything.
 //!
 //! Each run has only some kinds of faults, so that rare ones meet in all combinations. Now and then the nemesis pauses
 //! and lets the current faults persist, because a cluster must make progress with them, too.
@@ -135,7 +135,10 @@ impl Nemesis {
             0..3 => DiskFault::LosesPower(self.random.u64(..CHANGES_BEFORE_POWER_CUT)),
             3 => DiskFault::FailsToSync,
             4 => DiskFault::IsFull(self.random.u64(..ROOM_ON_FULL_DISK_BYTES)),
-            _ => DiskFault::IsSlow(self.random.u64(1..DISK_DELAY_MS_MAX)),
+            _ => match self.random.u64(1..DISK_DELAY_MS_MAX) {
+                ms if ms.is_multiple_of(3) => DiskFault::Hangs,
+                ms => DiskFault::IsSlow(ms),
+            },
         }
     }
 

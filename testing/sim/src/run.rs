@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
+use quorate_node::Handle;
 use quorate_protocol::Role;
 use quorate_state::{CheckStatus, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
 use tokio::task::JoinSet;
@@ -13,7 +14,9 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::clients::{self, Accounts, Router};
 use crate::cluster::Cluster;
 use crate::directory::Directory;
+use crate::faults::DiskFault;
 use crate::history;
+use crate::host::Life;
 use crate::machine::Machine;
 use crate::nemesis::Nemesis;
 use crate::properties::{self, Property, ServerView, View};
@@ -70,6 +73,12 @@ const FAULTS_NOTICED: Duration = Duration::from_millis(100);
 const SCRIPTED_EVERY: u64 = 8;
 /// How long each of those faults lasts: until gossip has given a server up, and longer than writes may stop.
 const SCRIPTED_FAULT: Duration = Duration::from_millis(4_500);
+/// The remainder of the seeds whose sequence is about disks.
+const SCRIPTED_DISKS: u64 = 4;
+/// How long each of those faults lasts: until a hung leader's log file is full, and then longer than writes may stop.
+const SCRIPTED_DISK_FAULT: Duration = Duration::from_secs(12);
+/// The longest that work takes while all disks are slow, in milliseconds. Much of it counts as a stall.
+const SCRIPTED_DISK_DELAY_MS: u64 = 4_000;
 /// The number of clients of each kind.
 const CLIENTS: u64 = 3;
 /// The number of clients that only read, where stale reads are to be found.
@@ -89,6 +98,7 @@ struct Run {
     committed: BTreeMap<String, (u64, u64)>,
     trace: DefaultHasher,
     steps: u64,
+    are_only_disks_slow: bool,
 }
 
 /// Runs a plan. Call this on a runtime with one thread and a paused clock, in its own process.
@@ -99,6 +109,9 @@ pub async fn run(plan: Plan) -> Result<Summary, Violation> {
     let writers = run.spawn_clients();
     if run.plan.servers >= 3 && run.plan.seed % SCRIPTED_EVERY == SCRIPTED_EVERY - 1 {
         run.cut_off_minorities_in_turn().await?;
+    }
+    if run.cluster.offloads_all_logs {
+        run.hang_leader_then_slow_all_disks().await?;
     }
     let mut nemesis = Nemesis::new(run.plan.seed ^ 0x5eed);
     let end = Instant::now() + Duration::from_secs(run.plan.seconds);
@@ -122,6 +135,7 @@ impl Run {
         let mut cluster = Cluster::new(plan.seed, plan.servers, CLIENT_AGENTS);
         cluster.has_acls =
             plan.sabotage.map_or(plan.seed.is_multiple_of(3), |sabotage| sabotage == Sabotage::OldRights);
+        cluster.offloads_all_logs = plan.sabotage.is_none() && plan.seed % SCRIPTED_EVERY == SCRIPTED_DISKS;
         if let Some(sabotage) = plan.sabotage {
             sabotage.begin(&mut cluster);
         }
@@ -137,6 +151,7 @@ impl Run {
             committed: BTreeMap::new(),
             trace: DefaultHasher::new(),
             steps: 0,
+            are_only_disks_slow: false,
         }
     }
 
@@ -193,6 +208,28 @@ impl Run {
         Ok(())
     }
 
+    /// Lets the leader's disk hang. Once that is repaired, all disks become slow at the same moment.
+    async fn hang_leader_then_slow_all_disks(&mut self) -> Result<(), Violation> {
+        let leader = |run: &Self| run.cluster.machines.iter().position(|it| it.node().is_some_and(Handle::leads));
+        let are_ready = |run: &Self| run.cluster.servers().filter_map(Machine::node).all(|it| it.readiness().is_ok());
+        for fault in [DiskFault::Hangs, DiskFault::IsSlow(SCRIPTED_DISK_DELAY_MS)] {
+            self.wait_until(RECOVERY, |run| are_ready(run) && leader(run).is_some(), "the servers aren't ready")
+                .await?;
+            self.are_only_disks_slow = fault != DiskFault::Hangs;
+            let broken =
+                if self.are_only_disks_slow { (0..self.plan.servers).collect() } else { Vec::from_iter(leader(self)) };
+            broken.iter().for_each(|position| self.cluster.break_disk(*position, fault));
+            let end = Instant::now() + SCRIPTED_DISK_FAULT;
+            self.wait_until(RECOVERY, |_| Instant::now() >= end, "the time does not pass").await?;
+            self.are_only_disks_slow = false;
+            broken.iter().for_each(|position| self.cluster.repair_disk(*position));
+        }
+        // Work that has begun still takes its time.
+        sleep(Duration::from_millis(SCRIPTED_DISK_DELAY_MS)).await;
+        self.cluster.disturb();
+        Ok(())
+    }
+
     /// A router for one more client.
     fn router(&mut self) -> Router {
         Router::new(self.directory.clone(), self.accounts.clone(), self.random.u64(..))
@@ -225,6 +262,8 @@ impl Run {
             servers: &servers,
             ended: &self.cluster.ended,
             disturbed: self.cluster.last_disturbed(),
+            has_hung_disk: self.cluster.servers().filter_map(Machine::life).any(Life::is_disk_hung),
+            are_only_disks_slow: self.are_only_disks_slow,
             accounts: &self.accounts,
             settled,
         };

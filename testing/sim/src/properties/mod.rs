@@ -14,6 +14,7 @@ mod log_matching;
 mod one_leader;
 mod only_forwards;
 mod progress;
+mod quiet_disks;
 mod quiet_minority;
 mod watches;
 
@@ -33,6 +34,10 @@ pub struct View<'a> {
     pub ended: &'a [EndedServer],
     /// When a fault last began or ended.
     pub disturbed: Instant,
+    /// Whether a server's disk hangs.
+    pub has_hung_disk: bool,
+    /// Whether all disks are slow, and nothing else is wrong.
+    pub are_only_disks_slow: bool,
     /// What the clients know.
     pub accounts: &'a Accounts,
     /// Whether the run is over: all faults are repaired, no client writes, and every server has applied everything.
@@ -87,6 +92,7 @@ pub fn all() -> Vec<(&'static str, Box<dyn Property>)> {
         ("applied-states", Box::<applied_states::AppliedStates>::default()),
         ("progress", Box::<progress::Progress>::default()),
         ("quiet-minority", Box::<quiet_minority::QuietMinority>::default()),
+        ("quiet-disks", Box::<quiet_disks::QuietDisks>::default()),
         ("formats", Box::<formats::Formats>::default()),
         ("acknowledged-writes", Box::<acknowledged_writes::AcknowledgedWrites>::default()),
         ("lock-delays", Box::<lock_delays::LockDelays>::default()),
