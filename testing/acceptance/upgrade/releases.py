@@ -29,6 +29,8 @@ class Release:
     commit: str
     # The first release is one server without ACLs, prepared queries or failover.
     has_clusters: bool
+    # Whether it reads all formats that become active by themselves, so that an upgrade from it can be undone.
+    can_return: bool = False
 
     def binary(self) -> str:
         """The binary that the environment names, or one built from git. That takes minutes, once."""
@@ -46,7 +48,11 @@ class Release:
         return str(kept)
 
 
-RELEASES = [Release("6d91b3e", has_clusters=False), Release("058a797", has_clusters=True)]
+RELEASES = [
+    Release("6d91b3e", has_clusters=False),
+    Release("058a797", has_clusters=True),
+    Release("090f572", has_clusters=True, can_return=True),
+]
 
 
 def expect(holds: object, what: str, *evidence: object) -> None:

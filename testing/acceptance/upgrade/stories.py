@@ -1,4 +1,4 @@
-"""The upgrades: of a server on its own that then grows, and of a cluster, server by server."""
+"""The upgrades: of a server on its own that then grows, of a cluster, server by server, and back again."""
 
 import base64
 import contextlib
@@ -6,6 +6,7 @@ import http.client
 import itertools
 import json
 import pathlib
+import subprocess
 import threading
 import time
 from collections.abc import Iterator
@@ -75,6 +76,15 @@ class Stage:
 
         until(f"{count} healthy servers vote", all_vote)
 
+    def switch(self, node: Node, binary: str) -> None:
+        """Restarts an agent of a cluster with a different binary, and checks all agents."""
+        node.stop()
+        node.launch_with(binary)
+        node.await_leader()
+        self.await_voters(3)
+        for asked in self.nodes:
+            self.check(asked)
+
     def check(self, node: Node) -> None:
         """Everything is there, with its indices, and so is every acknowledged write."""
         node.await_leader()
@@ -134,12 +144,35 @@ def a_cluster_is_upgraded_server_by_server(stage: Stage, release: Release) -> st
     leader = next(it["Node"] for it in client.read("operator/raft/configuration")["Servers"] if it["Leader"])
     servers.sort(key=lambda server: server.node == leader)
     for node in [servers[0], servers[2], servers[1], client]:
-        node.stop()
-        node.launch_with(QUORATE_BIN)
-        node.await_leader()
-        stage.await_voters(3)
-        for asked in stage.nodes:
-            stage.check(asked)
+        stage.switch(node, QUORATE_BIN)
     pause = stage.writer.longest_pause
     expect(pause < PAUSE_SECONDS_MAX, f"writes never pause for {PAUSE_SECONDS_MAX} s", pause)
     return f"{len(stage.writer.acknowledged)} writes, the longest pause {pause:.1f} s"
+
+
+def upgrade_command(node: Node, verb: str) -> str:
+    command = [QUORATE_BIN, "operator", "upgrade", verb, f"-http-addr={node.address}", f"-token={node.token}"]
+    ended = subprocess.run(command, capture_output=True, text=True, check=False)
+    expect(ended.returncode == 0, f"operator upgrade {verb} succeeds", ended.stderr)
+    return ended.stdout
+
+
+def an_upgrade_is_undone(stage: Stage, release: Release) -> str:
+    a_cluster_is_upgraded_server_by_server(stage, release)
+    *servers, client = stage.nodes
+    # The old release has to read the new one's log, snapshots and agent files.
+    stage.answers |= {path: client.ask(path) for path in fill(client, release, "after")}
+    for server in servers:
+        expect(not list(server.data.glob("raft/*.snapshot")), "no snapshot is from the old release")
+    while not all(list(server.data.glob("raft/*.snapshot")) for server in servers):
+        until("a large value is written", lambda: client.put("kv/filler", bytes(500_000)))
+    for node in stage.nodes:
+        status = upgrade_command(node, "status")
+        expect(status.startswith("Format 12 is active."), f"{node.node} says that the old format is active", status)
+    for node in [client, *servers]:
+        stage.switch(node, release.binary())
+    for node in stage.nodes:
+        stage.switch(node, QUORATE_BIN)
+    upgrade_command(client, "finalize")
+    until("the upgrade is complete", lambda: all(it.read("operator/upgrade")["State"] == "complete" for it in stage.nodes))
+    return f"{len(stage.writer.acknowledged)} writes"

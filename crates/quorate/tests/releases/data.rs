@@ -15,6 +15,7 @@ use crate::running::{Agent, QUORATE, Scratch, free_port, release, wait_until};
 
 const FIRST: &str = "6d91b3e";
 const SECOND: &str = "058a797";
+const THIRD: &str = "090f572";
 
 /// The management token of the releases that have ACLs.
 const TOKEN: &str = "11111111-0000-4000-8000-000000000000";
@@ -118,6 +119,11 @@ fn the_directory_of_058a797_opens() {
     assert_opens(SECOND);
 }
 
+#[test]
+fn the_directory_of_090f572_opens() {
+    assert_opens(THIRD);
+}
+
 /// The new servers get the converted snapshot, since the log begins after it.
 #[test]
 fn the_server_of_6d91b3e_grows_to_three() {
@@ -137,7 +143,7 @@ fn the_server_of_6d91b3e_grows_to_three() {
 
 #[test]
 fn the_archives_are_restored() {
-    for commit in [FIRST, SECOND] {
+    for commit in [FIRST, SECOND, THIRD] {
         let scratch = Scratch::new(&format!("archive-{commit}"));
         let server = Server::start(commit, &scratch, "elsewhere", &["-bootstrap-expect=1"]);
         wait_until("it leads", || server.get("/v1/catalog/node/elsewhere").is_some_and(|node| !node.is_null()));
@@ -188,8 +194,17 @@ fn any_damage_to_an_archive_of_6d91b3e_is_noticed() {
 
 #[tokio::test]
 async fn the_journals_of_058a797_open() {
-    let scratch = Scratch::new("journals");
-    let server = Server::on_data_of(SECOND, &scratch);
+    assert_journals_open(SECOND).await;
+}
+
+#[tokio::test]
+async fn the_journals_of_090f572_open() {
+    assert_journals_open(THIRD).await;
+}
+
+async fn assert_journals_open(commit: &str) {
+    let scratch = Scratch::new(&format!("journals-{commit}"));
+    let server = Server::on_data_of(commit, &scratch);
     wait_until("it leads", || server.get("/v1/kv/in-log/colour").is_some());
     let settings = ClientSettings { token: TOKEN.to_owned(), ..ClientSettings::default() };
     let client = Client::with_settings(server.agent.address().parse().unwrap(), settings);
