@@ -1,44 +1,44 @@
 //! The listeners of the real binary: HTTPS with its certificates, HTTP/2, Unix sockets.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use crate::running::commands::{run, text};
 use crate::running::{Agent, QUORATE, Scratch, free_port};
 use nix::sys::signal::Signal;
+use quorate_prerequisites::has_program;
 
 /// Makes certificates with openssl: for an authority, a server at 127.0.0.1 and a client.
-fn certificates(scratch: &Scratch) -> bool {
+fn certificates(scratch: &Scratch) {
     let script = r#"cd "$0" && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=ca \
         -keyout ca.key -out ca.pem && for name in server client; do
         openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$name -keyout $name.key -out $name.csr &&
         printf 'subjectAltName=IP:127.0.0.1,DNS:server.test\nbasicConstraints=CA:FALSE\n' >ext &&
         openssl x509 -req -in $name.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days 2 -extfile ext -out $name.pem ||
         exit 1; done"#;
-    let made = Command::new("sh").args(["-c", script]).arg(&scratch.0).stderr(Stdio::null()).status();
-    made.is_ok_and(|made| made.success())
+    let made = Command::new("sh").args(["-c", script]).arg(&scratch.0).output().unwrap();
+    assert!(made.status.success(), "{}", text(&made.stderr));
 }
 
-/// Reads the key `k` over HTTP/2, if curl is installed.
+/// Reads the key `k` over HTTP/2.
 fn read_over_http2(scratch: &Scratch, port: u16) {
     let [ca, certificate, key] = ["ca.pem", "client.pem", "client.key"].map(|name| scratch.path(name));
     let answer = Command::new("curl")
         .args(["-si", "--http2", "--cacert", &ca, "--cert", &certificate, "--key", &key])
         .arg(format!("https://127.0.0.1:{port}/v1/kv/k?raw"))
-        .output();
-    if let Ok(answer) = answer {
-        let answer = text(&answer.stdout);
-        assert!(answer.starts_with("HTTP/2 200") && answer.contains("x-own: yes") && answer.ends_with('v'), "{answer}");
-    }
+        .output()
+        .unwrap();
+    let answer = text(&answer.stdout);
+    assert!(answer.starts_with("HTTP/2 200") && answer.contains("x-own: yes") && answer.ends_with('v'), "{answer}");
 }
 
 #[test]
 fn https_and_sockets_are_served_and_certificates_are_replaced_while_running() {
-    let scratch = Scratch::new("tls");
-    if !certificates(&scratch) {
-        eprintln!("openssl is not installed: nothing was tested");
+    if !has_program("openssl") {
         return;
     }
+    let scratch = Scratch::new("tls");
+    certificates(&scratch);
     let path = |name: &str| scratch.path(name);
     let port = free_port();
     let file = scratch.file(
@@ -77,11 +77,13 @@ fn https_and_sockets_are_served_and_certificates_are_replaced_while_running() {
     let blocked = run(QUORATE, &["kv", "get", "-http-addr", agent.address(), "blocked/x"]);
     assert!(text(&blocked.stderr).contains("403 (Endpoint is blocked by agent configuration)"));
 
-    read_over_http2(&scratch, port);
+    if has_program("curl") {
+        read_over_http2(&scratch, port);
+    }
 
     // Certificates of a different authority: after SIGHUP the old ones are refused.
     let old_ca = scratch.file("old.pem", &std::fs::read_to_string(path("ca.pem")).unwrap());
-    assert!(certificates(&scratch));
+    certificates(&scratch);
     let reloaded = agent.signal_and_wait(Signal::SIGHUP, "configuration reloaded");
     assert!(!reloaded.contains("next start"), "{reloaded}");
     assert_eq!(text(&ask(&[&https, &ca, &client[0], &client[1]]).stdout), "v\n");

@@ -1,7 +1,7 @@
 //! `quorate lock`: how locks are acquired, lost and released, and how its flags are parsed.
 
 use std::io::BufReader;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use crate::running::commands::{run, text};
 use crate::running::{Agent, QUORATE, Scratch, lines_up_to, runs, signal, wait_until};
@@ -101,9 +101,9 @@ fn a_lock_is_released_after_any_signal() {
     assert_eq!(text(&holder.stderr), "Error running handler: exit status 7\n");
 
     // No session is left, and each has a name that shows whose it is.
-    let listed = "curl -sf http://$CONSUL_HTTP_ADDR/v1/session/list | grep '\"Name\"'";
-    let (code, names, said) = agent.outcome(&["lock", "/named/", listed]);
-    if Command::new("curl").arg("-V").output().is_ok() {
+    if quorate_prerequisites::has_program("curl") {
+        let listed = "curl -sf http://$CONSUL_HTTP_ADDR/v1/session/list | grep '\"Name\"'";
+        let (code, names, said) = agent.outcome(&["lock", "/named/", listed]);
         assert_eq!((code, names.matches("\"Name\"").count()), (Some(0), 1), "{names}{said}");
         assert!(names.contains("Consul lock for 'curl ") && names.contains("' at 'named'"), "{names}");
     }

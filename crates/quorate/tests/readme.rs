@@ -2,9 +2,10 @@
 
 use crate::running;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
 use crate::running::{Agent, QUORATE, Scratch, free_port};
+use quorate_prerequisites::has_program;
 
 const README: &str = include_str!("../../../README.md");
 
@@ -18,10 +19,6 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
 fn tour() -> String {
     let tour = between(README, "## Five minutes\n", "\n## ");
     tour.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0).collect()
-}
-
-fn is_installed(program: &str) -> bool {
-    Command::new(program).arg("-v").stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok()
 }
 
 /// Replaces a part of a script, which must be there.
@@ -53,8 +50,7 @@ fn the_tour_runs_on_a_directory_of_the_first_release() {
 
 /// Runs the tour in the directory `tour`. It must print these words before its own.
 fn take_tour(scratch: &Scratch, mut script: String, first_words: &[&str]) {
-    if !is_installed("curl") {
-        eprintln!("curl is not installed: the tour was not tested");
+    if !has_program("curl") {
         return;
     }
     let (http, dns, directory) = (free_port().to_string(), free_port().to_string(), scratch.path("tour"));
@@ -68,8 +64,7 @@ fn take_tour(scratch: &Scratch, mut script: String, first_words: &[&str]) {
     ] {
         script = replaced(&script, part, by);
     }
-    if !is_installed("dig") {
-        eprintln!("dig is not installed: DNS was not tested");
+    if !has_program("dig") {
         let line = script.lines().find(|line| line.starts_with("dig ")).unwrap().to_owned();
         script = replaced(&script, &line, "echo 10.0.0.7");
     }
@@ -98,8 +93,7 @@ fn take_tour(scratch: &Scratch, mut script: String, first_words: &[&str]) {
 
 #[test]
 fn the_transcript_is_what_the_commands_print() {
-    if !is_installed("dig") {
-        eprintln!("dig is not installed: the transcript was not tested");
+    if !has_program("dig") {
         return;
     }
     let scratch = Scratch::new("transcript");

@@ -30,6 +30,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("json", &[]),
     ("prometheus", &[]),
     ("ports", &[]),
+    ("prerequisites", &[]),
     ("fuzz-quick", &[]),
     ("transcript", &[]),
     ("harness", &["base"]),

@@ -40,8 +40,10 @@ fn an_answer_comes_from_the_address_that_was_asked() {
     let everywhere: &[(&str, &[&str])] =
         &[("0.0.0.0", &["127.0.0.1", "127.0.0.2", "127.9.9.9"]), ("::", &["::1", "127.0.0.2"])];
     for (address, asked) in everywhere {
-        if std::net::UdpSocket::bind((*address, 0)).is_err() {
-            eprintln!("{address} is no address here: nothing was tested");
+        if !quorate_prerequisites::has(
+            &format!("the address {address}"),
+            std::net::UdpSocket::bind((*address, 0)).is_ok(),
+        ) {
             continue;
         }
         let running = support::start_on(address.parse().unwrap(), Settings::default());
