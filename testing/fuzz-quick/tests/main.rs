@@ -19,6 +19,8 @@ use self::stand_in::fuzz_target;
 const MUTATIONS: usize = 1_000;
 /// The same for the targets that take up to a tenth of a second in a debug build.
 const SLOW_MUTATIONS: usize = 30;
+/// libFuzzer ignores longer words in a dictionary.
+const WORD_BYTES_MAX: usize = 64;
 
 /// Declares a module and a test for each target.
 macro_rules! targets {
@@ -85,8 +87,38 @@ fn no_target_is_left_out() {
     assert_eq!(Vec::from_iter(files.iter().map(|file| file.file_stem().unwrap())), TARGETS);
 }
 
+#[test]
+fn each_target_has_a_dictionary() {
+    for name in TARGETS {
+        let path = fuzz_folder().join("dictionaries").join(name);
+        let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        let words = Vec::from_iter(text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')));
+        assert!(!words.is_empty(), "the dictionary of {name} is empty");
+        for word in words {
+            assert!(word_bytes(word).is_some_and(|bytes| (1..=WORD_BYTES_MAX).contains(&bytes)), "{name}: {word}");
+        }
+    }
+}
+
+/// The length of the word on a line of a dictionary. `None` if libFuzzer would refuse the line.
+fn word_bytes(line: &str) -> Option<usize> {
+    let mut rest = line.strip_prefix('"')?.strip_suffix('"')?.as_bytes();
+    let mut bytes = 0;
+    loop {
+        rest = match rest {
+            [] => return Some(bytes),
+            [b'\\', b'x', high, low, rest @ ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() => rest,
+            [b'\\', b'\\' | b'"', rest @ ..] => rest,
+            [byte @ b' '..=b'~', rest @ ..] if *byte != b'\\' => rest,
+            _ => return None,
+        };
+        bytes += 1;
+    }
+}
+
 fn check(name: &str, run: fn(&[u8])) {
     let seeds = files_in(&fuzz_folder().join("seeds").join(name));
+    assert!(!seeds.is_empty(), "{name} has no seeds in testing/fuzz/seeds/{name}");
     let seeds: Vec<_> = seeds.iter().map(|file| std::fs::read(file).unwrap()).chain([Vec::new()]).collect();
     let mut mutator = Mutator::new(&seeds);
     let count = if matches!(name, "archive" | "consul_methods") { SLOW_MUTATIONS } else { MUTATIONS };
@@ -99,7 +131,7 @@ fn fuzz_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz")
 }
 
-/// Sorted. Some targets have no folder of seeds.
+/// Sorted. A missing folder has none.
 fn files_in(folder: &Path) -> Vec<PathBuf> {
     let mut files: Vec<_> = folder.read_dir().into_iter().flatten().map(|entry| entry.unwrap().path()).collect();
     files.sort();
