@@ -5,8 +5,12 @@ stands for any text, and why (`reason`). Fields left out match anything. An entr
 is an error: it is no longer true. Entries with `in_a_cluster` matter only there, and those with `long` only
 with LONG=1. Those with `race` depend on a race in Consul, and may stay unused.
 
-`answer` is a pattern for the subject's whole answer: status line, headers and body. A list of patterns stands for any
-one of them. An entry with `needs` counts only if the environment variable of this name is set.
+Every entry pins what Quorate answers, or it would excuse any later mistake too. It does so with `subject`, or with
+`answer`, a pattern for the whole answer: status line, headers and body. `subject` may be a table of patterns by place,
+and each of those a table by request. Places and requests that such a table lacks are not excused.
+
+A list of patterns stands for any one of them. `<digits>` and `<hex>` stand for a number that changes from run to run.
+An entry with `needs` counts only if the environment variable of this name is set.
 """
 
 import os
@@ -17,6 +21,7 @@ from dataclasses import dataclass
 from compare import Disagreement
 
 FIELDS = ("case", "request", "place", "reference", "subject", "answer")
+WILDCARDS = {"*": ".*", "<digits>": "[0-9]+", "<hex>": "[0-9a-f]+"}
 
 
 class BadList(Exception):
@@ -24,10 +29,24 @@ class BadList(Exception):
 
 
 @dataclass
+class Pin:
+    """What Quorate answers at a place, to a request."""
+
+    place: re.Pattern
+    request: re.Pattern
+    subject: re.Pattern
+
+    def holds(self, request: str, found: Disagreement) -> bool:
+        is_meant = self.place.fullmatch(found.place) and self.request.fullmatch(request)
+        return bool(is_meant and self.subject.fullmatch(found.subject))
+
+
+@dataclass
 class Difference:
     """One entry of the list."""
 
     patterns: dict[str, re.Pattern]
+    pins: list[Pin]
     reason: str
     title: str
     in_a_cluster: bool
@@ -35,8 +54,9 @@ class Difference:
     uses: int = 0
 
     def covers(self, case: str, request: str, found: Disagreement, answer: str = "") -> bool:
-        actual = (case, request, found.place, found.reference, found.subject, answer)
-        return all(self.patterns[name].fullmatch(value) for name, value in zip(FIELDS, actual) if name in self.patterns)
+        actual = {"case": case, "request": request, "place": found.place, "reference": found.reference, "answer": answer}
+        is_meant = all(expected.fullmatch(actual[name]) for name, expected in self.patterns.items())
+        return is_meant and any(pin.holds(request, found) for pin in self.pins)
 
 
 class OnPurpose:
@@ -62,20 +82,48 @@ class OnPurpose:
 def read_list(path) -> list[Difference]:
     with open(path, "rb") as file:
         entries = tomllib.load(file).get("difference", [])
-    entries = [entry for entry in entries if "needs" not in entry or os.environ.get(entry["needs"])]
-    return [read_entry(entry) for entry in entries if os.environ.get("LONG") or not entry.get("long")]
+    # Those that don't apply to this run must be valid too.
+    read = [read_entry(entry) for entry in entries]
+    return [difference for difference, entry in zip(read, entries) if applies(entry)]
+
+
+def applies(entry: dict) -> bool:
+    needs = [entry["needs"]] if "needs" in entry else []
+    return all(os.environ.get(name) for name in needs + (["LONG"] if entry.get("long") else []))
 
 
 def read_entry(entry: dict) -> Difference:
     unknown = set(entry) - {*FIELDS, "reason", "in_a_cluster", "long", "needs", "race"}
     if unknown or not entry.get("reason") or not {"case", "place"} & set(entry):
         raise BadList(f"an entry needs a reason, and a case or a place; unknown fields: {sorted(unknown)}; entry: {entry}")
-    patterns = {name: pattern(entry[name]) for name in FIELDS if name in entry}
+    subjects = subjects_of(entry.get("subject", "*"))
+    if not subjects or (accepts_anything(entry.get("answer", "*")) and any(accepts_anything(text) for *_, text in subjects)):
+        raise BadList(f"an entry must say what Quorate answers, in `subject` or `answer`; entry: {entry}")
+    patterns = {name: pattern(entry[name]) for name in FIELDS if name in entry and name != "subject"}
+    pins = [Pin(*map(pattern, subject)) for subject in subjects]
     title = ", ".join(f"{name} {entry[name]!r}" for name in FIELDS if name in entry)
-    return Difference(patterns, entry["reason"], title, entry.get("in_a_cluster", False), entry.get("race", False))
+    return Difference(patterns, pins, entry["reason"], title, entry.get("in_a_cluster", False), entry.get("race", False))
+
+
+def subjects_of(subject: str | list[str] | dict) -> list[tuple[str, str, str | list[str]]]:
+    """The place, the request and the value of each pin in a field `subject`."""
+
+    def table(value) -> dict:
+        return value if isinstance(value, dict) else {"*": value}
+
+    return [(place, request, text) for place, value in table(subject).items() for request, text in table(value).items()]
+
+
+def accepts_anything(text: str | list[str]) -> bool:
+    return any(set(choice) == {"*"} for choice in choices(text))
+
+
+def choices(text: str | list[str]) -> list[str]:
+    return [text] if isinstance(text, str) else text
 
 
 def pattern(text: str | list[str]) -> re.Pattern:
-    """A pattern in which only `*` is special."""
-    choices = [text] if isinstance(text, str) else text
-    return re.compile("|".join(".*".join(map(re.escape, choice.split("*"))) for choice in choices), re.DOTALL)
+    """A pattern in which only the wildcards are special."""
+    wildcard = f"({'|'.join(map(re.escape, WILDCARDS))})"
+    parts = [[WILDCARDS.get(part) or re.escape(part) for part in re.split(wildcard, choice)] for choice in choices(text)]
+    return re.compile("|".join(map("".join, parts)), re.DOTALL)

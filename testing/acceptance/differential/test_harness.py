@@ -196,7 +196,7 @@ class Lists(unittest.TestCase):
             return OnPurpose(file.name)
 
     def test_an_entry_covers_what_it_says_and_no_more(self):
-        listed = self.listed('[[difference]]\ncase = "kv/*"\nplace = "body"\nreference = "[a*c"\nreason = "r"\n')
+        listed = self.listed('[[difference]]\ncase = "kv/*"\nplace = "body"\nreference = "[a*c"\nsubject = "x"\nreason = "r"\n')
         found = Disagreement("body", "[abc", "x")
         self.assertTrue(listed.covers("kv/one", "GET /", found))
         self.assertFalse(listed.covers("txn/one", "GET /", found))
@@ -205,24 +205,41 @@ class Lists(unittest.TestCase):
 
     def test_an_unused_entry_fails_a_full_run_only(self):
         with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
-            file.write('[[difference]]\ncase = "x"\nreason = "r"\n')
+            file.write('[[difference]]\ncase = "x"\nsubject = "y"\nreason = "r"\n')
             file.flush()
             self.assertEqual(quiet(Report(file.name, False, True, False).finish), 1)
             self.assertEqual(quiet(Report(file.name, False, False, False).finish), 0)
 
     def test_an_entry_without_a_reason_is_refused(self):
-        self.assertRaises(BadList, self.listed, '[[difference]]\ncase = "x"\n')
-        self.assertRaises(BadList, self.listed, '[[difference]]\nplace = "x"\nreason = "r"\nsbject = "y"\n')
+        self.assertRaises(BadList, self.listed, '[[difference]]\ncase = "x"\nsubject = "y"\n')
+        self.assertRaises(BadList, self.listed, '[[difference]]\nplace = "x"\nreason = "r"\nsubject = "y"\nsbject = "y"\n')
 
     def test_an_entry_may_name_whole_answers(self):
         listed = self.listed('[[difference]]\ncase = "x"\nanswer = ["403 *no", "500 *never"]\nreason = "r"\n')
         found, answers = Disagreement("body", "a", "b"), ["403 no", "500 never", "403 not", "200 never"]
         self.assertEqual([listed.covers("x", "GET /", found, answer) for answer in answers], [True, True, False, False])
 
-    def test_no_mixture_accepts_any_answer(self):
-        entries = [entry for path in HERE.glob("consul-*.toml") for entry in OnPurpose(path).entries]
-        self.assertTrue(entries)
-        self.assertEqual([entry.title for entry in entries if not {"subject", "answer"} & set(entry.patterns)], [])
+    def test_an_entry_that_accepts_any_answer_is_refused(self):
+        pins = ["", "long = true", 'subject = "*"', 'answer = "**"', 'subject = ["a", "*"]', "subject = {}"]
+        for pin in [*pins, 'subject = { status = "200", body = "*" }', 'subject.body."GET /" = "*"']:
+            self.assertRaises(BadList, self.listed, f'[[difference]]\ncase = "x"\nreason = "r"\n{pin}\n')
+
+    def test_all_lists_are_valid(self):
+        self.assertTrue(all([OnPurpose(path).entries for path in HERE.glob("*.toml")]))
+
+    def test_a_pin_holds_for_its_place_and_request(self):
+        pins = 'subject.status = "<digits>"\nsubject.body."GET /a" = "a<hex>"\nsubject.body."GET /b" = "b"'
+        listed = self.listed(f'[[difference]]\ncase = "x"\nreason = "r"\n{pins}\n')
+        for request, place, subject, is_covered in [
+            ("GET /c", "status", "200", True),
+            ("GET /c", "status", "20f", False),
+            ("GET /a", "body", "a0f", True),
+            ("GET /a", "body", "a", False),
+            ("GET /a", "body", "b", False),
+            ("GET /b", "body", "b", True),
+            ("GET /b", "layout", "b", False),
+        ]:
+            self.assertEqual(listed.covers("x", request, Disagreement(place, "", subject)), is_covered, (request, subject))
 
     def test_an_unlisted_difference_fails(self):
         report = Report("/dev/null", False, False, False)
