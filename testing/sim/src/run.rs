@@ -106,12 +106,14 @@ pub async fn run(plan: Plan) -> Result<Summary, Violation> {
     let mut run = Run::new(plan);
     run.cluster.begin().await.map_err(|what| violation("start", what))?;
     run.directory.update(&run.cluster);
-    let writers = run.spawn_clients();
+    let mut writers = run.spawn_clients();
     if run.plan.servers >= 3 && run.plan.seed % SCRIPTED_EVERY == SCRIPTED_EVERY - 1 {
         run.cut_off_minorities_in_turn().await?;
     }
     if run.cluster.offloads_all_logs {
         run.hang_leader_then_slow_all_disks().await?;
+        // Only now, because its transfers would replace the hung leader, and cause elections among slow disks.
+        writers.spawn(clients::interfere(run.router()));
     }
     let mut nemesis = Nemesis::new(run.plan.seed ^ 0x5eed);
     let end = Instant::now() + Duration::from_secs(run.plan.seconds);
@@ -181,7 +183,9 @@ impl Run {
         writers.spawn(clients::register_home(self.router()));
         writers.spawn(clients::interrupt_restores(self.router()));
         writers.spawn(clients::read_stale(self.router()));
-        writers.spawn(clients::interfere(self.router()));
+        if !self.cluster.offloads_all_logs {
+            writers.spawn(clients::interfere(self.router()));
+        }
         writers.spawn(clients::probe(self.router()));
         for (client, prefix) in ["register/", "register/1", "lock/", "journal/0/1", "nothing/"].iter().enumerate() {
             tokio::spawn(clients::watch(client as u64, (*prefix).to_owned(), self.router()));
