@@ -114,7 +114,7 @@ pub fn read(sources: Sources) -> Result<Settings, ConfigError> {
         log: log(&mut reader),
         interval: reader.duration("snapshot.interval").unwrap_or(GoDuration(HOUR)).to_std(),
         retain: NonZeroUsize::new(reader.count("snapshot.retain").unwrap_or(30)),
-        service: reader.text("snapshot.service").unwrap_or_else(|| "consul-snapshot".to_owned()),
+        service: reader.text("snapshot.service").unwrap_or_else(|| crate::definitions::SNAPSHOT_SERVICE.to_owned()),
         deregister_after: reader.duration("snapshot.deregister_after").unwrap_or(GoDuration(72 * HOUR)),
         lock_key: reader.key("snapshot.lock_key").unwrap_or_else(|| "consul-snapshot/lock".to_owned()),
         failures_max: reader.count("snapshot.max_failures").unwrap_or(3).max(1),
