@@ -29,6 +29,7 @@ const FREE_FORM: &[(&str, &str)] = &[
     ("PUT /v1/catalog/register", r#"{"Node":"n","Address":"a","Service":{"Service":"s","AI":@}}"#),
     ("PUT /v1/agent/service/register", r#"{"Name":"s","Proxy":{"EnvoyExtensions":[{"Arguments":@}]}}"#),
     ("PUT /v1/agent/service/register", r#"{"Name":"s","Connect":{"SidecarService":{"Proxy":{"Config":{"x":@}}}}}"#),
+    ("PUT /v1/agent/service/register", r#"{"Name":"s","AI":@}"#),
     ("PUT /v1/txn", r#"[{"Service":{"Verb":"set","Node":"n","Service":{"Service":"s","AI":@}}}]"#),
 ];
 
@@ -45,6 +46,8 @@ fn json_inside_strings_does_not_overflow_the_stack() {
             assert!(answer.contains("is reserved"), "{route} {body}: {answer:.300}");
         }
     }
+    let typed = json!({"Name": "s", "TaggedAddresses": {RESERVED_KEY: {"Port": 1}}});
+    assert!(agent.ask("PUT", "/v1/agent/service/register", &typed.to_string()).contains("is reserved"));
     let mut archive = Vec::new();
     std::io::copy(&mut agent.send("GET", "/v1/snapshot", ""), &mut archive).unwrap();
     assert!(archive.starts_with(b"HTTP/1.1 200 "));

@@ -52,7 +52,7 @@ pub(crate) fn to_text_unread<T: Serialize + ?Sized>(value: &T) -> Result<String>
     let has_false_null = Fingerprint::of(value)?.has_false_null;
     let json = serde_json::to_string(value).map_err(|error| Error::new(&error))?;
     // This enforces the limit on nesting.
-    quorate_json::from_str::<serde_json::Value>(&json).map_err(|error| Error::new(&error))?;
+    quorate_json::value(&json).map_err(|error| Error::new(&error))?;
     if !has_false_null || is_plain_only() {
         return Ok(json);
     }

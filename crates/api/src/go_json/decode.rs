@@ -1,6 +1,6 @@
 //! The serde deserializer for one JSON value whose syntax was checked.
 
-use quorate_json::free_form;
+use quorate_json::{RESERVED_KEY, free_form};
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::text::unescaped;
@@ -438,7 +438,15 @@ impl<'de> MapAccess<'de> for Map<'_, '_> {
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
         self.has_ended = self.has_ended || self.decoder.has_ended(b'}', &mut self.is_first);
-        if self.has_ended { Ok(None) } else { seed.deserialize(&mut *self.decoder).map(Some) }
+        if self.has_ended {
+            return Ok(None);
+        }
+        // Typed maps too, since others read them back as free-form JSON.
+        let key = self.decoder.take_string()?;
+        if key == RESERVED_KEY {
+            return Err(Error::new(format!("the key {RESERVED_KEY:?} is reserved")));
+        }
+        seed.deserialize(serde::de::value::StringDeserializer::new(key)).map(Some)
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {

@@ -5,6 +5,7 @@
 //! - Text after the first value is ignored.
 //! - Unknown keys are errors, except in the few types where Consul ignores them.
 //! - Invalid UTF-8, and surrogates without their other half, become U+FFFD.
+//! - Unlike in Go, no map may have [`quorate_json::RESERVED_KEY`], which stops programs that read it with `serde_json`.
 //! - Errors have Go's words and name Go's types, because clients show and sometimes match them.
 //!
 //! [`from_slice`] first checks the syntax of the first value (`scan`), then runs a serde deserializer over it

@@ -50,7 +50,7 @@ fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFut
             other => return Err(ask::unexpected(&other)),
         };
         let Answered { body, age_ms } = answered.map_err(|it| Refused { status: it.status, text: it.text.into() })?;
-        let parsed = call.pretty().then(|| quorate_json::from_slice::<serde_json::Value>(&body).ok()).flatten();
+        let parsed = call.pretty().then(|| quorate_json::value(&body).ok()).flatten();
         let mut reply = parsed.map_or_else(|| reply::json(body), |value| call.json(&value));
         reply.headers_mut().insert(reply::KNOWN_LEADER, reply::truth(age_ms.is_none()));
         reply.headers_mut().insert(reply::LAST_CONTACT, age_ms.unwrap_or(0).into());

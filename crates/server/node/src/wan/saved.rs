@@ -10,7 +10,7 @@
 use std::path::Path;
 
 use quorate_base::{Disk, text_file};
-use serde_json::{Value, json};
+use serde_json::json;
 use uuid::Uuid;
 
 use crate::members::{Member, Presence};
@@ -60,7 +60,7 @@ impl Saved {
     }
 
     fn from_text(text: &str) -> Option<Self> {
-        let mut file = quorate_json::from_str::<Value>(text).ok().filter(|file| file["version"] == VERSION)?;
+        let mut file = quorate_json::value(text).ok().filter(|file| file["version"] == VERSION)?;
         let federation = file["federation"].as_str().map(Uuid::try_parse).transpose().ok()?;
         let members: Vec<_> = quorate_json::from_value(file.get_mut("members")?.take()).ok()?;
         let member =

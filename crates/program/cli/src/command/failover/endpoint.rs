@@ -104,7 +104,7 @@ impl Endpoint {
 
     /// The body of a success, or of an error in an envelope.
     fn decode(&self, answer: &Response<Bytes>) -> Result<Value, String> {
-        let body = quorate_json::from_slice::<Value>(answer.body()).ok();
+        let body = quorate_json::value(answer.body()).ok();
         body.filter(|body| answer.status().is_success() || body["Code"] == "ERROR")
             .ok_or_else(|| self.unexpected(answer))
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use quorate_base::{Disk, text_file};
 use quorate_state::{Course, Phase};
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// The file in the gossip directory that says whose servers a node uses.
 pub const COURSE_FILE: &str = "migration.json";
@@ -39,7 +39,7 @@ fn text(Course { epoch, phase, floor, hold_ms: _ }: Course) -> String {
 }
 
 fn parse(text: &str) -> Option<Course> {
-    let fields = quorate_json::from_str::<Value>(text).ok().filter(|fields| fields["Version"] == VERSION)?;
+    let fields = quorate_json::value(text).ok().filter(|fields| fields["Version"] == VERSION)?;
     let phase = match fields["Servers"].as_str()? {
         "quorate" => Phase::Quorate,
         "consul" => Phase::Consul,
