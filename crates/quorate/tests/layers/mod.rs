@@ -202,8 +202,9 @@ const CRATES: &[(&str, &[&str])] = &[
 
 /// The modules of `node` from the bottom up, as in ARCHITECTURE.md. Those in one row don't import each other.
 const NODE_PARTS: &[&[&str]] = &[
-    &["calls", "generations", "local", "members", "sabotage", "store", "workers"],
+    &["calls", "generations", "local", "members", "sabotage", "store", "throttle", "workers"],
     &["route"],
+    &["pages"],
     &["wan"],
     &["client", "server"],
     &["role"],
@@ -215,7 +216,7 @@ const NODE_PARTS: &[&[&str]] = &[
     &["config", "node"],
     &["identities"],
     &["handle"],
-    &["central", "enrolment", "guest_access", "guests", "restore", "start"],
+    &["central", "enrolment", "guest_access", "guests", "restore", "secrets", "start"],
     &["cluster", "migrator"],
 ];
 
