@@ -12,7 +12,6 @@ use uuid::fmt::Hyphenated;
 
 use crate::path;
 use crate::query::known::Kind;
-use crate::routes::{self, Found};
 
 /// What replaces a secret.
 pub(crate) const HIDDEN: &str = "<hidden>";
@@ -26,6 +25,9 @@ const MARKS: [&str; 4] = ["token=", "secret=", "secretid=", "bearer "];
 /// What can follow `/v1/acl/` without a token after it. Older versions of the API put secrets there, as in
 /// `/v1/acl/info/TOKEN`, and people mistake a token's secret for its accessor.
 const NAMED_BY_NO_SECRET: [&str; 5] = ["auth-method", "binding-rule", "policy", "role", "templated-policy"];
+
+/// Says how many bytes of a clean path are the pattern of its route; `None` if it has no route.
+pub(crate) type PatternLength = fn(&str) -> Option<usize>;
 
 /// What an agent knows about tokens.
 pub(crate) trait Tokens {
@@ -66,13 +68,10 @@ impl<'a> Redactor<'a> {
     }
 
     /// A percent-encoded path.
-    pub(crate) fn path(&self, raw: &str) -> String {
+    pub(crate) fn path(&self, raw: &str, pattern_length: PatternLength) -> String {
         let clean = path::cleaned(raw);
         let routed = clean.as_deref().unwrap_or(raw);
-        let pattern_bytes = match routes::find(routed) {
-            Found::Route(_, rest_at) => rest_at,
-            Found::SlashMissing | Found::Nothing => 0,
-        };
+        let pattern_bytes = pattern_length(routed).unwrap_or(0);
         let below_acl = routed.strip_prefix("/v1/acl/").filter(|_| pattern_bytes < routed.len());
         if let Some((kind, rest)) = below_acl.and_then(|rest| rest.split_once(['/', '%']))
             && !NAMED_BY_NO_SECRET.contains(&kind)

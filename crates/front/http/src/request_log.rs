@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use crate::query::Parameters;
 use crate::query::known::kind_of;
 use crate::redact::{HIDDEN, Redactor, Tokens};
+use crate::routes::pattern_length;
 use crate::stream::{ClientAddress, Peer};
 
 /// The longest name of an unknown parameter that is shown. Generated secrets are longer, or have digits.
@@ -39,7 +40,7 @@ impl RequestLog {
 
 /// The path and query of a request as they were sent, except for secrets and what may be one.
 fn redacted(uri: &Uri, redactor: &Redactor<'_>) -> String {
-    let path = redactor.path(uri.path());
+    let path = redactor.path(uri.path(), pattern_length);
     let Some(query) = uri.query() else { return path };
     let pairs = query.split('&').map(|pair| redacted_pair(pair, redactor).unwrap_or_else(|| HIDDEN.to_owned()));
     format!("{path}?{}", Vec::from_iter(pairs).join("&"))

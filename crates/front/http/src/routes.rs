@@ -166,6 +166,14 @@ pub(crate) enum Found {
     Nothing,
 }
 
+/// How many bytes of a clean raw path are the pattern of its route.
+pub(crate) fn pattern_length(path: &str) -> Option<usize> {
+    match find(path) {
+        Found::Route(_, rest_at) => Some(rest_at),
+        Found::SlashMissing | Found::Nothing => None,
+    }
+}
+
 /// Finds the route of a clean raw path.
 pub(crate) fn find(path: &str) -> Found {
     for hot in HOT.iter().flatten() {

@@ -11,8 +11,7 @@ use serde::Serialize;
 
 use crate::query::Parameters;
 use crate::query::known::{Kind, kind_of};
-use crate::redact::{Redactor, Tokens};
-use crate::routes::{self, Found};
+use crate::redact::{PatternLength, Redactor, Tokens};
 
 /// A longer path is cut. With the next two limits, this keeps a few huge requests from filling the log's queue.
 const PATH_BYTES_MAX: usize = 2_048;
@@ -56,10 +55,12 @@ impl AuditedRequest {
         parameters: &Parameters,
         from: Option<SocketAddr>,
         tokens: &dyn Tokens,
+        pattern_length: PatternLength,
     ) -> Self {
         let redactor = Redactor::new(tokens);
         let mut this = Self::default();
-        this.endpoint = this.cut(&redactor.path(&normalized(request.uri().path())), PATH_BYTES_MAX);
+        let path = normalized(request.uri().path(), pattern_length);
+        this.endpoint = this.cut(&redactor.path(&path, pattern_length), PATH_BYTES_MAX);
         // That is Go's name for the client of a Unix socket.
         this.remote_addr = from.map_or_else(|| "@".to_owned(), |from| from.to_string());
         // HTTP/2 has the host in the URL, where a password may precede it.
@@ -118,8 +119,8 @@ fn header<B>(request: &Request<B>, name: &str) -> String {
 }
 
 /// A path with one spelling for the name in it, so that escapes neither disguise a key nor push it past the cut.
-fn normalized(raw: &str) -> String {
-    let Found::Route(_, rest_at) = routes::find(raw) else { return raw.to_owned() };
+fn normalized(raw: &str, pattern_length: PatternLength) -> String {
+    let Some(rest_at) = pattern_length(raw) else { return raw.to_owned() };
     let (pattern, rest) = raw.split_at(rest_at);
     match percent::decode(rest.as_bytes()) {
         Ok(name) => format!("{pattern}{}", percent::encode(&name, ESCAPED_IN_PATH)),

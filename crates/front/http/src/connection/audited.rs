@@ -12,6 +12,7 @@ use crate::call::{caller_with, token_of};
 use crate::dispatch;
 use crate::query::Parameters;
 use crate::reply::Outcome;
+use crate::routes::pattern_length;
 use crate::shared::Shared;
 use crate::stream::{Peer, Stream};
 
@@ -36,7 +37,7 @@ pub(super) fn answer<'a>(
     let parameters = Parameters::parse(request.uri().query().unwrap_or("")).unwrap_or_default();
     let caller = caller_with(&token_of(&parameters, request.headers()), server);
     let from = peer.map(|address| SocketAddr::new(address.to_canonical(), port));
-    let audited = AuditedRequest::new(&request, &parameters, from, &server.node);
+    let audited = AuditedRequest::new(&request, &parameters, from, &server.node, pattern_length);
     let operations = Operations::default();
     request.extensions_mut().insert(operations.clone());
     Box::pin(async move {
