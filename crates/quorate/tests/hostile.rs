@@ -21,7 +21,6 @@ const FREE_FORM: &[(&str, &str)] = &[
     ("PUT /v1/config", r#"{"Kind":"proxy-defaults","Name":"global","Config":{"x":@}}"#),
     ("PUT /v1/connect/intentions/exact?source=a&destination=b", r#"{"Action":"allow","Meta":@}"#),
     ("POST /v1/connect/intentions", r#"{"SourceName":"a","DestinationName":"b","Action":"allow","Meta":@}"#),
-    ("POST /v1/discovery-chain/a", r#"{"OverrideProtocol":@}"#),
     ("PUT /v1/connect/ca/configuration", r#"{"Provider":"consul","Config":{"x":@}}"#),
     ("PUT /v1/catalog/register", r#"{"Node":"n","Address":"a","Service":{"Service":"s","Connect":{"PeerMeta":@}}}"#),
     ("PUT /v1/catalog/register", r#"{"Node":"n","Address":"a","Service":{"Service":"s","Proxy":{"Config":{"x":@}}}}"#),

@@ -174,15 +174,16 @@ fn the_servers_own_entries_are_restored_soon_after_they_were_removed() {
 
 #[test]
 fn an_entry_that_is_too_large_for_the_catalog_is_logged() {
-    let agent = Agent::start(&["-dev", "-node=here"]);
+    let agent = Agent::start(&["-dev", &format!("-node={}", "n".repeat(60))]);
     let mut log = agent.send("GET", "/v1/agent/monitor?loglevel=warn", "");
     until(&mut log, "200 OK");
-    // As large as a request may be. The name is also the id, and together they are larger than a command may be.
-    let name = "x".repeat((4 << 20) - r#"{"Name":""}"#.len());
-    let answer = agent.ask("PUT", "/v1/agent/service/register", &format!(r#"{{"Name":"{name}"}}"#));
+    // As large as a request may be. The name is also the id, and with the node's name they are larger than
+    // a command may be.
+    let name = "x".repeat((4 << 20) - r#"{"Name":"","TTL":"1h"}"#.len());
+    let answer = agent.ask("PUT", "/v1/agent/check/register", &format!(r#"{{"Name":"{name}","TTL":"1h"}}"#));
     assert!(answer.starts_with("HTTP/1.1 200 OK"), "{answer}");
-    let line = until(&mut log, "the catalog refused a service");
-    assert!(line.contains("service=xxx") && line.contains("and the limit is 8388608"));
+    let line = until(&mut log, "the catalog refused a check");
+    assert!(line.contains("check=xxx") && line.contains("and the limit is 8388608"));
 }
 
 #[test]
