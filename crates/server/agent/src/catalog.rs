@@ -13,7 +13,7 @@ use quorate_protocol::{
     Answer, Answered, Ask, Body, Caller, Consistency, NodeEntries, Permissions, Proposal, ProposeError, Query, Refusal,
     Reply, Request, Wait,
 };
-use quorate_state::{CheckStatus, Index, Operation, Response, Secret};
+use quorate_state::{CheckStatus, Index, MEMBERSHIP_CHECK, Operation, Response, Secret};
 use tokio::sync::watch;
 
 use crate::definition::{Alias, Source};
@@ -105,6 +105,19 @@ impl NodeCatalog {
         }
     }
 
+    /// Refuses while a live node of a different name has this agent's id. After a pause, the catalog shows that sooner
+    /// than gossip does.
+    async fn require_unused_id(&self, name: &str) -> Result<(), String> {
+        let query = Query::NodeChecks { node: self.0.id().to_string().into(), filter: Default::default() };
+        let answered = self.ask(self.0.agent_caller(), query, None).await?;
+        let Answer::Checks(checks) = &answered.answer.answer else { return Err(Refusal::wrong_reply().to_string()) };
+        let mut of_others = checks.iter().filter(|check| !check.node.eq_ignore_ascii_case(name));
+        match of_others.find(|check| check.id == MEMBERSHIP_CHECK && check.status == CheckStatus::Passing) {
+            Some(check) => Err(format!("the live node {:?} has this node's id", check.node)),
+            None => Ok(()),
+        }
+    }
+
     /// The entries of a node, with their index.
     async fn entries(&self, caller: Caller, node: &str) -> Result<(Index, NodeEntries), String> {
         let answered = self.ask(caller, Query::NodeEntries(node.into()), None).await?;
@@ -117,11 +130,15 @@ impl NodeCatalog {
 
 impl Catalog for NodeCatalog {
     fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>> {
-        let (catalog, node) = (self.clone(), node.to_owned());
+        let catalog = self.clone();
+        let name = node.to_owned();
         Box::pin(async move {
             let (index, NodeEntries { node, services, checks }) =
-                catalog.entries(catalog.0.agent_caller(), &node).await?;
+                catalog.entries(catalog.0.agent_caller(), &name).await?;
             catalog.0.require_own_node(node.is_some())?;
+            if node.is_none() && !catalog.0.uses_foreign_servers() {
+                catalog.require_unused_id(&name).await?;
+            }
             let ignores_methods = catalog.0.uses_foreign_servers();
             Ok(NodeView { index, ignores_methods, members: catalog.0.members_alive(), node, services, checks })
         })
