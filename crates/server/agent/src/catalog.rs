@@ -13,7 +13,7 @@ use quorate_protocol::{
     Answer, Answered, Ask, Body, Caller, Consistency, NodeEntries, Permissions, Proposal, ProposeError, Query, Refusal,
     Reply, Request, Wait,
 };
-use quorate_state::{CheckStatus, Index, MEMBERSHIP_CHECK, Operation, Response, Secret};
+use quorate_state::{CheckStatus, Index, MEMBERSHIP_CHECK, Node, Operation, Response, Secret};
 use tokio::sync::watch;
 
 use crate::definition::{Alias, Source};
@@ -118,6 +118,14 @@ impl NodeCatalog {
         }
     }
 
+    /// A node without its entries. No query names just one, so this lists them all.
+    async fn node(&self, name: &str) -> Result<Option<Arc<Node>>, String> {
+        let query = Query::Nodes { meta: Default::default(), filter: Default::default() };
+        let answered = self.ask(self.0.agent_caller(), query, None).await?;
+        let Answer::Nodes(nodes) = &answered.answer.answer else { return Err(Refusal::wrong_reply().to_string()) };
+        Ok(nodes.iter().find(|node| node.name.eq_ignore_ascii_case(name)).cloned())
+    }
+
     /// The entries of a node, with their index.
     async fn entries(&self, caller: Caller, node: &str) -> Result<(Index, NodeEntries), Refusal> {
         let answered = self.answer(caller, Query::NodeEntries(node.into()), None).await?;
@@ -133,20 +141,21 @@ impl Catalog for NodeCatalog {
         let catalog = self.clone();
         let name = node.to_owned();
         Box::pin(async move {
-            let members = catalog.0.members_alive();
-            let (index, NodeEntries { node, services, checks }) =
-                match catalog.entries(catalog.0.agent_caller(), &name).await {
-                    Err(refusal) if refusal.is_unsendable() => {
-                        return Ok(NodeView { is_too_large: true, members, ..NodeView::default() });
-                    }
-                    entries => entries.map_err(|refusal| refusal.to_string())?,
-                };
-            catalog.0.require_own_node(node.as_deref())?;
-            if node.is_none() && !catalog.0.uses_foreign_servers() {
+            let view = match catalog.entries(catalog.0.agent_caller(), &name).await {
+                Ok((index, NodeEntries { node, services, checks })) => {
+                    NodeView { index, node, services, checks, ..NodeView::default() }
+                }
+                Err(refusal) if refusal.is_unsendable() => {
+                    NodeView { is_too_large: true, node: catalog.node(&name).await?, ..NodeView::default() }
+                }
+                Err(refusal) => return Err(refusal.to_string()),
+            };
+            catalog.0.require_own_node(view.node.as_deref())?;
+            let ignores_methods = catalog.0.uses_foreign_servers();
+            if view.node.is_none() && !ignores_methods {
                 catalog.require_unused_id(&name).await?;
             }
-            let ignores_methods = catalog.0.uses_foreign_servers();
-            Ok(NodeView { index, ignores_methods, members, node, services, checks, is_too_large: false })
+            Ok(NodeView { ignores_methods, members: catalog.0.members_alive(), ..view })
         })
     }
 
