@@ -182,7 +182,7 @@ impl Shared {
 
     async fn open(&self, sealed: Sealed) -> Result<Frame, RequestError> {
         let (keyring, options) = (self.keys.current(), self.options.clone());
-        let opened = self.work(sealed.length(), move || sealed.open(&keyring, &options)).await?;
+        let opened = self.work(sealed.opened_bytes_max(), move || sealed.open(&keyring, &options)).await?;
         Ok(opened?)
     }
 

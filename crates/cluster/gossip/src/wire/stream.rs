@@ -140,9 +140,10 @@ pub struct Sealed {
 }
 
 impl Sealed {
-    /// Its length in bytes, as it was sent.
-    pub fn length(&self) -> usize {
-        self.bytes.len()
+    /// How long it may be once it is decompressed. Each code of LZW can stand for one byte more than the one before.
+    pub fn opened_bytes_max(&self) -> usize {
+        let bytes = self.bytes.len();
+        (bytes.saturating_mul(bytes) / 2).clamp(bytes.min(BYTES_MAX), BYTES_MAX)
     }
 
     /// Reads it.
