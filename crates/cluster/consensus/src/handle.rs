@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -78,8 +78,8 @@ pub(crate) struct Server {
     pub(crate) transfer: Transfer,
     pub(crate) removal: Arc<Removal>,
     pub(crate) stalls: Arc<Stalls>,
-    /// Whether the log has reported that this server can't follow the recovered cluster.
-    pub(crate) has_diverged: AtomicBool,
+    /// The last term whose leader lacks entries that are committed here; 0 if there was none.
+    pub(crate) diverged_term: AtomicU64,
     pub(crate) others: Others,
     #[cfg(feature = "sabotage")]
     pub(crate) intentions: crate::intentions::Intentions,

@@ -83,13 +83,17 @@ impl Server {
     }
 
     /// Refuses a leader whose log lacks an entry that is committed here. `entries` are ids from that leader's log.
+    ///
+    /// From then on even its heartbeats are refused, so neither side takes this server for a follower.
     pub(crate) fn check_history(&self, leader: Vote, entries: impl IntoIterator<Item = LogId>) -> Result<(), RpcError> {
         let summary = self.log.summary();
         let Some(committed) = summary.committed.max(summary.purged) else { return Ok(()) };
         // Without a recovery in between, Raft rules it out.
-        if epoch::of(leader.term) <= epoch::of(committed.term)
-            || !entries.into_iter().any(|entry| epoch::conflict(entry, committed))
-        {
+        if epoch::of(leader.term) <= epoch::of(committed.term) {
+            return Ok(());
+        }
+        let is_known = self.diverged_term.load(Ordering::Relaxed) == leader.term;
+        if !is_known && !entries.into_iter().any(|entry| epoch::conflict(entry, committed)) {
             return Ok(());
         }
         let reason = format!(
@@ -97,7 +101,7 @@ impl Server {
              election; it can't follow that cluster. Stop it, move its data directory aside, and start it as a new server",
             committed.index
         );
-        if !self.has_diverged.swap(true, Ordering::Relaxed) {
+        if self.diverged_term.swap(leader.term, Ordering::Relaxed) != leader.term {
             tracing::error!("{reason}");
         }
         Err(RpcError::Stopped { reason })

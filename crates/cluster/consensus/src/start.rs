@@ -124,7 +124,7 @@ async fn start_on(
         transfer: Transfer::default(),
         removal,
         stalls,
-        has_diverged: false.into(),
+        diverged_term: 0.into(),
         others,
         #[cfg(feature = "sabotage")]
         intentions: Default::default(),

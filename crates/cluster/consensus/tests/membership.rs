@@ -320,4 +320,5 @@ async fn a_server_that_misses_the_first_election_does_not_mix_its_history_with_t
     cluster.write("still a majority").await;
     assert_eq!(cluster.ledger(left[2]).into_values().collect::<Vec<_>>(), expected);
     assert_eq!(cluster.server(left[2]).status().borrow().fatal, None);
+    assert_eq!(cluster.server(left[2]).live_leader().0, None, "it must not pass for a follower");
 }
