@@ -17,7 +17,7 @@ use crate::template::{Party, Template, ca_name, key_id, uri_name, validity};
 pub fn maintain(old: &ServiceCa, fresh_id: Uuid, now_ms: u64) -> Result<ServiceCa, Error> {
     let settings = Settings::of(&old.config)?;
     let mut ca = pruned(old, &settings, now_ms);
-    let is_due = settings.own_root.is_none() && expires_soon(old, now_ms);
+    let is_due = settings.own_root.is_none() && (expires_soon(old, now_ms) || is_from_the_future(old, now_ms));
     if is_due || !has_root_key(old) {
         let (root, key) = new_root(&mut ca, &settings, fresh_id, now_ms)?;
         // Nobody is there to ask, and a root without a cross-signature is better than none.
@@ -52,6 +52,11 @@ pub fn expires_soon(ca: &ServiceCa, now_ms: u64) -> bool {
     active_root(&ca.roots).is_some_and(|root| {
         root.not_after_ms.saturating_sub(now_ms) <= root.not_after_ms.saturating_sub(root.not_before_ms) / 10
     })
+}
+
+/// Whether the active root was made under a fast clock, so that peers refuse it.
+fn is_from_the_future(ca: &ServiceCa, now_ms: u64) -> bool {
+    active_root(&ca.roots).is_some_and(|root| now_ms < root.not_before_ms)
 }
 
 /// False for a new CA, and for that of a datacenter that has just been promoted.

@@ -90,6 +90,14 @@ fn the_old_root_and_the_cross_signature_are_dropped_in_time() {
 }
 
 #[test]
+fn a_root_that_was_made_under_a_fast_clock_is_replaced() {
+    let ca = maintained(&maintained(&empty(), START + 365 * DAY), START);
+    assert!(active_root(&ca.roots).unwrap().not_before_ms <= START);
+    assert!(trusts(&ca, &leaf(&ca, START), START));
+    assert_eq!(maintained(&ca, START).roots, ca.roots);
+}
+
+#[test]
 fn a_promoted_datacenter_cross_signs_its_root() {
     let first = maintained(&empty(), START);
     let second = followed(&empty(), &first, START);
