@@ -6,11 +6,13 @@
 //!
 //! A client is an address; an IPv6 client is a whole /64, as it is for connections. Clients on Unix sockets have no
 //! address, so what they hold counts only towards the total.
+//!
+//! Anybody can use many addresses. So all callers without a valid token also have one share together.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use crate::clients::bounded_as;
@@ -20,6 +22,9 @@ use crate::panics::OrAbort as _;
 /// One client may hold this fraction of the total: a quarter.
 const SHARES: usize = 4;
 
+/// All callers without a valid token may hold this fraction of the total: a half, so that one address can't take it all.
+const ANONYMOUS_SHARES: usize = 2;
+
 /// Anything smaller, in bytes, is not worth counting: the limits on connections and streams bound it well enough.
 pub const COUNTED_BYTES_MIN: usize = 8 << 10;
 
@@ -28,6 +33,10 @@ pub const COUNTED_BYTES_MIN: usize = 8 << 10;
 pub struct Account {
     bytes_max: usize,
     bytes: AtomicUsize,
+    /// The part of that held for callers without a valid token.
+    anonymous_bytes: AtomicUsize,
+    /// Whether the log says that their share is used up. Reset once they have released half of it.
+    has_warned: AtomicBool,
     /// What each client holds. Bounded by the number of connections.
     shares: Mutex<BTreeMap<IpAddr, usize>>,
     gauge: Gauge,
@@ -60,13 +69,19 @@ pub enum NoRoom {
 impl Account {
     /// An empty account with a limit of about `bytes_max`.
     pub fn new(bytes_max: usize, registry: &Registry) -> Arc<Self> {
-        let gauge = registry.gauge("quorate.clients.held_bytes");
-        Arc::new(Self { bytes_max, bytes: AtomicUsize::new(0), shares: Mutex::default(), gauge })
+        Arc::new(Self {
+            bytes_max,
+            bytes: AtomicUsize::new(0),
+            anonymous_bytes: AtomicUsize::new(0),
+            has_warned: AtomicBool::new(false),
+            shares: Mutex::default(),
+            gauge: registry.gauge("quorate.clients.held_bytes"),
+        })
     }
 
     /// Opens a charge for a client, with nothing on it yet.
     pub fn open(self: &Arc<Self>, client: Option<IpAddr>) -> Charge {
-        Charge { account: self.clone(), client: client.map(bounded_as), total: 0, share: 0 }
+        Charge { account: self.clone(), client: client.map(bounded_as), total: 0, share: 0, anonymous: 0 }
     }
 
     /// Charges bytes that are already held to the total only, and never refuses.
@@ -91,6 +106,26 @@ impl Account {
     /// The total held, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Whether callers without a valid token can be charged for anything more.
+    fn check_anonymous_room(&self) -> Result<(), NoRoom> {
+        let bytes = self.anonymous_bytes.load(Ordering::Relaxed);
+        let limit = self.bytes_max / ANONYMOUS_SHARES;
+        if bytes < limit / 2 {
+            self.has_warned.store(false, Ordering::Relaxed);
+        }
+        if bytes < limit {
+            return Ok(());
+        }
+        if !self.has_warned.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                bytes,
+                limit,
+                "callers without a valid token hold all the memory that they may; refusing more"
+            );
+        }
+        Err(NoRoom::InTotal { bytes, limit })
     }
 
     /// Adds to a client's share. `own` is what this charge has already added to it.
@@ -125,6 +160,7 @@ pub struct Charge {
     client: Option<IpAddr>,
     total: usize,
     share: usize,
+    anonymous: usize,
 }
 
 impl Charge {
@@ -137,7 +173,16 @@ impl Charge {
         Ok(())
     }
 
-    /// The same for bytes that the total already includes because several clients share them.
+    /// Charges a client that has not shown a valid token.
+    pub fn add_anonymous(&mut self, bytes: usize) -> Result<(), NoRoom> {
+        self.account.check_anonymous_room()?;
+        self.add(bytes)?;
+        self.account.anonymous_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.anonymous += bytes;
+        Ok(())
+    }
+
+    /// Charges the client for bytes that the total already includes because several clients share them.
     pub fn add_share(&mut self, bytes: usize) -> Result<(), NoRoom> {
         if let Some(client) = self.client.filter(|_| bytes > 0) {
             self.account.add_to_share(client, self.share, bytes)?;
@@ -151,6 +196,9 @@ impl Drop for Charge {
     fn drop(&mut self) {
         if self.total > 0 {
             self.account.bytes.fetch_sub(self.total, Ordering::Relaxed);
+        }
+        if self.anonymous > 0 {
+            self.account.anonymous_bytes.fetch_sub(self.anonymous, Ordering::Relaxed);
         }
         if let Some(client) = self.client.filter(|_| self.share > 0) {
             self.account.take_from_share(client, self.share);
@@ -203,6 +251,18 @@ mod tests {
         large.add(80_000).unwrap();
         large.add(220_000).unwrap();
         assert!(account.open(client(1)).add(1).is_err());
+    }
+
+    #[test]
+    fn callers_without_a_token_leave_half_to_the_others() {
+        let account = account();
+        let mut held = [1, 2].map(|number| account.open(client(number)));
+        held.iter_mut().for_each(|charge| charge.add_anonymous(100_000).unwrap());
+        let mut third = account.open(client(3));
+        assert_eq!(third.add_anonymous(1), Err(NoRoom::InTotal { bytes: 200_000, limit: 200_000 }));
+        third.add(50_000).unwrap();
+        drop(held);
+        third.add_anonymous(1).unwrap();
     }
 
     #[test]

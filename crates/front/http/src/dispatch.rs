@@ -14,7 +14,6 @@ use hyper::header::{
 };
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode, Version};
-use quorate_base::account::{COUNTED_BYTES_MIN, Charge, NoRoom};
 use quorate_base::panics::{Panicked, contain};
 use quorate_protocol::Refusal;
 use tokio::time::Instant;
@@ -97,11 +96,12 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
     };
     let is_read = head.method == Method::GET;
     let answered = Answered { started: Instant::now(), route, place, peer, is_read, common };
-    let held = match charge_head(&server, peer, &head) {
-        Ok(held) => held,
-        Err(error) => return Outcome::Ready(common.add_to(Refused::from(error).into_reply())),
-    };
-    let call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters: parameters.for_route() };
+    let held = server.node.account().open(peer);
+    let mut call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters: parameters.for_route() };
+    // Over HTTP/2, thousands of large heads may be waiting for their bodies.
+    if let Err(error) = call.charge(head_memory_bytes(&call.head)).await {
+        return Outcome::Ready(common.add_to(Refused::from(error).into_reply()));
+    }
     let outcome = match (check_own_permission(&call, route, place).await, action) {
         (Err(refused), _) => Outcome::Ready(refused.into_reply()),
         (Ok(()), Action::Ask(parse)) => ask::answer(call, parse, common.gzip).await,
@@ -220,17 +220,11 @@ impl Answered {
     }
 }
 
-/// Charges the client for the head of its request if it is large: over HTTP/2, thousands may be waiting for their
-/// bodies.
-fn charge_head(server: &Shared, peer: Peer, head: &Parts) -> Result<Charge, NoRoom> {
+/// The memory that the head of a request takes.
+fn head_memory_bytes(head: &Parts) -> usize {
     /// What a header takes on top of its text.
     const HEADER_BYTES: usize = 128;
-    let mut held = server.node.account().open(peer);
-    let bytes = head_bytes(head) + head.headers.len() * HEADER_BYTES;
-    if bytes >= COUNTED_BYTES_MIN {
-        held.add(bytes)?;
-    }
-    Ok(held)
+    head_bytes(head) + head.headers.len() * HEADER_BYTES
 }
 
 /// The size of a request's head as HTTP/1.1 writes it. Hyper's own limit is that of a buffer, and a head that arrives

@@ -13,6 +13,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_base::account::{Charge, NoRoom};
 use quorate_base::{Account, Host};
 use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
 use quorate_protocol::{
@@ -275,6 +276,16 @@ impl Handle {
     /// The memory that this node holds on behalf of clients.
     pub fn account(&self) -> &Arc<Account> {
         self.0.workers.account()
+    }
+
+    /// Charges a caller for a request that is still arriving. Those without a valid token have one share together.
+    pub fn charge<'a>(
+        &'a self,
+        caller: &'a Caller,
+        held: &'a mut Charge,
+        bytes: usize,
+    ) -> BoxFuture<'a, Result<(), NoRoom>> {
+        Box::pin(self.0.acl.charge(caller, held, bytes))
     }
 
     /// Brings the gauges up to date before they are read.

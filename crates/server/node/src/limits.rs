@@ -101,7 +101,7 @@ impl Kind {
 fn token_standing(caller: &Caller, acl: &Arc<Acl>) -> TokenStanding {
     match caller.token() {
         None => TokenStanding::Missing,
-        Some(_) if acl.permissions_now(caller).is_some_and(|known| known.is_ok()) => TokenStanding::Accepted,
+        Some(_) if acl.knows_token_of(caller) => TokenStanding::Accepted,
         Some(_) => TokenStanding::Unknown,
     }
 }

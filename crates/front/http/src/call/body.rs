@@ -42,7 +42,7 @@ impl Call {
                 return Err(too_large(None));
             }
             let is_all = whole.is_empty() && self.body.is_at_end();
-            self.charge(if is_all { piece.len() } else { growth(&whole, piece.len()) })?;
+            self.charge(if is_all { piece.len() } else { growth(&whole, piece.len()) }).await?;
             if is_all {
                 // The piece is part of the connection's buffer. It has to be copied before it is kept.
                 return Ok(piece);
@@ -52,9 +52,13 @@ impl Call {
         Ok(whole.into())
     }
 
-    /// Charges the client for what the server is about to hold of its body, until the request is answered.
-    fn charge(&mut self, bytes: usize) -> Result<(), NoRoom> {
-        if bytes < COUNTED_BYTES_MIN { Ok(()) } else { self.held.add(bytes) }
+    /// Charges the client for a part of its request, until that is answered.
+    pub(crate) async fn charge(&mut self, bytes: usize) -> Result<(), NoRoom> {
+        if bytes < COUNTED_BYTES_MIN {
+            return Ok(());
+        }
+        let caller = self.caller();
+        self.server.node.charge(&caller, &mut self.held, bytes).await
     }
 
     /// Reads a JSON body, up to the limit for those.

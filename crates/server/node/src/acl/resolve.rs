@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::account::{Charge, NoRoom};
 use quorate_protocol::{
     Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, ReadError, Refusal, Resource,
 };
@@ -78,6 +79,29 @@ impl Acl {
             Role::Client(client) => Ok(self.held_in_cache(client, caller, config)?),
         };
         Some(self.unless_expired(caller, held))
+    }
+
+    /// Whether this node knows, without asking anybody, that a caller has a valid token or needs none.
+    pub(crate) fn knows_token_of(self: &Arc<Self>, caller: &Caller) -> bool {
+        matches!(self.permissions_now(caller), Some(Ok(permissions)) if !permissions.is_anonymous())
+    }
+
+    /// Charges a caller for a request whose permissions have not been checked yet.
+    pub(crate) async fn charge(
+        self: &Arc<Self>,
+        caller: &Caller,
+        held: &mut Charge,
+        bytes: usize,
+    ) -> Result<(), NoRoom> {
+        if self.knows_token_of(caller) {
+            return held.add(bytes);
+        }
+        let Err(no_room) = held.add_anonymous(bytes) else { return Ok(()) };
+        // Only now is the token worth a lookup.
+        match self.permissions(caller).await {
+            Ok(permissions) if !permissions.is_anonymous() => held.add(bytes),
+            _ => Err(no_room),
+        }
     }
 
     /// The permissions of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it
@@ -274,9 +298,10 @@ impl Acl {
         }
     }
 
-    /// The time by which tokens expire. A wall clock that was set back revives none that the state has seen expire.
+    /// The time by which tokens are dated and expire. People and other datacenters compare those dates with their
+    /// clocks, so it is not the state's clock, which stays ahead for good after one leader with a fast clock.
     pub(crate) fn now_ms(&self) -> u64 {
-        self.local.host.wall.now_ms().max(self.store.published().clock_ms())
+        self.local.host.wall.now_ms()
     }
 
     pub(super) fn default_policy(&self) -> DefaultPolicy {

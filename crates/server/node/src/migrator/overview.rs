@@ -17,6 +17,9 @@ impl Migrator {
             let (node, members) = (&self.node.0, self.members());
             self.show_primary(&members).await;
             let record = node.store.migration();
+            let state = node.store.snapshot();
+            let now_ms = node.local.host.wall.now_ms().max(state.clock_ms());
+            let lock_delay_ms = state.lock_delays_end_ms().saturating_sub(now_ms);
             Ok(Overview {
                 epoch: record.course.epoch,
                 phase: record.course.phase,
@@ -30,7 +33,7 @@ impl Migrator {
                 note: record.note.clone(),
                 unconfirmed: record.unconfirmed.map(|id| id.to_string()),
                 is_rehearsed: record.restored_in.is_some(),
-                lock_delay_ms: node.store.published().lock_delays_end_ms().saturating_sub(node.acl.now_ms()),
+                lock_delay_ms,
                 members: members
                     .iter()
                     .filter_map(|member| participant(member, reports.get(&member.name).copied()))

@@ -287,6 +287,22 @@ async fn an_expired_token_is_deleted_and_its_waits_end() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn tokens_go_by_the_wall_clock_after_a_fast_one_was_corrected() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    world.set_wall_back(Duration::from_hours(48));
+    let short = Holder::expiring(&world, READS_AGENTS, 60_000_000_000).await;
+    let long = Holder::expiring(&world, READS_AGENTS, 600_000_000_000).await;
+    let created_ms = short.token.created_ns as u64 / 1_000_000;
+    assert!(created_ms.abs_diff(world.node(1).host().wall.now_ms()) < 5_000);
+    sleep(Duration::from_secs(70)).await;
+    for node in everywhere() {
+        assert!(!short.may_read_agent(&world, node).await && long.may_read_agent(&world, node).await, "{node}");
+    }
+    let view = world.node(world.leader()).view(&Caller::itself(), Consistency::Default).await.unwrap();
+    assert_eq!([short, long].map(|holder| view.token(holder.token.accessor).is_some()), [false, true]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_client_agent_has_no_permissions_of_its_own() {
     let world = closed(DownPolicy::Allow).await;
     assert!(world.write(CLIENTS[0], "a", "1").await.is_err());

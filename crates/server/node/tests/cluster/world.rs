@@ -6,15 +6,15 @@
 use std::future::Future;
 use std::net::IpAddr;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use quorate_base::host::{Spawn, Task, Tripwire};
+use quorate_base::host::{RealWallClock, Spawn, Task, Tripwire};
 use quorate_base::memory_network::Weather;
 use quorate_base::metrics::{Registry, Value};
-use quorate_base::{Host, MemoryDisk, MemoryNetwork};
+use quorate_base::{Host, MemoryDisk, MemoryNetwork, WallClock};
 use quorate_gossip::Gossip;
 use quorate_node::*;
 use quorate_peer::{Limits, Tls, TlsSettings};
@@ -32,7 +32,20 @@ pub(crate) const CLIENTS: [u8; 2] = [4, 5];
 /// The cluster.
 pub(crate) struct World {
     network: MemoryNetwork,
+    wall: Arc<Wall>,
     machines: Vec<Machine>,
+}
+
+/// The wall clock of all machines. It follows the paused clock.
+struct Wall {
+    started: Instant,
+    started_ms: AtomicU64,
+}
+
+impl WallClock for Wall {
+    fn now_ms(&self) -> u64 {
+        self.started_ms.load(Ordering::Relaxed) + self.started.elapsed().as_millis() as u64
+    }
 }
 
 /// A machine with its node.
@@ -64,11 +77,12 @@ impl World {
     /// Starts all machines with different settings, and returns immediately.
     pub(crate) async fn start_with(change: impl Fn(&mut Config, &mut ClusterConfig)) -> Self {
         let network = MemoryNetwork::new(1);
+        let wall = Arc::new(Wall { started: Instant::now(), started_ms: RealWallClock.now_ms().into() });
         let mut machines = Vec::new();
         for number in SERVERS.into_iter().chain(CLIENTS) {
-            machines.push(Machine::start(&network, number, MemoryDisk::simulated(number.into()), &change).await);
+            machines.push(Machine::start(&network, &wall, number, MemoryDisk::simulated(number.into()), &change).await);
         }
-        Self { network, machines }
+        Self { network, wall, machines }
     }
 
     /// The node of a machine.
@@ -96,13 +110,13 @@ impl World {
             others.cluster = config.consensus.is_some().then(|| NodeId::from_u128(SERVERS[0].into()));
             change(config, others);
         };
-        *machine = Machine::start(&self.network, number, machine.disk.clone(), change).await;
+        *machine = Machine::start(&self.network, &self.wall, number, machine.disk.clone(), change).await;
     }
 
     /// Replaces a server with an empty one with the same id, which expects `expected` initial servers.
     pub(crate) async fn wipe(&mut self, number: u8, expected: usize) {
         self.kill(number);
-        let machine = Machine::start(&self.network, number, MemoryDisk::simulated(0), |config, others| {
+        let machine = Machine::start(&self.network, &self.wall, number, MemoryDisk::simulated(0), |config, others| {
             config.consensus.as_mut().expect("a server").is_id_fixed = true;
             others.expected = expected;
         });
@@ -111,7 +125,7 @@ impl World {
 
     /// Starts machine 6, a new server that joins through `member`.
     pub(crate) async fn add_server(&mut self, member: u8) {
-        let machine = Machine::start(&self.network, 6, MemoryDisk::simulated(6), |new, others| {
+        let machine = Machine::start(&self.network, &self.wall, 6, MemoryDisk::simulated(6), |new, others| {
             new.consensus = config(1, Registry::default()).consensus;
             others.retry_join.addresses = vec![ip(member).to_string()];
         });
@@ -144,6 +158,11 @@ impl World {
     /// Makes the next request panic that draws a random number on a machine.
     pub(crate) fn plant_bug(&self, number: u8) {
         self.machines[usize::from(number) - 1].tripwire.arm();
+    }
+
+    /// Corrects wall clocks that were fast.
+    pub(crate) fn set_wall_back(&self, step: Duration) {
+        self.wall.started_ms.fetch_sub(step.as_millis() as u64, Ordering::Relaxed);
     }
 
     /// Fills up a machine's disk.
@@ -290,6 +309,7 @@ pub(crate) fn ip(number: u8) -> IpAddr {
 impl Machine {
     async fn start(
         network: &MemoryNetwork,
+        wall: &Arc<Wall>,
         number: u8,
         disk: MemoryDisk,
         change: impl FnOnce(&mut Config, &mut ClusterConfig),
@@ -302,7 +322,7 @@ impl Machine {
             disk: Arc::new(disk.clone()),
             network: network.switch_on(ip(number), life.powered.clone()),
             tasks: Arc::new(Tasks(life.clone())),
-            ..Host::real()
+            wall: wall.clone(),
         };
         host.disk.create_directory("/".as_ref()).expect("the disk is empty");
         let metrics = Registry::default();

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use quorate_acl::Authorizer;
 pub use quorate_acl::{Access, DefaultPolicy, Resource};
-use quorate_state::Topic;
+use quorate_state::{ANONYMOUS_TOKEN, Topic};
 use uuid::Uuid;
 
 pub use filter::{AclFilter, HIDDEN};
@@ -88,6 +88,11 @@ impl Permissions {
     /// Whether no rules apply, so that nothing needs checking.
     pub fn is_unlimited(&self) -> bool {
         self.held.is_none()
+    }
+
+    /// Whether ACLs are on, and the caller has no token that is known to be valid.
+    pub fn is_anonymous(&self) -> bool {
+        self.held.as_ref().is_some_and(|held| matches!(held.bearer, Bearer::Token(ANONYMOUS_TOKEN) | Bearer::Unknown))
     }
 
     /// The accessor of the caller's token.

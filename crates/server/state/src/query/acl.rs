@@ -48,6 +48,12 @@ impl State {
         self.acl.expiries().next().map(|(expires_ms, _)| expires_ms)
     }
 
+    /// The tokens that have expired at this time, the earliest first.
+    pub fn expired_tokens(&self, now_ms: u64) -> impl Iterator<Item = &Arc<Token>> + use<'_> {
+        let expired = self.acl.expiries().take_while(move |(expires_ms, _)| *expires_ms <= now_ms);
+        expired.filter_map(|(_, accessor)| self.token(accessor))
+    }
+
     /// All policies.
     pub fn policies(&self) -> impl Iterator<Item = &Arc<Policy>> + use<'_> {
         self.acl.policies.values()

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_consensus::BoxFuture;
 use quorate_state::{
-    ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclOperation, FORMAT_OF_READ_ONLY_POLICY, Format, MANAGEMENT_POLICY,
-    Operation, Policy, READ_ONLY_POLICY, Response, State, Token, Topic, built_in_policy_name,
+    ANONYMOUS_SECRET, ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, FORMAT_OF_READ_ONLY_POLICY, Format,
+    MANAGEMENT_POLICY, Operation, Policy, READ_ONLY_POLICY, Response, State, Token, Topic, built_in_policy_name,
 };
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -21,6 +21,9 @@ const FORMAT_OF_ACLS: Format = 5;
 const FORMAT_POLL: Duration = Duration::from_millis(20);
 /// The longest sleep until a token expires, in case a clock was changed meanwhile.
 const SLEEP_MAX: Duration = Duration::from_mins(1);
+/// How much too early a token may be deleted, in milliseconds. The state's clock is that of the fastest leader so far,
+/// so it is usually a little ahead.
+const CLOCK_LEAD_MS_MAX: u64 = 2_000;
 
 /// See the module's description.
 pub(super) struct KeepAcls;
@@ -129,14 +132,28 @@ async fn create(leader: &Leader, missing: Vec<(&'static str, AclOperation)>) -> 
 /// Deletes tokens that have expired. Returns how long there is nothing more to do.
 async fn expire(leader: &Leader) -> Duration {
     let Some(next_ms) = leader.store.published().next_expiry_ms() else { return SLEEP_MAX };
-    // The state goes by the leader's clock, which may differ from the wall clock.
-    let Ok(now) = leader.server.timestamp() else { return RETRY_DELAY };
-    if next_ms > now.now_ms {
-        return Duration::from_millis(next_ms - now.now_ms).min(SLEEP_MAX);
+    let Ok(timestamp) = leader.server.timestamp() else { return RETRY_DELAY };
+    let wall_ms = leader.acl.now_ms();
+    let now_ms = wall_ms.min(timestamp.now_ms);
+    if next_ms > now_ms {
+        return Duration::from_millis(next_ms - now_ms).min(SLEEP_MAX);
     }
-    if let Err(error) = leader.propose(&Operation::Acl(AclOperation::Expire)).await {
+    // `Expire` goes by the state's clock. If that is ahead, it would also delete tokens that are valid.
+    let operation = match timestamp.now_ms - now_ms <= CLOCK_LEAD_MS_MAX {
+        true => Some(AclOperation::Expire),
+        false => deletion_of_expired(&leader.store.published(), now_ms),
+    };
+    if let Some(operation) = operation
+        && let Err(error) = leader.propose(&Operation::Acl(operation)).await
+    {
         warn!(%error, "deleting expired tokens failed and will be retried");
     }
     // If any were deleted, the watch on tokens cuts this short.
     RETRY_DELAY
+}
+
+/// Deletes one expired token. Copies of the primary's tokens go when the primary deletes them.
+fn deletion_of_expired(state: &State, now_ms: u64) -> Option<AclOperation> {
+    let token = state.expired_tokens(now_ms).find(|token| token.is_local || !state.has_read_only_acls())?;
+    Some(AclOperation::Delete(AclId::Token(token.accessor)))
 }

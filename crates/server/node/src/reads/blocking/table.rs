@@ -101,7 +101,10 @@ impl Parked {
     /// Charges a client for following a query on its behalf.
     pub(crate) fn charge(&self, client: Option<IpAddr>, evaluated: &Evaluated) -> Result<Charge, NoRoom> {
         let mut charge = self.account.open(client);
-        charge.add(evaluated.weight_bytes())?;
+        match evaluated.asked.permissions.is_anonymous() {
+            true => charge.add_anonymous(evaluated.weight_bytes())?,
+            false => charge.add(evaluated.weight_bytes())?,
+        }
         Ok(charge)
     }
 
