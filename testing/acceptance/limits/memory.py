@@ -9,7 +9,7 @@ from stage import staged, until
 
 VALUE_BYTES = 1 << 20
 # Together they offer 720 MiB, and the server holds at most 512.
-ADDRESSES = [f"127.0.0.{number}" for number in range(2, 8)]
+ADDRESSES = [f"127.0.0.{number}" for number in range(1, 7)]
 UPLOADS_PER_ADDRESS = 120
 
 

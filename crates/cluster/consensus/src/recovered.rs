@@ -84,7 +84,7 @@ impl Server {
 
     /// Refuses a leader whose log lacks an entry that is committed here. `entries` are ids from that leader's log.
     ///
-    /// From then on even its heartbeats are refused, so neither side takes this server for a follower.
+    /// For the rest of its term even its heartbeats are refused, so neither side takes this server for a follower.
     pub(crate) fn check_history(&self, leader: Vote, entries: impl IntoIterator<Item = LogId>) -> Result<(), RpcError> {
         let summary = self.log.summary();
         let Some(committed) = summary.committed.max(summary.purged) else { return Ok(()) };

@@ -7,7 +7,8 @@
 //! A client is an address; an IPv6 client is a whole /64, as it is for connections. Clients on Unix sockets have no
 //! address, so what they hold counts only towards the total.
 //!
-//! Anybody can use many addresses. So all callers without a valid token also have one share together.
+//! Requests and filters take memory before any permission is checked, and anybody can use many addresses. So those of
+//! all callers without a valid token have one share together, and don't count against other callers at their address.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -22,7 +23,7 @@ use crate::panics::OrAbort as _;
 /// One client may hold this fraction of the total: a quarter.
 const SHARES: usize = 4;
 
-/// All callers without a valid token may hold this fraction of the total: a half, so that one address can't take it all.
+/// All callers without a valid token may hold this fraction of the total: a half, which takes two addresses.
 const ANONYMOUS_SHARES: usize = 2;
 
 /// Anything smaller, in bytes, is not worth counting: the limits on connections and streams bound it well enough.
@@ -38,8 +39,16 @@ pub struct Account {
     /// Whether the log says that their share is used up. Reset once they have released half of it.
     has_warned: AtomicBool,
     /// What each client holds. Bounded by the number of connections.
-    shares: Mutex<BTreeMap<IpAddr, usize>>,
+    shares: Mutex<BTreeMap<Share, usize>>,
     gauge: Gauge,
+}
+
+/// Whose share something counts against.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Share {
+    Client(IpAddr),
+    /// The callers at an address that have shown no valid token.
+    Anonymous(IpAddr),
 }
 
 /// Why a client may not make the server hold more.
@@ -129,7 +138,7 @@ impl Account {
     }
 
     /// Adds to a client's share. `own` is what this charge has already added to it.
-    fn add_to_share(&self, client: IpAddr, own: usize, bytes: usize) -> Result<(), NoRoom> {
+    fn add_to_share(&self, client: Share, own: usize, bytes: usize) -> Result<(), NoRoom> {
         let mut shares = self.shares.lock().or_abort();
         let held = shares.get(&client).copied().unwrap_or(0);
         let limit = self.bytes_max / SHARES;
@@ -142,7 +151,7 @@ impl Account {
         Ok(())
     }
 
-    fn take_from_share(&self, client: IpAddr, bytes: usize) {
+    fn take_from_share(&self, client: Share, bytes: usize) {
         let mut shares = self.shares.lock().or_abort();
         if let Entry::Occupied(mut held) = shares.entry(client) {
             *held.get_mut() = held.get().saturating_sub(bytes);
@@ -176,8 +185,13 @@ impl Charge {
     /// Charges a client that has not shown a valid token.
     pub fn add_anonymous(&mut self, bytes: usize) -> Result<(), NoRoom> {
         self.account.check_anonymous_room()?;
-        self.add(bytes)?;
+        self.account.check_room()?;
+        if let Some(client) = self.client.filter(|_| bytes > 0) {
+            self.account.add_to_share(Share::Anonymous(client), self.anonymous, bytes)?;
+        }
+        self.account.bytes.fetch_add(bytes, Ordering::Relaxed);
         self.account.anonymous_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.total += bytes;
         self.anonymous += bytes;
         Ok(())
     }
@@ -185,7 +199,7 @@ impl Charge {
     /// Charges the client for bytes that the total already includes because several clients share them.
     pub fn add_share(&mut self, bytes: usize) -> Result<(), NoRoom> {
         if let Some(client) = self.client.filter(|_| bytes > 0) {
-            self.account.add_to_share(client, self.share, bytes)?;
+            self.account.add_to_share(Share::Client(client), self.share, bytes)?;
             self.share += bytes;
         }
         Ok(())
@@ -199,9 +213,12 @@ impl Drop for Charge {
         }
         if self.anonymous > 0 {
             self.account.anonymous_bytes.fetch_sub(self.anonymous, Ordering::Relaxed);
+            if let Some(client) = self.client {
+                self.account.take_from_share(Share::Anonymous(client), self.anonymous);
+            }
         }
         if let Some(client) = self.client.filter(|_| self.share > 0) {
-            self.account.take_from_share(client, self.share);
+            self.account.take_from_share(Share::Client(client), self.share);
         }
     }
 }
@@ -260,8 +277,9 @@ mod tests {
         held.iter_mut().for_each(|charge| charge.add_anonymous(100_000).unwrap());
         let mut third = account.open(client(3));
         assert_eq!(third.add_anonymous(1), Err(NoRoom::InTotal { bytes: 200_000, limit: 200_000 }));
-        third.add(50_000).unwrap();
+        account.open(client(1)).add(50_000).unwrap();
         drop(held);
+        assert!(account.shares.lock().unwrap().is_empty());
         third.add_anonymous(1).unwrap();
     }
 

@@ -17,7 +17,7 @@ use crate::template::{Party, Template, ca_name, key_id, uri_name, validity};
 pub fn maintain(old: &ServiceCa, fresh_id: Uuid, now_ms: u64) -> Result<ServiceCa, Error> {
     let settings = Settings::of(&old.config)?;
     let mut ca = pruned(old, &settings, now_ms);
-    let is_due = settings.own_root.is_none() && (expires_soon(old, now_ms) || is_from_the_future(old, now_ms));
+    let is_due = settings.own_root.is_none() && expires_soon(old, now_ms);
     if is_due || !has_root_key(old) {
         let (root, key) = new_root(&mut ca, &settings, fresh_id, now_ms)?;
         // Nobody is there to ask, and a root without a cross-signature is better than none.
@@ -54,8 +54,9 @@ pub fn expires_soon(ca: &ServiceCa, now_ms: u64) -> bool {
     })
 }
 
-/// Whether the active root was made under a fast clock, so that peers refuse it.
-fn is_from_the_future(ca: &ServiceCa, now_ms: u64) -> bool {
+/// Whether the active root is not valid yet. Either it was made under a fast clock, or this clock is slow. Only the
+/// operator knows which, and replacing a good root would end the trust in all its leaves.
+pub fn is_from_the_future(ca: &ServiceCa, now_ms: u64) -> bool {
     active_root(&ca.roots).is_some_and(|root| now_ms < root.not_before_ms)
 }
 

@@ -90,11 +90,12 @@ fn the_old_root_and_the_cross_signature_are_dropped_in_time() {
 }
 
 #[test]
-fn a_root_that_was_made_under_a_fast_clock_is_replaced() {
-    let ca = maintained(&maintained(&empty(), START + 365 * DAY), START);
-    assert!(active_root(&ca.roots).unwrap().not_before_ms <= START);
-    assert!(trusts(&ca, &leaf(&ca, START), START));
-    assert_eq!(maintained(&ca, START).roots, ca.roots);
+fn a_root_from_the_future_is_reported_and_stays_until_the_operator_rotates_it() {
+    let future = maintained(&empty(), START + 365 * DAY);
+    assert!(primary::is_from_the_future(&future, START));
+    assert_eq!(maintained(&future, START).roots, future.roots);
+    let ca = rotated(&future, START).unwrap();
+    assert!(!primary::is_from_the_future(&ca, START) && trusts(&ca, &leaf(&ca, START), START));
 }
 
 #[test]

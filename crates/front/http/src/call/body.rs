@@ -4,6 +4,7 @@ use bytes::Bytes;
 use hyper::header::CONTENT_LENGTH;
 use quorate_api::go_json;
 use quorate_base::account::{COUNTED_BYTES_MIN, NoRoom};
+use quorate_protocol::Caller;
 use serde::de::DeserializeOwned;
 
 use super::Call;
@@ -57,7 +58,8 @@ impl Call {
         if bytes < COUNTED_BYTES_MIN {
             return Ok(());
         }
-        let caller = self.caller();
+        // Not the agent's default token, which everybody has.
+        let caller = Caller::with_token(&self.token());
         self.server.node.charge(&caller, &mut self.held, bytes).await
     }
 

@@ -35,6 +35,7 @@ use quorate_protocol::ForeignServers;
 use self::cache::Cache;
 pub use self::config::{AclConfig, DownPolicy};
 pub(crate) use self::foreign_primary::{origin_of, token_of};
+pub(crate) use self::resolve::is_far_ahead;
 pub use self::tokens::{AgentToken, AgentTokens};
 pub use self::validate::template as checked_template;
 pub(crate) use self::write::commit;

@@ -97,11 +97,13 @@ impl Acl {
             return held.add(bytes);
         }
         let Err(no_room) = held.add_anonymous(bytes) else { return Ok(()) };
-        // Only now is the token worth a lookup.
-        match self.permissions(caller).await {
-            Ok(permissions) if !permissions.is_anonymous() => held.add(bytes),
-            _ => Err(no_room),
+        if caller.token().is_none() {
+            return Err(no_room);
         }
+        // Only now is the token worth a lookup. The bytes count while that lasts.
+        held.add(bytes)?;
+        let is_valid = self.permissions(caller).await.is_ok_and(|permissions| !permissions.is_anonymous());
+        if is_valid { Ok(()) } else { Err(no_room) }
     }
 
     /// The permissions of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it
@@ -298,13 +300,22 @@ impl Acl {
         }
     }
 
-    /// The time by which tokens are dated and expire. People and other datacenters compare those dates with their
-    /// clocks, so it is not the state's clock, which stays ahead for good after one leader with a fast clock.
+    /// The time by which tokens are dated and expire. A wall clock that was set back a little revives none that the
+    /// state has seen expire.
     pub(crate) fn now_ms(&self) -> u64 {
-        self.local.host.wall.now_ms()
+        let (wall_ms, state_ms) = (self.local.host.wall.now_ms(), self.store.published().clock_ms());
+        if is_far_ahead(state_ms, wall_ms) { wall_ms } else { wall_ms.max(state_ms) }
     }
 
     pub(super) fn default_policy(&self) -> DefaultPolicy {
         self.config().map_or(DefaultPolicy::Allow, |config| config.default_policy)
     }
+}
+
+/// Whether the state's clock is no good for the dates of tokens, which people and other datacenters compare with their
+/// own clocks. It never goes back, so it stays ahead after one leader with a fast clock.
+pub(crate) fn is_far_ahead(state_ms: u64, wall_ms: u64) -> bool {
+    /// As much as the clocks of a federation may differ.
+    const LEAD_MS_MAX: u64 = 5 * 60_000;
+    state_ms.saturating_sub(wall_ms) > LEAD_MS_MAX
 }

@@ -162,7 +162,9 @@ impl Ca {
             (valid.end, format!("server.{}.{}", self.local.datacenter(), issuing.domain));
         let created = self.workers.run(move || x509::create_root(serial, valid, &server_name)).await?;
         let (certificate, key) = created.map_err(not_made)?;
-        let last_expiry_ms = self.validity(issuing, issuing.lifetime + issuing.leeway()).end;
+        // If it is this clock that is slow, the old root is good, and must outlast the correction.
+        let lead_ms = self.store.published().clock_ms().saturating_sub(self.local.host.wall.now_ms());
+        let last_expiry_ms = self.validity(issuing, issuing.lifetime + issuing.leeway()).end.saturating_add(lead_ms);
         let retire = |root: &Root| Root { trusted_until_ms: root.trusted_until_ms.min(last_expiry_ms), ..root.clone() };
         let retired = old.trusted(self.local.host.wall.now_ms()).map(retire);
         let roots = std::iter::once(Root { certificate, trusted_until_ms }).chain(retired).collect();

@@ -92,6 +92,12 @@ impl ServiceIssuer {
         if primary::expires_soon(&new, now_ms) {
             warn!("the RootCert of the services' CA is near its expiry; replace it with quorate connect ca set-config");
         }
+        if primary::is_from_the_future(&new, now_ms) {
+            warn!(
+                "the root of the services' CA is not valid yet; if this server's clock is right, rotate the root with \
+                 quorate connect ca set-config"
+            );
+        }
         self.replace(&old, new, Some(term), self.role.router().timeouts().leader_wait).await
     }
 

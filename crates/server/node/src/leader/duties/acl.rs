@@ -13,7 +13,7 @@ use tracing::{info, warn};
 use uuid::Uuid;
 
 use super::{Duty, Leader, RETRY_DELAY, touched};
-use crate::acl::AclConfig;
+use crate::acl::{AclConfig, is_far_ahead};
 
 /// The first format that can express ACL entries.
 const FORMAT_OF_ACLS: Format = 5;
@@ -21,9 +21,6 @@ const FORMAT_OF_ACLS: Format = 5;
 const FORMAT_POLL: Duration = Duration::from_millis(20);
 /// The longest sleep until a token expires, in case a clock was changed meanwhile.
 const SLEEP_MAX: Duration = Duration::from_mins(1);
-/// How much too early a token may be deleted, in milliseconds. The state's clock is that of the fastest leader so far,
-/// so it is usually a little ahead.
-const CLOCK_LEAD_MS_MAX: u64 = 2_000;
 
 /// See the module's description.
 pub(super) struct KeepAcls;
@@ -133,15 +130,16 @@ async fn create(leader: &Leader, missing: Vec<(&'static str, AclOperation)>) -> 
 async fn expire(leader: &Leader) -> Duration {
     let Some(next_ms) = leader.store.published().next_expiry_ms() else { return SLEEP_MAX };
     let Ok(timestamp) = leader.server.timestamp() else { return RETRY_DELAY };
-    let wall_ms = leader.acl.now_ms();
-    let now_ms = wall_ms.min(timestamp.now_ms);
+    let wall_ms = leader.local.host.wall.now_ms();
+    let goes_by_wall = is_far_ahead(timestamp.now_ms, wall_ms);
+    let now_ms = if goes_by_wall { wall_ms } else { timestamp.now_ms };
     if next_ms > now_ms {
         return Duration::from_millis(next_ms - now_ms).min(SLEEP_MAX);
     }
-    // `Expire` goes by the state's clock. If that is ahead, it would also delete tokens that are valid.
-    let operation = match timestamp.now_ms - now_ms <= CLOCK_LEAD_MS_MAX {
-        true => Some(AclOperation::Expire),
-        false => deletion_of_expired(&leader.store.published(), now_ms),
+    let operation = match goes_by_wall {
+        true => deletion_of_expired(&leader.store.published(), now_ms),
+        // This goes by the state's clock, and deletes many at a time.
+        false => Some(AclOperation::Expire),
     };
     if let Some(operation) = operation
         && let Err(error) = leader.propose(&Operation::Acl(operation)).await
