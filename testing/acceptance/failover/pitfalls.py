@@ -121,6 +121,8 @@ def replica_written_by_hand(stage: Stage, old: Database, written: Database, othe
         stage.strike(old, old.kill)
     written.run("STOP SLAVE", "SET GLOBAL read_only = 0")
     stage.writers.first_row(time.monotonic())
+    # A recovery that begins before the next probe just completes the promotion.
+    stage.api("POST", f"refresh/{at(written)}")
     stage.api("POST", "enable-global-recoveries")
     hindrances = lambda: " ".join(it["Hindrance"] for it in stage.api("GET", "replication-analysis")["Details"])
     wait(lambda: other.is_writable() or f"{written} is writable" in hindrances(), "the recovery is blocked")
