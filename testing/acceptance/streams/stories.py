@@ -75,7 +75,7 @@ def kills_of_the_process_and_of_the_broker_double_and_lose_nothing(broker: Broke
     for kill in range(KILLS):
         with relay.running("--follow", "reconnect.backoff.max.ms=500"):
             feed_until_it_writes()
-            if kill == 1:
+            if kill % 8 == 1:
                 broker.kill()
                 broker.start()
                 feed_until_it_writes()

@@ -20,6 +20,10 @@ use crate::connect::{Checkpoint, ConnectError, Sink};
 /// How long it waits for acknowledgements at a time. The client's own `flush` takes steps of 100 ms.
 const STEP: Duration = Duration::from_millis(2);
 
+/// By default, a client replaces its handles of all brokers when none answers. librdkafka 2.16 still keeps the old handle
+/// of the group's coordinator, and `send_offsets_to_transaction` then waits in vain for it to connect.
+const KEEP_BROKERS: (&str, &str) = ("metadata.recovery.strategy", "none");
+
 /// Writes a record for each item to a topic, which must exist. Consumers with `isolation.level=read_committed` see each
 /// once. It waits some minutes for brokers that are down, and then fails.
 ///
@@ -59,7 +63,7 @@ impl<T> KafkaSink<T> {
     fn connect(&mut self) -> Outcome<Option<Checkpoint>> {
         let (consumer, _) = self.kafka.connect(&self.topic, &[("group.id", &self.id)])?;
         let group = consumer.group_metadata().ok_or("the sink's id is empty")?;
-        let producer: BaseProducer<Events> = self.kafka.client(&[("transactional.id", &self.id)])?;
+        let producer: BaseProducer<Events> = self.kafka.client(&[("transactional.id", &self.id), KEEP_BROKERS])?;
         // This ends the transaction of an earlier process, so it must come before the checkpoint is read.
         producer.init_transactions(TIMEOUT)?;
         self.transactions = Some(Transactions { producer, group, topic: self.topic.clone() });
