@@ -47,6 +47,7 @@ class Member:
         own = {"node_name": self.name, "bind_addr": self.address, "client_addr": self.address, "data_dir": str(self.data)}
         self.settings = own | {"disable_update_check": True, "retry_interval": "1s"} | settings
         self.log = self.data.with_suffix(".log")
+        self.denials = 0
 
     def start(self, binary: pathlib.Path) -> None:
         self.binary = binary
@@ -60,12 +61,25 @@ class Member:
 
         def is_registered() -> bool:
             assert self.process.poll() is None, f"{self.name} has ended"
+            self.repeat_denied_sync()
             return "consul-network-segment" in self.request("GET", f"catalog/node/{self.name}")[1]
 
         eventually(is_registered, f"{self.name} had registered itself")
         # A session needs this check.
         eventually(lambda: "serfHealth" in self.request("GET", f"health/node/{self.name}")[1], f"the leader knew {self.name}")
         return self
+
+    def repeat_denied_sync(self) -> None:
+        """A secondary of Consul 1.8 may sync before it has its token's policy, and then waits a minute or two.
+
+        A change of the token makes it try again.
+        """
+        log = self.log.read_text(errors="replace")
+        denials = log.count("Node info update blocked by ACLs")
+        if denials > self.denials and "ACL policies: The ACL system is currently in legacy mode" in log:
+            self.denials = denials
+            for token in ("unknown", self.settings["acl"]["tokens"]["agent"]):
+                self.request("PUT", "agent/token/agent", {"Token": token})
 
     def logs(self, text: str) -> None:
         """Waits until the log contains the text."""
