@@ -2,7 +2,8 @@
 //!
 //! - **No token is restored with other rights than it had.** One that can't be carried as it is, is left out and reported.
 //! - Consul caches parsed rules by the `Hash` of their policy, so policies with different rules must not share one. It only
-//!   compares hashes, so ours need not be computed as its own are. It computes those of tokens itself.
+//!   compares hashes, so ours need not be computed as its own are, except for the management policy. It computes those of
+//!   tokens itself.
 //! - Links are written without names; Consul fills them in when it answers.
 //! - Templated policies have the field names of the newer API. Consul 1.13 ignores them.
 //! - That ACLs were bootstrapped is an entry of Consul's table of indices.
@@ -49,9 +50,8 @@ pub(crate) fn write(out: &mut Vec<u8>, entry: &AclEntry) {
             let times = [("CreateTime", Some(token.created_ns)), ("ExpirationTime", token.expires_ns)];
             times.into_iter().filter_map(|(name, ns)| Some((name, time::bytes(ns?)))).collect()
         }
-        AclEntry::Policy(_) | AclEntry::Role(_) => {
-            vec![("Hash", acl_hash(entry))]
-        }
+        AclEntry::Policy(policy) if policy.id == MANAGEMENT_POLICY => vec![("Hash", management_hash(policy))],
+        AclEntry::Policy(_) | AclEntry::Role(_) => vec![("Hash", acl_hash(entry))],
         AclEntry::AuthMethod(_) | AclEntry::BindingRule(_) => Vec::new(),
     };
     fields["CreateIndex"] = entry.stamp().created.into();
@@ -79,6 +79,13 @@ pub fn acl_hash(entry: &AclEntry) -> Vec<u8> {
         fields["SecretID"] = token.created_ns.into();
     }
     digest(&SHA256, fields.to_string().as_bytes()).as_ref().to_vec()
+}
+
+/// Consul's own hash of the management policy. With any other, a restored secondary would copy the policy again. It
+/// refuses that if the primary's release has different rules, and then copies no policy at all.
+fn management_hash(policy: &Policy) -> Vec<u8> {
+    let text = [&*policy.name, &*policy.description, &*policy.rules].concat();
+    blake2b_simd::Params::new().hash_length(32).hash(text.as_bytes()).as_bytes().to_vec()
 }
 
 fn kind_and_fields(entry: &AclEntry) -> (Kind, Json) {

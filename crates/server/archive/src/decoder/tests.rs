@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 
-use quorate_state::{ConfigEntry, Stamp};
+use quorate_state::{AclEntry, ConfigEntry, MANAGEMENT_POLICY, Policy, Stamp};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
@@ -114,4 +114,21 @@ fn memory_does_not_grow_with_the_archive() {
         assert!(decoder.state.len() < state.len() / 10);
     }
     assert_eq!(count, 501);
+}
+
+#[test]
+fn the_management_policy_keeps_the_hash_that_consul_gave_it() {
+    let is_management = |line: &Value| line["Data"]["Name"] == "global-management";
+    let theirs = decode(ACL, usize::MAX).unwrap().into_iter().find(is_management).unwrap();
+    let text = |name: &str| theirs["Data"][name].as_str().unwrap().to_owned();
+    let policy = Policy {
+        id: MANAGEMENT_POLICY,
+        name: text("Name"),
+        description: text("Description"),
+        rules: text("Rules").into(),
+        ..Policy::default()
+    };
+    let mut ours = Vec::new();
+    crate::acl::write(&mut ours, &AclEntry::Policy(policy.into()));
+    assert_eq!(decode_entry(&ours).unwrap()["Data"]["Hash"], text("Hash"));
 }
