@@ -65,8 +65,8 @@ def read_everywhere(at: Pair, label: str, secret: str | None, *targets: str) -> 
 
 
 def has_failed(status: Json) -> bool:
-    """Consul 1.8 reports only the time of a failure."""
-    return bool(status.get("LastErrorMessage", TIME.match(status["LastError"])))
+    """Consul 1.8 reports only the time of a failure. A newer agent in front of it adds an empty message."""
+    return bool(status.get("LastErrorMessage") or TIME.match(status["LastError"]))
 
 
 @picking
