@@ -25,7 +25,8 @@ const STEP: Duration = Duration::from_millis(2);
 const KEEP_BROKERS: (&str, &str) = ("metadata.recovery.strategy", "none");
 
 /// Writes a record for each item to a topic, which must exist. Consumers with `isolation.level=read_committed` see each
-/// once. It waits some minutes for brokers that are down, and then fails.
+/// once. It waits some minutes for brokers that are down, and then fails. Whatever `metadata.recovery.strategy` says, it
+/// doesn't go back to the bootstrap servers: restart it if all brokers have new host names at once.
 ///
 /// With ACLs, it needs `Write` and `Read` on the topic, `Write` on its transactional id, and `Read` on its group.
 ///
