@@ -15,6 +15,7 @@ noise, so no case may depend on which remote datacenter is nearer.
 With CONSUL_PRIMARY, dc1 runs this release of Consul on both sides. With CONSUL_SECONDARY, dc2 does.
 """
 
+import itertools
 import json
 import os
 import pathlib
@@ -27,7 +28,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from closed import with_older_names
+from closed import MANAGEMENT_POLICY, with_older_names
 from compare import Disagreement, Normalizer
 from laws import IndexLaws
 from lib import reference
@@ -206,12 +207,19 @@ class Pair:
         return self.asked[name]
 
     def start(self, *names: str) -> None:
-        for federation in self.federations:
-            for name in names:
-                federation.agents[name].launch()
+        late = [name for name in names if self.layout.secret and not is_server(name)]
+        self._launch([name for name in names if name not in late])
+        # A secondary of Consul may copy a token before its policy, and a client agent would cache it without any rights.
+        for federation, name in itertools.product(self.federations, late):
+            federation.wait_for(f"s{name[1]}", f"/v1/acl/policy/{MANAGEMENT_POLICY}")
+        self._launch(late)
         self.killed -= set(names)
         for federation in self.federations:
             federation.wait_until_ready()
+
+    def _launch(self, names: list[str]) -> None:
+        for federation, name in itertools.product(self.federations, names):
+            federation.agents[name].launch()
 
     def kill(self, *names: str) -> None:
         self.killed |= set(names)
