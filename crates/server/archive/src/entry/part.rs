@@ -81,29 +81,21 @@ fn sidecar_json(value: &Value<'_>) -> Option<Json> {
     serde_json::to_value(quorate_json::from_value::<ServiceDefinition>(json).ok()?).ok()
 }
 
-/// Since 1.15, Consul writes all settings for access logs with every service, set or not.
 fn proxy_json(value: &Value<'_>) -> Json {
-    const ACCESS_LOGS: &str = "AccessLogs";
-    let mut json = with_settings(value);
-    if let Some(Json::Array(upstreams)) = json.get_mut("Upstreams") {
-        *upstreams = field(value, "Upstreams").items().iter().map(with_settings).collect();
-    }
-    if let Some(proxy) = json.as_object_mut()
-        && let Some(Json::Object(logs)) = proxy.get_mut(ACCESS_LOGS)
-    {
-        logs.retain(|_, setting| setting.as_bool() != Some(false) && setting.as_str() != Some(""));
-        if logs.is_empty() {
-            proxy.remove(ACCESS_LOGS);
+    let mut json = with_settings(value, "Config");
+    for (list, settings) in [("Upstreams", "Config"), ("EnvoyExtensions", "Arguments")] {
+        if let Some(Json::Array(items)) = json.get_mut(list) {
+            *items = field(value, list).items().iter().map(|item| with_settings(item, settings)).collect();
         }
     }
     json
 }
 
-/// A proxy or an upstream as JSON, with all of its `Config`.
-fn with_settings(value: &Value<'_>) -> Json {
+/// A struct as JSON, with all that its field of arbitrary settings holds.
+fn with_settings(value: &Value<'_>, name: &str) -> Json {
     let mut json = to_json(value);
-    if let Some(config) = json.get_mut("Config") {
-        *config = settings_to_json(field(value, "Config"));
+    if let Some(settings) = json.get_mut(name) {
+        *settings = settings_to_json(field(value, name));
     }
     json
 }
@@ -112,7 +104,9 @@ fn from_json<T: Schema>(json: Json) -> Part<T> {
     if json.is_null() {
         return Part::default();
     }
-    let part = quorate_json::deserialize(&json).and_then(|part: T::Wire| Kept::new(&part));
-    // A part that isn't understood is stored as it is.
-    parts::read(part.map_or_else(|_| json.to_string(), Kept::into_text))
+    match quorate_json::deserialize(&json).and_then(|part: T::Wire| Kept::new(&part)) {
+        Ok(part) => parts::of(part),
+        // A part that isn't understood is stored as it is.
+        Err(_) => parts::read(json.to_string()),
+    }
 }

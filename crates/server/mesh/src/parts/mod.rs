@@ -59,9 +59,11 @@ pub fn read<T: Schema>(stored: impl Into<Box<str>>) -> Part<T> {
     Part::new(PartContent { value, stored, shown, problem })
 }
 
-/// Reads a part of a request's body.
+/// Reads a part of a request's body or of an archive. A valid one is stored as it is shown, so that equal parts have
+/// equal texts.
 pub fn of<T: Schema>(part: Kept<'_, T::Wire>) -> Part<T> {
-    read(part.into_text())
+    let part = read::<T>(part.into_text());
+    if part.problem().is_none() && part.json() != part.stored() { read(part.json()) } else { part }
 }
 
 /// A part as an answer has it.

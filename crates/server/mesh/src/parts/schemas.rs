@@ -4,7 +4,7 @@ use quorate_api::{self as api, Kept, go_json};
 use quorate_state::{AiRole, CheckMethod, Connect, Locality, NamedPort, Part, Proxy};
 use serde_json::Value;
 
-use super::shapes::{AI_ROLE, PEER_META, check};
+use super::shapes::{AI_ROLE, PEER_META, check, set_fields};
 use super::{Schema, of};
 use crate::kinds::defaults::{ACCESS_LOGS, EXTENSION};
 use crate::shape::Shape::Record;
@@ -15,8 +15,11 @@ impl Schema for Proxy {
 
     fn normalize(proxy: &mut Self::Wire) -> Result<bool, String> {
         proxy.envoy_extensions.iter().try_for_each(|it| check(it, Record(EXTENSION), "EnvoyExtensions"))?;
-        proxy.access_logs.iter().try_for_each(|it| check(it, Record(ACCESS_LOGS), "AccessLogs"))?;
-        Ok(false)
+        let Some(given) = proxy.access_logs.take() else { return Ok(false) };
+        check(&given, Record(ACCESS_LOGS), "AccessLogs")?;
+        // In Consul's structs, and so in archives, a setting that is off can't be told from one that is absent.
+        proxy.access_logs = set_fields(&given, ACCESS_LOGS);
+        Ok(proxy.access_logs != Some(given))
     }
 
     fn from_wire(proxy: Self::Wire) -> Self {
@@ -35,12 +38,13 @@ impl Schema for Connect {
     fn normalize(connect: &mut Self::Wire) -> Result<bool, String> {
         connect.peer_meta.iter().try_for_each(|it| check(it, Record(PEER_META), "PeerMeta"))?;
         let Some(given) = &mut connect.sidecar_service else { return Ok(false) };
-        let sidecar = sidecar(given).map_err(|error| format!("SidecarService: {error}"))?;
+        let mut sidecar = sidecar(given).map_err(|error| format!("SidecarService: {error}"))?;
         // Checked first, so that reading the sidecar's parts can't lead here again.
         if sidecar.connect.part().is_ok_and(|connect| connect.sidecar_service.is_some()) {
             return Err("A SidecarService cannot have a nested SidecarService".to_owned());
         }
         check_own_parts(&sidecar).map_err(|problem| format!("SidecarService.{problem}"))?;
+        sidecar.proxy = Kept::from_owned_text(of::<Proxy>(sidecar.proxy).json().to_owned());
         *given = serde_json::to_value(sidecar).map_err(|error| error.to_string())?;
         Ok(true)
     }

@@ -1,6 +1,6 @@
 //! The fields that the types of `quorate_api` leave free-form, but Consul and its Go client don't.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::shape::Shape::{Float, Int};
 use crate::shape::{Field, Shape, TEXTS, block, if_set, text};
@@ -40,6 +40,15 @@ pub(super) fn check(value: &Value, shape: Shape, name: &str) -> Result<(), Strin
         }),
         _ => Err(format!("{name} must be {}", described(shape))),
     }
+}
+
+/// The known flags and texts of a record that are set, under their usual names. `None` if there is none.
+pub(super) fn set_fields(record: &Value, fields: &[Field]) -> Option<Value> {
+    let set = record.as_object()?.iter().filter(|(_, value)| !value.is_null() && **value != false && **value != "");
+    let known = set.filter_map(|(key, value)| {
+        fields.iter().find(|field| is_key_of(key, field)).map(|field| (field.name.to_owned(), value.clone()))
+    });
+    Some(known.collect::<Map<_, _>>()).filter(|known| !known.is_empty()).map(Value::Object)
 }
 
 /// Go folds case by Unicode's rules, in which the Kelvin sign is a K, and the long s an S.

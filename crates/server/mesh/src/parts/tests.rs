@@ -27,6 +27,21 @@ fn a_sidecar_is_shown_in_the_usual_spelling() {
 }
 
 #[test]
+fn access_logs_are_shown_as_an_archive_returns_them() {
+    for (given, shown) in [
+        (json!({"a": null}), json!(null)),
+        (json!({"Enabled": false, "Path": "", "Unknown": 0}), json!(null)),
+        (json!({"enabled": true, "Type": null, "Path": "/a"}), json!({"Enabled": true, "Path": "/a"})),
+    ] {
+        let proxy = json!({"DestinationServiceName": "db", "AccessLogs": given});
+        let written = of::<Proxy>(Kept::from_owned_text(proxy.to_string()));
+        assert_eq!((&tree(&written)["AccessLogs"], written.stored()), (&shown, written.json()));
+        let connect = read::<Connect>(json!({"SidecarService": {"Proxy": proxy}}).to_string());
+        assert_eq!(tree(&connect)["SidecarService"]["Proxy"]["AccessLogs"], shown);
+    }
+}
+
+#[test]
 fn fields_of_a_wrong_type_are_stored_but_not_shown() {
     let text = r#"{"Native":true,"PeerMeta":{"sni":"a","Protocol":"tcp"},"SidecarService":{"Port":"80","Tags":["t"]}}"#;
     let connect = read::<Connect>(text);
