@@ -167,6 +167,9 @@ class Federation:
         # With ACLs, an agent's first sync is refused if the primary isn't there yet, and Consul is slow to try again.
         for name in () if self.layout.secret else self.agents:
             self.wait_for(name, f"/v1/catalog/node/{name}", lambda node: "lan_ipv4" in (node["Node"]["TaggedAddresses"] or {}))
+        # Consul 1.8 starts with legacy ACLs, which no newer server resolves, and says in its tags when it has left them.
+        for name in (it for it in self.agents if self.layout.secret and self.release(it) == reference.DEBIAN_VERSION):
+            self.wait_for(name, "/v1/agent/self", lambda own: own["Member"]["Tags"]["acls"] == "1")
         joined = [name for name, settings in self.layout.agents.items() if is_server(name) and "retry_join_wan" not in settings]
         for name in joined:
             for other in joined:
