@@ -68,15 +68,12 @@ pub(super) fn read_connect(value: &Value<'_>) -> Part<Connect> {
     from_json(json)
 }
 
-/// Consul writes every field of a sidecar and of its check, set or not, and newer releases have more of them.
+/// Consul writes every field of a sidecar, set or not, and newer releases have more of them.
 fn sidecar_json(value: &Value<'_>) -> Option<Json> {
     let mut json = to_json(value);
     let fields = json.as_object_mut()?;
     if let Some(proxy) = given(value, "Proxy") {
         fields.insert("Proxy".to_owned(), proxy_json(proxy));
-    }
-    if is_unset(field(value, "Check")) {
-        fields.remove("Check");
     }
     serde_json::to_value(quorate_json::from_value::<ServiceDefinition>(json).ok()?).ok()
 }

@@ -44,6 +44,8 @@ impl Schema for Connect {
             return Err("A SidecarService cannot have a nested SidecarService".to_owned());
         }
         check_own_parts(&sidecar).map_err(|problem| format!("SidecarService.{problem}"))?;
+        // In Consul's structs a sidecar always has a check, so an empty one can't be told from none.
+        sidecar.check.take_if(|check| *check == api::ServiceCheckDefinition::default());
         sidecar.proxy = Kept::from_owned_text(of::<Proxy>(sidecar.proxy).json().to_owned());
         *given = serde_json::to_value(sidecar).map_err(|error| error.to_string())?;
         Ok(true)

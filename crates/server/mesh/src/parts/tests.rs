@@ -42,6 +42,14 @@ fn access_logs_are_shown_as_an_archive_returns_them() {
 }
 
 #[test]
+fn a_sidecars_empty_check_is_none() {
+    for check in [json!({}), json!({"a": null}), json!({"Interval": "0s", "Header": {}})] {
+        let connect = read::<Connect>(json!({"SidecarService": {"Port": 1, "Check": check}}).to_string());
+        assert_eq!(tree(&connect), json!({"SidecarService": {"Name": "", "Port": 1}}));
+    }
+}
+
+#[test]
 fn fields_of_a_wrong_type_are_stored_but_not_shown() {
     let text = r#"{"Native":true,"PeerMeta":{"sni":"a","Protocol":"tcp"},"SidecarService":{"Port":"80","Tags":["t"]}}"#;
     let connect = read::<Connect>(text);
