@@ -251,6 +251,9 @@ def lose_the_primary(at: Pair) -> None:
     # While Consul starts to replicate, an agent can cache a token without its policies.
     for agent in at.asked.values():
         await_answer(agent, targets[1], 400)
+        # It can also fail to resolve the anonymous token, and then goes by the down policy.
+        with agent.holding("none", None):
+            await_answer(agent, targets[1], 403)
     for label, secret in (("used", used.secret), ("none", None), ("management", MANAGEMENT)):
         read_everywhere(at, label, secret, *targets)
     at.kill("s1")

@@ -94,10 +94,15 @@ def lock(both: Both) -> None:
         at["s2"].put("/v1/catalog/deregister", {"Node": "s1"})
 
 
+def sorted_lines(output: str) -> list[str]:
+    """Consul's command prints a node's output and its exit code in either order."""
+    return sorted(output.splitlines())
+
+
 @case
 def exec_through_a_server(both: Both) -> None:
     with federated(both, OPEN) as at:
-        at.command("s1", "exec", REMOTE, "echo hello")
+        at.command("s1", "exec", REMOTE, "echo hello", select=sorted_lines)
         at["s2"].get("/v1/session/list")
 
 
