@@ -1,9 +1,11 @@
 //! Runs the operator's programs. Each gets the facts of a recovery in its environment, and for its placeholders.
 
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use quorate_topology::{ClusterFilter, HookKind, InstanceKey, Kind, Picture, Policy, Recovery};
+use rustix::fs::{Access, access};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::Command;
@@ -92,6 +94,16 @@ impl Facts {
         ])
     }
 
+    /// The server that is rebuilt, and the one that it is to be a copy of.
+    pub(crate) fn of_rebuild(key: &InstanceKey, donor: &InstanceKey) -> Self {
+        Self(vec![
+            ("rebuiltHost", "REBUILT_HOST", key.host().to_owned()),
+            ("rebuiltPort", "REBUILT_PORT", key.port().to_string()),
+            ("donorHost", "DONOR_HOST", donor.host().to_owned()),
+            ("donorPort", "DONOR_PORT", donor.port().to_string()),
+        ])
+    }
+
     /// Fills in the placeholders that it knows, in one pass: what a value contains is not looked at again.
     fn fill(&self, text: &str, prepare: fn(&str) -> String) -> String {
         let mut pieces = text.split('{');
@@ -129,6 +141,20 @@ fn listed<'a>(keys: impl Iterator<Item = &'a InstanceKey>) -> String {
 /// A value without the characters that a shell would interpret, inside or outside of quotes.
 fn defused(value: &str) -> String {
     value.replace(|it: char| !it.is_ascii_alphanumeric() && !" .,:_-/@+".contains(it), "_")
+}
+
+/// The program of a hook, if it certainly can't be started.
+pub(crate) fn missing_program(hook: &Hook) -> Option<&str> {
+    let program = match &hook.command {
+        HookCommand::Program(words) => words.first().filter(|program| !program.contains('{'))?,
+        HookCommand::Shell { shell, .. } => shell,
+    };
+    let places: Vec<PathBuf> = match program.contains('/') {
+        true => vec![program.into()],
+        false => std::env::split_paths(&std::env::var_os("PATH")?).map(|directory| directory.join(program)).collect(),
+    };
+    let is_program = |path: &Path| path.is_file() && access(path, Access::EXEC_OK).is_ok();
+    (!places.iter().any(|path| is_program(path))).then_some(program)
 }
 
 /// Runs a hook until it succeeds or has no retry left. Returns the start of its output, or why it has failed.

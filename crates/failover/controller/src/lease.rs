@@ -1,7 +1,7 @@
 //! Leases: a primary that is cut off stops taking writes before the other side promotes.
 //!
 //! The agent beside a database holds the key `quorate/leases/HOST:PORT` with a session; the value is the time to live
-//! in milliseconds. If it can't renew the session for that long, it keeps the database read-only. It never makes it
+//! in milliseconds. If it can't renew the session for that long, it keeps the database fenced. It never makes it
 //! writable.
 //!
 //! Before a promotion the controller ends the session, and waits until that time has passed. An agent that is not cut
@@ -173,14 +173,14 @@ impl Database<'_> {
 
     async fn stop_writes_at(&self, key: &InstanceKey) -> Result<(), Error> {
         match self.databases.probe(key, Heartbeat::Skip).await {
+            Ok(instance) if instance.is_fenced() => return Ok(()),
             // The readers of a replica are left alone.
-            Ok(instance) if instance.is_read_only => return Ok(()),
+            Ok(instance) if instance.is_read_only && !instance.channels.is_empty() => return Ok(()),
             Err(error) if error.symptom == Symptom::Gone && key == self.name => return Ok(()),
             _ => {}
         }
-        for action in [Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients] {
-            self.databases.act(key, &action).await.map_err(|it| Error::Database { key: key.clone(), message: it.0 })?;
-        }
+        let fenced = self.databases.act(key, &Action::Fence { grace_ms: 0 }).await;
+        fenced.map_err(|error| Error::Database { key: key.clone(), message: error.0 })?;
         warn!(database = %self.name, "made the database read-only, because it has no lease");
         Ok(())
     }
@@ -269,6 +269,6 @@ mod tests {
         assert!(database.stop_writes().await.is_err());
         found.send_replace("10.0.0.1".parse().ok());
         database.stop_writes().await.unwrap();
-        assert_eq!(*databases.0.lock().unwrap(), [Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients]);
+        assert_eq!(*databases.0.lock().unwrap(), [Action::Fence { grace_ms: 0 }]);
     }
 }

@@ -1,7 +1,7 @@
 //! Works out the writes that announce primaries and replicas: orchestrator's keys, and entries of the catalog for DNS.
 //!
-//! Each database server that is announced is a node of its own with one service, whose tag is `primary.ALIAS` or
-//! `replica.ALIAS`.
+//! Each database server that is announced is a node of its own with one service, whose first tag is
+//! `primary.ALIAS` or `replica.ALIAS`. `primary-ALIAS` and `replica-ALIAS` are for the names of RFC 2782.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,12 +9,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_state::{CatalogVerb, KeyOperation, KeyValue, KeyVerb, Node, Service, State, TxnOperation};
-use quorate_topology::{Cluster, InstanceKey, Picture, Registry, Standing, Verdict};
+use quorate_topology::{Cluster, InstanceKey, Listing, Picture, Registry, listings};
 
 use crate::settings::Settings;
 
 /// Marks our nodes in the catalog. Consul's web UI shows this key, too.
 const SOURCE: (&str, &str) = ("external-source", "quorate-failover");
+const PRIMARY: &str = "primary";
+const REPLICA: &str = "replica";
 /// The most nodes that one log entry changes. The others follow with the next.
 const NODES_MAX: usize = 100;
 /// How long a promotion waits for the addresses of its primary. Without them, two of the keys are empty.
@@ -78,72 +80,93 @@ pub(crate) async fn key_steps(old: &Registry, new: &Registry, state: &State, set
     deletes.into_iter().chain(futures_util::future::join_all(due).await.into_iter().flatten().map(set)).collect()
 }
 
-/// The writes that make the catalog say what `new` and the picture do; those about primaries first.
-pub(crate) fn catalog_steps(
-    new: &Registry,
-    picture: &Picture,
-    state: &State,
-    settings: &Settings,
-) -> Vec<TxnOperation> {
-    let is_ours = |node: &Node| node.meta.get(SOURCE.0).is_some_and(|source| source == SOURCE.1);
+/// The writes that make the catalog say what the picture does; those about primaries first.
+pub(crate) fn catalog_steps(picture: &Picture, state: &State, settings: &Settings) -> Vec<TxnOperation> {
     let ours = state.instances(&settings.service).filter(|(node, _)| is_ours(node));
-    let mut listed: BTreeMap<&str, &str> =
-        ours.filter_map(|(node, it)| Some((&*node.name, &**it.tags.first()?))).collect();
+    let mut listed: BTreeMap<&str, &Service> = ours.map(|(node, service)| (&*node.name, &**service)).collect();
+    let before = |key: &InstanceKey, cluster: &Cluster| {
+        let has = |tag: String| listed.get(&*node_name(key, settings)).is_some_and(|it| it.tags.first() == Some(&tag));
+        Listing { is_primary: has(tag(PRIMARY, '.', cluster)), is_replica: has(tag(REPLICA, '.', cluster)) }
+    };
     let mut changes = Vec::new();
-    for (key, _) in new.servers() {
-        let name = format!("{}-{}-{}", settings.service, key.host().replace(':', "-"), key.port());
+    for (key, listing) in listings(picture, &settings.policy, before) {
+        let name = node_name(key, settings);
         let before = listed.remove(&*name);
-        let tag = tag(key, before, new, picture, settings);
+        let Some(service) = service(&name, key, listing, before, picture, settings) else { continue };
+        let is_new = before.is_none_or(|it| it.tags != service.tags || it.address != service.address);
         // A node that somebody else has registered under this name is left alone.
-        if tag.as_deref() != before && state.node(&name).is_none_or(|node| is_ours(node)) {
-            let is_about_primary = [tag.as_deref(), before].into_iter().flatten().any(|it| it.starts_with("primary."));
-            let steps = tag.map_or_else(|| vec![removal(&name)], |tag| registration(&name, key, tag, settings));
-            changes.push((!is_about_primary, steps));
+        if is_new && state.node(&name).is_none_or(|node| is_ours(node)) {
+            changes.push((!listing.is_primary && !before.is_some_and(is_primary), registration(key, service)));
         }
     }
-    changes.extend(listed.into_keys().map(|name| (false, vec![removal(name)])));
+    changes.extend(listed.into_iter().map(|(name, service)| (!is_primary(service), vec![removal(name)])));
     changes.sort_by_key(|(can_wait, _)| *can_wait);
     changes.into_iter().take(NODES_MAX).flat_map(|(_, steps)| steps).collect()
 }
 
-/// The tag under which a server is to be announced, if any. `before` is the one that it has.
-fn tag(
-    key: &InstanceKey,
-    before: Option<&str>,
-    new: &Registry,
-    picture: &Picture,
-    settings: &Settings,
-) -> Option<String> {
-    let (server, cluster) = (new.server(key)?, new.cluster_of(key)?);
-    let tagged = |role: &str| format!("{role}.{}", cluster.alias.to_ascii_lowercase());
-    if cluster.primary == *key {
-        return Some(tagged("primary")).filter(|tag| cluster.is_confirmed || before == Some(tag));
-    }
-    let is_in_service =
-        server.standing == Standing::Member && server.downtime.is_none() && server.maintenance.is_none();
-    let is_healthy = picture.current(key).is_some_and(|instance| {
-        instance.is_replicating() && instance.lag_s().is_some_and(|lag_s| lag_s <= settings.policy.lag_max_s)
-    });
-    // While its primary takes no writes it falls behind by nothing, and readers need it most.
-    let is_excused = picture.current(key).is_some()
-        && (new.active_recovery(cluster.id).is_some()
-            || matches!(picture.verdict(&cluster.primary), Verdict::Down(..) | Verdict::Suspected(..)))
-        && picture.current(&cluster.primary).is_none();
-    let is_cached = is_excused || picture.verdict(key) == Verdict::Unknown;
-    Some(tagged("replica")).filter(|tag| is_in_service && (is_healthy || (is_cached && before == Some(tag))))
+/// How a server is published in this state.
+pub(crate) fn listing(key: &InstanceKey, state: &State, settings: &Settings) -> Listing {
+    let name = node_name(key, settings);
+    let service = state.instances(&settings.service).find(|(node, _)| node.name == name && is_ours(node));
+    service.map_or_else(Listing::default, |(_, it)| Listing {
+        is_primary: is_primary(it),
+        is_replica: has_role(it, REPLICA),
+    })
 }
 
-fn registration(name: &str, key: &InstanceKey, tag: String, settings: &Settings) -> Vec<TxnOperation> {
-    let meta = BTreeMap::from([(SOURCE.0.to_owned(), SOURCE.1.to_owned())]);
-    let node = Node { name: name.to_owned(), address: key.host().to_owned(), meta: meta.clone(), ..Node::default() };
-    let service = Service {
+fn is_ours(node: &Node) -> bool {
+    node.meta.get(SOURCE.0).is_some_and(|source| source == SOURCE.1)
+}
+
+fn is_primary(service: &Service) -> bool {
+    has_role(service, PRIMARY)
+}
+
+fn has_role(service: &Service, role: &str) -> bool {
+    service.tags.iter().any(|tag| tag.split_once('.').is_some_and(|(first, _)| first == role))
+}
+
+fn node_name(key: &InstanceKey, settings: &Settings) -> String {
+    format!("{}-{}-{}", settings.service, key.host().replace(':', "-"), key.port())
+}
+
+fn tag(role: &str, separator: char, cluster: &Cluster) -> String {
+    format!("{role}{separator}{}", cluster.alias.to_ascii_lowercase())
+}
+
+/// The entry for a server. `before` is the one that it has.
+fn service(
+    name: &str,
+    key: &InstanceKey,
+    listing: Listing,
+    before: Option<&Service>,
+    picture: &Picture,
+    settings: &Settings,
+) -> Option<Service> {
+    let (server, cluster) = (picture.registry.server(key)?, picture.registry.cluster_of(key)?);
+    let roles = [listing.is_primary.then_some(PRIMARY), listing.is_replica.then_some(REPLICA)];
+    let separators = if cluster.alias.contains(['.', ':']) { "." } else { ".-" };
+    let tags = separators.chars().flat_map(|it| roles.into_iter().flatten().map(move |role| tag(role, it, cluster)));
+    // For a host name, DNS could only answer with a CNAME. An observer on the database's own host may see a loopback address.
+    let address = server.address.iter().flat_map(|last| &last.addresses).find(|address| !address.is_loopback());
+    Some(Service {
         node: name.to_owned(),
         id: settings.service.clone(),
         name: settings.service.clone(),
-        tags: [tag].into(),
+        tags: tags.collect(),
+        address: address.map(ToString::to_string).or(before.map(|it| it.address.clone())).unwrap_or_default(),
         port: key.port().into(),
-        meta,
+        meta: BTreeMap::from([(SOURCE.0.to_owned(), SOURCE.1.to_owned())]),
         ..Service::default()
+    })
+}
+
+fn registration(key: &InstanceKey, service: Service) -> Vec<TxnOperation> {
+    let node = Node {
+        name: service.node.clone(),
+        address: key.host().to_owned(),
+        meta: service.meta.clone(),
+        ..Node::default()
     };
     vec![TxnOperation::Node(CatalogVerb::Set, node.into()), TxnOperation::Service(CatalogVerb::Set, service.into())]
 }

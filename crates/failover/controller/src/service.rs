@@ -11,7 +11,8 @@ use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_base::panics::OrAbort as _;
 use quorate_node::Handle;
-use quorate_topology::Databases;
+use quorate_protocol::{Caller, Consistency};
+use quorate_topology::{Databases, InstanceKey, Listing};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{error, info};
@@ -22,6 +23,7 @@ use crate::messages::{Message, Ticket};
 use crate::metrics::Metrics;
 use crate::mirror::{self, Mirror};
 use crate::observer::Observer;
+use crate::publish;
 use crate::settings::Settings;
 
 /// How long the leader holds a message before it says that the call is still running. The node allows five seconds.
@@ -90,6 +92,12 @@ impl Failover {
     /// The controller, if this server leads.
     pub fn controller(&self) -> Option<Controller> {
         self.0.controller.borrow().clone()
+    }
+
+    /// How a database server is published, according to this server's own state. That needs no leader.
+    pub fn listing(&self, key: &InstanceKey) -> Option<Listing> {
+        let state = self.node().view_now(&Caller::itself(), Consistency::STALE)?;
+        Some(publish::listing(key, &state, &self.0.context.settings))
     }
 
     /// Copies the keys that name primaries to a second store whenever this server leads. Runs until dropped.

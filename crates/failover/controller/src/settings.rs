@@ -1,6 +1,7 @@
 //! The settings of failover. They should be the same on all servers, since any may become the leader.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_topology::{HookKind, InstanceKey, Policy};
@@ -18,12 +19,21 @@ pub struct Settings {
     pub key_prefix: String,
     /// The service under which database servers are registered: `primary.ALIAS.SERVICE.service.consul`. Default `db`.
     pub service: String,
+    /// Where a rebuild saves the binary logs of a diverged server, on the leader. Without it, only force rebuilds one.
+    pub save_directory: Option<PathBuf>,
 }
 
 impl Default for Settings {
     fn default() -> Self {
         let (key_prefix, service) = ("mysql/master".to_owned(), "db".to_owned());
-        Self { policy: Policy::default(), seeds: Vec::new(), hooks: BTreeMap::new(), key_prefix, service }
+        Self {
+            policy: Policy::default(),
+            seeds: Vec::new(),
+            hooks: BTreeMap::new(),
+            key_prefix,
+            service,
+            save_directory: None,
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt as _, stream};
 use quorate_failover::Controller;
-use quorate_topology::{Action, Cluster, InstanceKey, Picture, Symptom, Verdict, forecast, outage};
+use quorate_topology::{Action, Cluster, InstanceKey, Picture, Review, Symptom, Verdict};
 use serde::Serialize;
 
 use crate::answer::{Answer, Outcome};
@@ -37,18 +37,10 @@ pub(crate) async fn run(controller: &Controller, arguments: &Arguments) -> Outco
 }
 
 async fn review(cluster: &Cluster, picture: &Picture, controller: &Controller) -> Report {
-    let policy = &controller.settings().policy;
-    let (mut problems, mut risks) = (Vec::new(), Vec::new());
-    if let Some(replica) = picture.replica_ahead_of(&cluster.primary) {
-        problems.push(format!(
-            "{}: it has lost transactions that {replica} has. Remedy: force-master-failover",
-            cluster.primary
-        ));
-    }
-    for (key, server) in picture.registry.servers_of(cluster.id) {
-        let error =
-            picture.sightings.get(key).and_then(|it| it.error.as_ref()).filter(|_| picture.current(key).is_none());
-        problems.extend(error.map(|error| format!("{key}: probes fail: {error}")));
+    let Review { outage, successor, would_fail_over, is_unfenced, mut problems, mut risks } =
+        quorate_topology::review(cluster, picture, &controller.settings().policy);
+    problems.extend(controller.missing_hooks());
+    for (key, _) in picture.registry.servers_of(cluster.id) {
         let reviews = match picture.verdict(key) {
             _ if picture.current(key).is_some() => &[Action::ReviewPrivileges, Action::ReviewSettings][..],
             Verdict::Suspected(Symptom::Refusing, _) => &[Action::ReviewPrivileges],
@@ -61,33 +53,15 @@ async fn review(cluster: &Cluster, picture: &Picture, controller: &Controller) -
                 Err(error) => list.push(error.to_string()),
             }
         }
-        match picture.current(key).filter(|it| it.group.is_none()).map(|it| (*key == cluster.primary, it.is_read_only))
-        {
-            Some((true, true)) => {
-                problems.push(format!("{key}: it is read-only. Remedy: quorate failover set-writeable -i {key}"))
-            }
-            Some((false, false)) => {
-                risks.push(format!("{key}: it is writable, and not the primary. Remedy: SET GLOBAL read_only = ON"))
-            }
-            _ => {}
-        }
-        if server.may_have_diverged {
-            risks.push(format!("{key}: it came back writable without its last transactions. Remedy: rebuild it"));
-        }
-        let errant = picture.errant(key);
-        if !errant.is_empty() {
-            risks.push(format!(
-                "{key}: it has errant transactions ({errant}). Remedy: rebuild it, or gtid-errant-reset-master"
-            ));
-        }
     }
-    let (outage, forecast) = (outage(cluster, picture, policy), forecast(cluster, picture, policy));
-    let status = match &outage {
-        Some(_) => "critical",
-        None if forecast.is_err() || !problems.is_empty() => "warning",
-        None => "passing",
+    let status = if outage.is_some() || is_unfenced {
+        "critical"
+    } else if !would_fail_over || !problems.is_empty() {
+        "warning"
+    } else {
+        "passing"
     };
     let (cluster_alias, cluster_name) = (cluster.alias.clone(), cluster.primary.clone());
-    let (successor, obstacle) = (forecast.clone().ok(), forecast.err());
+    let (successor, obstacle) = (successor.clone().ok(), successor.err());
     Report { cluster_alias, cluster_name, status, outage, successor, obstacle, problems, risks }
 }

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use hyper::{HeaderMap, StatusCode};
+use quorate_failover::Failover;
 use quorate_node::Handle;
 use quorate_protocol::{Body, Caller, Govern, PoolRequest, Refusal, Reply, Request, Role, Server, Status};
-use quorate_topology::Refused;
+use quorate_topology::{InstanceKey, Listing, Refused};
 use serde_json::{Value, json};
 
 use crate::answer::{Answer, Outcome, refused};
@@ -22,6 +23,7 @@ pub(crate) type Plan = fn(&Status, &Arguments) -> Result<Body, Refused>;
 
 /// This server at the moment of a request.
 pub(crate) struct Here<'a> {
+    failover: &'a Failover,
     status: Status,
     /// Whether it leads and holds its lease.
     leads: bool,
@@ -33,14 +35,15 @@ pub(crate) struct Here<'a> {
 }
 
 impl<'a> Here<'a> {
-    pub(crate) fn of(node: &Handle, headers: &'a HeaderMap) -> Self {
+    pub(crate) fn of(failover: &'a Failover, headers: &'a HeaderMap) -> Self {
+        let node = failover.node();
         let leads = node.leads();
         // A check must never wait.
         let healthy_members = match leads.then(|| ask(node, Body::Servers).now_or_never()).flatten() {
             Some(Ok(Reply::Servers(all))) => all.into_iter().filter(|it| it.healthy).map(|it| it.address).collect(),
             _ => Vec::new(),
         };
-        Self { status: node.status(), leads, is_healthy: node.readiness().is_ok(), healthy_members, headers }
+        Self { failover, status: node.status(), leads, is_healthy: node.readiness().is_ok(), healthy_members, headers }
     }
 
     fn itself(&self) -> Option<&Server> {
@@ -78,6 +81,26 @@ pub(crate) fn leader_check(here: &Here, arguments: &Arguments) -> Outcome {
     let status = otherwise.parse().ok().filter(|status: &StatusCode| (200..600).contains(&status.as_u16()));
     let status = status.ok_or_else(|| Refused(format!("{otherwise:?} is no status from 200 to 599")))?;
     Ok(if here.leads { Answer::bare("OK") } else { Answer::bare("Not leader").with_status(status) })
+}
+
+pub(crate) fn primary_check(here: &Here, arguments: &Arguments) -> Outcome {
+    role_check(here, arguments, |listing| listing.is_primary, "Not the primary")
+}
+
+pub(crate) fn replica_check(here: &Here, arguments: &Arguments) -> Outcome {
+    role_check(here, arguments, |listing| listing.is_replica, "Not a fresh replica")
+}
+
+/// Says what DNS says on this server. Without a leader that stays as it is, so an election takes no database out of service.
+fn role_check(here: &Here, arguments: &Arguments, has_role: fn(Listing) -> bool, otherwise: &str) -> Outcome {
+    let key: InstanceKey = arguments.text("name")?.parse().map_err(refused)?;
+    let listing =
+        here.failover.listing(&key).ok_or_else(|| refused("this server has no current data; ask a different one"))?;
+    Ok(if has_role(listing) {
+        Answer::bare("OK")
+    } else {
+        Answer::bare(otherwise).with_status(StatusCode::SERVICE_UNAVAILABLE)
+    })
 }
 
 pub(crate) fn raft_health(here: &Here, _: &Arguments) -> Outcome {

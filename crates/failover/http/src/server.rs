@@ -141,10 +141,11 @@ impl Server {
         if handler.is_mutation() {
             tracing::info!(%peer, user = call.user, operation = arguments.operation, "change requested over HTTP");
         }
-        let node = self.failover.node();
         let outcome = match handler {
             Handler::Absent(reason) => Err(refused(reason)),
-            Handler::Check(answer) | Handler::Local(answer) => answer(&Here::of(node, &head.headers), &arguments),
+            Handler::Check(answer) | Handler::Local(answer) => {
+                answer(&Here::of(&self.failover, &head.headers), &arguments)
+            }
             Handler::Govern(plan) => self.govern(plan, &arguments, &call).await,
             _ => self.ask_leader(&call, handler).await,
         };

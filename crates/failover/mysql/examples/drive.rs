@@ -84,7 +84,7 @@ fn action(words: &[&str]) -> Result<Action, Box<dyn Error>> {
         "Kill" => Action::Kill(first.parse()?),
         "TryFollowing" => Action::TryFollowing(first.parse()?, [].into()),
         "ReviewPrivileges" => Action::ReviewPrivileges,
-        "StopPrivilegedWrites" => Action::StopPrivilegedWrites,
+        "Fence" => Action::Fence { grace_ms: first.parse()? },
         "SetSemiSyncSource" => Action::SetSemiSyncSource(first.parse()?),
         "SetSemiSyncReplica" => Action::SetSemiSyncReplica(first.parse()?),
         "InjectEmpty" => Action::InjectEmpty(Gtids::parse(&first)?),

@@ -1,32 +1,24 @@
 //! Connections to servers. Nothing here has a time-out: the callers do.
 
 use std::collections::HashMap;
-use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_base::Host;
-use quorate_base::network::Stream;
 use quorate_base::panics::OrAbort as _;
-use quorate_tls::explain_io;
 use quorate_topology::{InstanceKey, LastAddress, Symptom, Version};
-use rustls::pki_types::ServerName;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep};
-use tokio_rustls::TlsConnector;
 
 use crate::dialect::{Dialect, GREETING, VARIABLES};
 use crate::failure::Failure;
+use crate::link::Link;
+use crate::logins::Logins;
 use crate::reading::identity;
 use crate::rows::Rows;
-use crate::wire::{ANSWER_BYTES_MAX, Greeting, Login, Reader, Step};
-use crate::{Account, InvalidSettings, Settings, TlsMode, tls};
+use crate::wire::Reader;
+use crate::{InvalidSettings, Settings};
 
-/// The most packets of a server in one login. The longest has four.
-const LOGIN_STEPS_MAX: usize = 8;
-/// How much is read at once. The answers to most probes fit.
-const READ_BYTES: usize = 8 << 10;
 /// How many of a name's addresses are remembered.
 const ADDRESSES_MAX: usize = 4;
 
@@ -39,10 +31,8 @@ pub(crate) struct Route {
 
 /// Opens connections.
 pub(crate) struct Connector {
-    account: Account,
-    mode: TlsMode,
-    tls: Option<TlsConnector>,
-    host: Host,
+    logins: Arc<Logins>,
+    pub(crate) host: Host,
     /// How long a name may take to resolve, if its last address is known, or a connection to become free. Most of a
     /// probe's time is left then.
     step_timeout: Duration,
@@ -51,10 +41,8 @@ pub(crate) struct Connector {
 
 impl Connector {
     pub(crate) fn new(settings: &Settings, host: Host) -> Result<Self, InvalidSettings> {
-        let mode = settings.tls.mode;
-        let tls = (mode != TlsMode::Off).then(|| tls::connector(&settings.tls)).transpose().map_err(InvalidSettings)?;
-        let (account, step_timeout) = (settings.account.clone(), settings.probe_timeout / 4);
-        Ok(Self { account, mode, tls, host, step_timeout, last_addresses: Mutex::default() })
+        let (logins, step_timeout) = (Logins::new(settings, host.clone())?, settings.probe_timeout / 4);
+        Ok(Self { logins, host, step_timeout, last_addresses: Mutex::default() })
     }
 
     /// Sets or forgets where to look for a server whose name does not resolve.
@@ -116,57 +104,7 @@ impl Connector {
     }
 
     async fn log_in(&self, key: &InstanceKey, addresses: &[SocketAddr]) -> Result<Connection, Failure> {
-        let (mut link, mut login) = self.open(&self.account, key, addresses).await?;
-        link.send(&login.request()).await?;
-        for _ in 0..LOGIN_STEPS_MAX {
-            match login.step(link.receive().await?)? {
-                Step::Done => return Connection::new(link).await,
-                Step::Wait => {}
-                Step::Send(packet) => link.send(&packet).await?,
-            }
-        }
-        Err("the server does not end the login".to_owned().into())
-    }
-
-    /// Connects, reads the greeting, and starts TLS.
-    async fn open<'a>(
-        &self,
-        account: &'a Account,
-        key: &InstanceKey,
-        addresses: &[SocketAddr],
-    ) -> Result<(Link, Login<'a>), Failure> {
-        let (mut tls, mut seed) = (self.tls.as_ref(), [0; _]);
-        self.host.random.fill(&mut seed);
-        loop {
-            let mut link = Link::new(self.reach(addresses).await?, 0);
-            let greeting = Greeting::read(link.receive().await?)?;
-            let mut login = Login::new(&greeting, account, seed);
-            let connector = match tls.take() {
-                Some(connector) if greeting.offers_tls => connector,
-                Some(_) if self.mode != TlsMode::Preferred => return Err("it does not offer TLS".to_owned().into()),
-                _ => return Ok((link, login)),
-            };
-            link.send(&login.start_tls()).await?;
-            match link.encrypted(connector, key).await {
-                // Old servers have only versions or ciphers that we don't.
-                Err(_) if self.mode == TlsMode::Preferred => {}
-                result => return Ok((result?, login)),
-            }
-        }
-    }
-
-    /// Connects to the first address that accepts.
-    async fn reach(&self, addresses: &[SocketAddr]) -> Result<Box<dyn Stream>, Failure> {
-        let mut failure = Failure::new(Symptom::Untried, "the name has no address");
-        for address in addresses {
-            match self.host.network.connect(*address).await {
-                Ok(stream) => return Ok(stream),
-                // A refusal over IPv4 says more than our own lack of IPv6.
-                Err(error) if failure.symptom == Symptom::Untried => failure = error.into(),
-                Err(_) => {}
-            }
-        }
-        Err(failure)
+        Connection::new(self.logins.log_in(key, addresses).await?).await
     }
 }
 
@@ -177,71 +115,9 @@ async fn resolve(key: &InstanceKey) -> Result<Vec<SocketAddr>, Failure> {
     }
 }
 
-/// A stream of packets. Each begins with three bytes of length, and its number within the exchange.
-struct Link {
-    stream: Box<dyn Stream>,
-    received: Vec<u8>,
-    /// How much of that was taken.
-    taken: usize,
-    sequence: u8,
-}
-
-impl Link {
-    fn new(stream: Box<dyn Stream>, sequence: u8) -> Self {
-        Self { stream, received: Vec::new(), taken: 0, sequence }
-    }
-
-    async fn encrypted(self, connector: &TlsConnector, key: &InstanceKey) -> Result<Self, Failure> {
-        let name = ServerName::try_from(key.host().to_owned());
-        let name = name.map_err(|_| Failure::new(Symptom::Untried, "no certificate can have this name"))?;
-        // It has greeted us, so it lives, even if it hangs up now.
-        let stream =
-            connector.connect(name, self.stream).await.map_err(|error| format!("TLS: {}", explain_io(&error)))?;
-        Ok(Self::new(Box::new(stream), self.sequence))
-    }
-
-    async fn send(&mut self, packet: &[u8]) -> Result<(), Failure> {
-        if packet.len() >= ANSWER_BYTES_MAX {
-            return Err(format!("the statement has more than {ANSWER_BYTES_MAX} bytes").into());
-        }
-        let head = packet.len() as u32 | u32::from(self.sequence) << 24;
-        self.sequence = self.sequence.wrapping_add(1);
-        self.stream.write_all(&[&head.to_le_bytes(), packet].concat()).await?;
-        Ok(self.stream.flush().await?)
-    }
-
-    async fn receive(&mut self) -> Result<&[u8], Failure> {
-        loop {
-            if let Some((&[low, middle, high, sequence], rest)) = self.received[self.taken..].split_first_chunk()
-                && let length = u32::from_le_bytes([low, middle, high, 0]) as usize
-                && rest.len() >= length
-            {
-                (self.sequence, self.taken) = (sequence.wrapping_add(1), self.received.len() - rest.len() + length);
-                return Ok(&self.received[self.taken - length..self.taken]);
-            }
-            self.received.drain(..std::mem::take(&mut self.taken));
-            self.received.reserve(READ_BYTES);
-            if self.stream.read_buf(&mut self.received).await? == 0 {
-                return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
-            }
-        }
-    }
-
-    /// Frees the buffer. Most connections are idle most of the time.
-    fn rest(&mut self) {
-        self.received = self.received[std::mem::take(&mut self.taken)..].to_vec();
-    }
-
-    /// Starts an exchange.
-    async fn command(&mut self, command: u8, text: &str) -> Result<(), Failure> {
-        self.sequence = 0;
-        self.send(&[&[command], text.as_bytes()].concat()).await
-    }
-}
-
 /// A session on a server. It must be dropped if a call was abandoned, or has failed without a code.
 pub(crate) struct Connection {
-    link: Link,
+    pub(crate) link: Link,
     /// Its id in the process list.
     pub(crate) id: u64,
     pub(crate) version: Version,
@@ -266,7 +142,7 @@ impl Connection {
     /// columns.
     pub(crate) async fn query_all(&mut self, statements: &str) -> Result<Vec<Rows>, Failure> {
         const QUERY: u8 = 3;
-        self.link.command(QUERY, statements).await?;
+        self.link.command(QUERY, statements.as_bytes()).await?;
         let mut reader = Reader::default();
         loop {
             if let Some(answers) = reader.feed(self.link.receive().await?)? {
@@ -294,9 +170,13 @@ impl Connection {
         self.query_all(statements).await.map(drop)
     }
 
-    /// Says goodbye, without which the server logs a warning. Waits for no answer.
-    pub(crate) async fn close(mut self) {
-        const QUIT: u8 = 1;
-        let _ = self.link.command(QUIT, "").await;
+    /// Says goodbye.
+    pub(crate) async fn close(self) {
+        self.link.close().await;
+    }
+
+    /// Keeps the session, with its locks, until it is killed or the server is gone.
+    pub(crate) async fn stay_open(mut self) {
+        drop(self.link.receive().await);
     }
 }

@@ -1,4 +1,4 @@
-//! What changes seldom and costs more to read: purged transactions, filters and events.
+//! What changes seldom and costs more to read: purged transactions, filters, events and emptied tables.
 //!
 //! Like labels, they use what is left of a probe's time, and never fail it.
 
@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use crate::connection::Connection;
 use crate::dialect::{PROBE_MARK, literal};
 use crate::failure::Failure;
+use crate::memory_tables::Emptied;
 use crate::options;
 use crate::reading::Answers;
 use crate::rows::Rows;
@@ -33,6 +34,7 @@ pub(crate) struct Details {
     purged: Option<Gtids>,
     filters: Option<String>,
     events: Vec<(String, String)>,
+    emptied: Emptied,
 }
 
 impl Details {
@@ -51,6 +53,7 @@ impl Details {
     pub(crate) fn add_to(&self, instance: &mut Instance) {
         instance.has_details = self.are_read;
         instance.events.enabled.clone_from(&self.events);
+        instance.emptied = self.emptied.among(instance);
         instance.filters = instance.filters.take().or_else(|| self.filters.clone());
         if let Some(purged) = &self.purged {
             instance.purged = purged.clone();
@@ -84,7 +87,7 @@ impl Details {
             self.purged = Some(purged(connection, answers).await?);
         }
         self.are_read = true;
-        Ok(())
+        self.emptied.read(connection, instance).await
     }
 }
 

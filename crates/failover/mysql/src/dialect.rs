@@ -21,17 +21,21 @@ pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LI
     'super_read_only', 'log_bin', 'binlog_format', 'binlog_row_image', 'log_slave_updates', 'log_replica_updates', \
     'gtid_mode', 'slave_parallel_workers', 'replica_parallel_workers', 'group_replication_group_name', \
     'group_replication_single_primary_mode', 'event_scheduler', 'tx_read_only', 'transaction_read_only', \
-    'offline_mode', 'max_connections') OR Variable_name LIKE 'replicate%db' OR Variable_name LIKE 'replicate%table'";
+    'offline_mode', 'max_connections', 'gtid_strict_mode', 'wsrep_on', 'wsrep_gtid_mode') OR Variable_name LIKE 'replicate%db' OR Variable_name LIKE 'replicate%table'";
 pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name LIKE 'Rpl_semi_sync%status' OR Variable_name \
     LIKE 'Rpl_semi_sync%clients' OR Variable_name LIKE 'Rpl_semi_sync%wait_sessions' \
     OR Variable_name LIKE 'Rpl_semi_sync%yes_tx' \
-    OR Variable_name IN ('Uptime', 'Threads_connected', 'group_replication_primary_member')";
+    OR Variable_name IN ('Uptime', 'Threads_connected', 'group_replication_primary_member', \
+    'wsrep_cluster_size', 'wsrep_cluster_state_uuid', 'wsrep_ready')";
 /// MySQL's heartbeats, which MariaDB shows with the channel, and the options that it shows nowhere else.
 pub(crate) const HEARTBEATS: &str = "SELECT c.*, a.*, COUNT_RECEIVED_HEARTBEATS \
     FROM performance_schema.replication_connection_configuration c \
     JOIN performance_schema.replication_applier_configuration a USING (CHANNEL_NAME) \
     JOIN performance_schema.replication_connection_status USING (CHANNEL_NAME)";
 pub(crate) const MEMBERS: &str = "SELECT * FROM performance_schema.replication_group_members";
+/// Takes the lock that stops all commits of MariaDB, and a named one by which [`Dialect::gtids`] finds the session.
+pub(crate) const TAKE_FENCE_LOCK: &str = "SET SESSION lock_wait_timeout = 2, wait_timeout = 31536000; \
+    FLUSH LOCAL TABLES WITH READ LOCK; SELECT GET_LOCK('quorate_fence', 0)";
 /// The channel with which a server tries whether it could replicate. It is no part of the topology.
 pub(crate) const TRIAL_CHANNEL: &str = "quorate_trial";
 
@@ -84,7 +88,8 @@ impl Dialect {
     /// `SHOW VARIABLES` would cut long sets.
     pub(crate) fn gtids(self) -> &'static str {
         if self.is_mariadb() {
-            "SELECT @@global.gtid_binlog_state AS executed, @@global.gtid_slave_pos AS applied"
+            "SELECT @@global.gtid_binlog_state AS executed, @@global.gtid_slave_pos AS applied, \
+             IS_USED_LOCK('quorate_fence') AS fence"
         } else {
             "SELECT @@global.gtid_executed AS executed, @@global.gtid_purged AS purged"
         }

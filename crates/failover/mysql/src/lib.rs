@@ -5,7 +5,7 @@
 //! conversations.
 //!
 //! An observer keeps one connection to each server for probes, and a second one to a primary for heartbeat writes.
-//! Each action has a connection of its own, so nothing waits for it.
+//! Each action has a connection of its own, so nothing waits for it. That of a fence on MariaDB stays open, and holds a lock.
 //!
 //! # What can block
 //!
@@ -31,7 +31,10 @@ mod dialect;
 mod failure;
 mod heartbeat;
 mod labels;
+mod link;
 mod locks;
+mod logins;
+mod memory_tables;
 mod options;
 mod probe;
 mod reading;

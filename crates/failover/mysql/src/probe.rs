@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
-use quorate_topology::{Channel, Instance, InstanceKey, Labels, ProbeError, Symptom, Writes};
+use quorate_topology::{Channel, GroupKind, Instance, InstanceKey, Labels, ProbeError, Symptom, Writes};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::connection::{Connection, Connector};
@@ -191,14 +191,20 @@ impl Probe<'_> {
         if answers.has_group() {
             answers.members = connection.query(dialect::MEMBERS).await?;
         }
-        let instance = answers.instance(naming, replica_search)?;
+        let mut instance = answers.instance(naming, replica_search)?;
+        let ours = self.settings.replication_account.as_ref().map(|account| account.user.as_str());
+        for channel in &mut instance.channels {
+            channel.has_our_account = Some(answers.channel_row(&channel.name).get("source_user")) == ours;
+        }
         Ok((answers, instance))
     }
 
     /// Says what became of the last heartbeat write, and starts the next.
     fn write(&self, answers: &Answers, instance: &Instance) -> Writes {
         let beats = &mut self.kept().beats;
-        let Some(writer) = self.writer.filter(|_| !instance.is_read_only && answers.is_at_top()) else {
+        // The leader may not know yet that this is Galera, which passes even unlogged writes on.
+        let is_galera = instance.group.as_ref().is_some_and(|group| group.kind == GroupKind::Galera);
+        let Some(writer) = self.writer.filter(|_| !instance.is_read_only && answers.is_at_top() && !is_galera) else {
             // A probe that only reads may come between two that write.
             if instance.is_read_only {
                 *beats = Beats::default();

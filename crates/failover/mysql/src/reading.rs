@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use quorate_topology::{
-    Binlog, BinlogFormat, Channel, Events, Flavor, Group, Gtids, Instance, InstanceKey, Position, SemiSync, Thread,
-    ThreadError, Version,
+    Binlog, BinlogFormat, Channel, Events, Flavor, Group, GroupKind, Gtids, Instance, InstanceKey, Position, SemiSync,
+    Thread, ThreadError, Version,
 };
 
 use crate::dialect::TRIAL_CHANNEL;
@@ -63,7 +63,7 @@ impl Answers {
     pub fn instance(&self, naming: Naming, search: ReplicaSearch) -> Result<Instance, String> {
         let variables = self.variables.first();
         let server_id = variables.number("server_id").ok_or("the server has not given its server_id")?;
-        let uuid = variables.text("server_uuid");
+        let (uuid, executed) = (variables.text("server_uuid"), self.executed()?);
         Ok(Instance {
             identity: identity(variables),
             own_name: self.own_name(naming),
@@ -73,19 +73,21 @@ impl Answers {
             is_read_only: variables.is_on("read_only"),
             is_super_read_only: variables.has("super_read_only").then(|| variables.is_on("super_read_only")),
             is_transaction_read_only: self.is_mariadb() && is_transaction_read_only(variables),
+            has_fence_lock: self.gtids.first().has("fence").then(|| self.fence_holder().is_some()),
             is_offline: variables.is_on("offline_mode"),
             is_crowded: self.spare_connections() <= 0,
             binlog: variables.is_on("log_bin").then(|| self.binlog()),
             has_gtids: self.is_mariadb() || variables.is_on("gtid_mode"),
             gtid_mode: variables.text("gtid_mode"),
-            executed: self.executed()?,
+            is_gtid_strict: variables.is_on("gtid_strict_mode"),
             purged: gtids(self.gtids.first(), "purged")?,
             filters: self.is_mariadb().then(|| options::filters(|name| variables.get(name))),
             events: Events { is_scheduler_on: variables.is_on("event_scheduler"), enabled: Vec::new() },
             channels: self.channels()?,
             replicas: self.replicas(search),
             semi_sync: self.semi_sync(),
-            group: self.group(&uuid),
+            group: self.galera().or_else(|| self.group(&uuid, &executed)),
+            executed,
             uuid,
             ..Instance::default()
         })
@@ -106,6 +108,11 @@ impl Answers {
     pub(crate) fn channel_row(&self, name: &str) -> Row<'_> {
         let column = if self.is_mariadb() { "connection_name" } else { "channel_name" };
         self.channel_rows().find(|row| row.get(column) == name).unwrap_or_default()
+    }
+
+    /// The session that holds the lock of a fence.
+    pub(crate) fn fence_holder(&self) -> Option<u64> {
+        self.gtids.first().number("fence")
     }
 
     /// The last error of the trial channel's receiver; `None` if there is no such channel.
@@ -200,6 +207,7 @@ impl Answers {
             source: key(row, "source_host", "source_port"),
             detached_from: row.get("source_host").strip_prefix("//").and_then(detached),
             has_account: !row.get("source_user").is_empty(),
+            has_our_account: false,
             uses_tls: row.is_on("source_ssl_allowed"),
             uses_gtids: row.is_on("auto_position") || !matches!(row.get("using_gtid"), "" | "No"),
             receiver: thread(row.get("replica_io_running")),
@@ -280,7 +288,21 @@ impl Answers {
         }
     }
 
-    fn group(&self, uuid: &str) -> Option<Group> {
+    /// Its other nodes are not listed. They are found like any server, or not at all.
+    fn galera(&self) -> Option<Group> {
+        let (variables, status) = (self.variables.first(), self.status.first());
+        let is_node = variables.is_on("wsrep_on") || status.number::<u32>("wsrep_cluster_size") > Some(0);
+        is_node.then(|| Group {
+            kind: GroupKind::Galera,
+            has_own_gtids: self.is_mariadb() && !variables.is_on("wsrep_gtid_mode"),
+            name: status.text("wsrep_cluster_state_uuid"),
+            state: if status.is_on("wsrep_ready") { "ONLINE" } else { "OFFLINE" }.to_owned(),
+            is_primary: true,
+            ..Group::default()
+        })
+    }
+
+    fn group(&self, uuid: &str, executed: &Gtids) -> Option<Group> {
         let variables = self.variables.first();
         let own = self.members.iter().find(|member| member.get("member_id") == uuid).unwrap_or_default();
         let is_single_primary = variables.is_on("group_replication_single_primary_mode");
@@ -293,10 +315,16 @@ impl Answers {
         };
         let name = |member| key(member, "member_host", "member_port");
         let others = self.members.iter().filter(|member| member.get("member_id") != uuid);
-        self.has_group().then(|| Group {
-            name: variables.text("group_replication_group_name"),
+        let state = Some(own.text("member_state")).filter(|it| !it.is_empty()).unwrap_or("OFFLINE".to_owned());
+        // A group numbers its transactions under its name. Without any of those, the name was set but never used.
+        let group_name = variables.text("group_replication_group_name");
+        let is_used = state != "OFFLINE" || !executed.written_on(&group_name, 0).is_empty();
+        (self.has_group() && is_used).then(|| Group {
+            kind: GroupKind::Replication,
+            has_own_gtids: false,
+            name: group_name,
             is_single_primary,
-            state: if own.has("member_state") { own.text("member_state") } else { "OFFLINE".to_owned() },
+            state,
             is_primary: is_primary(&own),
             primary: self.members.iter().find(is_primary).filter(|_| is_single_primary).and_then(name),
             members: others.filter_map(name).take(NEIGHBOURS_MAX).collect(),
@@ -322,7 +350,8 @@ fn is_trial(channel: Row) -> bool {
 
 /// Whether positions and GTIDs both say that all that has arrived is applied.
 pub(crate) fn has_caught_up(channel: &Channel, executed: &Gtids) -> bool {
-    let has_nothing = channel.received_position.file.is_empty();
+    // There is no file before anything has arrived, and no offset with MariaDB's InnoDB binary log.
+    let has_nothing = channel.received_position.file.is_empty() || channel.received_position.offset == 0;
     (has_nothing || channel.applied_position >= channel.received_position) && channel.received.beyond(executed) == 0
 }
 

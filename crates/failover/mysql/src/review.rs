@@ -8,7 +8,18 @@ use crate::rows::{Row, Rows};
 
 /// The variables that a probe does not read.
 pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'rpl_semi_sync%wait_point' \
-    OR Variable_name IN ('sync_binlog', 'innodb_flush_log_at_trx_commit', 'gtid_strict_mode', 'report_host')";
+    OR Variable_name IN ('sync_binlog', 'innodb_flush_log_at_trx_commit', 'gtid_strict_mode', 'report_host', \
+    'binlog_storage_engine')";
+/// MariaDB shows its option `init_rpl_role` only as this.
+pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_status'";
+
+/// The answers to those two, and the server's answer about the end of its binary log.
+#[derive(Clone, Copy)]
+pub(crate) struct Shown<'a> {
+    pub(crate) variables: Row<'a>,
+    pub(crate) status: Row<'a>,
+    pub(crate) binlog: Row<'a>,
+}
 
 /// The global privileges that all commands need between them. docs/operating/failover.md has the same.
 fn global_privileges(dialect: Dialect) -> Vec<&'static str> {
@@ -54,14 +65,9 @@ pub(crate) fn privileges(grants: &Rows, account: &str, dialect: Dialect, setting
     lines.collect()
 }
 
-/// A line for each risky setting. `binlog` is the server's answer about the end of its binary log.
-pub(crate) fn settings(
-    instance: &Instance,
-    variables: Row,
-    binlog: Row,
-    dialect: Dialect,
-    own: &Settings,
-) -> Vec<String> {
+/// A line for each risky setting.
+pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own: &Settings) -> Vec<String> {
+    let Shown { variables, status, binlog } = shown;
     let (sync, is_primary) = (&instance.semi_sync, instance.channels.is_empty());
     let set = |assignment: &str| format!("SET GLOBAL {assignment}");
     let restart = |option: &str| format!("restart it with {option}");
@@ -81,7 +87,7 @@ pub(crate) fn settings(
         ),
         (variables.get("report_host").is_empty(), "it may not be found as a replica", restart("report_host")),
         (
-            variables.get("sync_binlog") != "1",
+            variables.get("sync_binlog") != "1" && variables.get("binlog_storage_engine").is_empty(),
             "a power cut can take transactions out of its binary log",
             set("sync_binlog = 1"),
         ),
@@ -104,6 +110,13 @@ pub(crate) fn settings(
             sync.is_source_enabled && variables.get("rpl_semi_sync_source_wait_point") == "AFTER_COMMIT",
             "clients can read commits that a failover loses",
             semi_sync("wait_point = AFTER_SYNC"),
+        ),
+        (
+            dialect.is_mariadb()
+                && (sync.is_source_enabled || sync.is_replica_enabled)
+                && status.get("rpl_status") == "AUTH_MASTER",
+            "after a crash as a primary it keeps commits that no replica has, and can't rejoin",
+            restart("init_rpl_role = SLAVE"),
         ),
         (
             is_primary && own.replication_account.is_none(),

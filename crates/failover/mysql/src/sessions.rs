@@ -82,6 +82,35 @@ impl<'a> Session<'a> {
         !(self.is_sleeping() || is_reading || self.waits_for_global_lock())
     }
 
+    /// Its statement, as far as the list shows it.
+    pub(crate) fn statement(self) -> &'a str {
+        self.0.get("info")
+    }
+
+    /// Whether its statement certainly changes something.
+    pub(crate) fn is_writing(self) -> bool {
+        self.changes_schema() || self.starts_with(&["INSERT", "UPDATE", "DELETE", "REPLACE", "LOAD", "CALL"])
+    }
+
+    /// Whether its statement changes or rebuilds a table.
+    pub(crate) fn changes_schema(self) -> bool {
+        self.starts_with(&["ALTER", "CREATE", "DROP", "OPTIMIZE", "RENAME", "TRUNCATE"])
+    }
+
+    fn starts_with(self, verbs: &[&str]) -> bool {
+        let mut statement = self.statement().trim_start();
+        while let Some((_, rest)) = statement.strip_prefix("/*").and_then(|rest| rest.split_once("*/")) {
+            statement = rest.trim_start();
+        }
+        let first = statement.split(|it: char| !it.is_ascii_alphabetic()).next().unwrap_or_default();
+        verbs.iter().any(|verb| first.eq_ignore_ascii_case(verb))
+    }
+
+    /// Whether it has come over the network. One on a Unix socket has no port, and is from `localhost`.
+    pub(crate) fn is_remote(self) -> bool {
+        self.0.get("host") != "localhost"
+    }
+
     pub(crate) fn is_idle_worker(self) -> bool {
         self.is_internal() && self.is_in(&["waiting for work from sql thread", "waiting for an event from coordinator"])
     }

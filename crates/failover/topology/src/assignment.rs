@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::observations::{ObserverId, Verdict};
-use crate::{Heartbeat, InstanceKey, LastAddress, Picture, Policy, Recovery, Standing};
+use crate::{GroupKind, Heartbeat, InstanceKey, LastAddress, Picture, Policy, Recovery, Standing};
 
 /// How often a server is probed while trouble with it, its source or its primary is new.
 const URGENT_INTERVAL_MS: u64 = 200;
@@ -80,6 +80,8 @@ fn backoff_ms(picture: &Picture, key: &InstanceKey) -> u64 {
 /// show whether it still does.
 fn takes_heartbeats(picture: &Picture, key: &InstanceKey, policy: &Policy) -> bool {
     let cluster = picture.registry.cluster_of(key).filter(|cluster| cluster.primary == *key && cluster.is_confirmed);
+    // Galera passes even an unlogged write to its other nodes, which log it for replicas that lack the table.
+    let cluster = cluster.filter(|_| picture.group_kind(key) != Some(GroupKind::Galera));
     let cluster = cluster.filter(|cluster| policy.writes_everywhere || cluster.is_selected(&policy.recover_primaries));
     let allows =
         |recovery: &Recovery| recovery.is_of_stall && recovery.failed == *key && !recovery.fenced.contains(key);

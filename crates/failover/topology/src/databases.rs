@@ -1,6 +1,7 @@
 //! The seam to database servers: what can be asked of them and done to them.
 
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::pin::Pin;
 
 use serde::{Deserialize, Serialize};
@@ -79,12 +80,16 @@ pub enum Symptom {
     Untried,
 }
 
-/// A change to a server. All but [`Action::SkipTransaction`], [`Action::Kill`] and [`Action::RotateBinlog`] may be
-/// repeated without harm. The first text of a variant names a channel.
+/// A change to a server. All but [`Action::SkipTransaction`], [`Action::Kill`], [`Action::RotateBinlog`] and
+/// [`Action::Clone`] may be repeated without harm. The first text of a variant names a channel.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Starts the applier, and keeps the relay log. MariaDB would discard it if both threads are stopped.
     StartApplier(String),
+    /// Starts only the receiver. Fails if that would discard the only copy of a transaction.
+    StartReceiver(String),
+    /// Stops the applier, and kills a long statement of it that can be rolled back.
+    InterruptApplier(String),
     /// Stops the receiver.
     StopReceiver(String),
     /// Stops and starts a receiver that runs, to see whether its source accepts it. Does nothing unless the applier
@@ -132,10 +137,13 @@ pub enum Action {
     },
     /// Clears both, and allows privileged writes.
     SetWritable,
-    /// Makes new sessions and scheduled events read-only even if they may ignore `read_only`. Does nothing on a server
-    /// with `super_read_only`.
-    StopPrivilegedWrites,
-    /// Undoes that, and kills the sessions that it has made read-only.
+    /// Stops all writes, whoever makes them: sets `read_only` as above, refuses the accounts that may ignore that, and
+    /// disconnects all clients. This is the only way in which a primary is closed.
+    Fence {
+        /// How long running writes may take to end.
+        grace_ms: u64,
+    },
+    /// Undoes what a fence adds to `read_only` on MariaDB, and kills the sessions that it has made read-only.
     AllowPrivilegedWrites,
     /// Enables these events, and starts the scheduler if it is to run. Replicas then disable them.
     StartEvents(Events),
@@ -144,7 +152,9 @@ pub enum Action {
     /// Kills all sessions but those of replication, of the server itself, and of our own account. Waits until they are
     /// gone.
     KillClients,
-    /// The same, but only if a lock such as a backup's holds up all writes. MariaDB does not say who has it.
+    /// The same for the clients that have come over the network, and so may have looked up a name.
+    KillRemoteClients,
+    /// Like [`Action::KillClients`], but only if a lock such as a backup's holds up all writes. MariaDB does not say who has it.
     BreakGlobalLock,
     /// Kills the statement of one session.
     Kill(u64),
@@ -154,6 +164,13 @@ pub enum Action {
     ReviewSettings,
     /// Fails unless a channel has applied its relay log, or its source still has all of that.
     VerifyRelayLogIsSpare(String),
+    /// Fails if a fence with this grace time would kill a write, or have to wait for a long rollback. Kills nothing.
+    VerifyNoBatch {
+        /// The grace time.
+        grace_ms: u64,
+    },
+    /// Makes commits wait for a replica, without a timeout.
+    RequireSemiSync,
     /// Turns on or off that commits wait for replicas.
     SetSemiSyncSource(bool),
     /// Ends the wait of commits that no replica will acknowledge, because it had received them before it began to.
@@ -170,6 +187,20 @@ pub enum Action {
     RotateBinlog,
     /// Deletes the binary logs before this one.
     PurgeBinlogs(String),
+    /// Copies binary logs into a new file on this machine.
+    SaveBinlogs {
+        /// The file.
+        file: PathBuf,
+        /// The transactions that need no saving. The copy begins with the first log that has any other. `None` copies all
+        /// logs.
+        shared: Option<Gtids>,
+    },
+    /// Fails unless it can take part in a clone (MySQL).
+    VerifyClone,
+    /// Replaces all its data by that of this donor (MySQL). It then restarts.
+    Clone(InstanceKey),
+    /// Changes nothing. Returns a line that says how far a clone has got.
+    ReviewClone,
 }
 
 /// Where a replica continues with a new source.
@@ -202,7 +233,13 @@ impl Task {
         use Action::*;
         let prepares = matches!(
             action,
-            StartApplier(_) | KillBlockers(_) | StopEvents | SetSemiSyncSource(_) | SetSemiSyncReplica(_)
+            StartApplier(_)
+                | InterruptApplier(_)
+                | KillBlockers(_)
+                | KillRemoteClients
+                | StopEvents
+                | SetSemiSyncSource(_)
+                | SetSemiSyncReplica(_)
         );
         prepares && self.actions.last() != Some(action)
     }

@@ -1,4 +1,4 @@
-//! When a primary had which transactions. That tells the lag of a replica that has lost its source, and can't say.
+//! When a primary had which transactions. That tells how far a replica is behind it, whatever the replica says.
 
 use std::sync::Arc;
 
@@ -31,7 +31,15 @@ impl History {
 
     /// When the server was first seen with a transaction that `executed` lacks. It may have had it earlier.
     pub(crate) fn first_beyond(&self, executed: &Gtids) -> Option<u64> {
-        self.0.iter().find(|(_, sample)| sample.beyond(executed) > 0).map(|(at_ms, _)| *at_ms)
+        self.around(executed).1
+    }
+
+    /// The time of the last sample that `executed` covers, and that of the next sample. Earlier ones don't count: the
+    /// server may have been rebuilt since.
+    pub(crate) fn around(&self, executed: &Gtids) -> (Option<u64>, Option<u64>) {
+        let covered = self.0.iter().rposition(|(_, sample)| sample.beyond(executed) == 0);
+        let time_of = |at: usize| self.0.get(at).map(|(at_ms, _)| *at_ms);
+        (covered.and_then(time_of), time_of(covered.map_or(0, |at| at + 1)))
     }
 }
 

@@ -38,6 +38,9 @@ pub struct Instance {
     pub is_super_read_only: Option<bool>,
     /// Whether new sessions of MariaDB are read-only, whatever their privileges (`transaction_read_only`).
     pub is_transaction_read_only: bool,
+    /// Whether a [fence](crate::Action::Fence) holds the lock that stops all commits of MariaDB; `None` if that is not
+    /// reported.
+    pub has_fence_lock: Option<bool>,
     /// MySQL's `offline_mode`, which lets only administrators in.
     pub is_offline: bool,
     /// Whether `max_connections` is reached.
@@ -48,6 +51,8 @@ pub struct Instance {
     pub has_gtids: bool,
     /// MySQL's `gtid_mode`; empty for MariaDB.
     pub gtid_mode: String,
+    /// MariaDB's `gtid_strict_mode`.
+    pub is_gtid_strict: bool,
     /// What it has committed. For MariaDB: `gtid_binlog_state` with `gtid_slave_pos`.
     pub executed: Gtids,
     /// What it has committed and can't send to a replica: MySQL's `gtid_purged`, or what MariaDB had before its oldest
@@ -57,7 +62,9 @@ pub struct Instance {
     pub filters: Option<String>,
     /// Its scheduled events.
     pub events: Events,
-    /// Whether the last three were read. They change seldom, and may be some seconds older than the rest.
+    /// The transactions with which a replica of MySQL has emptied its `MEMORY` tables after a restart.
+    pub emptied: Gtids,
+    /// Whether the last four were read. They change seldom, and may be some seconds older than the rest.
     pub has_details: bool,
     /// Its sources, with the default channel first. Those of group replication are left out.
     pub channels: Vec<Channel>,
@@ -65,7 +72,7 @@ pub struct Instance {
     pub replicas: Vec<InstanceKey>,
     /// Semi-synchronous replication.
     pub semi_sync: SemiSync,
-    /// Its replication group.
+    /// Its replication group, or its Galera cluster.
     pub group: Option<Group>,
     /// What the operator's own queries say about it.
     pub labels: Labels,
@@ -189,6 +196,8 @@ pub struct Channel {
     pub detached_from: Option<InstanceKey>,
     /// Whether it has a user to connect as.
     pub has_account: bool,
+    /// Whether that user is the configured replication account, so that we could make a channel like it.
+    pub has_our_account: bool,
     /// Whether it connects with TLS.
     pub uses_tls: bool,
     /// Whether it asks its source for transactions by GTID.
@@ -225,6 +234,20 @@ pub struct Channel {
     pub heartbeat_period_ms: u64,
     /// How many heartbeats have arrived.
     pub heartbeats: u64,
+}
+
+impl Channel {
+    /// Whether somebody has stopped its applier. No error has.
+    pub fn is_paused(&self) -> bool {
+        self.applier == Thread::Stopped && self.applier_error.is_none()
+    }
+
+    /// Whether its positions say that the whole relay log is applied. With MariaDB's InnoDB binary log they are all zero,
+    /// and say nothing.
+    pub fn has_applied_by_position(&self) -> bool {
+        let is_meaningful = self.received_position.offset > 0 || self.received_position.file.is_empty();
+        is_meaningful && self.applied_position >= self.received_position
+    }
 }
 
 /// The state of a replication thread.
@@ -274,9 +297,34 @@ pub struct SemiSync {
     pub is_replica_active: bool,
 }
 
-/// A server's place in a replication group.
+impl SemiSync {
+    /// The longest timeout that all releases accept: 49 days.
+    pub const TIMEOUT_MS_MAX: u64 = u32::MAX as u64;
+
+    /// Whether commits wait for a replica, however long that takes.
+    pub fn is_required(&self) -> bool {
+        self.is_source_enabled && self.timeout_ms >= Self::TIMEOUT_MS_MAX
+    }
+}
+
+/// A kind of cluster that chooses its writers by itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum GroupKind {
+    /// MySQL's group replication.
+    #[default]
+    Replication,
+    /// Galera, in which all nodes take writes, and may each number them in their own way.
+    Galera,
+}
+
+/// A server's place in a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Group {
+    /// The kind of group.
+    pub kind: GroupKind,
+    /// Whether this member's GTIDs mean nothing to the others, as in Galera without `wsrep_gtid_mode`.
+    pub has_own_gtids: bool,
     /// The group's name.
     pub name: String,
     /// Whether only one member takes writes.
@@ -404,6 +452,31 @@ impl Instance {
     /// The transactions that were first committed here.
     pub fn own_transactions(&self) -> Gtids {
         self.executed.written_on(&self.uuid, self.server_id)
+    }
+
+    /// What its replicas should all get. That leaves out what it has inherited and purged, which may be from a former
+    /// source that they never had.
+    pub(crate) fn passable(&self) -> Gtids {
+        self.executed.without(&self.purged).union(&self.own_transactions())
+    }
+
+    /// Whether it is as a [fence](crate::Action::Fence) leaves it.
+    pub fn is_fenced(&self) -> bool {
+        let refuses_all = match (self.version.flavor, self.has_fence_lock) {
+            (Flavor::Mysql, _) => self.is_super_read_only != Some(false),
+            (Flavor::Mariadb, Some(has_lock)) => {
+                self.is_transaction_read_only && (has_lock || !self.channels.is_empty())
+            }
+            // Observers of earlier releases report less.
+            (Flavor::Mariadb, None) => self.is_transaction_read_only || !self.has_details,
+        };
+        self.is_read_only && refuses_all
+    }
+
+    /// Whether it skips the transactions with its own `server_id` when it replicates. A semi-synchronous replica of
+    /// MariaDB in strict mode applies those that it lacks.
+    pub(crate) fn skips_own_transactions(&self) -> bool {
+        !(self.is_gtid_strict && self.semi_sync.is_replica_enabled)
     }
 
     /// Whether its events go on writing if their definer may ignore `read_only`, as in MariaDB.

@@ -14,6 +14,7 @@
 //!
 //! **Invariants**
 //! - A server counts as dead only if a majority of observers can't reach it and none of its replicas hears it.
+//! - A server is promoted, moved or published only if it answers and [no doubt](Picture::doubt) bars that.
 //! - No relay log is discarded unless the new primary has committed everything in it, or the policy allows the loss.
 //! - No server is made writable while a different one is known to take writes, and each promotion says what it loses.
 //! - Whatever a recovery asks for may be done twice, so the next leader can repeat the last step.
@@ -22,10 +23,13 @@ mod analysis;
 mod assignment;
 mod databases;
 mod errant;
+mod feeds;
+mod fitness;
 mod gtid;
 mod history;
 mod instance;
 mod key;
+mod listing;
 mod machine;
 mod members;
 mod observations;
@@ -33,25 +37,32 @@ mod outage;
 mod picture;
 mod policy;
 mod reaction;
+mod rebuild;
 mod recovery;
 mod registry;
+mod review;
 mod setup;
 mod upkeep;
 
 pub use analysis::{Code, Counts, Finding, Remedy, Role, Warning, analyse};
 pub use assignment::{Target, assign};
 pub use databases::*;
+pub use fitness::{Doubt, Duty};
 pub use gtid::{Gtids, InvalidGtid};
 pub use instance::*;
 pub use key::{DEFAULT_PORT, InstanceKey, InvalidKey};
+pub use listing::{Listing, listings};
 pub use machine::{Event, TaskResult, Work};
 pub use observations::{Observations, ObserverId, Opinion, Probed, RecordedVote, Sighting, Verdict};
 pub use outage::outage;
 pub use picture::{Hearing, Picture};
 pub use policy::{ClusterFilter, Loss, Policy, Reach};
 pub use reaction::{Hindrance, Request, forecast, hindrance, react, requested};
+pub use rebuild::{RebuildPlan, Surplus, due_rebuilds, plan_rebuild};
 pub use recovery::{Acknowledgement, Fate, HookKind, Kind, Member, Recovery};
 pub use registry::{
-    AuditEntry, Cluster, ClusterId, DocumentError, Hold, LOST_IN_RECOVERY, Place, Refused, Registry, Server, Standing,
+    AuditEntry, Cluster, ClusterId, DocumentError, Hold, LOST_IN_RECOVERY, Place, Rebuild, Refused, Registry, Server,
+    Standing,
 };
+pub use review::{Review, review};
 pub use upkeep::{Chore, upkeep};

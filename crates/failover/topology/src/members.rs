@@ -42,7 +42,8 @@ fn add_replicas_of(
     picture: &Picture,
 ) -> bool {
     let count = members.len();
-    let mut sources: Vec<_> = members.iter().filter(|(_, it)| is_chosen(it)).map(|(key, _)| key.clone()).collect();
+    let mut sources: Vec<_> =
+        members.iter().filter(|(_, it)| is_chosen(it) && !it.is_foreign).map(|(key, _)| key.clone()).collect();
     while let Some(source) = sources.pop() {
         for key in picture.replicas(&source).iter().filter(|key| *key != failed && picture.is_member(key)) {
             let member = members[&source].replica(&source, picture).found(key, &source, picture);
@@ -79,13 +80,19 @@ impl Member {
     /// Adds what the picture says about it, as a replica of `source`.
     fn found(mut self, key: &InstanceKey, source: &InstanceKey, picture: &Picture) -> Self {
         self.fate = if picture.current(key).is_some() { Fate::Undecided } else { Fate::Stray };
-        (self.rule, self.errant) = (picture.rule(key), picture.errant(key).union(&self.errant));
+        let emptied = picture.instance(key).map(|it| it.emptied.clone()).unwrap_or_default();
+        (self.rule, self.errant) = (picture.rule(key), picture.errant(key).without(&emptied).union(&self.errant));
+        self.is_foreign = picture.is_primary(key);
         self.shares_filters = !picture.is_filtered(key);
         self.is_co_primary = picture.co_primary(source) == Some(key);
         if let Some((instance, (channel, stream))) = picture.instance(key).zip(picture.stream(key, source)) {
             self.channel.clone_from(&channel.name);
             self.was_replicating = channel.receiver == Thread::Running && channel.applier == Thread::Running;
             (self.was_receiving, self.received_ms) = (channel.receiver != Thread::Stopped, stream.moved_ms);
+            // What an earlier try has left stopped was not stopped on purpose.
+            let left = picture.registry.server(key).filter(|it| it.left_stopped.as_ref() == Some(&channel.name));
+            self.is_paused = channel.is_paused() && left.is_none_or(|server| server.is_left_paused);
+            self.was_receiving |= left.is_some();
             self.learn(instance, channel);
         }
         self
@@ -93,9 +100,14 @@ impl Member {
 
     /// Adds what a probe shows to have been received. Returns whether it has applied anything since the last one.
     pub(crate) fn learn(&mut self, instance: &Instance, channel: &Channel) -> bool {
-        // With several sources, its transactions can't be compared with those of others.
-        if (channel.uses_gtids || self.received.is_some()) && instance.channels.len() == 1 {
-            let received = instance.executed.without(&self.errant).union(&channel.received);
+        // With several sources or with writers of its own, its transactions can't be compared with those of others.
+        if (channel.uses_gtids || self.received.is_some()) && instance.channels.len() == 1 && !self.is_foreign {
+            if let Some(known) = self.received.as_ref().filter(|_| !self.errant.is_empty()) {
+                // Its own writers may go on.
+                self.errant = instance.own_transactions().without(known).union(&self.errant);
+            }
+            // MariaDB shows its own writes in a channel's position, too.
+            let received = instance.executed.clone().union(&channel.received).without(&self.errant);
             self.received = Some(received.union(&self.received.take().unwrap_or_default()));
         }
         if self.donor.is_none() && !self.is_indirect {

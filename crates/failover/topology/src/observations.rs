@@ -121,6 +121,14 @@ impl Sighting {
         self.instance.as_deref().filter(|_| self.is_up)
     }
 
+    /// Whether it may have been started after this time. An uptime is the difference of two whole seconds, so it may be up
+    /// to a second too long or too short.
+    pub fn may_have_started_after(&self, time_ms: u64) -> bool {
+        self.instance.as_ref().is_some_and(|it| {
+            self.seen_ms.saturating_add(1_000) > time_ms.saturating_add(it.uptime_s.saturating_mul(1_000))
+        })
+    }
+
     /// Its first answer after a failure, if that came after this time.
     pub(crate) fn comeback_after(&self, since_ms: u64) -> Option<&Instance> {
         self.comeback.as_ref().filter(|(at_ms, _)| *at_ms > since_ms).map(|(_, instance)| &**instance)
@@ -152,7 +160,7 @@ impl Sighting {
         }
         self.read_only_since_ms = self.read_only_since_ms.or(Some(at_ms)).filter(|_| new.is_read_only);
         if !new.is_read_only {
-            self.history.add(&new.executed, at_ms);
+            self.history.add(&new.passable(), at_ms);
         }
         self.seen_ms = at_ms;
     }
@@ -160,7 +168,10 @@ impl Sighting {
 
 impl Stream {
     fn continued(self, before: &Channel, now: &Channel, at_ms: u64) -> Self {
-        let has_moved = before.received_position != now.received_position;
+        // With MariaDB's InnoDB binary log, only GTIDs move.
+        let has_only_gtids = now.received_position.offset == 0 && now.receiver == Thread::Running;
+        let has_moved =
+            before.received_position != now.received_position || (has_only_gtids && before.received != now.received);
         let has_changed = before.receiver != now.receiver;
         let has_connected = has_changed && now.receiver == Thread::Running;
         let has_heard = has_moved || has_connected || before.heartbeats != now.heartbeats;

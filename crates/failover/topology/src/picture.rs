@@ -5,12 +5,15 @@ use std::sync::Arc;
 
 use crate::observations::{Sighting, Stream, Verdict};
 use crate::registry::{ClusterId, Registry, Standing};
-use crate::{Channel, Instance, InstanceKey, PromotionRule, Thread};
+use crate::{Channel, GroupKind, Instance, InstanceKey, Policy, PromotionRule, Thread};
 
 /// How long a receiver must have been connecting, without an error, before that says something about its source.
 const CONNECT_MS_MAX: u64 = 1_000;
 /// How long a connected receiver must have heard nothing before it counts as quiet.
 const QUIET_MS: u64 = 1_000;
+/// For how long after a promotion the clients of the old primary are disconnected again and again. Pools reconnect at once,
+/// and a proxy or a resolver may send them back there for a few seconds.
+const EVICTION_MS: u64 = 5_000;
 /// The server's errors for a broken connection; the client's for one that can't be made or was lost, or for an unknown host.
 pub(crate) const CONNECTION_ERRORS: [u32; 9] = [1158, 1159, 1160, 1161, 2002, 2003, 2005, 2006, 2013];
 /// The source has answered: it has no connection or thread left, is in `offline_mode`, or refuses the account, the host
@@ -28,6 +31,8 @@ pub struct Picture {
     pub now_ms: u64,
     /// The replicas of each server, on any channel.
     replicas: BTreeMap<InstanceKey, Vec<InstanceKey>>,
+    /// The servers that have just ceased to be primaries.
+    pub(crate) evicting: Vec<InstanceKey>,
 }
 
 /// What a replica's receiver says about its source. The applier has no say.
@@ -55,7 +60,10 @@ impl Picture {
         for (key, sighting) in sightings.iter_mut().filter(|(_, sighting)| !sighting.is_up) {
             sighting.superseded = sighting.instance.take_if(|answer| registry.has_moved_since(key, answer));
         }
-        let mut picture = Self { registry, sightings, now_ms, replicas: BTreeMap::new() };
+        let recent =
+            registry.recoveries().filter(|it| it.promoted_ms.is_some_and(|at_ms| now_ms < at_ms + EVICTION_MS));
+        let evicting = recent.map(|recovery| recovery.failed.clone()).collect();
+        let mut picture = Self { registry, sightings, now_ms, replicas: BTreeMap::new(), evicting };
         let mut replicas: BTreeMap<InstanceKey, Vec<InstanceKey>> = BTreeMap::new();
         for (key, _) in picture.registry.servers() {
             for source in picture.sources(key) {
@@ -109,9 +117,18 @@ impl Picture {
         found
     }
 
-    /// The server that replicates from this one and is also its source.
+    /// The server of its cluster that replicates from this one and is also its source.
     pub fn co_primary(&self, key: &InstanceKey) -> Option<&InstanceKey> {
-        self.sources(key).into_iter().find(|source| self.replicas(key).contains(source))
+        let cluster = |key| self.registry.server(key).map(|server| server.cluster);
+        self.sources(key).into_iter().find(|it| self.replicas(key).contains(it) && cluster(it) == cluster(key))
+    }
+
+    /// The kind of group that it was in when it last answered any leader.
+    pub fn group_kind(&self, key: &InstanceKey) -> Option<GroupKind> {
+        match self.instance(key) {
+            Some(instance) => instance.group.as_ref().map(|group| group.kind),
+            None => self.registry.server(key)?.group_kind,
+        }
     }
 
     /// Whether it is the primary of its cluster.
@@ -125,8 +142,13 @@ impl Picture {
     }
 
     /// The servers of a cluster, other than `primary`, that take writes: somebody has promoted them by hand, or at
-    /// least writes there.
-    pub(crate) fn rivals(&self, cluster: ClusterId, primary: &InstanceKey) -> impl Iterator<Item = &InstanceKey> {
+    /// least writes there. A replica that is never to be promoted may have writers of its own, such as reports.
+    pub(crate) fn rivals(
+        &self,
+        cluster: ClusterId,
+        primary: &InstanceKey,
+        policy: &Policy,
+    ) -> impl Iterator<Item = &InstanceKey> {
         let others = self.registry.servers_of(cluster).map(|(key, _)| key).filter(move |key| *key != primary);
         others.filter(|key| {
             // Its new clients may have left no connection for us.
@@ -134,6 +156,10 @@ impl Picture {
             let Some(instance) = self.instance(key).filter(|it| lives && !it.is_read_only && it.group.is_none()) else {
                 return false;
             };
+            let is_fed = instance.channels.iter().any(|it| it.source.is_some() && !it.is_paused());
+            if is_fed && self.is_member(key) && self.is_ruled_out(key, policy) {
+                return false;
+            }
             // Without GTIDs its writes can't be seen, so it is enough that somebody has stopped its replication.
             let is_cut_loose =
                 |it: &Channel| !instance.has_gtids && it.receiver == Thread::Stopped && it.applier == Thread::Stopped;

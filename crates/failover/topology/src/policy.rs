@@ -31,6 +31,15 @@ pub struct Policy {
     pub recover_primaries: Vec<ClusterFilter>,
     /// The clusters in which the replicas of a dead replica are moved without being asked. Default: none.
     pub recover_intermediates: Vec<ClusterFilter>,
+    /// The clusters in which no commit is acknowledged before a replica has it, whichever server is the primary. Default:
+    /// none.
+    pub require_semi_sync: Vec<ClusterFilter>,
+    /// The clusters in which a diverged or empty server is rebuilt without being asked. Default: none.
+    pub rebuild_diverged: Vec<ClusterFilter>,
+    /// How long a primary must have been down before it is replaced without being asked. Default 0.
+    pub delay_ms: u64,
+    /// Whether the primary is published as a replica while its cluster has no fresh one. Default: no.
+    pub reads_fall_back: bool,
     /// Whether a primary that is found read-only is made writable. Default: no.
     pub recovers_read_only: bool,
     /// Whether a replica that is found writable is made read-only. Default: no.
@@ -84,6 +93,10 @@ impl Default for Policy {
             aliases: Vec::new(),
             recover_primaries: Vec::new(),
             recover_intermediates: Vec::new(),
+            require_semi_sync: Vec::new(),
+            rebuild_diverged: Vec::new(),
+            delay_ms: 0,
+            reads_fall_back: false,
             recovers_read_only: false,
             enforces_read_only: false,
             writes_everywhere: false,
@@ -108,7 +121,8 @@ impl Default for Policy {
 /// How much of what replicas have received a promotion may lose, if it can't be saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// Nothing: there is no new primary until it can be saved, or somebody forces a failover.
+    /// Nothing: there is no new primary until it can be saved, or somebody forces a failover. The exception is the last
+    /// moment's transactions on a replica that is set up so that it can never pass them on, such as a delayed one.
     Nothing,
     /// This many transactions. Needs GTIDs.
     Transactions(u64),

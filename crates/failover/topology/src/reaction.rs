@@ -4,7 +4,7 @@ use crate::analysis::{Code, Counts, Finding, Remedy, Role, analyse};
 use crate::recovery::{Fate, Kind, Recovery};
 use crate::registry::{Cluster, Refused};
 use crate::setup::{likely_successor, new_recovery};
-use crate::{Instance, InstanceKey, Picture, Policy, Resume, Thread};
+use crate::{Duty, GroupKind, Instance, InstanceKey, Picture, Policy, Resume, Thread, Verdict};
 
 /// The pause after a recovery has failed. It doubles with each further failure.
 const RETRY_MS: u64 = 2_000;
@@ -29,6 +29,12 @@ pub enum Hindrance {
     /// Somebody has promoted this server by hand, or writes to it. Another promotion would make two primaries.
     #[error("{0} is writable, and has transactions of its own or no source; promote it, or make it read-only")]
     Rival(InstanceKey),
+    /// Nothing is known about it. It may be one node of a group that still takes writes.
+    #[error("the primary has never answered; force-master-failover replaces it all the same")]
+    Unseen,
+    /// The policy's delay has this many seconds left.
+    #[error("the failover is delayed for another {0} s")]
+    Delayed(u64),
     /// The recovery with this id was recent, and has not been acknowledged.
     #[error("recovery {0} was recent; acknowledge it to allow another")]
     Blocked(u64),
@@ -69,6 +75,11 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
     let failures: Vec<_> =
         earlier().take_while(|it| it.failure.is_some() && since_end_ms(it) < 10 * RETRY_MS_MAX).collect();
     let pause_ms = (RETRY_MS << failures.len().saturating_sub(1).min(16)).min(RETRY_MS_MAX);
+    let delay_ms = match picture.verdict(&finding.key) {
+        Verdict::Down(_, since_ms) => since_ms.saturating_add(policy.delay_ms).saturating_sub(picture.now_ms),
+        _ => 0,
+    };
+    let is_failover = kind == Kind::Failover;
     if let Some(active) = registry.active_recovery(cluster.id) {
         Some(Hindrance::Busy(active.id))
     } else if registry.are_recoveries_disabled() {
@@ -77,10 +88,14 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
         Some(Hindrance::NotSelected)
     } else if registry.server(&finding.key)?.downtime.is_some() {
         Some(Hindrance::Downtime)
-    } else if let Some(rival) = picture.rivals(cluster.id, &finding.key).next().filter(|_| kind == Kind::Failover) {
+    } else if let Some(rival) = picture.rivals(cluster.id, &finding.key, policy).next().filter(|_| is_failover) {
         Some(Hindrance::Rival(rival.clone()))
+    } else if is_failover && registry.server(&finding.key)?.server_id == 0 && picture.instance(&finding.key).is_none() {
+        Some(Hindrance::Unseen)
     } else if let Some(recent) = earlier().find(blocks) {
         Some(Hindrance::Blocked(recent.id))
+    } else if is_failover && delay_ms > 0 {
+        Some(Hindrance::Delayed(delay_ms.div_ceil(1_000)))
     } else {
         failures.first().filter(|last| since_end_ms(last) < pause_ms).map(|last| Hindrance::Failed(last.id))
     }
@@ -89,6 +104,7 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
 /// The server that would be promoted if a cluster's primary died now, or why none would.
 pub fn forecast(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result<InstanceKey, String> {
     let (key, code, remedy) = (cluster.primary.clone(), Some(Code::DeadPrimary), Some(Remedy::Promote));
+    check_ungrouped(&key, picture)?;
     let server = picture.registry.server(&key);
     if server.is_some_and(|it| it.maintenance.is_some()) || crate::policy::is_listed(&policy.never_recovered, &key) {
         return Err("the primary is in maintenance, or never_recover lists it".to_owned());
@@ -115,6 +131,18 @@ pub fn forecast(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result
         (Some(hindrance), Ok(_)) => Err(hindrance.to_string()),
         (Some(hindrance), Err(reason)) => Err(format!("{hindrance}; also, {reason}")),
     }
+}
+
+/// Refuses if a group decides who writes.
+fn check_ungrouped(primary: &InstanceKey, picture: &Picture) -> Result<(), String> {
+    let reason = match picture.group_kind(primary) {
+        None => return Ok(()),
+        Some(GroupKind::Replication) => {
+            "a replication group chooses its own primary; use group_replication_set_as_primary()"
+        }
+        Some(GroupKind::Galera) => "it is a node of a Galera cluster, which is only watched",
+    };
+    Err(reason.to_owned())
 }
 
 /// The recovery that a finding starts. If it is hindered: one that only announces the failure, once.
@@ -150,11 +178,7 @@ pub fn requested(request: &Request, picture: &Picture, policy: &Policy) -> Resul
     let cluster = picture.registry.cluster_of(key).ok_or_else(|| Refused::unknown(key))?;
     let mut recovery = match request.kind {
         Kind::Forced | Kind::Takeover => {
-            if picture.instance(&cluster.primary).is_some_and(|primary| primary.group.is_some()) {
-                return Err(Refused(
-                    "a replication group chooses its own primary; use group_replication_set_as_primary()".into(),
-                ));
-            }
+            check_ungrouped(&cluster.primary, picture).map_err(Refused)?;
             new_recovery(request.kind, &cluster.primary, cluster, picture)
         }
         Kind::Failover | Kind::Rehome | Kind::Detection => {
@@ -169,7 +193,7 @@ pub fn requested(request: &Request, picture: &Picture, policy: &Policy) -> Resul
     // Force may finish what somebody has begun by hand.
     let chosen =
         recovery.designated.as_ref().filter(|key| recovery.kind == Kind::Forced && recovery.members.contains_key(key));
-    let rival = picture.rivals(cluster.id, &recovery.failed).find(|rival| chosen != Some(rival));
+    let rival = picture.rivals(cluster.id, &recovery.failed, policy).find(|rival| chosen != Some(rival));
     if let Some(rival) = rival.filter(|_| recovery.kind != Kind::Rehome) {
         return Err(Refused(Hindrance::Rival(rival.clone()).to_string()));
     }
@@ -222,12 +246,12 @@ fn plan_rehoming(recovery: &mut Recovery, picture: &Picture, policy: &Policy) {
         picture.registry.server(key).is_some_and(|it| it.place.datacenter == recovery.place.datacenter)
     };
     let is_fit = |key: &&InstanceKey| {
-        let Some(sibling) = picture.current(key).filter(|_| is_usable(key) && picture.errant(key).is_empty()) else {
+        let is_sound = [Duty::Lend, Duty::Feed].into_iter().all(|duty| picture.doubt(key, duty).is_none());
+        let Some(sibling) = picture.current(key).filter(|_| is_usable(key) && is_sound) else {
             return false;
         };
         let serves = |it: &Instance| it.obstacle_to_following(sibling).is_none() && !needs_purged(it, sibling);
-        matches!(&sibling.channels[..], [channel] if channel.delay_s == 0 && !picture.is_filtered(key))
-            && sibling.is_replicating()
+        sibling.is_replicating()
             && sibling.lag_s().is_some_and(|lag_s| lag_s <= policy.lag_max_s)
             && recovery.members.keys().filter_map(|key| picture.current(key)).all(serves)
     };

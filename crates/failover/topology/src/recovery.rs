@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Events, Gtids, Instance, InstanceKey, Position, PromotionRule, RecordedVote, Resume};
+use crate::feeds::Feed;
+use crate::{Events, Gtids, Instance, InstanceKey, Position, PromotionRule, RecordedVote, Resume, SemiSync};
 
 /// The most lines in the log of a recovery. Beyond that, those in the middle are dropped.
 const LOG_LINES_MAX: usize = 100;
@@ -105,6 +106,21 @@ pub struct Recovery {
     /// The old primary's scheduled events.
     #[serde(default)]
     pub(crate) events: Events,
+    /// Its channels from outside the cluster that go to the successor.
+    #[serde(default)]
+    pub(crate) feeds: Vec<Feed>,
+    /// When it was last seen before the recovery, and how its commits waited then. It may come back with other settings.
+    #[serde(default)]
+    pub(crate) last_seen: Option<(u64, SemiSync)>,
+    /// Whether the successor must not acknowledge a commit before a replica has it.
+    #[serde(default)]
+    pub(crate) requires_semi_sync: bool,
+    /// When the successor became the primary.
+    #[serde(default)]
+    pub(crate) promoted_ms: Option<u64>,
+    /// What it had then; kept while the old primary is out, to count what that one has lost.
+    #[serde(default)]
+    pub(crate) promoted_with: Option<Gtids>,
 }
 
 /// What a recovery does.
@@ -149,6 +165,10 @@ pub struct Member {
     pub(crate) was_receiving: bool,
     /// Whether both threads worked at the start.
     pub(crate) was_replicating: bool,
+    /// Whether somebody has stopped it, and it stays so: it is pointed at the successor, but applies nothing.
+    pub(crate) is_paused: bool,
+    /// Whether it is the primary of a different cluster. It is moved like any replica, and nothing else is done to it.
+    pub(crate) is_foreign: bool,
     pub(crate) errant: Gtids,
     /// All that it was ever seen to have received; `None` unless GTIDs tell that.
     pub(crate) received: Option<Gtids>,
@@ -213,6 +233,8 @@ pub enum HookKind {
     PostTakeover,
     /// After a replica has changed places with its source. That is no recovery.
     PostTakePrimary,
+    /// Replaces a server's data by a donor's. That is no recovery either.
+    Rebuild,
 }
 
 impl HookKind {
@@ -229,6 +251,7 @@ impl HookKind {
             Self::PostFailure => "post_failure",
             Self::PostTakeover => "post_takeover",
             Self::PostTakePrimary => "post_take_primary",
+            Self::Rebuild => "rebuild",
         }
     }
 }
@@ -240,13 +263,13 @@ pub(crate) enum Step {
     Hook(HookKind, usize),
     /// Chooses the successor for a takeover.
     Prepare,
-    /// Makes sure that the old primary will be able to follow it.
+    /// Makes sure that no batch runs, and that the new channels will be able to log in.
     Verify,
     /// Makes a primary that still works read-only.
     StopWrites,
     /// Waits until the successor of a takeover has everything.
     CatchUp,
-    /// Starts all appliers and stops all receivers.
+    /// Starts the appliers that are not paused, and stops all receivers.
     Survey,
     /// Waits until the best candidate has everything, and deals with what blocks these members.
     Drain(Vec<InstanceKey>),

@@ -1,11 +1,29 @@
 //! Makes the record with which a recovery, or its rehearsal, begins.
 
-use crate::recovery::{Kind, Recovery, Step};
+use crate::recovery::{HookKind, Kind, Recovery, Step};
 use crate::{Cluster, Events, InstanceKey, Picture, Policy, members};
 
 /// The server that would be promoted if a cluster's primary died now and nothing hindered the recovery.
 pub(crate) fn likely_successor(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result<InstanceKey, String> {
     new_recovery(Kind::Failover, &cluster.primary, cluster, picture).rehearse(picture, policy)
+}
+
+/// The record of an election in a replication group, after which `cluster` has its new primary.
+pub(crate) fn election(old: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Recovery {
+    let mut recovery = Recovery {
+        cluster_name: old.clone(),
+        cause: "ReplicationGroupElection".to_owned(),
+        description: "The replication group has elected a new primary".to_owned(),
+        members: Default::default(),
+        faults: Vec::new(),
+        successor: Some(cluster.primary.clone()),
+        is_promoted: true,
+        promoted_ms: Some(picture.now_ms),
+        step: Step::Hook(HookKind::PostPrimary, 0),
+        ..new_recovery(Kind::Failover, old, cluster, picture)
+    };
+    recovery.say(picture.now_ms, format!("the replication group has elected {}", cluster.primary));
+    recovery
 }
 
 pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Recovery {
@@ -16,6 +34,9 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
         fenced.extend(tried.keys().cloned());
         members.extend(tried);
     }
+    let feeds = if kind == Kind::Rehome { Vec::new() } else { picture.feeds(failed) };
+    let last_seen =
+        picture.sightings.get(failed).and_then(|it| Some((it.seen_ms, it.instance.as_ref()?.semi_sync.clone())));
     let acknowledges = |key: &InstanceKey| picture.instance(key).is_some_and(|it| it.semi_sync.is_replica_active);
     Recovery {
         id: 0,
@@ -36,7 +57,7 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
         epoch: 0,
         owner: String::new(),
         was_semi_sync: match picture.instance(failed) {
-            _ if cluster.awaits_semi_sync || cluster.was_semi_sync => true,
+            _ if cluster.awaits_semi_sync || cluster.was_semi_sync || cluster.requires_semi_sync => true,
             Some(primary) => primary.semi_sync.is_source_enabled,
             None => members.keys().any(acknowledges),
         },
@@ -47,7 +68,10 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
         fenced,
         failure: None,
         lost_transactions: 0,
-        faults: Vec::new(),
+        faults: feeds
+            .iter()
+            .filter_map(|it| Some(format!("{}; set it up on the successor", it.as_ref().err()?)))
+            .collect(),
         votes: Vec::new(),
         log: Vec::new(),
         started_ms: picture.now_ms,
@@ -59,6 +83,11 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
         is_of_stall: false,
         stalled_at: None,
         events: events_of(failed, picture).filter(|_| kind != Kind::Rehome).cloned().unwrap_or_default(),
+        feeds: feeds.into_iter().flatten().collect(),
+        last_seen,
+        requires_semi_sync: cluster.requires_semi_sync && kind != Kind::Rehome,
+        promoted_ms: None,
+        promoted_with: None,
     }
 }
 

@@ -13,9 +13,10 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use socket2::{Domain, SockRef, Socket, Type};
+use socket2::{Domain, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 
@@ -27,6 +28,11 @@ pub trait Network: Send + Sync + 'static {
     /// default is for machines with a single address.
     fn connect_from(&self, _from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
         self.connect(to)
+    }
+    /// Like [`Self::connect_from`], for a stream that may wait long for its first answer. It fails within seconds once the
+    /// other machine has restarted.
+    fn connect_with_keepalive(&self, from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        self.connect_from(from, to)
     }
     /// Listens for streams at one of this machine's addresses. Port 0 means any free port.
     fn listen(&self, at: SocketAddr) -> io::Result<Box<dyn Listener>>;
@@ -71,17 +77,15 @@ impl Network for RealNetwork {
     }
 
     fn connect_from(&self, from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
-        if !can_be_source(from, to.ip()) {
-            return self.connect(to);
-        }
+        Box::pin(async move { responsive(tcp_stream(from, to).await?) })
+    }
+
+    fn connect_with_keepalive(&self, from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
-            let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-            match socket.bind(SocketAddr::new(from, 0)) {
-                // The machine doesn't have that address, so the system chooses one.
-                Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {}
-                bound => bound?,
-            }
-            responsive(socket.connect(to).await?)
+            let stream = tcp_stream(from, to).await?;
+            SockRef::from(&stream)
+                .set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE))?;
+            responsive(stream)
         })
     }
 
@@ -94,6 +98,22 @@ impl Network for RealNetwork {
         socket.set_nonblocking(true)?;
         Ok(Box::new(UdpSocket::from_std(socket)?))
     }
+}
+
+/// How long a stream with keepalive is idle before the system asks the other machine about it, and between such questions.
+const KEEPALIVE: Duration = Duration::from_secs(2);
+
+async fn tcp_stream(from: IpAddr, to: SocketAddr) -> io::Result<TcpStream> {
+    if !can_be_source(from, to.ip()) {
+        return TcpStream::connect(to).await;
+    }
+    let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    match socket.bind(SocketAddr::new(from, 0)) {
+        // The machine doesn't have that address, so the system chooses one.
+        Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {}
+        bound => bound?,
+    }
+    socket.connect(to).await
 }
 
 fn can_be_source(from: IpAddr, to: IpAddr) -> bool {
@@ -115,6 +135,10 @@ impl Network for WithSource {
 
     fn connect_from(&self, from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
         self.network.connect_from(from, to)
+    }
+
+    fn connect_with_keepalive(&self, from: IpAddr, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        self.network.connect_with_keepalive(if from.is_unspecified() { self.source } else { from }, to)
     }
 
     fn listen(&self, at: SocketAddr) -> io::Result<Box<dyn Listener>> {

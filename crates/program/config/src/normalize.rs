@@ -25,8 +25,10 @@ const PATTERN_LISTS: &[&str] = &[
     "failover.ignore",
     "failover.never_promote",
     "failover.never_recover",
+    "failover.rebuild_diverged",
     "failover.recover_intermediates",
     "failover.recover_primaries",
+    "failover.require_semi_sync",
 ];
 
 /// Whether every character of a key's value counts. A data directory with a space at its end may already hold data. A

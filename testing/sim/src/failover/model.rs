@@ -220,12 +220,15 @@ impl Databases {
     pub(super) fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
         let (is_mariadb, server) = (self.is_mariadb, &mut self.all[number]);
         match (action, &mut server.link) {
-            (Action::SetReadOnly { .. }, _) if server.is_stalled => return Err("it waits for a commit".to_owned()),
+            (Action::SetReadOnly { .. } | Action::Fence { .. }, _) if server.is_stalled => {
+                return Err("it waits for a commit".to_owned());
+            }
             (Action::SetReadOnly { .. }, _) => server.is_writable = false,
             (Action::SetWritable, _) => (server.is_writable, server.stops_privileged) = (true, false),
-            (Action::StopPrivilegedWrites, _) => server.stops_privileged = is_mariadb,
+            (Action::Fence { .. }, _) => (server.is_writable, server.stops_privileged) = (false, is_mariadb),
             (Action::AllowPrivilegedWrites, _) => server.stops_privileged = false,
-            (Action::KillClients | Action::BreakGlobalLock | Action::TryFollowing(..), _) => {}
+            (Action::KillClients | Action::KillRemoteClients | Action::BreakGlobalLock, _) => {}
+            (Action::TryFollowing(..) | Action::VerifyNoBatch { .. }, _) => {}
             (Action::Follow { .. } | Action::Reset(_), Some(link)) if link.is_waiting() => {
                 return Err("the applier does not stop".to_owned());
             }
@@ -234,6 +237,9 @@ impl Databases {
                 server.link = Some(Link { source: number_of(source).ok_or("no such host")?, ..Link::default() });
             }
             (Action::StartApplier(_), Some(link)) => link.is_applying = true,
+            (Action::StartReceiver(_), Some(link)) if link.receiver == Thread::Stopped => {
+                link.receiver = Thread::Connecting;
+            }
             (Action::StopReceiver(_), Some(link)) => (link.receiver, link.was_refused) = (Thread::Stopped, false),
             (Action::Reconnect(_), Some(link)) if link.is_applying => link.receiver = Thread::Connecting,
             (Action::KillBlockers(_), Some(link)) => link.is_blocked = false,
@@ -249,7 +255,7 @@ impl Databases {
             (Action::Detach(_), Some(link)) => {
                 *link = Link { source: link.source, is_detached: true, ..Link::default() }
             }
-            (Action::Reconnect(_) | Action::NameBlockers(_), Some(_)) => {}
+            (Action::Reconnect(_) | Action::NameBlockers(_) | Action::StartReceiver(_), Some(_)) => {}
             (action, _) => return Err(format!("{action:?} makes no sense here")),
         }
         Ok(())
@@ -276,6 +282,8 @@ impl Databases {
             server_id: number as u32 + 1,
             uuid: if self.is_mariadb { String::new() } else { uuid(number) },
             version: Version::parse(if self.is_mariadb { "10.11.0-MariaDB" } else { "8.4.0" }, ""),
+            // A server that is switched on again has lost nothing, so that is no restart.
+            uptime_s: u32::MAX.into(),
             is_read_only: !server.is_writable,
             is_super_read_only: (!self.is_mariadb).then_some(!server.is_writable),
             is_transaction_read_only: server.stops_privileged,

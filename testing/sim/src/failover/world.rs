@@ -112,8 +112,10 @@ impl World {
                 // It waits until the lock is gone, and no longer.
                 self.databases.all[number].link.iter_mut().for_each(|link| link.is_blocked = false);
             }
-            Action::SetReadOnly { .. } if self.variant == Variant::Unfenced => return Ok(()),
-            Action::StopPrivilegedWrites if self.variant == Variant::Deferential => return Ok(()),
+            Action::SetReadOnly { .. } | Action::Fence { .. } if self.variant == Variant::Unfenced => return Ok(()),
+            Action::Fence { .. } if self.variant == Variant::Deferential => {
+                return self.databases.act(number, &Action::SetReadOnly { grace_ms: None });
+            }
             Action::Follow { source, .. } => {
                 let all = &self.databases.all;
                 if number_of(source).is_some_and(|source| all[number].needs_purged_logs_of(&all[source])) {

@@ -9,6 +9,9 @@ use crate::error::Error;
 /// The pause after a chore has failed, if its own is shorter. The cause is mostly a missing privilege.
 const FAILURE_PAUSE_MS: u64 = 1_000;
 
+/// What the audit says about a chore that has nothing else to report.
+const DONE: &str = "done";
+
 impl Controller {
     pub(super) fn start_chores(&self, chores: Vec<(Chore, Task)>, picture: &Picture) {
         for (chore, task) in chores {
@@ -18,7 +21,7 @@ impl Controller {
             }
             let reservation = match picture.registry.cluster_of(&task.key) {
                 // These change no topology, and can't wait.
-                _ if matches!(chore, Chore::Fence | Chore::Reconnect | Chore::ReleaseCommits) => None,
+                _ if matches!(chore, Chore::Fence | Chore::Evict | Chore::Reconnect | Chore::ReleaseCommits) => None,
                 Some(cluster) if let Ok(reservation) = self.reserve(cluster.id) => Some(reservation),
                 _ => continue,
             };
@@ -41,7 +44,7 @@ impl Controller {
     ) -> bool {
         self.metrics().chores.increment();
         let acted = async {
-            let mut notes = vec!["done".to_owned()];
+            let mut notes = vec![DONE.to_owned()];
             for action in actions {
                 let outcome = match &reservation {
                     Some(reservation) => reservation.act(key, action).await,
@@ -58,6 +61,8 @@ impl Controller {
         drop(self.probe(key).await);
         drop(reservation);
         match outcome {
+            // It is repeated, and mostly finds nobody.
+            Ok(message) if chore == Chore::Evict && message == DONE => true,
             Ok(message) => {
                 info!(server = %key, chore = chore.name(), "{message}");
                 let (who, operation, key) = (String::new(), chore.name().to_owned(), Some(key.clone()));

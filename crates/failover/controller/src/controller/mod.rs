@@ -1,6 +1,7 @@
 //! The controller: what the leader does about database servers, for one term.
 
 mod chores;
+mod rebuild;
 mod recover;
 mod store;
 mod watch;
@@ -68,6 +69,8 @@ struct Memory {
     reserved: BTreeSet<ClusterId>,
     /// The servers whose recovery is about to begin.
     reacting: BTreeSet<InstanceKey>,
+    /// The servers whose rebuild the policy has tried to begin, and the time before which it doesn't again.
+    rebuilds: BTreeMap<InstanceKey, u64>,
     /// The recoveries that have a task.
     running: BTreeSet<u64>,
     /// The time before which a chore is not tried again.

@@ -237,6 +237,17 @@ impl Controller {
         Ok(Event::Hook(self.run_hook(hook, facts).await))
     }
 
+    /// A line for each hook that can prevent a failover, and whose program can't be found here.
+    pub fn missing_hooks(&self) -> Vec<String> {
+        let missing = [HookKind::Detection, HookKind::PreFailover, HookKind::Fence].into_iter().flat_map(|kind| {
+            let programs =
+                self.hooks(kind).iter().filter(|hook| !hook.is_background).filter_map(hooks::missing_program);
+            programs
+                .map(move |it| format!("the {} hook {it} is no executable file on {}", kind.name(), self.node().name()))
+        });
+        missing.collect()
+    }
+
     pub(crate) fn hooks(&self, kind: HookKind) -> &[Hook] {
         self.settings().hooks.get(&kind).map_or(&[], Vec::as_slice)
     }

@@ -93,19 +93,20 @@ impl Controller {
         let mut new = Registry::clone(&old);
         new.adjust_to_restore(state.restored(), self.now_ms());
         let result = edit(&mut new, self.now_ms())?;
+        let new = Arc::new(new);
         let documents = new.changes_since(&old).into_iter();
         let documents: Vec<_> =
             documents.map(|(name, content)| (name.as_str().into(), content.map(Arc::from))).collect();
         steps.extend(publish::key_steps(&old, &new, &state, self.settings()).await);
         let key_steps = steps.len();
-        steps.extend(publish::catalog_steps(&new, &self.picture(), &state, self.settings()));
+        steps.extend(publish::catalog_steps(&self.picture_of(new.clone()), &state, self.settings()));
         if documents.is_empty() && steps.is_empty() {
             return Ok(result);
         }
         // If this is dropped or fails from here on, nobody knows whether the change is committed.
         stored.0 = None;
         self.commit(DocumentChange { since, documents, steps }, key_steps).await?;
-        self.memory().registry = Arc::new(new);
+        self.memory().registry = new;
         self.0.key_changes.send_replace(());
         let after = self.node().view_now(&Caller::itself(), Consistency::STALE);
         stored.0 = after.filter(|after| after.restored() == state.restored()).map(|after| after.documents_changed());

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
-use quorate_topology::{Finding, Hindrance, Picture, Verdict, analyse, assign, hindrance, outage, upkeep};
+use quorate_topology::{Finding, Hindrance, Picture, Registry, Verdict, analyse, assign, hindrance, outage, upkeep};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
@@ -49,6 +49,7 @@ impl Controller {
         self.resume_recoveries(picture);
         findings.iter().filter(|it| it.remedy.is_some()).for_each(|finding| self.react_to(finding, picture));
         self.start_chores(upkeep(picture, &findings, self.policy()), picture);
+        self.start_due_rebuilds(picture);
         let is_troubled = |it: &Finding| it.counts.connected > 0 && picture.verdict(&it.key) != Verdict::Fine;
         if findings.iter().any(is_troubled) { ALERT_PAUSE } else { CALM_PAUSE }
     }
@@ -64,9 +65,13 @@ impl Controller {
 
     fn note_findings(&self, findings: &[Finding], picture: &Picture) {
         let new: BTreeMap<_, _> = findings.iter().filter_map(|it| Some((it.key.clone(), it.code?))).collect();
-        let is_hindered =
-            |it: &&Finding| !matches!(hindrance(it, picture, self.policy()), None | Some(Hindrance::Busy(_)));
+        let is_hindered = |it: &&Finding| {
+            !matches!(hindrance(it, picture, self.policy()), None | Some(Hindrance::Busy(_) | Hindrance::Delayed(_)))
+        };
         self.metrics().findings.set(new.len() as f64);
+        self.metrics()
+            .unfenced
+            .set(picture.registry.servers().filter(|(key, _)| picture.is_unfenced(key)).count() as f64);
         self.metrics().hindered.set(findings.iter().filter(is_hindered).count() as f64);
         let mut memory = self.memory();
         let old = std::mem::replace(&mut memory.findings, new.clone());
@@ -118,20 +123,28 @@ impl Controller {
     /// Updates the registry with what has been seen, and what is published with it.
     pub(super) async fn follow(&self) -> Result<(), Error> {
         let before = self.registry().names().count();
-        self.change(|registry, now_ms| {
+        let followed = self.change(|registry, now_ms| {
             // Taken here, so that it is no older than the last step of any recovery.
             let mut sightings = self.sightings(now_ms);
             // What observers saw before this term may be older than what the last leader did.
             sightings.retain(|_, sighting| !sighting.is_up || sighting.seen_ms >= self.0.clock.1);
+            let lost =
+                |registry: &Registry| registry.recoveries().map(|it| it.lost_transactions).fold(0, u64::saturating_add);
+            let lost_before = lost(registry);
             registry.follow(&sightings, self.policy(), now_ms);
             registry.expire(now_ms, self.policy().forget_after_ms);
-            Ok(())
-        })
-        .await?;
+            registry.abandon_rebuilds(self.0.term);
+            Ok(lost(registry).saturating_sub(lost_before))
+        });
+        if let count @ 1.. = followed.await? {
+            warn!(count, "a former primary has more transactions that its successor lacks");
+            self.metrics().lost_transactions.add(count as f64);
+        }
         let (registry, now_ms) = (self.registry(), self.now_ms());
         let mut memory = self.memory();
         memory.observations.retain(|key| registry.server(key).is_some(), now_ms);
         memory.chores.retain(|_, not_before_ms| *not_before_ms > now_ms);
+        memory.rebuilds.retain(|_, not_before_ms| *not_before_ms > now_ms);
         if registry.names().count() != before {
             self.0.news.notify_one();
         }

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use quorate_topology::{Channel, Flavor, Instance, InstanceKey, Picture, PromotionRule, Thread};
+use quorate_topology::{Channel, Duty, Flavor, Instance, InstanceKey, Picture, PromotionRule, Thread};
 
 /// The methods that an operator allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +43,11 @@ pub(super) fn choose(
         (key == below, "they are the same server"),
         (!is_same && picture.ancestors(below).contains(&key), "that would make a cycle"),
         (!is_same && picture.sources(key).contains(&below), "a different channel already does"),
-        (!is_same && !picture.is_member(below), "a recovery has left the source out"),
-        (!is_same && !picture.errant(below).is_empty(), "the source has errant transactions"),
+        (
+            source.group.as_ref().is_some_and(|it| it.has_own_gtids) && !picture.ancestors(key).contains(&below),
+            "the source is a Galera node without wsrep_gtid_mode, and numbers transactions in its own way",
+        ),
+        (!is_same && is_last_acknowledger(picture, key), "the primary's commits would wait for it (require_semi_sync)"),
         (!is_same && !replica.is_read_only && picture.is_primary(key), "it is a primary; use a graceful takeover"),
         (replica.channels.is_empty() && !replica.is_read_only, "it is writable and no replica"),
         (replica.group.as_ref().is_some_and(|group| !group.is_primary), "it is a secondary of a replication group"),
@@ -55,6 +58,11 @@ pub(super) fn choose(
     let refusal = |reason: &str| Err(format!("{key} can't replicate from {below}: {reason}"));
     if let Some(obstacle) = obstacle {
         return refusal(obstacle);
+    }
+    for (server, duty) in [(below, Duty::Feed), (key, Duty::Follow)].into_iter().filter(|_| !is_same) {
+        if let Some(doubt) = picture.doubt(server, duty) {
+            return refusal(&format!("{server} is not fit for that, since {doubt}"));
+        }
     }
     let grandparent = parent.filter(|parent| source_of(picture, parent) == Some(below));
     // A move by position stops a second server's channel, and relies on its binary log standing still then.
@@ -72,6 +80,17 @@ pub(super) fn choose(
         Some(parent) => Ok(Method::Grandparent(parent.clone())),
         None => refusal("without GTIDs it can only move one step at a time: below a sibling, or up"),
     }
+}
+
+/// Whether a primary that must wait for replicas would have too few without this one.
+fn is_last_acknowledger(picture: &Picture, key: &InstanceKey) -> bool {
+    let Some(cluster) = picture.registry.cluster_of(key).filter(|cluster| cluster.requires_semi_sync) else {
+        return false;
+    };
+    let acknowledges = |key: &&InstanceKey| picture.current(key).is_some_and(|it| it.semi_sync.is_replica_active);
+    let all: Vec<_> = picture.replicas(&cluster.primary).iter().filter(acknowledges).collect();
+    all.contains(&key)
+        && picture.instance(&cluster.primary).is_some_and(|it| all.len() <= it.semi_sync.wait_count as usize)
 }
 
 /// Why `replica` must not get `source` as a new source, wherever the two are.
@@ -110,7 +129,7 @@ pub(super) fn best_of_replicas<'a>(picture: &'a Picture, source: &InstanceKey) -
         // While the source lives, whoever replicates will get everything. Otherwise nobody will get any more.
         let progress = if is_fed { Err(instance.is_replicating()) } else { Ok(&channel.received_position) };
         let rank = (progress, followers, Reverse(rule), Reverse(*key));
-        (is_fit && picture.is_member(key) && picture.errant(key).is_empty()).then_some((rank, *key))
+        (is_fit && picture.doubt(key, Duty::Feed).is_none()).then_some((rank, *key))
     });
     ranked.max().map(|(_, key)| key)
 }
@@ -120,8 +139,7 @@ pub(super) fn is_drained(instance: &Instance, channel: &Channel) -> bool {
     // The relay log may end with a part of a transaction, and then the positions never meet. GTIDs leave that part
     // out. Without them, the sign is an applier that has nothing left to do.
     let has_all_gtids = channel.received.beyond(&instance.executed) == 0;
-    has_all_gtids && (channel.uses_gtids || channel.is_applier_idle)
-        || channel.applied_position >= channel.received_position
+    has_all_gtids && (channel.uses_gtids || channel.is_applier_idle) || channel.has_applied_by_position()
 }
 
 /// The threads of a channel that are meant to run. One that an error has stopped is.

@@ -143,6 +143,9 @@ impl<A: Access> Work<'_, A> {
                  primary, and then use graceful-master-takeover"
             )));
         }
+        if self.picture().registry.cluster_of(key).is_some_and(|it| it.primary == *key && it.requires_semi_sync) {
+            self.act(key, Action::RequireSemiSync).await?;
+        }
         self.act(key, Action::SetWritable).await
     }
 

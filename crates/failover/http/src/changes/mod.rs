@@ -106,6 +106,8 @@ pub(crate) enum Operation {
     TakeoverByAny,
     /// Replaces a primary whatever its state.
     Force,
+    /// Begins to replace a server's data by a donor's.
+    Rebuild,
 }
 
 impl Operation {
@@ -133,6 +135,13 @@ impl Operation {
             }
             Self::Takeover | Self::TakeoverByAny => self.recover(Kind::Takeover, controller, call, arguments).await,
             Self::Force => self.recover(Kind::Forced, controller, call, arguments).await,
+            Self::Rebuild => {
+                let registry = &controller.picture().registry;
+                let (key, donor) =
+                    (arguments.known_server(registry)?, arguments.other.as_ref().map(|it| registry.canonical(it)));
+                controller.rebuild(&call.user, &key, donor, arguments.switch("force")?).await.map_err(refused)?;
+                Ok(Answer::ok(format!("The rebuild of {key} has begun"), wire::key(&key)))
+            }
         }
     }
 

@@ -157,3 +157,19 @@ pub(crate) fn tagged(scene: &Scene, arguments: &Arguments) -> Outcome {
 pub(crate) fn attributes(scene: &Scene, arguments: &Arguments) -> Outcome {
     Ok(Answer::bare(&named(scene, arguments)?.1.attributes))
 }
+
+/// How far a server's last rebuild has got.
+pub(crate) fn rebuild_status(scene: &Scene, arguments: &Arguments) -> Outcome {
+    let key = arguments.known_server(scene.registry())?;
+    let rebuild = scene.registry().server(&key).and_then(|server| server.rebuild.as_ref());
+    let rebuild = rebuild.ok_or_else(|| Refused(format!("{key} has not been rebuilt")))?;
+    let error = rebuild.outcome.as_ref().and_then(|outcome| outcome.as_ref().err());
+    let details = json!({
+        "Key": wire::key(&key),
+        "Steps": rebuild.steps,
+        "Progress": rebuild.progress,
+        "IsRunning": rebuild.outcome.is_none(),
+        "Error": error,
+    });
+    Ok(Answer::ok(format!("Rebuild of {key}"), details))
+}

@@ -18,7 +18,7 @@ use crate::reads::{clusters, recoveries, servers};
 
 const PSEUDO_GTID: Handler = Absent("Quorate has no Pseudo-GTID; use relocate or regroup-replicas, which go by GTID");
 const EQUIVALENCE: Handler = Absent("Quorate keeps no history of equivalent positions; use relocate");
-const AGENTS: Handler = Absent("Quorate does not talk to orchestrator-agent, and does not seed servers");
+const AGENTS: Handler = Absent("Quorate does not talk to orchestrator-agent, but has the route rebuild");
 const METRICS: Handler = Absent("Quorate has no backend database or queue; its metrics are at /v1/agent/metrics");
 const NO_CACHE: Handler = Absent("Quorate has no cache of host names; it resolves them for each new connection");
 
@@ -31,6 +31,8 @@ pub(crate) const ROUTES: &[(&str, Handler)] = &[
     ("routed-leader-check", LeaderCheck),
     ("raft-health", Check(local::raft_health)),
     ("status|health", Check(local::health)),
+    ("primary-check/{name}", Local(local::primary_check)),
+    ("replica-check/{name}", Local(local::replica_check)),
     ("raft-state", Local(local::raft_state)),
     ("raft-leader", Local(local::raft_leader)),
     ("raft-peers", Local(local::raft_peers)),
@@ -147,6 +149,8 @@ pub(crate) const ROUTES: &[(&str, Handler)] = &[
         Ok(R::PurgeBinlogs { key: it.server()?, file: it.text("file")?.to_owned(), is_forced: it.switch("force")? })
     })),
     ("kill-query/{server}/{process}", Refactor(|it| Ok(R::Kill(it.server()?, it.number("process")?)))),
+    ("rebuild/{server}/{other}?", Operate(Operation::Rebuild)),
+    ("rebuild-status/{server}", Read(servers::rebuild_status)),
 
     // Analysis and recovery.
     ("check/{cluster}?", Review),

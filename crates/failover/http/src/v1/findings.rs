@@ -77,11 +77,13 @@ pub(super) fn survey(picture: &Picture, policy: &Policy) -> BTreeMap<ClusterId, 
 }
 
 fn of_analysis(finding: &Finding, picture: &Picture) -> impl Iterator<Item = Problem> {
-    use Code::{DeadPrimaryAndReplicas, DeadPrimaryWithoutReplicas, FullPrimary, HungPrimary, SemiSyncLocked};
+    use Code::{
+        DeadPrimaryAndReplicas, DeadPrimaryWithoutReplicas, FullPrimary, HungPrimary, SemiSyncLocked, Unfenced,
+    };
     let severity = match finding.code {
-        Some(DeadPrimaryAndReplicas | DeadPrimaryWithoutReplicas | HungPrimary | FullPrimary | SemiSyncLocked) => {
-            Status::Critical
-        }
+        Some(
+            DeadPrimaryAndReplicas | DeadPrimaryWithoutReplicas | HungPrimary | FullPrimary | SemiSyncLocked | Unfenced,
+        ) => Status::Critical,
         _ if finding.remedy.is_some() => Status::Critical,
         _ => Status::Warning,
     };
@@ -100,6 +102,7 @@ fn blocked(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Prob
         Hindrance::Busy(_) => return None,
         Hindrance::Blocked(id) | Hindrance::Failed(id) => Some(id),
         Hindrance::Disabled | Hindrance::NotSelected | Hindrance::Downtime | Hindrance::Rival(_) => None,
+        Hindrance::Unseen | Hindrance::Delayed(_) => None,
     };
     let text = format!("Recovery is blocked: {hindrance}");
     Some(Problem { recovery, ..Problem::new(Status::Critical, "RecoveryBlocked", &finding.key, text) })

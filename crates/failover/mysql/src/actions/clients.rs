@@ -15,7 +15,7 @@ use crate::rows::Rows;
 use crate::sessions::{Session, in_order_of_killing, sessions};
 
 /// InnoDB renews what it shows about locks only when nobody has asked for 100 ms.
-const LOCK_TABLES_RENEWAL: Duration = Duration::from_millis(110);
+pub(super) const LOCK_TABLES_RENEWAL: Duration = Duration::from_millis(110);
 /// If `read_only` still waits this long after the writers were killed, an idle session holds a table lock. The process
 /// list does not say which, so all are killed.
 const IDLE_HOLDER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -45,9 +45,13 @@ impl Actor<'_> {
     }
 
     pub(super) async fn kill_clients(&mut self) -> Outcome {
+        self.kill_clients_where(|_| true).await
+    }
+
+    pub(super) async fn kill_clients_where(&mut self, is_chosen: fn(Session) -> bool) -> Outcome {
         let list = self.sessions_after_logins().await?;
         let (mut ids, mut refusal) = (BTreeSet::new(), None);
-        for session in in_order_of_killing(&list).filter(|session| session.is_client(self.settings)) {
+        for session in in_order_of_killing(&list).filter(|it| it.is_client(self.settings) && is_chosen(*it)) {
             match kill(&mut self.connection, session.id()).await {
                 Ok(()) => ids.extend([session.id()]),
                 // One that may not be killed must not save the others.
@@ -190,7 +194,7 @@ pub(super) async fn release_commits(connection: &mut Connection) -> Outcome {
     }
 }
 
-async fn kill(connection: &mut Connection, id: u64) -> Outcome {
+pub(super) async fn kill(connection: &mut Connection, id: u64) -> Outcome {
     const NO_SUCH_SESSION: u16 = 1094;
     match connection.run(&format!("KILL CONNECTION {id}")).await {
         Err(Failure { code: Some(NO_SUCH_SESSION), .. }) => Ok(()),

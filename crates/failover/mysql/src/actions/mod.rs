@@ -1,15 +1,18 @@
 //! Changes to a server. Each has a new connection, and looks at the server's state before it does anything.
 
+mod batches;
 mod binlogs;
 mod channels;
 mod clients;
+mod clone;
 mod events;
-mod privileged;
+mod fence;
 mod relay_log;
+mod saving;
 
 use std::time::Duration;
 
-use quorate_topology::{Action, ActionError, InstanceKey};
+use quorate_topology::{Action, ActionError, InstanceKey, SemiSync};
 
 use self::relay_log::Seen;
 use crate::connection::{Connection, Connector};
@@ -20,6 +23,8 @@ use crate::{Answers, Settings, review};
 
 /// How often an action looks whether what it waits for has happened.
 const POLL: Duration = Duration::from_millis(20);
+/// How long an action may take that copies all of a server's data or binary logs.
+const COPY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// The most lines for the audit from one action.
 const NOTES_MAX: usize = 100;
 
@@ -31,6 +36,8 @@ struct Actor<'a> {
     connection: Connection,
     dialect: Dialect,
     notes: Vec<String>,
+    /// Whether the connection holds a lock, and so must outlast the action.
+    holds_lock: bool,
 }
 
 type Outcome<T = ()> = Result<T, Failure>;
@@ -42,16 +49,31 @@ pub(crate) async fn perform(
     key: &InstanceKey,
     action: &Action,
 ) -> Result<Vec<String>, ActionError> {
-    let grace_ms = if let Action::SetReadOnly { grace_ms: Some(grace_ms) } = action { *grace_ms } else { 0 };
-    let timeout = settings.action_timeout.saturating_add(Duration::from_millis(grace_ms));
+    let timeout = match *action {
+        Action::SetReadOnly { grace_ms: Some(grace_ms) }
+        | Action::Fence { grace_ms }
+        | Action::VerifyNoBatch { grace_ms } => settings.action_timeout.saturating_add(Duration::from_millis(grace_ms)),
+        Action::Clone(_) | Action::SaveBinlogs { .. } => COPY_TIMEOUT,
+        _ => settings.action_timeout,
+    };
     let work = async {
         // Whoever waits for this wants to know soon that the server is silent.
         let connecting = tokio::time::timeout(settings.probe_timeout, connector.connect(key)).await;
         let connection = connecting.map_err(|_| format!("no answer within {:?}", settings.probe_timeout))??;
-        let mut actor =
-            Actor { settings, connector, key, dialect: connection.dialect(), connection, notes: Vec::new() };
+        let mut actor = Actor {
+            settings,
+            connector,
+            key,
+            dialect: connection.dialect(),
+            connection,
+            notes: Vec::new(),
+            holds_lock: false,
+        };
         let result = actor.perform(action).await;
-        actor.connection.close().await;
+        match actor.holds_lock {
+            true => connector.host.spawn(actor.connection.stay_open()),
+            false => actor.connection.close().await,
+        }
         result.map(|()| bounded(actor.notes))
     };
     match tokio::time::timeout(timeout, work).await {
@@ -79,11 +101,15 @@ fn without_password(failure: Failure, settings: &Settings) -> String {
 
 impl Actor<'_> {
     async fn perform(&mut self, action: &Action) -> Outcome {
-        use Action::{Delay, SkipTransaction, Start, StartApplier, StartUntil};
+        use Action::*;
         let starts_applier =
             matches!(action, Start(_) | StartUntil(..) | StartApplier(_) | Delay(..) | SkipTransaction(_));
-        if starts_applier && self.refuses_privileged_writes().await? {
-            return self.with_writable_applier(action).await;
+        let writes = starts_applier || matches!(action, Follow { .. } | ForgetTransactions(_));
+        if writes && self.refuses_privileged_writes().await? {
+            self.release_fence_lock().await?;
+            if starts_applier {
+                return self.with_writable_applier(action).await;
+            }
         }
         self.dispatch(action).await
     }
@@ -91,6 +117,8 @@ impl Actor<'_> {
     async fn dispatch(&mut self, action: &Action) -> Outcome {
         match action {
             Action::StartApplier(channel) => self.start_applier(channel).await,
+            Action::StartReceiver(channel) => self.start_receiver(channel).await,
+            Action::InterruptApplier(channel) => self.interrupt_applier(channel).await,
             Action::StopReceiver(channel) => self.stop(channel, Threads::Receiver).await,
             Action::Reconnect(channel) => self.reconnect(channel).await,
             Action::Start(channel) => self.start(channel, self.dialect.start(channel, Threads::Both)).await,
@@ -107,17 +135,20 @@ impl Actor<'_> {
             Action::SkipTransaction(channel) => self.skip_transaction(channel).await,
             Action::SetReadOnly { grace_ms } => self.set_read_only(grace_ms.map(Duration::from_millis)).await,
             Action::SetWritable => self.set_writable().await,
-            Action::StopPrivilegedWrites => self.stop_privileged_writes().await,
+            Action::Fence { grace_ms } => self.fence(Duration::from_millis(*grace_ms)).await,
             Action::AllowPrivilegedWrites => self.allow_privileged_writes().await,
             Action::StartEvents(events) => self.start_events(events).await,
             Action::StopEvents => self.stop_events().await,
             Action::KillClients => self.kill_clients().await,
+            Action::KillRemoteClients => self.kill_clients_where(|it| it.is_remote()).await,
             Action::BreakGlobalLock => self.break_global_lock().await,
             Action::Kill(id) => self.connection.run(&format!("KILL QUERY {id}")).await,
             Action::ReviewPrivileges => self.review_privileges().await,
             Action::ReviewSettings => self.review_settings().await,
             Action::ReleaseCommits => clients::release_commits(&mut self.connection).await,
             Action::VerifyRelayLogIsSpare(channel) => self.verify_relay_log_is_spare(channel).await,
+            Action::VerifyNoBatch { grace_ms } => self.verify_no_batch(Duration::from_millis(*grace_ms)).await,
+            Action::RequireSemiSync => self.require_semi_sync().await,
             Action::SetSemiSyncSource(is_on) => self.set_semi_sync(["source", "master"], *is_on).await,
             Action::SetSemiSyncReplica(is_on) => self.set_semi_sync_replica(*is_on).await,
             Action::InjectEmpty(gtids) => self.inject_empty(gtids).await,
@@ -125,6 +156,10 @@ impl Actor<'_> {
             Action::Locate(gtids) => self.locate(gtids).await,
             Action::RotateBinlog => self.connection.run("FLUSH LOCAL BINARY LOGS").await,
             Action::PurgeBinlogs(file) => self.connection.run(&format!("PURGE BINARY LOGS TO {}", literal(file))).await,
+            Action::SaveBinlogs { file, shared } => self.save_binlogs(file, shared.as_ref()).await,
+            Action::VerifyClone => self.verify_clone().await,
+            Action::Clone(donor) => self.clone_from(donor).await,
+            Action::ReviewClone => self.review_clone().await,
         }
     }
 
@@ -156,6 +191,27 @@ impl Actor<'_> {
         }
     }
 
+    async fn require_semi_sync(&mut self) -> Outcome {
+        let variables = self.connection.query(dialect::VARIABLES).await?;
+        // The switch comes last, so that no commit waits under the old settings.
+        let timeout = SemiSync::TIMEOUT_MS_MAX.to_string();
+        let wanted = [
+            ("_timeout", &*timeout),
+            ("_wait_point", "AFTER_SYNC"),
+            ("_wait_no_slave", "ON"),
+            ("_wait_no_replica", "ON"),
+        ];
+        for (end, value) in wanted {
+            for side in ["source", "master"] {
+                let name = format!("rpl_semi_sync_{side}{end}");
+                if variables.iter().any(|it| it.at(0) == name && it.at(1) != value) {
+                    self.connection.run(&format!("SET GLOBAL {name} = {value}")).await?;
+                }
+            }
+        }
+        self.set_semi_sync(["source", "master"], true).await
+    }
+
     async fn review_privileges(&mut self) -> Outcome {
         let account = self.connection.query("SELECT CURRENT_USER() AS account").await?.first().text("account");
         let grants = self.connection.query("SHOW GRANTS").await?;
@@ -169,7 +225,9 @@ impl Actor<'_> {
         let sync = &instance.semi_sync;
         let is_held = sync.is_source_active && sync.clients < sync.wait_count;
         let binlog = if is_held { Default::default() } else { self.connection.query(self.dialect.binlog()).await? };
-        self.notes = review::settings(&instance, variables.first(), binlog.first(), self.dialect, self.settings);
+        let status = self.connection.query(review::STATUS).await?.transposed();
+        let shown = review::Shown { variables: variables.first(), status: status.first(), binlog: binlog.first() };
+        self.notes = review::settings(&instance, shown, self.dialect, self.settings);
         Ok(())
     }
 }

@@ -110,6 +110,17 @@ impl Actor<'_> {
         self.connection.run(&self.dialect.start(name, Threads::Applier)).await
     }
 
+    pub(super) async fn start_receiver(&mut self, name: &str) -> Outcome {
+        let seen = self.channel(name).await?;
+        if seen.channel.receiver != Thread::Stopped {
+            return Ok(());
+        }
+        if seen.way_back().is_some() || (seen.is_relay_log_at_risk()? && !self.can_spare_relay_log(&seen).await?) {
+            return Err("the receiver stays stopped, as its source can't replace the relay log".to_owned().into());
+        }
+        self.connection.run(&self.dialect.start(name, Threads::Receiver)).await
+    }
+
     /// Runs the statement `start`, which starts both threads.
     pub(super) async fn start(&mut self, name: &str, start: String) -> Outcome {
         let mut seen = self.channel(name).await?;
@@ -194,6 +205,8 @@ impl Actor<'_> {
             files.iter().any(|it| it.get("log_name") == at.file && it.number("file_size") >= Some(at.offset))
         };
         // The name may mean a different server to us.
-        Ok(id.first().at(0) == seen.column("source_server_id") && has(applied_position) && has(received_position))
+        let is_same = id.first().at(0) == seen.column("source_server_id");
+        // With MariaDB's InnoDB binary log, positions prove nothing.
+        Ok(is_same && received_position.offset > 0 && has(applied_position) && has(received_position))
     }
 }

@@ -1,5 +1,7 @@
-//! Logging in, by `mysql_native_password`, `caching_sha2_password` or `sha256_password`.
+//! Logging in, by `mysql_native_password`, `caching_sha2_password`, `sha256_password` or MariaDB's `ed25519`.
 
+use ed25519_dalek::hazmat::{ExpandedSecretKey, raw_sign};
+use ed25519_dalek::{Digest as _, Sha512, VerifyingKey};
 use ring::digest::{Algorithm, SHA1_FOR_LEGACY_USE_ONLY as SHA1, SHA256, digest};
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject;
@@ -18,6 +20,7 @@ const CAPABILITIES: u32 = 0x1 | 0x200 | 0x8000 | 0x1_0000 | 0x2_0000 | 0x8_0000;
 const TLS: u32 = 0x800;
 const UTF8MB4: u8 = 45;
 const NONCE_BYTES: usize = 20;
+const ED25519_NONCE_BYTES: usize = 32;
 const SHA1_BYTES: usize = 20;
 /// The largest RSA key, 8,192 bits, and its largest exponent. Larger ones would keep the thread busy.
 const MODULUS_BYTES_MAX: usize = 1_024;
@@ -26,6 +29,7 @@ const EXPONENT_BYTES_MAX: usize = 4;
 const NATIVE: &[u8] = b"mysql_native_password";
 const CACHING_SHA2: &[u8] = b"caching_sha2_password";
 const SHA2: &[u8] = b"sha256_password";
+const ED25519: &[u8] = b"client_ed25519";
 
 /// The first packet of a server.
 pub(crate) struct Greeting {
@@ -101,7 +105,7 @@ impl<'a> Login<'a> {
         match packet {
             [OK, ..] => Ok(Step::Done),
             [END, rest @ ..] => self.switch(Fields(rest)).map(|()| Step::Send(self.proof())),
-            [MORE, ..] if self.method == NATIVE => Err(unreadable()),
+            [MORE, ..] if [NATIVE, ED25519].contains(&self.method) => Err(unreadable()),
             [MORE, PROOF_ACCEPTED] => Ok(Step::Wait),
             [MORE, PASSWORD_NEEDED] => Ok(Step::Send(if self.has_tls { self.password() } else { vec![SEND_KEY] })),
             [MORE, key @ ..] => encrypted(&xor(&self.password(), &self.nonce), key, &self.seed)
@@ -113,11 +117,15 @@ impl<'a> Login<'a> {
 
     fn switch(&mut self, mut fields: Fields) -> Result<(), Failure> {
         let name = fields.terminated();
-        self.method = [NATIVE, CACHING_SHA2, SHA2].into_iter().find(|method| *method == name).ok_or_else(|| {
-            let name = shortened(&String::from_utf8_lossy(name));
-            format!("the account logs in with {name:?}; use mysql_native_password or caching_sha2_password")
-        })?;
-        self.nonce = fields.bytes(NONCE_BYTES).ok_or_else(unreadable)?.to_vec();
+        self.method =
+            [NATIVE, CACHING_SHA2, SHA2, ED25519].into_iter().find(|method| *method == name).ok_or_else(|| {
+                let name = shortened(&String::from_utf8_lossy(name));
+                format!(
+                    "the account logs in with {name:?}; use mysql_native_password, caching_sha2_password or ed25519"
+                )
+            })?;
+        let nonce_bytes = if self.method == ED25519 { ED25519_NONCE_BYTES } else { NONCE_BYTES };
+        self.nonce = fields.bytes(nonce_bytes).ok_or_else(unreadable)?.to_vec();
         Ok(())
     }
 
@@ -127,6 +135,7 @@ impl<'a> Login<'a> {
         let password = self.account.password.as_bytes();
         let [sha1, sha2] = [&SHA1, &SHA256].map(|algorithm| move |parts: &[&[u8]]| hash(algorithm, parts));
         match self.method {
+            ED25519 => signed(&self.nonce, password),
             _ if password.is_empty() => Vec::new(),
             NATIVE => xor(&sha1(&[password]), &sha1(&[&self.nonce, &sha1(&[&sha1(&[password])])])),
             CACHING_SHA2 => xor(&sha2(&[password]), &sha2(&[&sha2(&[&sha2(&[password])]), &self.nonce])),
@@ -138,6 +147,12 @@ impl<'a> Login<'a> {
     fn password(&self) -> Vec<u8> {
         [self.account.password.as_bytes(), &[0]].concat()
     }
+}
+
+/// Ed25519 (RFC 8032), with a password of any length in the place of the secret key.
+fn signed(message: &[u8], password: &[u8]) -> Vec<u8> {
+    let key = ExpandedSecretKey::from_bytes(&Sha512::digest(password).into());
+    raw_sign::<Sha512>(&key, message, &VerifyingKey::from(&key)).to_bytes().to_vec()
 }
 
 /// RSAES-OAEP with SHA-1 (RFC 8017, 7.1.1), which ring does not have.

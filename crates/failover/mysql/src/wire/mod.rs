@@ -1,12 +1,15 @@
-//! The little of the client protocol that we need: logging in, and statements with answers in text. Pure.
+//! The little of the client protocol that we need: logging in, statements with answers in text, and a copy of
+//! the binary logs. Pure.
 //!
 //! Whoever can attach a replica decides which hosts the observers connect to. So nothing that a server sends may panic
 //! or take unbounded memory, which the drivers on crates.io don't promise.
 
 mod answer;
+mod dump;
 mod login;
 
 pub(crate) use answer::{ANSWER_BYTES_MAX, Reader};
+pub(crate) use dump::{BINLOG_DUMP, Dump, dump_request};
 pub(crate) use login::{Greeting, Login, Step};
 
 use crate::failure::Failure;
@@ -69,7 +72,7 @@ fn unreadable() -> Failure {
     "the server's answer is not in the protocol of MySQL".to_owned().into()
 }
 
-/// Takes packets for a greeting, for the rest of a login, and for an answer. Only for the fuzzer.
+/// Takes packets for a greeting, for the rest of a login, for an answer and for a dump. Only for the fuzzer.
 #[doc(hidden)]
 pub fn read_packets(packets: &[&[u8]]) {
     let account = crate::Account { user: "user".to_owned(), password: "password".to_owned() };
@@ -82,4 +85,6 @@ pub fn read_packets(packets: &[&[u8]]) {
     }
     let mut reader = Reader::default();
     packets.iter().for_each(|packet| drop(reader.feed(packet)));
+    let mut dump = Dump::default();
+    packets.iter().for_each(|packet| drop(dump.feed(packet)));
 }

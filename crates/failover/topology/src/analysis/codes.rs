@@ -68,6 +68,8 @@ named! {
         ReplicaCannotConnect = "FirstTierReplicaFailingToConnectToMaster": "A replica can't connect to the primary",
         DeadGroupMember = "DeadReplicationGroupMemberWithReplicas": "A member of a replication group is down, and its replicas have lost it",
         DeadReplica = "DeadReplica": "A replica is down",
+        Unfenced = "UnfencedFormerMaster": "A former primary answers, and is not confirmed to refuse writes",
+        Rewound = "RewoundReplica": "The server lacks transactions that it once wrote, and can't get them by replication",
         ErrantReplica = "ErrantReplica": "The server has transactions that its source or its primary lacks",
     }
 }
@@ -85,6 +87,8 @@ named! {
         NoGtids = "NoFailoverSupportStructureWarning": "Without GTIDs, a replica that is behind can't follow a new primary",
         ReadOnly = "NoWriteableMasterStructureWarning": "It is read-only",
         NoPromotableReplica = "NoPromotableReplicaStructureWarning": "None of its replicas may be promoted",
+        Galera = "GaleraStructureWarning": "It is a node of a Galera cluster, so its replicas are neither promoted nor moved",
+        ImmovableSource = "ImmovableSourceStructureWarning": "It replicates from outside its cluster, and its successor would not",
         TooFewSemiSyncReplicas = "NotEnoughValidSemiSyncReplicasStructureWarning": "It has too few semi-synchronous replicas, and commits without them",
     }
 }

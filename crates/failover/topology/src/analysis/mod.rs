@@ -10,7 +10,7 @@ pub use codes::{Code, Remedy, Warning};
 
 use crate::observations::Verdict;
 use crate::policy::is_listed;
-use crate::{ClusterId, Hearing, Instance, InstanceKey, Picture, Policy, Symptom, Thread};
+use crate::{ClusterId, Doubt, Duty, GroupKind, Hearing, Instance, InstanceKey, Picture, Policy, Symptom, Thread};
 
 /// What is wrong with a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub enum Role {
     Primary,
     /// It and another server replicate from each other.
     CoPrimary,
-    /// It is in a replication group, which chooses its own primary.
+    /// It is in a replication group or a Galera cluster, which chooses its own writers.
     GroupMember,
     /// It is a replica with replicas.
     Intermediate,
@@ -112,8 +112,8 @@ impl<'a> Subject<'a> {
             (counts.replicas, counts.answering) = (counts.replicas + count, counts.answering + count);
             counts.lost += count;
         }
-        let role = match picture.instance(key) {
-            Some(instance) if instance.group.is_some() => Role::GroupMember,
+        let role = match picture.group_kind(key) {
+            Some(_) => Role::GroupMember,
             _ if picture.co_primary(key).is_some() => Role::CoPrimary,
             _ if picture.is_primary(key) => Role::Primary,
             _ if counts.replicas > 0 && picture.is_member(key) => Role::Intermediate,
@@ -124,7 +124,8 @@ impl<'a> Subject<'a> {
 
     fn finding(self, cluster: ClusterId) -> Finding {
         let instance = self.picture.current(self.key);
-        let code = self.stall().or_else(|| match instance {
+        let unfenced = self.picture.is_unfenced(self.key).then_some(Code::Unfenced);
+        let code = unfenced.or_else(|| self.stall()).or_else(|| match instance {
             Some(instance) if !self.is_down() => self.when_answering(instance),
             _ => self.when_silent(),
         });
@@ -137,6 +138,7 @@ impl<'a> Subject<'a> {
     fn remedy(&self, code: Code) -> Option<Remedy> {
         use Code::*;
         match code {
+            _ if self.picture.group_kind(self.key) == Some(GroupKind::Galera) => None,
             DeadPrimary | DeadPrimaryAndSomeReplicas => Some(Remedy::Promote),
             HungPrimary | FullPrimary if self.counts.answering > 0 && self.role != Role::GroupMember => {
                 Some(Remedy::Promote)
@@ -205,6 +207,9 @@ impl<'a> Subject<'a> {
     }
 
     fn when_answering(&self, instance: &Instance) -> Option<Code> {
+        if self.picture.doubt(self.key, Duty::Follow) == Some(Doubt::Rewound) {
+            return Some(Code::Rewound);
+        }
         let as_primary = self.picture.is_primary(self.key).then(|| self.as_primary(instance)).flatten();
         as_primary.or_else(|| self.as_source()).or_else(|| self.as_replica(instance))
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Warning;
 use crate::BinlogFormat::{Mixed, Row, Statement};
-use crate::{Instance, InstanceKey, Picture, Policy, setup};
+use crate::{GroupKind, Instance, InstanceKey, Picture, Policy, setup};
 
 /// The warnings for a server that answers.
 pub(super) fn of(key: &InstanceKey, instance: &Instance, picture: &Picture, policy: &Policy) -> Vec<Warning> {
@@ -29,6 +29,8 @@ pub(super) fn of(key: &InstanceKey, instance: &Instance, picture: &Picture, poli
         (Warning::NoGtids, is_primary && replicas.len() > 1 && replicas.iter().any(|replica| !replica.has_gtids)),
         (Warning::ReadOnly, is_primary && instance.is_read_only),
         (Warning::TooFewSemiSyncReplicas, is_primary && lacks_acknowledgements),
+        (Warning::Galera, picture.group_kind(key) == Some(GroupKind::Galera)),
+        (Warning::ImmovableSource, is_primary && picture.feeds(key).iter().any(Result::is_err)),
         (Warning::NoPromotableReplica, cluster.is_some_and(|it| setup::likely_successor(it, picture, policy).is_err())),
     ];
     warnings.into_iter().filter_map(|(warning, applies)| applies.then_some(warning)).collect()

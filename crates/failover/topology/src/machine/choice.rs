@@ -2,10 +2,13 @@
 
 use std::cmp::Reverse;
 
-use super::{Round, TaskResult};
+use super::Round;
+use crate::fitness::Evidence;
 use crate::policy::is_listed;
 use crate::recovery::{Kind, Member, Recovery};
-use crate::{Channel, Gtids, Instance, InstanceKey, Picture, Policy, PromotionRule, Reach, Thread, members};
+use crate::{
+    Channel, Doubt, Duty, Gtids, Instance, InstanceKey, Picture, Policy, PromotionRule, Reach, Thread, members,
+};
 
 /// Why a replica can't follow a source that no longer has all that it lacks.
 pub(super) const PURGED: &str = "the source has purged binary logs that it needs";
@@ -16,6 +19,7 @@ pub(super) struct Replica<'a> {
     pub(super) key: &'a InstanceKey,
     pub(super) member: &'a Member,
     pub(super) instance: &'a Instance,
+    pub(super) picture: &'a Picture,
 }
 
 impl Replica<'_> {
@@ -33,32 +37,28 @@ impl Replica<'_> {
     pub(super) fn is_drained(&self) -> bool {
         let is_whole = self.member.received.as_ref().is_none_or(|it| it.beyond(&self.instance.executed) == 0);
         // A relay log may end in half a transaction, which is never applied.
-        let is_done = |it: &Channel| it.is_applier_idle || it.applied_position == it.received_position;
+        let is_done = |it: &Channel| it.is_applier_idle || it.has_applied_by_position();
         is_whole && self.instance.channel_named(&self.member.channel).is_none_or(is_done)
     }
 
     /// Whether it holds transactions back on purpose.
-    pub(super) fn is_delayed(&self) -> bool {
-        self.instance.channel_named(&self.member.channel).is_some_and(|channel| channel.delay_s > 0)
+    pub(super) fn holds_back(&self) -> bool {
+        let is_delayed = self.instance.channel_named(&self.member.channel).is_some_and(|it| it.delay_s > 0);
+        is_delayed || self.member.is_paused
     }
 
-    /// Why it can't have all that the primary sent in time.
-    fn handicap(&self) -> Option<String> {
-        let handicaps = [
-            (self.is_delayed(), "it is delayed"),
-            (self.instance.channels.len() > 1, "it has several sources"),
-            (self.instance.binlog.is_none(), "it writes no binary log"),
-        ];
-        self.member.defect.clone().or_else(|| first(handicaps))
+    /// Why it is not fit for a duty.
+    pub(super) fn doubt(&self, duty: Duty) -> Option<Doubt> {
+        let Self { key, member, instance, picture } = self;
+        let has_filters = instance.channel_named(&member.channel).is_some_and(|channel| channel.has_filters);
+        let (is_filtered, is_errant) = (Some(has_filters && !member.shares_filters), Some(!member.errant.is_empty()));
+        picture.doubt_by(&Evidence { key, instance, is_filtered, is_errant }, duty)
     }
 
-    /// Why its data is not the primary's. An operator can overrule that.
-    pub(super) fn flaw(&self) -> Option<String> {
-        let has_filters = self.instance.channel_named(&self.member.channel).is_some_and(|channel| channel.has_filters);
-        first([
-            (has_filters && !self.member.shares_filters, "it has replication filters that the primary lacks"),
-            (!self.member.errant.is_empty(), "it has errant transactions"),
-        ])
+    /// The same, or what this recovery has against it.
+    fn handicap(&self, duty: Duty) -> Option<String> {
+        let paused = self.member.is_paused.then(|| "its replication was stopped by hand".to_owned());
+        self.member.defect.clone().or_else(|| self.doubt(duty).map(|doubt| doubt.to_string())).or(paused)
     }
 
     /// Why it can't replicate from `source`, even after it has applied its relay log.
@@ -73,7 +73,7 @@ impl Replica<'_> {
     pub(super) fn obstacle_to_lending(&self, candidate: &Self) -> Option<String> {
         let lacks_gtids = self.beyond(candidate).is_none().then_some("that needs GTIDs");
         let obstacle = lacks_gtids.or(candidate.obstacle_to_following(self));
-        self.handicap().or_else(|| self.flaw()).or(obstacle.map(Into::into))
+        self.handicap(Duty::Lend).or(obstacle.map(Into::into))
     }
 }
 
@@ -84,7 +84,33 @@ fn first<const COUNT: usize>(reasons: [(bool, &str); COUNT]) -> Option<String> {
 impl Recovery {
     /// The members that have answered in this round.
     pub(super) fn replicas<'a>(&'a self, round: &'a Round) -> Vec<Replica<'a>> {
-        self.live().filter_map(|(key, member)| Some(Replica { key, member, instance: round.seen(key)? })).collect()
+        let replica = |(key, member)| Some(Replica { key, member, instance: round.seen(key)?, picture: round.picture });
+        self.live().filter_map(replica).collect()
+    }
+
+    /// Decides which stopped appliers are started after all: those without which there would be a loss, or no candidate. A
+    /// delayed replica never is, nor one in maintenance.
+    pub(super) fn resume_where_needed(&mut self, picture: &Picture, policy: &Policy) {
+        let results = Round::last_answers(self.members.keys(), picture);
+        let round = Round { results: &results, picture, policy, now_ms: picture.now_ms };
+        let replicas = self.replicas(&round);
+        let lenders: Vec<_> = replicas.iter().filter(|it| it.handicap(Duty::Lend).is_none()).collect();
+        let is_needed = |it: &&Replica| {
+            // One with both threads stopped may be in the middle of a reload.
+            let is_sound = it.member.was_receiving || self.kind == Kind::Forced;
+            let is_wanted = self.designated.as_ref().is_none_or(|key| key == it.key);
+            let has_most = !lenders.is_empty() && lenders.iter().all(|other| it.is_ahead_of(other));
+            has_most || (is_sound && is_wanted && self.choose(&replicas, &round).is_err())
+        };
+        let paused = replicas.iter().filter(|it| it.member.is_paused && it.doubt(self.duty()).is_none());
+        for key in paused.filter(is_needed).map(|it| it.key.clone()).collect::<Vec<_>>() {
+            self.member(&key).is_paused = false;
+        }
+    }
+
+    /// What its candidate must be fit for.
+    fn duty(&self) -> Duty {
+        if self.kind == Kind::Forced { Duty::LeadByForce } else { Duty::Lead }
     }
 
     /// The replica that it would promote if all got everything from the primary, or why there is none.
@@ -99,11 +125,8 @@ impl Recovery {
                     member.defect = Some(format!("its applier has stopped: {}", error.text));
                 }
             }
-            let result = |key| TaskResult {
-                seen: picture.sightings.get(key).and_then(|it| it.instance.clone()),
-                ..<_>::default()
-            };
-            let results = self.live().map(|(key, _)| (key.clone(), result(key))).collect();
+            self.resume_where_needed(picture, policy);
+            let results = Round::last_answers(self.members.keys(), picture);
             let round = Round { results: &results, picture, policy, now_ms: picture.now_ms };
             let chosen = self.choose(&self.replicas(&round), &round).map(|it| it.key.clone());
             let is_cut_off = |key| picture.registry.server(key).is_some_and(|it| it.lagging_since_ms.is_some());
@@ -128,7 +151,7 @@ impl Recovery {
             let left_behind = others().filter(|other| other.obstacle_to_following(it).is_some()).count();
             let labels = &it.instance.labels;
             (
-                it.flaw().is_some(),
+                it.doubt(Duty::Lead).is_some(),
                 // Changing one's mind would waste what it has fetched.
                 has_time && it.member.donor.is_none(),
                 // Its replicas and its clients are set up for this.
@@ -176,15 +199,15 @@ impl Recovery {
             (replica.member.rule == PromotionRule::MustNot, "its rule is must_not"),
             (is_listed(&round.policy.never_promoted, replica.key), "the configuration rules it out"),
             (is_too_far, too_far),
-            (replica.instance.is_offline, "it is in offline_mode"),
+            (
+                self.requires_semi_sync && !replica.instance.semi_sync.is_available,
+                "it has no semi-synchronous replication",
+            ),
             (
                 count > 1 && !replica.instance.relays() && self.kind != Kind::Forced,
                 "it does not log what it replicates",
             ),
         ];
-        replica
-            .handicap()
-            .or_else(|| replica.flaw().filter(|_| self.kind != Kind::Forced))
-            .or_else(|| first(objections))
+        replica.handicap(self.duty()).or_else(|| first(objections))
     }
 }

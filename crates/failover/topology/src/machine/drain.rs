@@ -7,7 +7,7 @@
 use super::Round;
 use super::choice::Replica;
 use crate::recovery::{Fate, Kind, Member, Recovery, Step};
-use crate::{Channel, InstanceKey, Loss, Symptom, Thread, Verdict, members};
+use crate::{Channel, Doubt, Duty, InstanceKey, Loss, Picture, Symptom, Thread, Verdict, members};
 
 /// How long an applier may stand still before we look for what blocks it.
 const BLOCKED_MS: u64 = 300;
@@ -16,6 +16,9 @@ const STOP_TIMEOUT_MS: u64 = 1_000;
 
 /// How long replicas that only change their source may take to apply their relay logs. A failover would have to wait too.
 const REHOME_TIMEOUT_MS: u64 = 3_000;
+
+/// How many transactions count as the last moment's, however old they are.
+const LAST_TRANSACTIONS: u64 = 10;
 
 /// What a round has found.
 enum Next {
@@ -62,7 +65,7 @@ impl Recovery {
             Next::Ready(candidate, losses) => {
                 self.check_sole_writer(&candidate, round)?;
                 self.check_latecomers(&candidate, round)?;
-                self.check_acknowledgements(round)?;
+                self.check_acknowledgements(&candidate, round)?;
                 self.account_for_loss(&candidate, round)?;
                 losses.iter().for_each(|loss| self.say(round.now_ms, loss));
                 self.appoint(&candidate, round);
@@ -89,7 +92,7 @@ impl Recovery {
     /// Lets the replicas of a dead replica apply what they have. Their new source has it too, but may be about to fail.
     pub(super) fn drain_to_rehome(&mut self, round: &Round) -> Step {
         self.learn(round);
-        let replicas = self.replicas(round).into_iter().filter(|it| !it.is_drained() && !it.is_delayed());
+        let replicas = self.replicas(round).into_iter().filter(|it| !it.is_drained() && !it.holds_back());
         let awaited: Vec<_> = replicas.map(|it| it.key.clone()).collect();
         // MariaDB serves no replica that is ahead of it.
         let source =
@@ -104,6 +107,7 @@ impl Recovery {
 
     /// Takes in a round's probes. Returns the members that have applied something.
     pub(super) fn learn(&mut self, round: &Round) -> Vec<InstanceKey> {
+        self.learn_pauses(round);
         let mut moving = Vec::new();
         for key in self.live().map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             let member = self.member(&key);
@@ -122,6 +126,25 @@ impl Recovery {
         moving
     }
 
+    /// Notes the threads that somebody has stopped or started since the probes with which this recovery began. Until the
+    /// replicas are moved, we stop no applier ourselves, and in a takeover no receiver either.
+    fn learn_pauses(&mut self, round: &Round) {
+        let is_takeover = self.kind == Kind::Takeover;
+        for (key, member) in &mut self.members {
+            let is_left_by_us = round.picture.registry.server(key).is_some_and(|it| it.left_stopped.is_some());
+            let channel = round.seen(key).and_then(|it| it.channel_named(&member.channel)).filter(|_| !is_left_by_us);
+            match channel {
+                Some(channel) if is_takeover => {
+                    member.was_receiving = channel.receiver != Thread::Stopped;
+                    member.is_paused =
+                        channel.is_paused() || (!member.was_receiving && channel.receiver_error.is_none());
+                }
+                Some(channel) if is_hands_off(key, member, round.picture) => member.is_paused = channel.is_paused(),
+                _ => {}
+            }
+        }
+    }
+
     /// Leaves out the members that are not in hand, unless one may have something that no other member has.
     fn leave_out_unruly(&mut self, round: &Round) {
         let mut others = self.replicas(round);
@@ -130,7 +153,7 @@ impl Recovery {
             let sighting = round.picture.sightings.get(key).filter(|it| it.seen_ms > self.started_ms)?;
             let (instance, mut member) = (sighting.current()?, member.clone());
             member.learn(instance, instance.channel_named(&member.channel)?);
-            let it = Replica { key, member: &member, instance };
+            let it = Replica { key, member: &member, instance, picture: round.picture };
             Some(others.iter().any(|other| !it.is_ahead_of(other)))
         };
         let unruly = self.live().filter(|(key, member)| !is_in_hand(key, member, round));
@@ -147,7 +170,8 @@ impl Recovery {
         let lives =
             |key| matches!(round.picture.verdict(key), Verdict::Suspected(Refusing | TooManyConnections | Untried, _));
         let aloof = self.members.iter().filter(move |(key, member)| member.fate == Fate::Stray && lives(key));
-        aloof.filter_map(|(key, member)| Some(Replica { key, member, instance: round.picture.instance(key)? }))
+        let picture = round.picture;
+        aloof.filter_map(move |(key, member)| Some(Replica { key, member, instance: picture.instance(key)?, picture }))
     }
 
     fn give_up_on(&mut self, key: &InstanceKey, defect: String, round: &Round) {
@@ -181,12 +205,21 @@ impl Recovery {
         };
         // A move discards the relay log, and the candidate may be unable to send that again.
         let needs_purged = |it: &&Replica| it.instance.needs_purged_logs_of(candidate.instance);
-        let can_drain = |it: &&Replica| it.member.defect.is_none() && !it.is_delayed();
+        let can_drain = |it: &&Replica| it.member.defect.is_none() && !it.holds_back();
         let peers = replicas.iter().filter(|it| is_peer(it) || needs_purged(it));
         let peers = peers.filter(can_drain).filter(|it| it.key != candidate.key);
         let awaited: Vec<_> =
             peers.chain([&candidate]).filter(|it| !it.is_drained()).map(|it| it.key.clone()).collect();
         Ok(if awaited.is_empty() { Next::Ready(candidate.key.clone(), losses) } else { Next::Wait(awaited) })
+    }
+
+    /// Whether a replica is set up so that it can never pass anything on, and no client was told that it has a commit.
+    fn is_bystander(&self, replica: &Replica, round: &Round) -> bool {
+        let is_by_design = match replica.doubt(Duty::Lend) {
+            Some(Doubt::Errant) => round.picture.is_ruled_out(replica.key, round.policy),
+            doubt => doubt.is_some(),
+        };
+        is_by_design && !(self.was_semi_sync && replica.instance.semi_sync.is_replica_enabled)
     }
 
     /// A line about what `ahead` has and the candidate can't get; an error if the policy does not allow losing it.
@@ -195,6 +228,11 @@ impl Recovery {
         let later_ms = ahead.member.received_ms.zip(candidate.member.received_ms).map(|(a, b)| a.saturating_sub(b));
         let is_allowed = match round.policy.loss_max {
             _ if self.kind == Kind::Forced => true,
+            // Under load any replica may be the one that is just ahead. Such a one must not stop each second failover.
+            Loss::Nothing if self.is_bystander(ahead, round) => {
+                let is_recent = later_ms.is_some_and(|later_ms| later_ms <= 2 * round.policy.probe_interval_ms);
+                count.is_some_and(|count| count <= LAST_TRANSACTIONS) || (is_recent && candidate.member.was_receiving)
+            }
             Loss::Nothing => false,
             Loss::Transactions(limit) => count.is_some_and(|count| count <= limit),
             Loss::Seconds(limit) => later_ms.is_some_and(|later_ms| later_ms <= limit.saturating_mul(1_000)),
@@ -235,4 +273,10 @@ impl Recovery {
 fn is_in_hand(key: &InstanceKey, member: &Member, round: &Round) -> bool {
     let is_stopped = |channel: &Channel| member.donor.is_some() || channel.receiver == Thread::Stopped;
     round.seen(key).is_some_and(|instance| instance.channel_named(&member.channel).is_none_or(is_stopped))
+}
+
+/// Whether a member's applier is never started, however it was last seen. It may have been stopped a moment ago.
+pub(super) fn is_hands_off(key: &InstanceKey, member: &Member, picture: &Picture) -> bool {
+    let channel = picture.instance(key).and_then(|it| it.channel_named(&member.channel));
+    channel.is_some_and(|it| it.delay_s > 0) || picture.registry.server(key).is_some_and(|it| it.maintenance.is_some())
 }

@@ -2,45 +2,9 @@
 
 use super::Round;
 use crate::recovery::{Kind, Recovery};
-use crate::{Gtids, InstanceKey, Loss};
-
-/// Both vendors' default for how long a commit waits for a replica. An operator who raises it wants no commit lost.
-const SEMI_SYNC_TIMEOUT_MS: u64 = 10_000;
+use crate::{Gtids, Instance, InstanceKey, Loss};
 
 impl Recovery {
-    /// If enough semi-synchronous replicas have vanished with the primary, only they may have its last commits. If they are
-    /// merely cut off, it goes on committing.
-    pub(super) fn check_acknowledgements(&mut self, round: &Round) -> Result<(), String> {
-        let picture = round.picture;
-        let Some(sighting) = picture.sightings.get(&self.failed) else { return Ok(()) };
-        let (sync, has_waited) = match (&sighting.instance, &sighting.superseded) {
-            (Some(primary), _) => (&primary.semi_sync, primary.semi_sync.is_source_active),
-            (None, Some(as_replica)) => (&as_replica.semi_sync, self.was_semi_sync),
-            (None, None) => return Ok(()),
-        };
-        let may_acknowledge = |key: &&InstanceKey| {
-            let silent_since_ms = picture.registry.server(key).and_then(|server| server.silent_since_ms);
-            picture.current(key).is_none()
-                && silent_since_ms.is_none_or(|since_ms| {
-                    since_ms >= sighting.seen_ms || picture.sightings.get(key).is_some_and(|it| it.seen_ms > since_ms)
-                })
-                && picture.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
-        };
-        let vanished: Vec<_> =
-            picture.replicas(&self.failed).iter().filter(may_acknowledge).map(ToString::to_string).collect();
-        if !has_waited || vanished.len() < sync.wait_count.max(1) as usize {
-            return Ok(());
-        }
-        let risk =
-            format!("acknowledged commits may have reached only {}, which does not answer", vanished.join(" or "));
-        if self.kind != Kind::Forced && round.policy.loss_max == Loss::Nothing && sync.timeout_ms > SEMI_SYNC_TIMEOUT_MS
-        {
-            return Err(refusal(risk));
-        }
-        self.say(round.now_ms, risk);
-        Ok(())
-    }
-
     /// Gives up if a replica that was left out answers again, and has more than the candidate. The next try includes it.
     pub(super) fn check_latecomers(&self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
         let Some(candidate) = round.seen(candidate).filter(|_| self.kind == Kind::Failover) else { return Ok(()) };
@@ -60,9 +24,7 @@ impl Recovery {
         let sighting = round.picture.sightings.get(&self.failed);
         let old = sighting.and_then(|it| it.instance.as_deref());
         let received = self.members.values().filter_map(|member| member.received.as_ref());
-        // What it has inherited and long purged may be from a former source that its replicas never had.
-        let committed = old.map(|old| old.executed.without(&old.purged).union(&old.own_transactions()));
-        let known = received.fold(committed.unwrap_or_default(), Gtids::union);
+        let known = received.fold(old.map(Instance::passable).unwrap_or_default(), Gtids::union);
         let count = if candidate.has_gtids { known.beyond(&candidate.executed) } else { 0 };
         let rewound = sighting.and_then(|it| it.comeback_after(self.started_ms)).filter(|it| self.is_rewound(it));
         // Those have GTIDs that were used before.
@@ -123,6 +85,6 @@ impl Recovery {
     }
 }
 
-fn refusal(reason: String) -> String {
+pub(super) fn refusal(reason: String) -> String {
     format!("{reason}; force-master-failover accepts the loss")
 }

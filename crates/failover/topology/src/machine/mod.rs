@@ -14,6 +14,7 @@
 //! failure   roll back ─▶ (revoke the leases of failed candidates ─▶ reopen the old primary, if we closed it) ─▶ hooks
 //! ```
 
+mod acknowledgements;
 mod choice;
 mod drain;
 mod loss;
@@ -77,6 +78,15 @@ struct Round<'a> {
 }
 
 impl Round<'_> {
+    /// The last answers of these servers, as if a round had just probed them.
+    fn last_answers<'k>(
+        keys: impl Iterator<Item = &'k InstanceKey>,
+        picture: &Picture,
+    ) -> BTreeMap<InstanceKey, TaskResult> {
+        let seen = |key| picture.sightings.get(key).filter(|it| it.is_up).and_then(|it| it.instance.clone());
+        keys.map(|key| (key.clone(), TaskResult { seen: seen(key), ..TaskResult::default() })).collect()
+    }
+
     fn seen(&self, key: &InstanceKey) -> Option<&Instance> {
         self.results.get(key)?.seen.as_deref()
     }
@@ -97,16 +107,19 @@ impl Recovery {
             Step::Prepare | Step::CatchUp => {
                 self.tasks(|_, _| Vec::new()).into_iter().chain([task(&self.failed, Vec::new())]).collect()
             }
-            Step::Verify => self.verify_tasks(picture),
+            Step::Verify => self.verify_tasks(picture, policy),
             Step::StopWrites => {
-                let read_only = Action::SetReadOnly { grace_ms: Some(policy.grace_ms) };
-                vec![task(&self.failed, vec![read_only, Action::StopPrivilegedWrites, Action::KillClients])]
+                // An applier writes even on a fenced server.
+                let stops = self.feeds.iter().map(|feed| Action::Stop(feed.channel.clone()));
+                vec![task(&self.failed, stops.chain([Action::Fence { grace_ms: policy.grace_ms }]).collect())]
             }
-            Step::Survey => self.tasks(|key, Member { channel, donor, .. }| {
+            Step::Survey => self.tasks(|key, member @ Member { channel, donor, .. }| {
                 let has_channel = picture.instance(key).is_none_or(|it| it.channel_named(channel).is_some());
                 // In this order: MariaDB discards the relay log when a thread starts while both are stopped.
-                let actions = [Action::StartApplier(channel.clone()), Action::StopReceiver(channel.clone())];
-                if has_channel && donor.is_none() { actions.into() } else { Vec::new() }
+                let is_left_alone = member.is_paused || drain::is_hands_off(key, member, picture);
+                let start = (!is_left_alone).then(|| Action::StartApplier(channel.clone()));
+                let actions = start.into_iter().chain([Action::StopReceiver(channel.clone())]);
+                if has_channel && donor.is_none() { actions.collect() } else { Vec::new() }
             }),
             Step::Drain(blocked) => {
                 let unblock = if policy.kills_blockers { Action::KillBlockers } else { Action::NameBlockers };
@@ -129,7 +142,7 @@ impl Recovery {
             Step::Repoint => self.repoint_tasks(picture, policy),
             Step::Restart => self.restart_tasks(picture),
             Step::RollBack => self.roll_back_tasks(picture),
-            Step::Reopen => self.reopen_tasks(picture),
+            Step::Reopen => self.reopen_tasks(picture, policy),
         })
     }
 
@@ -190,6 +203,9 @@ impl Recovery {
 
     /// The first step.
     pub(crate) fn start(&mut self, picture: &Picture, policy: &Policy) {
+        if matches!(self.kind, Kind::Failover | Kind::Forced) {
+            self.resume_where_needed(picture, policy);
+        }
         let round = Round { results: &BTreeMap::new(), picture, policy, now_ms: picture.now_ms };
         self.step = match self.kind {
             Kind::Takeover => self.hooks(HookKind::PreTakeover, &round),
@@ -277,7 +293,7 @@ impl Recovery {
 
     /// Refuses if a server other than the candidate would go on taking writes.
     fn check_sole_writer(&self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
-        if let Some(rival) = self.rivals(round.picture).find(|rival| *rival != candidate) {
+        if let Some(rival) = self.rivals(round.picture, round.policy).find(|rival| *rival != candidate) {
             return Err(Hindrance::Rival(rival.clone()).to_string());
         }
         let co_primary =
@@ -289,8 +305,8 @@ impl Recovery {
     }
 
     /// The servers that somebody else has promoted meanwhile.
-    fn rivals<'a>(&'a self, picture: &'a Picture) -> impl Iterator<Item = &'a InstanceKey> {
-        picture.rivals(self.cluster, &self.failed).filter(|key| !self.fenced.contains(key))
+    fn rivals<'a>(&'a self, picture: &'a Picture, policy: &'a Policy) -> impl Iterator<Item = &'a InstanceKey> {
+        picture.rivals(self.cluster, &self.failed, policy).filter(|key| !self.fenced.contains(key))
     }
 
     /// For how long the step has made no progress.
@@ -317,9 +333,9 @@ fn task(key: &InstanceKey, actions: Vec<Action>) -> Task {
     Task { key: key.clone(), actions }
 }
 
-/// Stops the writes to a server at once. Sessions with the privilege to ignore `read_only` end too.
+/// Stops the writes to a server at once.
 pub(crate) fn fence() -> Vec<Action> {
-    vec![Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients]
+    vec![Action::Fence { grace_ms: 0 }]
 }
 
 /// Points a server's channel at a source, and starts it.
@@ -330,6 +346,16 @@ pub(crate) fn follow_by_gtids(
     picture: &Picture,
 ) -> Vec<Action> {
     vec![picture.registry.follow_action(key, channel, source, crate::Resume::Gtids), Action::Start(channel.to_owned())]
+}
+
+impl Member {
+    /// What starts the threads that are to run, once its channel was stopped.
+    pub(crate) fn start(&self) -> Option<Action> {
+        match self.is_paused {
+            false => Some(Action::Start(self.channel.clone())),
+            true => self.was_receiving.then(|| Action::StartReceiver(self.channel.clone())),
+        }
+    }
 }
 
 /// What turns a former primary into a replica as far as semi-synchronous replication goes. Otherwise its applier would
@@ -348,5 +374,5 @@ pub(crate) fn unblock(key: &InstanceKey, channel: &str, picture: &Picture, polic
 /// Whether a replica was last seen with nothing left in its relay log.
 fn is_spent(key: &InstanceKey, channel: &str, picture: &Picture) -> bool {
     let channel = picture.instance(key).and_then(|instance| instance.channel_named(channel));
-    channel.is_none_or(|it| it.applied_position == it.received_position || (it.is_applier_idle && it.delay_s == 0))
+    channel.is_none_or(|it| it.has_applied_by_position() || (it.is_applier_idle && it.delay_s == 0))
 }

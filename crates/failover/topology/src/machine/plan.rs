@@ -1,7 +1,7 @@
 //! Says what a graceful takeover would do, by running its deciding step on a copy of the record.
 
-use super::{Round, TaskResult};
-use crate::recovery::{Fate, HookKind, Recovery, Step};
+use super::Round;
+use crate::recovery::{Fate, HookKind, Recovery};
 use crate::{InstanceKey, Picture, Policy};
 
 impl Recovery {
@@ -13,22 +13,23 @@ impl Recovery {
         policy: &Policy,
         has_hooks: impl Fn(HookKind) -> bool,
     ) -> Result<(InstanceKey, Vec<String>), String> {
-        let result = |key| {
-            let seen = picture.sightings.get(key).filter(|it| it.is_up).and_then(|it| it.instance.clone());
-            TaskResult { seen, ..TaskResult::default() }
-        };
-        let results = self.members.keys().chain([&self.failed]).map(|key| (key.clone(), result(key))).collect();
+        let results = Round::last_answers(self.members.keys().chain([&self.failed]), picture);
         let round = Round { results: &results, picture, policy, now_ms: picture.now_ms };
-        let next = self.prepare(&round)?;
+        self.prepare(&round)?;
         let (old, new) = (&self.failed, self.successor.as_ref().ok_or("no successor was chosen")?);
         let hooks = |kind: HookKind| has_hooks(kind).then(|| format!("Run the {} hooks", kind.name()));
 
         let mut steps = Vec::from_iter(hooks(HookKind::PreTakeover));
-        steps.extend((next == Step::Verify).then(|| format!("Check that {old} can log in to {new} as a replica")));
+        let is_tried = self.needs_new_channel(picture);
+        steps.extend(is_tried.then(|| format!("Check that {old} can log in to {new} as a replica")));
+        steps.push(format!("Check that no batch is writing to {old}"));
         steps.extend(hooks(HookKind::PreFailover));
         steps.push(format!("Make {old} read-only and disconnect its clients; writes pause from here"));
         steps.push(format!("Wait up to {} s until {new} has all transactions of {old}", policy.takeover_lag_max_s));
         steps.push(format!("Make {new} writable, and publish it in the keys and in DNS"));
+        steps.extend(
+            self.feeds.iter().map(|feed| format!("Let {new} replicate from {}, instead of {old}", feed.source)),
+        );
         let others = self.members.keys().filter(|key| *key != new).chain([old]);
         steps.extend(others.map(|key| self.planned_fate(key, new, &round)));
         steps.extend(
@@ -45,7 +46,12 @@ impl Recovery {
             Some(_) if *key == self.failed && round.picture.channel(key, successor).is_some() => None,
             Some((replica, source)) => replica.obstacle_to_following(source),
         };
-        obstacle
-            .map_or_else(|| format!("Point {key} at {successor}"), |obstacle| format!("Leave {key} out: {obstacle}"))
+        match obstacle {
+            Some(obstacle) => format!("Leave {key} out: {obstacle}"),
+            None if self.members.get(key).is_some_and(|member| member.is_paused) => {
+                format!("Point {key} at {successor}, and leave its applier stopped")
+            }
+            None => format!("Point {key} at {successor}"),
+        }
     }
 }

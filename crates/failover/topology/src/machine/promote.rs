@@ -5,7 +5,7 @@ use super::{Round, fence, task};
 use crate::instance::NEWER_SOURCE;
 use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
-use crate::{Action, InstanceKey, Picture, Policy, Resume, Task};
+use crate::{Action, Duty, InstanceKey, Picture, Policy, Resume, Task};
 
 /// How long we try to make a successor writable that answers, before we take the next.
 const PROMOTE_TIMEOUT_MS: u64 = 1_000;
@@ -29,7 +29,8 @@ impl Recovery {
         };
         let others = replicas.iter().filter(|it| it.key != key && !self.fenced.contains(it.key));
         let resumes: Vec<_> = others.map(|it| (it.key.clone(), resume(it))).collect();
-        let flaw = successor.flaw().map(|flaw| format!(", although {flaw}")).unwrap_or_default();
+        let flaw = successor.doubt(Duty::Lead).map(|doubt| format!(", although {doubt}")).unwrap_or_default();
+        self.promoted_with = Some(successor.instance.executed.clone()).filter(|_| successor.instance.has_gtids);
         self.say(round.now_ms, format!("{key} is the successor{flaw}"));
         for (other, resume) in resumes {
             match resume {
@@ -74,7 +75,11 @@ impl Recovery {
         let mut followers = self.members.iter().filter(|(_, member)| matches!(member.fate, Fate::Moves(_)));
         // Without a replica to acknowledge them, commits would only wait.
         let is_semi_sync = self.was_semi_sync && followers.any(|(key, _)| *key == self.failed || acknowledges(key));
-        let actions = [Some(reset), is_semi_sync.then_some(Action::SetSemiSyncSource(true)), Some(Action::SetWritable)];
+        let semi_sync = match self.requires_semi_sync {
+            true => Some(Action::RequireSemiSync),
+            false => is_semi_sync.then_some(Action::SetSemiSyncSource(true)),
+        };
+        let actions = [Some(reset), semi_sync, Some(Action::SetWritable)];
         vec![task(
             successor,
             actions.into_iter().flatten().chain(policy.kills_blockers.then_some(Action::BreakGlobalLock)).collect(),
@@ -90,7 +95,7 @@ impl Recovery {
         let is_promoted = round.seen(&successor).is_some_and(|it| !it.is_read_only && it.channels.is_empty());
         if is_promoted {
             self.say(round.now_ms, format!("{successor} takes writes"));
-            self.is_promoted = true;
+            (self.is_promoted, self.promoted_ms) = (true, Some(round.now_ms));
             return Ok(Step::Repoint);
         }
         let timeout_ms = match round.seen(&successor) {

@@ -1,8 +1,9 @@
 //! Points the other servers at the successor, and waits until they are seen to replicate from it.
 
 use super::{Round, demote_semi_sync, is_spent, task, unblock};
+use crate::feeds::Feed;
 use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
-use crate::{Action, Events, Instance, InstanceKey, Picture, Policy, Resume, Task, Thread};
+use crate::{Action, Duty, Events, Instance, InstanceKey, Picture, Policy, Resume, Task, Thread};
 
 /// How long a replica may take to connect to its new source. The hooks after the promotion wait that long at most.
 const CONNECT_TIMEOUT_MS: u64 = 3_000;
@@ -15,29 +16,74 @@ impl Recovery {
         let Some(successor) = &self.successor else { return Vec::new() };
         let tasks = self.members.iter().filter_map(|(key, member)| {
             let channel = &member.channel;
-            let from = match &member.fate {
-                Fate::Moves(from) => from.clone(),
-                Fate::Lost if *key == self.failed => return Some(task(key, stop_events(picture.instance(key)?))),
-                // Detaching would discard a relay log that may hold the only copy of something.
-                Fate::Lost if policy.detaches_lost && self.is_promoted && is_spent(key, channel, picture) => {
-                    return Some(task(key, vec![Action::Detach(channel.clone())]));
+            // Detaching would discard a relay log that may hold the only copy of something.
+            let may_detach = || !member.is_paused && !member.is_foreign && is_spent(key, channel, picture);
+            let actions = match &member.fate {
+                Fate::Moves(from) => {
+                    let start = member.start().filter(|_| *from == Resume::Gtids);
+                    let follow = picture.registry.follow_action(key, channel, successor, from.clone());
+                    self.before_move(key, member, picture, policy).into_iter().chain([follow]).chain(start).collect()
                 }
-                Fate::Promoted if !self.are_events_deferred() => return self.events_task(picture),
+                Fate::Lost if *key == self.failed => self.retire(picture.instance(key)?),
+                Fate::Lost if policy.detaches_lost && self.is_promoted && may_detach() => {
+                    vec![Action::Detach(channel.clone())]
+                }
+                Fate::Promoted => {
+                    let events = self.events_task(picture).filter(|_| !self.are_events_deferred());
+                    let feeds = self.feeds.iter().flat_map(Feed::set_up);
+                    let actions: Vec<_> = feeds.chain(events.into_iter().flat_map(|it| it.actions)).collect();
+                    Some(actions).filter(|it| !it.is_empty())?
+                }
                 _ => return None,
             };
-            let mut actions = match picture.instance(key) {
-                Some(old) if *key == self.failed => [stop_events(old), demote_semi_sync(old)].concat(),
-                // Somebody was about to promote it by hand.
-                Some(it) if self.is_promoted && !it.is_read_only && !member.was_receiving => {
-                    [vec![Action::SetReadOnly { grace_ms: Some(0) }], unblock(key, channel, picture, policy)].concat()
-                }
-                _ => unblock(key, channel, picture, policy),
-            };
-            let start = (from == Resume::Gtids).then(|| Action::Start(channel.clone()));
-            actions.extend([picture.registry.follow_action(key, channel, successor, from)].into_iter().chain(start));
             Some(task(key, actions))
         });
         tasks.collect()
+    }
+
+    /// What a member needs before its channel is changed.
+    fn before_move(&self, key: &InstanceKey, member: &Member, picture: &Picture, policy: &Policy) -> Vec<Action> {
+        let instance = picture.instance(key);
+        if let Some(old) = instance.filter(|_| *key == self.failed) {
+            return [self.retire(old), demote_semi_sync(old)].concat();
+        }
+        let mut actions = unblock(key, &member.channel, picture, policy);
+        let is_meant_to_write = member.is_foreign || picture.is_ruled_out(key, policy);
+        if self.is_promoted
+            && !member.was_receiving
+            && !is_meant_to_write
+            && instance.is_some_and(|it| !it.is_read_only)
+        {
+            // Somebody was about to promote it by hand.
+            actions.insert(0, Action::SetReadOnly { grace_ms: Some(0) });
+        }
+        let is_awaited = self.is_promoted && self.was_semi_sync && self.will_acknowledge(key, picture);
+        if is_awaited && policy.kills_blockers && !self.has_idle_acknowledger(picture) {
+            // It can't be moved in the middle of a statement, and no commit ends before it is.
+            actions.push(Action::InterruptApplier(member.channel.clone()));
+        }
+        if is_awaited && instance.is_some_and(|it| !it.semi_sync.is_replica_enabled) {
+            actions.push(Action::SetSemiSyncReplica(true));
+        }
+        actions
+    }
+
+    /// What the old primary of a takeover gives up. The new one is published by now, so its clients may look again.
+    fn retire(&self, old: &Instance) -> Vec<Action> {
+        let events = old.runs_events_when_read_only().then_some(Action::StopEvents);
+        let feeds = self.feeds.iter().map(|feed| Action::Reset(feed.channel.clone()));
+        [Action::KillRemoteClients].into_iter().chain(events).chain(feeds).collect()
+    }
+
+    fn will_acknowledge(&self, key: &InstanceKey, picture: &Picture) -> bool {
+        let does = picture.instance(key).is_some_and(|it| it.semi_sync.is_replica_enabled);
+        *key == self.failed || does || (self.requires_semi_sync && picture.doubt(key, Duty::Lend).is_none())
+    }
+
+    fn has_idle_acknowledger(&self, picture: &Picture) -> bool {
+        let mut moving =
+            self.members.iter().filter(|(_, it)| matches!(it.fate, Fate::Moves(_)) && it.start().is_some());
+        moving.any(|(key, member)| self.will_acknowledge(key, picture) && is_spent(key, &member.channel, picture))
     }
 
     /// What makes the old primary's events run on a server, unless they do.
@@ -61,7 +107,7 @@ impl Recovery {
 
     pub(super) fn restart_tasks(&self, picture: &Picture) -> Vec<Task> {
         let moving = self.members.iter().filter(|(_, member)| matches!(member.fate, Fate::Moves(_)));
-        let start = |member: &Member| (!member.is_started).then(|| Action::Start(member.channel.clone()));
+        let start = |member: &Member| member.start().filter(|_| !member.is_started);
         let events = self.events_task(picture).filter(|_| self.are_events_deferred());
         moving.map(|(key, member)| task(key, start(member).into_iter().collect())).chain(events).collect()
     }
@@ -73,7 +119,7 @@ impl Recovery {
         for (key, result) in round.results {
             match (self.members[key].fate.clone(), &result.error) {
                 (Fate::Promoted, Some(error)) => {
-                    self.fault(format!("the events of {key} were not started: {error}"), round)
+                    self.fault(format!("the events or the outside sources of {key} were not started: {error}"), round)
                 }
                 (Fate::Moves(_), Some(_)) => self.leave_out(key, "could not be moved", round),
                 (Fate::Moves(from), None) => self.confirm(key, &from, round),
@@ -99,6 +145,10 @@ impl Recovery {
             return;
         }
         self.member(key).is_started = true;
+        if self.members[key].is_paused {
+            self.member(key).fate = Fate::Moved;
+            return self.say(round.now_ms, format!("{key} is pointed at the successor; its applier stays stopped"));
+        }
         let waited_ms = if is_restart { self.waited_ms(round) } else { 0 };
         let channel = round.seen(key).and_then(|it| it.channel_named(&self.members[key].channel));
         let error = channel.and_then(|it| it.receiver_error.as_ref().or(it.applier_error.as_ref()));
@@ -123,14 +173,11 @@ impl Recovery {
     /// A takeover that breaks what worked has failed.
     pub(super) fn leave_out(&mut self, key: &InstanceKey, reason: &str, round: &Round) {
         self.member(key).fate = Fate::Stray;
-        if *key == self.failed || (self.kind == Kind::Takeover && self.members[key].was_replicating) {
+        let Member { is_foreign, was_replicating, .. } = self.members[key];
+        if *key == self.failed || is_foreign || (self.kind == Kind::Takeover && was_replicating) {
             self.fault(format!("{key} {reason}"), round);
         } else {
             self.say(round.now_ms, format!("{key} {reason}"));
         }
     }
-}
-
-fn stop_events(old_primary: &Instance) -> Vec<Action> {
-    old_primary.runs_events_when_read_only().then_some(Action::StopEvents).into_iter().collect()
 }

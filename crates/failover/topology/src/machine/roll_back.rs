@@ -3,13 +3,13 @@
 use super::{Round, fence, follow_by_gtids, is_spent, task};
 use crate::observations::Verdict;
 use crate::recovery::{HookKind, Kind, Member, Recovery, Step};
-use crate::{Action, InstanceKey, Picture, Symptom, Task};
+use crate::{Action, InstanceKey, Picture, Policy, Symptom, Task};
 
 impl Recovery {
     pub(super) fn fail(&mut self, reason: String, round: &Round) -> Step {
         self.say(round.now_ms, format!("failed: {reason}"));
         (self.failure, self.successor, self.successor_position) = (Some(reason), None, None);
-        (self.lost_transactions, self.faults) = (0, Vec::new());
+        (self.lost_transactions, self.faults, self.promoted_with) = (0, Vec::new(), None);
         // The old primary is still the primary.
         self.fenced.retain(|key| *key != self.failed);
         match self.kind {
@@ -27,7 +27,7 @@ impl Recovery {
             // What it has fetched may be the last copy. It stays below the donor, where the next try finds it.
             Some(_) if !is_spent(key, &member.channel, picture) => Vec::new(),
             Some(_) => follow_by_gtids(key, &member.channel, &self.failed, picture),
-            None if member.was_receiving && self.kind != Kind::Takeover => vec![Action::Start(member.channel.clone())],
+            None if member.was_receiving && self.kind != Kind::Takeover => Vec::from_iter(member.start()),
             None => Vec::new(),
         });
         tasks.retain(|task| !task.actions.is_empty());
@@ -47,18 +47,21 @@ impl Recovery {
         }
     }
 
-    pub(super) fn reopen_tasks(&self, picture: &Picture) -> Vec<Task> {
+    pub(super) fn reopen_tasks(&self, picture: &Picture, policy: &Policy) -> Vec<Task> {
         // `super_read_only` stops the scheduler.
         let events = picture.instance(&self.failed).and_then(|primary| self.events_to_start(primary));
-        let actions = [Action::SetWritable].into_iter().chain(events).collect();
-        self.should_reopen(picture).then(|| task(&self.failed, actions)).into_iter().collect()
+        let feeds = self.feeds.iter().map(|feed| Action::Start(feed.channel.clone()));
+        let actions = [Action::SetWritable].into_iter().chain(feeds).chain(events).collect();
+        self.should_reopen(picture, policy).then(|| task(&self.failed, actions)).into_iter().collect()
     }
 
     pub(super) fn reopened(&mut self, round: &Round) -> Step {
         if round.seen(&self.failed).is_some_and(|primary| !primary.is_read_only) {
             self.has_stopped_writes = false;
             self.say(round.now_ms, format!("{} takes writes again", self.failed));
-        } else if self.should_reopen(round.picture) && self.waited_ms(round) <= round.policy.drain_patience_ms {
+        } else if self.should_reopen(round.picture, round.policy)
+            && self.waited_ms(round) <= round.policy.drain_patience_ms
+        {
             return Step::Reopen;
         } else {
             let is_open =
@@ -74,11 +77,11 @@ impl Recovery {
 
     /// A primary that is down needs a failover, which must not wait for this. [Upkeep](crate::upkeep) reopens it
     /// if it comes back instead.
-    fn should_reopen(&self, picture: &Picture) -> bool {
+    fn should_reopen(&self, picture: &Picture, policy: &Policy) -> bool {
         let is_down = matches!(picture.verdict(&self.failed), Verdict::Down(..));
         let are_closed =
             self.fenced.iter().all(|key| self.members.get(key).is_none_or(|it| is_closed(key, it, picture)));
-        !is_down && are_closed && self.rivals(picture).next().is_none()
+        !is_down && are_closed && self.rivals(picture, policy).next().is_none()
     }
 }
 

@@ -5,12 +5,14 @@ use super::choice::Replica;
 use super::{Round, task};
 use crate::instance::NEWER_SOURCE;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
-use crate::{Action, Instance, Picture, Resume, Task, Thread};
+use crate::{Action, Instance, Picture, Policy, Resume, Task};
 
 impl Recovery {
     pub(super) fn prepare(&mut self, round: &Round) -> Result<Step, String> {
         let primary = self.primary(round)?;
-        self.check_not_fed(round.picture)?;
+        if let Some(Err(obstacle)) = round.picture.feeds(&self.failed).into_iter().find(Result::is_err) {
+            return Err(format!("{obstacle}; stop it, and set it up on the successor afterwards"));
+        }
         self.learn(round);
         let is_close = |instance: &Instance| {
             instance.is_replicating() && instance.lag_s().is_some_and(|lag_s| lag_s <= round.policy.takeover_lag_max_s)
@@ -31,39 +33,33 @@ impl Recovery {
         self.check_sole_writer(&successor, round)?;
         self.members.values_mut().for_each(|member| member.defect = None);
         self.say(round.now_ms, format!("{successor} is to take over"));
-        let will_follow = round.seen(&successor).is_some_and(|it| primary.obstacle_to_following(it).is_none());
         (self.successor, self.events) = (Some(successor), primary.events.clone());
-        // A co-primary has its channel already.
-        Ok(if will_follow && primary.channels.is_empty() {
-            Step::Verify
-        } else {
-            self.hooks(HookKind::PreFailover, round)
+        Ok(Step::Verify)
+    }
+
+    /// Whether the old primary is to follow its successor, and has no channel from it yet, as a co-primary does.
+    pub(super) fn needs_new_channel(&self, picture: &Picture) -> bool {
+        let successor = self.successor.as_ref().and_then(|key| picture.instance(key));
+        picture.instance(&self.failed).zip(successor).is_some_and(|(old, new)| {
+            old.obstacle_to_following(new).is_none() && old.channels.len() == self.feeds.len()
         })
     }
 
-    /// We don't know the account of a channel from outside the cluster, so we can't move it.
-    fn check_not_fed(&self, picture: &Picture) -> Result<(), String> {
-        let failed = &self.failed;
-        let runs = |source| picture.channel(failed, source).is_some_and(|it| it.receiver != Thread::Stopped);
-        match picture.sources(failed).into_iter().find(|it| runs(it) && !picture.ancestors(it).contains(&failed)) {
-            Some(source) => {
-                Err(format!("{failed} replicates from {source}; stop that, and set it up on the successor afterwards"))
-            }
-            None => Ok(()),
-        }
-    }
-
-    /// Only the old primary itself can tell: the account may be limited to its host, or need its certificate.
-    pub(super) fn verify_tasks(&self, picture: &Picture) -> Vec<Task> {
-        let registry = &picture.registry;
-        let attempt = |key| Action::TryFollowing(registry.address_of(key), registry.channel_options(&self.failed, key));
-        self.successor.iter().map(|key| task(&self.failed, vec![attempt(key)])).collect()
+    /// Only a server itself can tell whether it can log in: the account may be limited to its host, or need its certificate.
+    pub(super) fn verify_tasks(&self, picture: &Picture, policy: &Policy) -> Vec<Task> {
+        let (registry, Some(successor)) = (&picture.registry, &self.successor) else { return Vec::new() };
+        let login =
+            Action::TryFollowing(registry.address_of(successor), registry.channel_options(&self.failed, successor));
+        let login = self.needs_new_channel(picture).then_some(login);
+        let of_old = login.into_iter().chain([Action::VerifyNoBatch { grace_ms: policy.grace_ms }]).collect();
+        let of_new = self.feeds.iter().map(|it| Action::TryFollowing(it.source.clone(), it.options.clone())).collect();
+        [task(&self.failed, of_old), task(successor, of_new)].into_iter().filter(|it| !it.actions.is_empty()).collect()
     }
 
     pub(super) fn verified(&mut self, round: &Round) -> Result<Step, String> {
-        match round.results.get(&self.failed).and_then(|result| result.error.as_ref()) {
+        match round.results.iter().find_map(|(key, result)| Some((key, result.error.as_ref()?))) {
             None => Ok(self.hooks(HookKind::PreFailover, round)),
-            Some(error) => Err(format!("{} would not be able to replicate from its successor: {error}", self.failed)),
+            Some((key, error)) => Err(format!("{key} is not ready for it, and nothing was changed: {error}")),
         }
     }
 
@@ -101,7 +97,7 @@ impl Recovery {
         let is_awaited = |it: &Replica| {
             let needs_all =
                 !(it.instance.has_gtids && candidate.has_gtids) || it.instance.needs_purged_logs_of(candidate);
-            needs_all && it.instance.is_replicating() && !it.is_delayed()
+            needs_all && it.instance.is_replicating() && !it.holds_back()
         };
         let replicas = self.replicas(round);
         let mut awaited = replicas.iter().filter(|it| *it.key == successor || is_awaited(it));

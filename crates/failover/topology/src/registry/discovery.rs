@@ -1,20 +1,19 @@
-//! Keeps the registry in step with what observers see: new servers, second names, sources, clusters and their
-//! primaries.
+//! Keeps the registry in step with what observers see: new servers, second names and sources. `clusters` does the
+//! rest.
 //!
 //! A cluster with a recovery under way is left alone: its topology is in flux, and the recovery says how it ends.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use super::{Cluster, ClusterId, LOST_IN_RECOVERY, Place, Registry, Standing};
+use super::{ClusterId, LOST_IN_RECOVERY, Place, Registry, Standing};
 use crate::observations::{Sighting, Verdict};
 use crate::policy::is_listed;
-use crate::{Flavor, Gtids, Instance, InstanceKey, LastAddress, Policy, Thread};
+use crate::{Channel, Instance, InstanceKey, LastAddress, Policy, Thread};
 
-type Sightings = BTreeMap<InstanceKey, Sighting>;
+pub(super) type Sightings = BTreeMap<InstanceKey, Sighting>;
 
 /// The servers that answer.
-type Answering<'a> = BTreeMap<&'a InstanceKey, &'a Instance>;
+pub(super) type Answering<'a> = BTreeMap<&'a InstanceKey, &'a Instance>;
 
 impl Registry {
     /// Takes over what was seen.
@@ -35,12 +34,15 @@ impl Registry {
             self.describe(key, instance, &answering);
         }
         for id in self.clusters.keys().copied().filter(|id| !busy.contains(id)).collect::<Vec<_>>() {
-            self.follow_primary(id, &answering, sightings);
+            if let Some(old) = self.follow_primary(id, &answering, sightings) {
+                self.announce_election(id, &old, sightings, policy, now_ms);
+            }
             self.name_cluster(id, &answering, policy);
             self.extend_history(id, &answering);
             self.note_semi_sync(id, &answering, policy);
         }
         for key in answering.keys() {
+            self.split_by_alias(key, &answering, policy);
             self.place_in_cluster(key, &answering);
         }
         let used: BTreeSet<ClusterId> = self.servers().filter_map(|(_, server)| server.cluster).collect();
@@ -107,7 +109,8 @@ impl Registry {
         let has_rejoined = match self.server(key).map(|server| &server.standing) {
             Some(Standing::Deposed) => {
                 let primary = self.cluster_of(key).and_then(|cluster| answering.get(&cluster.primary));
-                (instance.is_read_only && instance.channels.iter().any(|it| is_followed(&it.name)))
+                let is_back = |it: &Channel| is_followed(&it.name) && !self.is_handed_over(key, it);
+                (instance.is_read_only && instance.channels.iter().any(is_back))
                     || primary.is_some_and(|primary| self.is_reinstated(key, instance, primary))
             }
             Some(Standing::Stray(channel)) => is_followed(channel),
@@ -118,11 +121,13 @@ impl Registry {
             }
             None => false,
         };
-        let source = canonical(instance.upstream()).filter(|source| source != key);
+        let has_old_feed = instance.channels.iter().any(|channel| self.is_handed_over(key, channel));
+        let source = canonical(instance.upstream()).filter(|source| source != key && !has_old_feed);
         self.edit_if_known(key, |server| {
             (server.source, server.server_id, server.place) = (source, instance.server_id, Place::of(&instance.labels));
             server.was_deposed =
                 server.standing == Standing::Deposed || (server.was_deposed && instance.is_transaction_read_only);
+            server.group_kind = instance.group.as_ref().map(|group| group.kind);
             server.left_stopped.take_if(|name| !instance.is_stopped(name));
             if let Some(channel) = instance.channel().filter(|channel| !channel.options.is_empty()) {
                 server.channel_options.clone_from(&channel.options);
@@ -141,6 +146,13 @@ impl Registry {
         }
     }
 
+    /// Whether a deposed primary has this channel from outside its cluster, although its successor has taken that over.
+    pub(crate) fn is_handed_over(&self, key: &InstanceKey, channel: &Channel) -> bool {
+        let mut feeds = self.replacement_of(key).into_iter().flat_map(|recovery| &recovery.feeds);
+        self.is_deposed(key)
+            && feeds.any(|feed| feed.channel == channel.name && channel.source.as_ref() == Some(&feed.source))
+    }
+
     /// Whether an operator has failed back by hand: the cluster's primary has become a replica of this server.
     pub(crate) fn is_reinstated(&self, key: &InstanceKey, instance: &Instance, primary: &Instance) -> bool {
         let follows = primary.upstream().is_some_and(|source| self.canonical(source) == key);
@@ -150,169 +162,5 @@ impl Registry {
     /// Whether a server has no source, unless it is a co-primary that a recovery has reset and then given up.
     pub(crate) fn is_cut_loose_by_hand(&self, key: &InstanceKey, instance: &Instance) -> bool {
         instance.channels.is_empty() && !(instance.is_read_only && self.is_failed_co_primary(key))
-    }
-
-    /// The servers above one, nearest first, up to one without a source or until they repeat.
-    fn ancestors(&self, key: &InstanceKey) -> Vec<InstanceKey> {
-        let mut line = vec![key.clone()];
-        while let Some(source) = line.last().and_then(|last| self.server(last)?.source.as_ref()) {
-            let source = self.canonical(source);
-            if self.server(source).is_none() || line.contains(source) {
-                break;
-            }
-            line.push(source.clone());
-        }
-        line
-    }
-
-    /// Notices when somebody else has changed a cluster's primary: an operator, or a replication group.
-    fn follow_primary(&mut self, id: ClusterId, answering: &Answering, sightings: &Sightings) {
-        let Some(old) = self.cluster(id).map(|cluster| self.canonical(&cluster.primary).clone()) else { return };
-        let is_writable = |key: &InstanceKey| answering.get(key).is_some_and(|instance| !instance.is_read_only);
-        let is_member = |key| self.server(key).is_some_and(|server| server.standing == Standing::Member);
-        let line = self.ancestors(&old);
-        let top = line.last().unwrap_or(&old);
-        let is_ring = self.server(top).and_then(|it| it.source.as_ref()).is_some_and(|it| line.contains(it));
-        let is_down = sightings.get(&old).is_some_and(|seen| matches!(seen.verdict, Verdict::Down(..)));
-        let is_confirmed = self.cluster(id).is_some_and(|cluster| cluster.is_confirmed);
-        let is_read_only = answering.get(&old).is_some_and(|instance| instance.is_read_only);
-        let new = if is_ring {
-            // Co-primaries may both be writable. So it takes more than silence for one to succeed the other.
-            let has_left =
-                |key: &InstanceKey| answering[key].channels.iter().all(|channel| channel.receiver == Thread::Stopped);
-            let mut writable = line.iter().filter(|key| is_writable(key) && is_member(key));
-            writable.find(|key| is_read_only || (is_down && (!is_confirmed || has_left(key))))
-        } else if *top != old {
-            // A writable server stays the primary if it is fed by one that we don't know to be writable.
-            Some(top).filter(|top| is_member(top) && (is_writable(top) || !is_confirmed))
-        } else if is_down || is_read_only || self.server(&old).is_none() {
-            self.heir(id, &old, answering)
-        } else {
-            None
-        };
-        let primary = new.unwrap_or(&old).clone();
-        // A group fences its own members, and a co-primary goes on replicating.
-        let is_by_hand = *top == old && answering.get(&primary).is_some_and(|it| it.group.is_none());
-        let is_replaced = primary != old && is_by_hand && is_down && is_confirmed;
-
-        let is_confirmed = is_writable(&primary) || (is_confirmed && primary == old);
-        let is_settled = primary != old || is_writable(&old);
-        self.edit_cluster(id, |cluster| {
-            (cluster.primary, cluster.is_confirmed) = (primary, is_confirmed);
-            cluster.is_left_read_only &= !is_settled;
-        });
-        if is_replaced {
-            self.depose(&old);
-        }
-    }
-
-    /// The writable server that has taken the place of a primary: the one that a group has elected, or the one that all
-    /// members follow that answer.
-    fn heir<'a>(&self, id: ClusterId, old: &InstanceKey, answering: &Answering<'a>) -> Option<&'a InstanceKey> {
-        let members = self.servers_of(id).filter(|(key, it)| it.standing == Standing::Member && *key != old);
-        let members: Answering =
-            members.filter_map(|(key, _)| answering.get_key_value(key)).map(|(key, it)| (*key, *it)).collect();
-        let is_free = |it: &Instance| !it.is_read_only && it.upstream().is_none();
-        let is_elected =
-            |it: &Instance| it.group.as_ref().is_some_and(|group| group.is_primary && group.state == "ONLINE");
-        if let Some((elected, _)) = members.iter().find(|(_, it)| is_free(it) && is_elected(it)) {
-            return Some(elected);
-        }
-        let mut tops: BTreeSet<InstanceKey> = members.keys().filter_map(|key| self.ancestors(key).pop()).collect();
-        if !self.cluster(id)?.is_confirmed {
-            // After a restore, `old` may be a former primary that some replicas have never left.
-            tops.remove(old);
-        }
-        let top = tops.pop_first().filter(|_| tops.is_empty())?;
-        members.get_key_value(&top).filter(|(_, it)| !it.is_read_only).map(|(key, _)| *key)
-    }
-
-    fn name_cluster(&mut self, id: ClusterId, answering: &Answering, policy: &Policy) {
-        let Some(cluster) = self.cluster(id) else { return };
-        let Some(labels) = answering.get(&cluster.primary).map(|primary| &primary.labels) else { return };
-        let name = cluster.primary.to_string();
-        let by_pattern = policy.aliases.iter().find(|(pattern, _)| pattern.is_match(&name)).map(|(_, alias)| alias);
-        let alias = Some(&labels.cluster_alias).filter(|alias| !alias.is_empty()).or(by_pattern);
-        let alias = alias.filter(|alias| !cluster.is_alias_fixed && **alias != cluster.alias);
-        let alias = alias.filter(|alias| self.check_alias(id, alias).is_ok());
-        self.edit_cluster(id, |cluster| {
-            if let Some(alias) = alias {
-                cluster.alias.clone_from(alias);
-            }
-            if !labels.cluster_domain.is_empty() {
-                cluster.domain.clone_from(&labels.cluster_domain);
-            }
-        });
-    }
-
-    /// A restart undoes what a promotion has set. That matters if we are the ones who make the primary writable again.
-    fn note_semi_sync(&mut self, id: ClusterId, answering: &Answering, policy: &Policy) {
-        let Some(primary) = self.cluster(id).and_then(|cluster| answering.get(&cluster.primary)) else { return };
-        let is_on = primary.semi_sync.is_source_enabled;
-        self.edit_cluster(id, |cluster| {
-            cluster.was_semi_sync = is_on || (cluster.was_semi_sync && primary.is_read_only);
-            cluster.awaits_semi_sync =
-                !is_on && (cluster.awaits_semi_sync || (cluster.was_semi_sync && policy.recovers_read_only));
-        });
-    }
-
-    /// Notes what a primary of MariaDB has from servers that no longer write. That changes only with the primary.
-    fn extend_history(&mut self, id: ClusterId, answering: &Answering) {
-        let Some(key) = self.cluster(id).map(|cluster| &cluster.primary) else { return };
-        let Some(primary) = answering.get(key).filter(|it| it.version.flavor == Flavor::Mariadb) else { return };
-        let line = self.ancestors(key);
-        let writers: Vec<u32> = line.iter().filter_map(|key| Some(self.server(key)?.server_id)).collect();
-        let are_writers_known = primary.channels.is_empty() || (primary.channels.len() == 1 && line.len() > 1);
-        let past = primary.executed.select_entries(|_, origin, _| are_writers_known && !writers.contains(&origin));
-        self.edit_cluster(id, |cluster| {
-            cluster.history = past.union(&cluster.history);
-            if primary.has_details && cluster.prehistory.is_none() {
-                cluster.prehistory = Some(primary.purged.clone());
-            }
-        });
-    }
-
-    /// Gives a server, and those above it, the cluster of the server at their top.
-    fn place_in_cluster(&mut self, key: &InstanceKey, answering: &Answering) {
-        let line = self.ancestors(key);
-        let Some((top, server)) = line.last().and_then(|top| Some((top, self.server(top)?))) else { return };
-        let led = |key| self.cluster_of(key).filter(|cluster| cluster.primary == *key).map(|cluster| cluster.id);
-        let is_writable = |key: &&InstanceKey| answering.get(key).is_some_and(|instance| !instance.is_read_only);
-        // A server that has left its source founds a cluster once it takes writes beside a primary that does too.
-        let has_split = server.standing == Standing::Member
-            && answering.get(top).is_some_and(|instance| !instance.is_read_only && instance.channels.is_empty())
-            && self.cluster_of(top).is_some_and(|cluster| is_writable(&&cluster.primary));
-        let id = match line.iter().rev().find_map(led).or(server.cluster.filter(|_| !has_split)) {
-            Some(id) => id,
-            // The top of a ring is arbitrary.
-            None if server.source.is_some() => self.found_cluster(line.iter().rfind(is_writable).unwrap_or(top)),
-            None => self.found_cluster(top),
-        };
-        for key in &line {
-            self.edit_if_known(key, |server| server.cluster = Some(id));
-        }
-    }
-
-    fn found_cluster(&mut self, primary: &InstanceKey) -> ClusterId {
-        let id = self.next_id();
-        let name = format!("{}:{}", primary.host(), primary.port());
-        // The cluster that it once led may still be called after it.
-        let alias = if self.check_alias(id, &name).is_ok() { name } else { format!("cluster-{id}") };
-        let primary = primary.clone();
-        let cluster = Cluster {
-            id,
-            primary,
-            is_confirmed: false,
-            is_left_read_only: false,
-            alias,
-            is_alias_fixed: false,
-            domain: String::new(),
-            history: Gtids::default(),
-            prehistory: None,
-            awaits_semi_sync: false,
-            was_semi_sync: false,
-        };
-        self.clusters.insert(id, Arc::new(cluster));
-        id
     }
 }

@@ -21,7 +21,7 @@ use super::Registry;
 
 const FAMILY: &str = "failover/";
 const PREFIX: &str = "failover/1/";
-const MINOR_VERSION: u32 = 2;
+const MINOR_VERSION: u32 = 3;
 
 /// A document can't be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

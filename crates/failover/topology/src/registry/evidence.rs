@@ -1,9 +1,10 @@
-//! Stores what a failover needs to know of a dead primary. The leader that saw it may die too.
+//! Stores what was seen once and must not be forgotten: about a dead primary, and about servers that have lost data. The
+//! leader that saw it may die too.
 
 use std::collections::BTreeMap;
 
-use super::Registry;
-use crate::{Instance, InstanceKey, Recovery, Sighting, Thread};
+use super::{Registry, edit};
+use crate::{Gtids, Instance, InstanceKey, Recovery, Sighting, Thread};
 
 impl Registry {
     /// Whether the GTIDs of a deposed primary may stand for different transactions than they do elsewhere.
@@ -14,8 +15,66 @@ impl Registry {
         self.is_deposed(key) && (self.servers[key].may_have_diverged || self.replacement_of(key).is_some_and(shows))
     }
 
+    /// Whether its primary has transactions with this server's `server_id` that it lacks, and would skip. `None` if that
+    /// can't be told.
+    pub(crate) fn lacks_own_transactions(
+        &self,
+        key: &InstanceKey,
+        sightings: &BTreeMap<InstanceKey, Sighting>,
+    ) -> Option<bool> {
+        let cluster = self.cluster_of(key).filter(|cluster| cluster.primary != *key)?;
+        let (own, theirs) = (sightings.get(key)?, sightings.get(&cluster.primary)?);
+        let (instance, primary) = (own.current().filter(|it| it.has_gtids)?, theirs.instance.as_ref()?);
+        let may_be_writing = !instance.is_read_only && (own.seen_ms < theirs.seen_ms || !primary.channels.is_empty());
+        if may_be_writing || instance.semi_sync.waiting > 0 {
+            return None;
+        }
+        let former = cluster.origins.iter().filter(|(_, id)| **id == instance.server_id).map(|(uuid, _)| uuid);
+        let written = former.chain([&instance.uuid]).map(|uuid| primary.executed.written_on(uuid, instance.server_id));
+        // What is purged can't be sent, and so can't be skipped.
+        let written = written.fold(Gtids::default(), |all, more| all.union(&more)).without(&primary.purged);
+        // MariaDB's position passes what is skipped, but the entry for the server itself stays behind.
+        let remembered = written.select_entries(|domain, origin, _| instance.executed.has_entry(domain, origin));
+        let lacks_some = written.beyond(&instance.executed) > 0 || !remembered.without(&instance.executed).is_empty();
+        Some(lacks_some && instance.skips_own_transactions())
+    }
+
+    fn note_rewinding(&mut self, key: &InstanceKey, sightings: &BTreeMap<InstanceKey, Sighting>) {
+        let Some(lacks_some) = self.lacks_own_transactions(key, sightings) else { return };
+        let (Some(server), Some(cluster)) = (self.server(key), self.cluster_of(key)) else { return };
+        // The mark stays, so it must not rest on probes that a write may have come between.
+        let is_certain = || {
+            sightings[key].seen_ms >= sightings[&cluster.primary].seen_ms
+                && sightings[key].current().is_some_and(|it| it.is_read_only)
+                && !self.ancestors(&cluster.primary).contains(key)
+        };
+        let is_rewound = match lacks_some {
+            true => server.is_rewound || is_certain(),
+            false => server.is_rewound && server.maintenance.is_none(),
+        };
+        if is_rewound != server.is_rewound {
+            self.edit_if_known(key, |server| server.is_rewound = is_rewound);
+        }
+    }
+
+    /// Counts what a deposed primary turns out to have beyond its successor, when it answers again.
+    fn note_late_loss(&mut self, key: &InstanceKey, instance: &Instance) {
+        let Some(recovery) = self.replacement_of(key).filter(|it| it.ended_ms.is_some()) else { return };
+        let count = recovery.promoted_with.as_ref().map_or(0, |kept| instance.own_transactions().beyond(kept));
+        let id = recovery.id;
+        if let Some(recovery) = self.recoveries.get_mut(&id).filter(|it| count > it.lost_transactions) {
+            edit(recovery, |it| it.lost_transactions = count);
+        }
+    }
+
     pub(super) fn keep_evidence(&mut self, sightings: &BTreeMap<InstanceKey, Sighting>) {
         for (key, sighting) in sightings {
+            self.note_rewinding(key, sightings);
+            // In maintenance, somebody may be loading a dump.
+            let is_deposed = self.is_deposed(key) && self.servers[key].maintenance.is_none();
+            if let Some(instance) = sighting.current().filter(|_| is_deposed) {
+                self.note_late_loss(key, instance);
+            }
             if self.may_have_diverged(key, sighting) {
                 self.edit_if_known(key, |server| server.may_have_diverged = true);
             }

@@ -4,9 +4,11 @@
 //! Only the leader changes it: it edits a copy, and commits the [documents](Registry::changes_since) that differ.
 
 mod annotations;
+mod clusters;
 mod discovery;
 mod documents;
 mod evidence;
+mod rebuilds;
 mod recoveries;
 
 use std::collections::BTreeMap;
@@ -15,10 +17,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use documents::DocumentError;
+pub use rebuilds::Rebuild;
 
 use crate::recovery::Recovery;
 use crate::{
-    Action, ChannelOptions, ClusterFilter, Gtids, Instance, InstanceKey, Labels, LastAddress, PromotionRule, Resume,
+    Action, ChannelOptions, ClusterFilter, GroupKind, Gtids, Instance, InstanceKey, Labels, LastAddress, PromotionRule,
+    Resume,
 };
 
 pub use crate::recovery::{ClusterId, Place};
@@ -77,6 +81,13 @@ pub struct Server {
     pub(crate) was_deposed: bool,
     /// Whether it came back writable without its last transactions, so that it may have used their GTIDs again.
     pub may_have_diverged: bool,
+    /// Whether it was seen without transactions that it once wrote. Only a maintenance or a rebuild ends that: after it has
+    /// skipped them, its GTIDs may look whole.
+    pub(crate) is_rewound: bool,
+    /// The kind of group that it was in when it last answered.
+    pub(crate) group_kind: Option<GroupKind>,
+    /// Its last rebuild.
+    pub rebuild: Option<Rebuild>,
     /// The last answer of a primary that no longer gives any, with its time.
     pub(crate) last_answer: Option<(u64, Arc<Instance>)>,
     /// While it receives nothing: since when its source has had more.
@@ -84,6 +95,8 @@ pub struct Server {
     /// A channel that a failed recovery or refactoring may have left stopped, which is then started at the first
     /// chance.
     pub left_stopped: Option<String>,
+    /// Whether only the receiver of that channel is to be started.
+    pub(crate) is_left_paused: bool,
     /// Since when it has not answered; `None` while it does.
     pub silent_since_ms: Option<u64>,
     /// The promotion rule that was registered for it, and when that ends.
@@ -159,6 +172,12 @@ pub struct Cluster {
     /// Whether they did when its primary last took writes.
     #[serde(default)]
     pub(crate) was_semi_sync: bool,
+    /// Whether the policy requires that they do.
+    #[serde(default)]
+    pub requires_semi_sync: bool,
+    /// The `server_id` of each `server_uuid` that its primaries have had. A restored server may have a new UUID.
+    #[serde(default)]
+    pub(crate) origins: BTreeMap<String, u32>,
 }
 
 /// Who did what, and when.

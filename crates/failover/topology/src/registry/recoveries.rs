@@ -64,6 +64,11 @@ impl Registry {
         self.recoveries().rev().find(|it| it.failed == *key && it.is_promoted)
     }
 
+    /// The server as the last recovery knew it in which it was a member.
+    pub(crate) fn as_member(&self, key: &InstanceKey) -> Option<&Member> {
+        self.recoveries().rev().filter(|it| it.kind != Kind::Detection).find_map(|it| it.members.get(key))
+    }
+
     /// The last recovery that has promoted this server, or pointed it at a successor.
     pub(crate) fn last_move_of(&self, key: &InstanceKey) -> Option<&Recovery> {
         let has_moved = |member: &Member| matches!(member.fate, Fate::Promoted | Fate::Moved);
@@ -141,7 +146,7 @@ impl Registry {
         for key in &recovery.fenced {
             self.depose(key);
         }
-        for key in recovery.members.keys() {
+        for (key, _) in recovery.members.iter().filter(|(_, member)| !member.is_paused) {
             self.edit_if_known(key, |server| server.left_stopped = None);
         }
     }
@@ -160,7 +165,9 @@ impl Registry {
         }
         for (key, member) in &recovery.members {
             if recovery.failure.is_some() && member.was_receiving && recovery.kind != Kind::Takeover {
-                self.edit_if_known(key, |server| server.left_stopped = Some(member.channel.clone()));
+                self.edit_if_known(key, |server| {
+                    (server.left_stopped, server.is_left_paused) = (Some(member.channel.clone()), member.is_paused);
+                });
             }
             match member.fate {
                 Fate::Undecided | Fate::Promoted | Fate::Moves(_) => {}
@@ -168,7 +175,8 @@ impl Registry {
                     self.edit_if_known(key, |server| server.source.clone_from(&recovery.successor));
                     self.readmit(key);
                 }
-                Fate::Stray | Fate::Lost if self.is_deposed(key) || recovery.failure.is_some() => {}
+                Fate::Stray | Fate::Lost if self.is_deposed(key) || member.is_foreign || recovery.failure.is_some() => {
+                }
                 Fate::Stray | Fate::Lost => {
                     self.edit_if_known(key, |server| server.standing = Standing::Stray(member.channel.clone()));
                     self.leave_behind(key, now_ms);
@@ -179,7 +187,7 @@ impl Registry {
 
     /// Notes that a channel was left stopped by mistake. Upkeep starts it.
     pub fn start_later(&mut self, key: &InstanceKey, channel: &str) -> Result<(), Refused> {
-        self.edit(key, |server| server.left_stopped = Some(channel.to_owned()))
+        self.edit(key, |server| (server.left_stopped, server.is_left_paused) = (Some(channel.to_owned()), false))
     }
 
     fn leave_behind(&mut self, key: &InstanceKey, now_ms: u64) {
@@ -190,6 +198,12 @@ impl Registry {
 
     /// Makes a server a member of its cluster again.
     pub(super) fn readmit(&mut self, key: &InstanceKey) {
+        // What it writes from now on is not that recovery's loss.
+        let settled =
+            self.replacement_of(key).filter(|it| self.is_deposed(key) && it.ended_ms.is_some()).map(|it| it.id);
+        if let Some(recovery) = settled.and_then(|id| self.recoveries.get_mut(&id)) {
+            edit(recovery, |it| it.promoted_with = None);
+        }
         self.edit_if_known(key, |server| {
             (server.standing, server.may_have_diverged) = (Standing::Member, false);
             server.downtime.take_if(|hold| hold.reason == LOST_IN_RECOVERY);

@@ -8,8 +8,11 @@
 //! restart              forgets all that is not in the registry
 //! note                 keeps the servers' answers for `restart late`
 //! restart late NAME... like `restart`; observers send the noted answers again, and probe the named servers only later
-//! clusters | analyse | upkeep | check | heartbeats
+//! maintenance NAME | end-maintenance NAME
+//! clusters | analyse | upkeep | check | review | heartbeats | published | lost | rebuilds
+//! rebuild NAME [DONOR]         says what a rebuild would do
 //! recover [KIND [CANDIDATE]]   runs what the findings call for, or `forced` or `takeover`, to its end
+//! resume                       runs the recovery that is under way
 //! before KIND LINE, LINE...    changes servers when the next recovery reaches the hooks of this kind
 //! ```
 //!
@@ -25,7 +28,7 @@ use quorate_topology::*;
 
 use self::servers::{Described, OBSERVERS, key};
 
-quorate_transcript::transcripts!(play: analysis, discovery, evidence, losses, outages, overtaken, promotion, rivals, setbacks, takeover, upkeep_after);
+quorate_transcript::transcripts!(play: analysis, discovery, durability, evidence, feeds, fitness, listing, losses, outages, overtaken, promotion, rebuilds, rivals, setbacks, takeover, upkeep_after);
 
 #[derive(Default)]
 struct World {
@@ -39,6 +42,8 @@ struct World {
     surprise: Option<(String, String)>,
     /// The servers as they were at some time.
     noted: (u64, BTreeMap<InstanceKey, Described>),
+    /// What was last published.
+    listed: BTreeMap<InstanceKey, Listing>,
     now_ms: u64,
 }
 
@@ -85,6 +90,26 @@ impl World {
             ["clusters"] => return Some(self.clusters()),
             ["analyse"] => return Some(self.analyse()),
             ["check"] => return Some(self.check()),
+            ["maintenance", name] => {
+                let hold = self.registry.new_hold("me", "work", self.now_ms, 3_600_000).unwrap();
+                self.registry.begin_maintenance(&key(name), hold).unwrap();
+            }
+            ["end-maintenance", name] => self.registry.end_maintenance(&key(name)).unwrap(),
+            ["review"] => return Some(self.review()),
+            ["published"] => return Some(self.published()),
+            ["lost"] => {
+                return Some(self.registry.recoveries().map(|it| format!("{}\n", it.lost_transactions)).collect());
+            }
+            ["rebuild", name, donor @ ..] => return Some(self.rebuild(name, donor.first().copied())),
+            ["rebuilds"] => {
+                let due = due_rebuilds(&self.picture(), &self.policy);
+                return Some(due.iter().map(|plan| format!("{} from {}\n", plan.key, plan.donor)).collect());
+            }
+            ["resume"] => {
+                let (id, mut text) = (self.registry.active_recoveries().next()?.id, String::new());
+                while self.step(id, &mut text) {}
+                return Some(text);
+            }
             ["heartbeats"] => {
                 let targets = assign(&self.picture(), &OBSERVERS, &self.policy).into_values().flatten();
                 return Some(
@@ -128,6 +153,10 @@ impl World {
             ("same-datacenter", _) => self.policy.reach = Reach::Datacenter,
             ("spares-blockers", _) => (self.policy.kills_blockers, self.policy.drain_patience_ms) = (false, 1_000),
             ("repairs", _) => (self.policy.recovers_read_only, self.policy.enforces_semi_sync_count) = (true, true),
+            ("delay", seconds) => self.policy.delay_ms = seconds.parse::<u64>().unwrap() * 1_000,
+            ("falls-back", _) => self.policy.reads_fall_back = true,
+            ("requires-semi-sync", _) => self.policy.require_semi_sync = vec![ClusterFilter::parse("*").unwrap()],
+            ("rebuilds", _) => self.policy.rebuild_diverged = vec![ClusterFilter::parse("*").unwrap()],
             ("failing-hook", kind) => self.failing_hook = kind.to_owned(),
             _ => panic!("{word}"),
         }
@@ -137,6 +166,9 @@ impl World {
         self.now_ms += 250;
         self.report(&self.servers.clone(), 0);
         self.registry.follow(&self.picture().sightings, &self.policy, self.now_ms);
+        let picture = self.picture();
+        let listed = listings(&picture, &self.policy, |key, _| self.listed.get(key).copied().unwrap_or_default());
+        self.listed = listed.into_iter().map(|(key, listing)| (key.clone(), listing)).collect();
     }
 
     fn report(&mut self, servers: &BTreeMap<InstanceKey, Described>, age_ms: u64) {
@@ -194,6 +226,33 @@ impl World {
         self.registry.clusters().map(report).collect()
     }
 
+    fn review(&self) -> String {
+        let reviews = self.registry.clusters().map(|cluster| review(cluster, &self.picture(), &self.policy));
+        let lines = reviews.flat_map(|it| {
+            let problems = it.problems.into_iter().map(|line| format!("problem: {line}\n"));
+            problems.chain(it.risks.into_iter().map(|line| format!("risk: {line}\n")))
+        });
+        lines.collect()
+    }
+
+    fn published(&self) -> String {
+        let names = |has: fn(&Listing) -> bool| {
+            self.listed.iter().filter(|(_, it)| has(it)).map(|(key, _)| format!(" {key}")).collect::<String>()
+        };
+        format!("primary:{}; replica:{}\n", names(|it| it.is_primary), names(|it| it.is_replica))
+    }
+
+    fn rebuild(&self, name: &str, donor: Option<&str>) -> String {
+        let picture = self.picture();
+        match plan_rebuild(&key(name), donor.map(key).as_ref(), false, &picture) {
+            Ok(plan) => {
+                let surplus = picture.surplus(&plan.key, self.registry.cluster(plan.cluster).unwrap());
+                format!("from {}; to save: {surplus:?}\n", plan.donor)
+            }
+            Err(refused) => format!("{refused}\n"),
+        }
+    }
+
     fn upkeep(&mut self) -> String {
         let (picture, mut text) = (self.picture(), String::new());
         for (chore, task) in upkeep(&picture, &analyse(&picture, &self.policy), &self.policy) {
@@ -215,6 +274,8 @@ impl World {
                 Action::Follow { source, from: Resume::At(at), .. } => format!("Follow({source} at {at})"),
                 Action::TryFollowing(source, _) => format!("TryFollowing({source})"),
                 Action::SetReadOnly { .. } => "SetReadOnly".to_owned(),
+                Action::Fence { .. } => "Fence".to_owned(),
+                Action::VerifyNoBatch { .. } => "VerifyNoBatch".to_owned(),
                 action => format!("{action:?}").replace("(\"\")", ""),
             });
             writeln!(text, "{key}: {}", shown.collect::<Vec<_>>().join(", ")).unwrap();
@@ -308,8 +369,9 @@ fn recoveries_that_nobody_acknowledges_do_not_crowd_out_the_newest() {
 /// People's clusters hold such documents. Fields may be added if they have defaults.
 #[test]
 fn documents_of_version_1_are_read() {
-    let votes = ["documents.txt", "documents-1.1.txt", "documents-1.2.txt"].map(|name| read_fixture(name).votes);
-    assert_eq!(votes, [vec![], vec![], votes_of_each_kind()]);
+    let votes = ["documents.txt", "documents-1.1.txt", "documents-1.2.txt", "documents-1.3.txt"]
+        .map(|name| read_fixture(name).votes);
+    assert_eq!(votes, [vec![], vec![], votes_of_each_kind(), votes_of_each_kind()]);
 }
 
 fn votes_of_each_kind() -> Vec<RecordedVote> {

@@ -17,6 +17,9 @@ pub(crate) struct Described {
     /// The `server_id` of the server that has written those, if it is not `a`.
     origin: Option<u8>,
     is_blocked: bool,
+    is_empty: bool,
+    /// Whether all positions are zero, as with MariaDB's InnoDB binary log.
+    lacks_offsets: bool,
     /// Transactions of its own.
     errant: u64,
     /// Further entries of its GTID state.
@@ -45,6 +48,7 @@ impl Described {
             server_id: name.bytes().last().unwrap().into(),
             version: Version::parse("10.11.0-MariaDB", ""),
             binlog: Some(Binlog { has_replicated: true, ..Binlog::default() }),
+            uptime_s: 1_000_000,
             has_gtids: true,
             has_details: true,
             filters: Some(String::new()),
@@ -113,6 +117,10 @@ impl Described {
                 let (primary, is_primary) = (members.first().cloned(), members[0] == key(&it.identity));
                 it.group = Some(Group { state: "ONLINE".into(), primary, is_primary, members, ..Group::default() });
             }
+            "galera" => it.group = Some(Group { kind: GroupKind::Galera, is_primary: true, ..Group::default() }),
+            "uptime" => it.uptime_s = number(),
+            "empty" => self.is_empty = true,
+            "no-offsets" => self.lacks_offsets = true,
             "restarted" => {
                 (it.is_read_only, it.semi_sync.is_source_enabled, it.semi_sync.is_source_active) = (true, false, false)
             }
@@ -140,8 +148,10 @@ impl Described {
             return Err(ProbeError { symptom: *symptom, message: format!("{symptom:?}") });
         }
         let mut instance = self.instance.clone();
-        let gtids = |text: String| Gtids::parse(if self.instance.has_gtids { &text } else { "" }).unwrap();
-        let position = |offset| Position { file: "bin.1".to_owned(), offset };
+        let gtids =
+            |text: String| Gtids::parse(if self.instance.has_gtids && !self.is_empty { &text } else { "" }).unwrap();
+        let position =
+            |offset| Position { file: "bin.1".to_owned(), offset: if self.lacks_offsets { 0 } else { offset } };
         let origin = self.origin.unwrap_or(b'a');
         let own = if self.errant > 0 { format!(",1-{}-{}", instance.server_id, self.errant) } else { String::new() };
         instance.executed = gtids(format!("0-{origin}-{}{own},{}", self.applied, self.also));
@@ -178,7 +188,13 @@ impl Described {
         match action {
             Action::SetReadOnly { .. } => it.is_read_only = true,
             Action::SetWritable => (it.is_read_only, it.is_transaction_read_only) = (false, false),
-            Action::StopPrivilegedWrites => it.is_transaction_read_only = true,
+            Action::Fence { .. } => (it.is_read_only, it.is_transaction_read_only) = (true, true),
+            Action::RequireSemiSync => {
+                (it.semi_sync.is_source_enabled, it.semi_sync.timeout_ms) = (true, SemiSync::TIMEOUT_MS_MAX);
+            }
+            Action::SetSemiSyncReplica(is_on) => {
+                (it.semi_sync.is_replica_enabled, it.semi_sync.is_replica_active) = (*is_on, *is_on);
+            }
             Action::AllowPrivilegedWrites => it.is_transaction_read_only = false,
             Action::StartEvents(events) => it.events = events.clone(),
             Action::SetSemiSyncSource(is_on) => it.semi_sync.is_source_enabled = *is_on,
@@ -188,8 +204,11 @@ impl Described {
             }
             Action::Reset(_) => it.channels.clear(),
             Action::Follow { source, .. } => {
-                (it.channels, self.received) = (vec![channel((0, source.host()))], self.applied)
+                let (delay_s, stopped) = (it.channel().map_or(0, |it| it.delay_s), Thread::Stopped);
+                let channel = Channel { delay_s, receiver: stopped, applier: stopped, ..channel((0, source.host())) };
+                (it.channels, self.received) = (vec![channel], self.applied);
             }
+            Action::StartReceiver(_) => set_channel(&mut it.channels[0], "running", ""),
             Action::StartApplier(_) | Action::StopReceiver(_) | Action::Start(_) if it.channels.is_empty() => {
                 return Err("it has no channel".to_owned());
             }
@@ -204,6 +223,9 @@ impl Described {
                 it.channels[0].applier = Thread::Running
             }
             Action::Start(_) => {
+                if it.channels[0].is_paused() {
+                    it.channels[0].applier = Thread::Running;
+                }
                 let source =
                     it.channels[0].source.as_ref().map(|source| &all[source]).filter(|it| it.symptoms.is_empty());
                 self.received = source.map_or(self.received, |source| source.applied.max(self.received));
@@ -233,6 +255,7 @@ fn set_channel(channel: &mut Channel, name: &str, value: &str) {
         "not-applying" => channel.applier = Thread::Stopped,
         "broken" => (channel.applier, channel.applier_error) = (Thread::Stopped, error(1062)),
         "detached" => (channel.detached_from, channel.receiver) = (channel.source.take(), Thread::Stopped),
+        "our-account" => channel.has_our_account = true,
         "filtered" => channel.has_filters = true,
         "delay" => channel.delay_s = value.parse().unwrap(),
         "lag" => channel.lag_s = value.parse().ok(),

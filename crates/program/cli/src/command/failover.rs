@@ -2,6 +2,7 @@
 
 mod endpoint;
 mod forms;
+mod rebuild;
 mod route;
 
 use serde_json::Value;
@@ -42,6 +43,7 @@ pub(super) async fn run(flags: &FailoverFlags) -> Result<(), Failure> {
             let worst = [("critical", 2), ("warning", 1)].into_iter().find(|(status, _)| has(*status));
             worst.map_or(Ok(()), |(_, code)| Err(Failure::silent(code)))
         }
+        Form::Rebuild => rebuild::follow(&api, &answer["Details"]).await,
         // The drawing of a topology is one text.
         Form::Text => forms::lines(Form::Text, &answer).into_iter().try_for_each(print_block),
         form => forms::lines(form, &answer).into_iter().try_for_each(print),

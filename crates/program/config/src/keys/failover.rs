@@ -19,6 +19,7 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.stall_timeout", Duration, Served),
     // Recovery.
     key("failover.block_period", Duration, Served),
+    key("failover.delay", Duration, Served),
     key("failover.detach_lost", Bool, Served),
     key("failover.drain_patience", Duration, Served),
     key("failover.enforce_read_only", Bool, Served),
@@ -31,12 +32,15 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.promotion_lag_max", Duration, Served),
     key("failover.promotion_loss_max", Int, Served),
     key("failover.reach", Text, Served),
+    key("failover.rebuild_diverged", List, Served),
     key("failover.recover_intermediates", List, Served),
     key("failover.recover_primaries", List, Served),
     key("failover.recover_read_only", Bool, Served),
     key("failover.recover_semi_sync", Bool, Served),
     key("failover.registration_ttl", Duration, Served),
     key("failover.rejoin", Bool, Served),
+    key("failover.require_semi_sync", List, Served),
+    key("failover.save_directory", Text, Served),
     key("failover.takeover_grace", Duration, Served),
     key("failover.takeover_lag_max", Duration, Served),
     // The database beside this agent.
@@ -52,6 +56,7 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.consul.tls_server_name", Text, Served),
     key("failover.consul.token", Text, Served),
     key("failover.key_prefix", Text, Served),
+    key("failover.reads_fall_back", Bool, Served),
     key("failover.service", Text, Served),
     // Database servers.
     key("failover.database.action_timeout", Duration, Served),
@@ -90,6 +95,7 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.hooks.post_takeover", Blocks(&blocks::HOOK), Served),
     key("failover.hooks.pre_failover", Blocks(&blocks::HOOK), Served),
     key("failover.hooks.pre_takeover", Blocks(&blocks::HOOK), Served),
+    key("failover.hooks.rebuild", Blocks(&blocks::HOOK), Served),
     key("failover.hooks.shell", Text, Served),
     key("failover.hooks.timeout", Duration, Served),
     // The API.

@@ -12,6 +12,8 @@ mod hooks;
 mod lease;
 mod policy;
 
+use std::path::{Path, PathBuf};
+
 use quorate_http::tls::TlsFiles;
 use quorate_topology::Policy;
 
@@ -79,6 +81,10 @@ impl Block<'_, '_> {
                 .text("key_prefix")
                 .map_or(default.key_prefix, |prefix| prefix.trim_matches('/').to_owned()),
             service: service.unwrap_or(default.service),
+            save_directory: self.text("save_directory").map(PathBuf::from).or_else(|| {
+                let data = self.0.text("data_dir").filter(|path| !path.is_empty())?;
+                Some(Path::new(data).join("saved-binlogs"))
+            }),
         }
     }
 }

@@ -17,7 +17,7 @@ pub(super) fn lines(form: Form, answer: &Value) -> Vec<String> {
     let each = |line: &dyn Fn(&Value) -> String| items.iter().map(line).collect();
     let keys = |is_wanted: &dyn Fn(&Value) -> bool| items.iter().filter(|item| is_wanted(item)).map(key).collect();
     match form {
-        Form::Nothing | Form::Endpoint => Vec::new(),
+        Form::Nothing | Form::Endpoint | Form::Rebuild => Vec::new(),
         Form::Raw => vec![answer.to_string()],
         Form::Json => vec![content.to_string()],
         Form::Text => each(&text),

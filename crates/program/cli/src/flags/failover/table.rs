@@ -64,6 +64,8 @@ pub(crate) enum Form {
     Analysis,
     /// A few lines for each cluster. The exit code is that of a script check.
     Check,
+    /// The steps of a rebuild as they begin, until it has ended.
+    Rebuild,
 }
 
 const fn row(
@@ -163,6 +165,8 @@ pub(crate) const FAILOVER_COMMANDS: &[FailoverCommand] = &[
     row("set-writeable", Post, "set-writeable/{i}", Keys, "Makes it writable"),
     row("flush-binary-logs", Post, "flush-binary-logs/{i}", Keys, "Starts a new binary log"),
     row("purge-binary-logs", Post, "purge-binary-logs/{i}/{binlog}?force=[force]", Keys, "Deletes older binary logs"),
+    row("rebuild", Post, "rebuild/{i}/[d]?force=[force]", Rebuild, "Saves what only it has, and copies a donor onto it"),
+    row("rebuild-status", Get, "rebuild-status/{i}", Rebuild, "Follows its last rebuild"),
     // What operators say about servers.
     row("tags", Get, "tags/{i}", Text, "Lists a server's tags"),
     row("tag-value", Get, "tag-value/{i}?tag={tag}", Text, "Prints the value of one"),

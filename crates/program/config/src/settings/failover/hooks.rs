@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::super::resolver::{DAY, seconds};
 use super::Block;
 
-const KINDS: [HookKind; 10] = [
+const KINDS: [HookKind; 11] = [
     HookKind::Detection,
     HookKind::PreTakeover,
     HookKind::PreFailover,
@@ -21,6 +21,7 @@ const KINDS: [HookKind; 10] = [
     HookKind::PostFailure,
     HookKind::PostTakeover,
     HookKind::PostTakePrimary,
+    HookKind::Rebuild,
 ];
 
 /// How long a hook may run by default. Nobody may be able to write meanwhile.
@@ -35,6 +36,8 @@ impl Block<'_, '_> {
         let shell = self.text("hooks.shell").unwrap_or("/bin/sh");
         let of_kind = |kind: HookKind| {
             let key = format!("hooks.{}", kind.name());
+            // A copy of all data takes hours, and no write waits for it.
+            let timeout = if kind == HookKind::Rebuild { DAY } else { timeout };
             let hooks = self.blocks(&key).enumerate().filter_map(|(position, given)| {
                 let wrong = |problem| self.report(&key, format_args!("hook {}: {problem}", position + 1));
                 hook(kind, given, shell, timeout).map_err(wrong).ok()
@@ -65,6 +68,9 @@ fn hook(kind: HookKind, given: &Value, shell: &str, timeout: GoDuration) -> Resu
     let is_background = given["background"] == true;
     if is_background && kind == HookKind::Fence {
         return Err("a fence can't run in the background: the promotion must wait for it".to_owned());
+    }
+    if is_background && kind == HookKind::Rebuild {
+        return Err("a rebuild can't run in the background: its result is checked when it ends".to_owned());
     }
     Ok(Hook { command, timeout: timeout.to_std(), retries, is_background })
 }

@@ -1,12 +1,17 @@
-//! Stopping the clients that may ignore `read_only`, on a server without `super_read_only`.
+//! The fence: stopping all writes to a server, whoever makes them.
 //!
-//! MariaDB can make the transactions of new sessions read-only. That holds for scheduled events too, and alas for an
-//! applier that is started meanwhile. A client can still override it; a takeover then reports what it has written.
+//! MySQL has `super_read_only` for that. MariaDB has nothing like it, so it gets two things. The transactions of new sessions
+//! are made read-only, which gives privileged clients and scheduled events an error, and alas also an applier that is started
+//! meanwhile. A client can override that, so a session of ours holds the global read lock, too, until the server gets a
+//! channel or is opened again.
+
+use std::time::Duration;
 
 use quorate_topology::Action;
 
+use super::clients::kill;
 use super::{Actor, Outcome};
-use crate::dialect::VARIABLES;
+use crate::dialect::{TAKE_FENCE_LOCK, VARIABLES};
 use crate::reading::is_transaction_read_only;
 
 const STOP: &str = "SET GLOBAL TRANSACTION READ ONLY";
@@ -18,12 +23,31 @@ impl Actor<'_> {
         Ok(is_mariadb && is_transaction_read_only(self.connection.query(VARIABLES).await?.transposed().first()))
     }
 
-    pub(super) async fn stop_privileged_writes(&mut self) -> Outcome {
-        if self.dialect.is_mariadb() { self.connection.run(STOP).await } else { Ok(()) }
+    pub(super) async fn fence(&mut self, grace: Duration) -> Outcome {
+        self.set_read_only(Some(grace)).await?;
+        if !self.dialect.is_mariadb() {
+            return self.kill_clients().await;
+        }
+        self.connection.run(STOP).await?;
+        self.kill_clients().await?;
+        let answers = self.answers().await?;
+        // The lock would stop its appliers.
+        if answers.fence_holder().is_none() && answers.channels()?.is_empty() {
+            self.holds_lock = self.connection.query(TAKE_FENCE_LOCK).await?.first().at(0) == "1";
+        }
+        Ok(())
+    }
+
+    /// The clients that wait for the lock are killed first. They would commit when it is gone.
+    pub(super) async fn release_fence_lock(&mut self) -> Outcome {
+        let Some(holder) = self.answers().await?.fence_holder() else { return Ok(()) };
+        self.kill_clients().await?;
+        kill(&mut self.connection, holder).await
     }
 
     pub(super) async fn allow_privileged_writes(&mut self) -> Outcome {
         if self.refuses_privileged_writes().await? {
+            self.release_fence_lock().await?;
             self.connection.run(ALLOW).await?;
             self.kill_clients().await?;
         }

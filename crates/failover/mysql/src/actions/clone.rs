@@ -1,0 +1,60 @@
+//! MySQL's `CLONE`, with which a server replaces its data by a donor's.
+
+use quorate_topology::{InstanceKey, Symptom};
+
+use super::{Actor, Outcome};
+use crate::TlsMode;
+use crate::dialect::literal;
+use crate::failure::Failure;
+
+impl Actor<'_> {
+    pub(super) async fn verify_clone(&mut self) -> Outcome {
+        const PLUGIN: &str =
+            "SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'clone' AND PLUGIN_STATUS = 'ACTIVE'";
+        if !self.dialect.is_mysql_since((8, 0, 17)) {
+            return Err("only MySQL 8.0.17 and later can clone; configure a hook of the kind rebuild"
+                .to_owned()
+                .into());
+        }
+        if self.connection.query(PLUGIN).await?.iter().next().is_none() {
+            return Err("the clone plugin is not loaded; restart it with plugin_load_add = mysql_clone.so"
+                .to_owned()
+                .into());
+        }
+        let grants = self.connection.query("SHOW GRANTS").await?;
+        let is_granted = |privilege| grants.iter().any(|grant| grant.at(0).contains(privilege));
+        match ["BACKUP_ADMIN", "CLONE_ADMIN"].into_iter().all(is_granted) {
+            true => Ok(()),
+            false => Err("our account needs BACKUP_ADMIN and CLONE_ADMIN".to_owned().into()),
+        }
+    }
+
+    pub(super) async fn clone_from(&mut self, donor: &InstanceKey) -> Outcome {
+        /// The data is copied, and the server shuts down, but nothing is known to start it again.
+        const NO_SUPERVISOR: u16 = 3707;
+        let (account, host, port) = (&self.settings.account, donor.host(), donor.port());
+        let tls =
+            if matches!(self.settings.tls.mode, TlsMode::Required | TlsMode::Verified) { " REQUIRE SSL" } else { "" };
+        let (allowed, user, password) =
+            (literal(&format!("{host}:{port}")), literal(&account.user), literal(&account.password));
+        let statements = format!(
+            "SET GLOBAL super_read_only = OFF; SET GLOBAL clone_valid_donor_list = {allowed}; \
+             CLONE INSTANCE FROM {user}@{}:{port} IDENTIFIED BY {password}{tls}",
+            literal(host)
+        );
+        match self.connection.run(&statements).await {
+            // It may restart before it answers. Its transactions will show whether the copy is whole.
+            Err(Failure { code: Some(NO_SUPERVISOR), .. } | Failure { symptom: Symptom::Gone, .. }) => Ok(()),
+            result => result,
+        }
+    }
+
+    pub(super) async fn review_clone(&mut self) -> Outcome {
+        const PROGRESS: &str =
+            "SELECT SUM(DATA) AS done, SUM(ESTIMATE) AS total FROM performance_schema.clone_progress";
+        let progress = self.connection.query(PROGRESS).await?;
+        let [done, total] = ["done", "total"].map(|name| progress.first().number::<u64>(name).unwrap_or(0) / 1_000_000);
+        self.notes.push(format!("{done} of {total} MB"));
+        Ok(())
+    }
+}

@@ -1,0 +1,61 @@
+//! The channels by which a primary replicates from outside its cluster, and whether its successor can take them over.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Action, Channel, ChannelOptions, Instance, InstanceKey, Picture, Resume, Thread};
+
+/// A channel from outside the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Feed {
+    pub(crate) channel: String,
+    pub(crate) source: InstanceKey,
+    pub(crate) options: ChannelOptions,
+}
+
+impl Feed {
+    /// What sets it up on a new primary.
+    pub(crate) fn set_up(&self) -> [Action; 2] {
+        let Self { channel, source, options } = self.clone();
+        [Action::Follow { channel, source, from: Resume::Gtids, options }, Action::Start(self.channel.clone())]
+    }
+}
+
+impl Picture {
+    /// Each channel from outside that a primary uses; or why it can't be moved. One that somebody has stopped is left out.
+    pub(crate) fn feeds(&self, primary: &InstanceKey) -> Vec<Result<Feed, String>> {
+        let Some(instance) = self.instance(primary) else { return Vec::new() };
+        let used = instance.channels.iter().filter(|it| it.receiver != Thread::Stopped || it.receiver_error.is_some());
+        let feeds = used.filter_map(|channel| {
+            let source = channel.source.as_ref()?;
+            let is_outside = !self.ancestors(self.registry.canonical(source)).contains(&primary);
+            is_outside.then(|| match self.obstacle_to_moving(channel, primary, instance) {
+                Some(obstacle) => Err(format!("{primary} replicates from {source}, and {obstacle}")),
+                None => {
+                    Ok(Feed { channel: channel.name.clone(), source: source.clone(), options: channel.options.clone() })
+                }
+            })
+        });
+        feeds.collect()
+    }
+
+    fn obstacle_to_moving(&self, channel: &Channel, key: &InstanceKey, primary: &Instance) -> Option<&'static str> {
+        let cluster = || self.registry.cluster_of(key).into_iter().flat_map(|it| self.registry.servers_of(it.id));
+        // MariaDB has one position for each domain, and the successor's would be that of this server's own writes.
+        let own = primary.own_transactions();
+        let mixed = channel.received.select_entries(|domain, origin, _| {
+            own.last_in(domain) > 0 && cluster().all(|(_, server)| server.server_id != origin)
+        });
+        let obstacles = [
+            (!channel.uses_gtids, "that channel does not use GTIDs"),
+            (!channel.has_our_account, "that channel does not use database.replication_user"),
+            (
+                channel.has_filters && primary.filters.as_ref() != Some(&channel.filters),
+                "that channel has its own filters",
+            ),
+            (channel.delay_s > 0 || channel.is_paused(), "that channel is delayed or paused"),
+            (!primary.relays(), "it does not log what it replicates"),
+            (!mixed.is_empty(), "both write in one GTID domain"),
+        ];
+        obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle))
+    }
+}

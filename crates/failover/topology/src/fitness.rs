@@ -1,0 +1,184 @@
+//! What a server is fit for. Promoting, lending, moving, rejoining and publishing all ask here, and so does `check`.
+//!
+//! Each [`Doubt`] is a fact about a server, and [`Doubt::bars`] says which duties it rules out. A server that does not
+//! answer has no evidence, and is fit for nothing. What operators merely prefer (rules, places) is not decided here.
+
+use crate::policy::is_listed;
+use crate::{Instance, InstanceKey, Picture, Policy, PromotionRule, Standing, Symptom};
+
+/// What a server may be used for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Duty {
+    /// It becomes the primary.
+    Lead,
+    /// The same, when an operator forces a failover.
+    LeadByForce,
+    /// What it has received from the primary goes to a candidate, or to a rebuilt server.
+    Lend,
+    /// It gets a new source.
+    Follow,
+    /// It becomes the source of a replica.
+    Feed,
+    /// It is published as a replica.
+    Read,
+}
+
+/// Why a server is not fit for some duty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Doubt {
+    /// Nothing current is known about it.
+    #[error("it does not answer")]
+    Silent,
+    /// It was restored from an older backup, say. A replica skips what has its own `server_id`, so it can't catch up.
+    #[error("it lacks transactions that it once wrote, and would skip them")]
+    Rewound,
+    /// Equal GTIDs may stand for different transactions.
+    #[error("it came back writable without its last transactions")]
+    Diverged,
+    /// It leads a cluster that this one feeds.
+    #[error("it is the primary of a different cluster")]
+    Foreign,
+    /// It holds transactions back on purpose.
+    #[error("it is delayed")]
+    Delayed,
+    /// Its transactions can't be compared with those of others.
+    #[error("it has several sources")]
+    SeveralSources,
+    /// It can't pass anything on.
+    #[error("it writes no binary log")]
+    NoBinlog,
+    /// Its data is less than the primary's.
+    #[error("it has replication filters that the primary lacks")]
+    Filtered,
+    /// Its data is more than the primary's.
+    #[error("it has errant transactions")]
+    Errant,
+    /// Its group decides who writes.
+    #[error("it is in a replication group or a Galera cluster")]
+    Grouped,
+    /// Somebody may be loading it, and then its GTIDs say nothing about its data.
+    #[error("it is in maintenance")]
+    Maintenance,
+    /// It lets no application in.
+    #[error("it is in offline_mode")]
+    Offline,
+    /// It has not rejoined yet.
+    #[error("a recovery has left it out")]
+    LeftOut,
+    /// An operator has taken it out of service.
+    #[error("it is in downtime")]
+    Downtime,
+    /// Its clients are being sent to its successor.
+    #[error("it was the primary a moment ago")]
+    Evicting,
+}
+
+impl Doubt {
+    /// All that a server that answers can have. The first that applies is reported.
+    const OF_ANSWERS: [Self; 14] = {
+        use Doubt::*;
+        [
+            Rewound,
+            Diverged,
+            Foreign,
+            Delayed,
+            SeveralSources,
+            NoBinlog,
+            Filtered,
+            Errant,
+            Grouped,
+            Maintenance,
+            Offline,
+            LeftOut,
+            Downtime,
+            Evicting,
+        ]
+    };
+
+    /// Whether it rules a duty out.
+    fn bars(self, duty: Duty) -> bool {
+        use Duty::*;
+        match self {
+            Self::Silent | Self::Rewound | Self::Diverged => true,
+            Self::Foreign | Self::Delayed | Self::SeveralSources => matches!(duty, Lead | LeadByForce | Lend),
+            Self::NoBinlog => matches!(duty, Lead | LeadByForce | Lend | Feed),
+            Self::Filtered => matches!(duty, Lead | Lend),
+            Self::Errant => matches!(duty, Lead | Lend | Feed),
+            Self::Grouped => matches!(duty, Lead | LeadByForce),
+            Self::Maintenance | Self::Offline => matches!(duty, Lead | LeadByForce | Feed | Read),
+            Self::LeftOut => matches!(duty, Feed | Read),
+            Self::Downtime | Self::Evicting => duty == Read,
+        }
+    }
+}
+
+/// What a server is judged by.
+pub(crate) struct Evidence<'a> {
+    pub(crate) key: &'a InstanceKey,
+    pub(crate) instance: &'a Instance,
+    /// These compare it with its sources. A recovery takes those away, so it remembers the result. `None` asks the picture.
+    pub(crate) is_filtered: Option<bool>,
+    pub(crate) is_errant: Option<bool>,
+}
+
+impl Picture {
+    /// Why a server is not fit for a duty; `None` if it is.
+    pub fn doubt(&self, key: &InstanceKey, duty: Duty) -> Option<Doubt> {
+        let Some(instance) = self.current(key) else { return Some(Doubt::Silent) };
+        self.doubt_by(&Evidence { key, instance, is_filtered: None, is_errant: None }, duty)
+    }
+
+    pub(crate) fn doubt_by(&self, evidence: &Evidence, duty: Duty) -> Option<Doubt> {
+        Doubt::OF_ANSWERS.into_iter().find(|doubt| doubt.bars(duty) && self.applies(*doubt, evidence))
+    }
+
+    fn applies(&self, doubt: Doubt, &Evidence { key, instance, is_filtered, is_errant }: &Evidence) -> bool {
+        let (registry, Some(server)) = (&self.registry, self.registry.server(key)) else { return true };
+        match doubt {
+            Doubt::Silent => false,
+            Doubt::Rewound => server.is_rewound || registry.lacks_own_transactions(key, &self.sightings) == Some(true),
+            Doubt::Diverged => self.sightings.get(key).is_some_and(|it| registry.may_have_diverged(key, it)),
+            Doubt::Foreign => self.is_primary(key),
+            Doubt::Delayed => instance.channels.iter().any(|channel| channel.delay_s > 0),
+            Doubt::SeveralSources => instance.channels.len() > 1,
+            Doubt::NoBinlog => instance.binlog.is_none(),
+            Doubt::Filtered => is_filtered.unwrap_or_else(|| self.is_filtered(key)),
+            Doubt::Errant => is_errant.unwrap_or_else(|| !self.errant(key).without(&instance.emptied).is_empty()),
+            Doubt::Grouped => instance.group.is_some(),
+            Doubt::Maintenance => server.maintenance.is_some(),
+            Doubt::Offline => instance.is_offline,
+            Doubt::LeftOut => server.standing != Standing::Member,
+            Doubt::Downtime => server.downtime.is_some(),
+            Doubt::Evicting => self.evicting.contains(key),
+        }
+    }
+
+    /// Whether an operator has said that it must never be promoted.
+    pub(crate) fn is_ruled_out(&self, key: &InstanceKey, policy: &Policy) -> bool {
+        self.rule(key) == PromotionRule::MustNot || is_listed(&policy.never_promoted, key)
+    }
+
+    /// Whether a deposed primary lives, and is not confirmed to refuse writes. Its cluster may have two writers.
+    pub fn is_unfenced(&self, key: &InstanceKey) -> bool {
+        use Symptom::{DiskFull, Hung, Refusing, TooManyConnections};
+        let server =
+            self.registry.server(key).filter(|it| it.standing == Standing::Deposed && it.maintenance.is_none());
+        let Some(sighting) = server.and(self.sightings.get(key)) else { return false };
+        match (sighting.current(), &sighting.error) {
+            (Some(instance), _) => !instance.is_fenced() && !self.is_successor(key, instance),
+            (None, Some(error)) => matches!(error.symptom, Refusing | TooManyConnections | Hung | DiskFull),
+            (None, None) => false,
+        }
+    }
+
+    /// Whether a fenced name leads to the server that is to take writes. The name may have been moved there, or the
+    /// server is a failed candidate that gets another try, or an operator has failed back to it.
+    pub(crate) fn is_successor(&self, key: &InstanceKey, instance: &Instance) -> bool {
+        let Some(cluster) = self.registry.cluster_of(key) else { return false };
+        let active = self.registry.active_recovery(cluster.id);
+        let appointed = active.filter(|it| it.kind != crate::Kind::Rehome).and_then(|it| it.successor.as_ref());
+        self.instance(appointed.unwrap_or(&cluster.primary)).is_some_and(|it| {
+            it.identity == instance.identity || (active.is_none() && self.registry.is_reinstated(key, instance, it))
+        })
+    }
+}

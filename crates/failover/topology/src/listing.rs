@@ -1,0 +1,91 @@
+//! Decides which servers clients are sent to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{Cluster, Duty, Instance, InstanceKey, Picture, Policy, Verdict};
+
+/// How much older than `lag_max` the proof may be that a replica is fresh, in probe intervals. Both servers are probed at
+/// their own times, and the primary's transactions are only sampled.
+const PROOF_INTERVALS: u64 = 3;
+
+/// The names of its cluster under which a server is published.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Listing {
+    /// As the primary.
+    pub is_primary: bool,
+    /// As a replica.
+    pub is_replica: bool,
+}
+
+/// The servers that are to be published. `before` says how one is published now: it stays so while that can't be judged.
+pub fn listings<'a>(
+    picture: &'a Picture,
+    policy: &Policy,
+    before: impl Fn(&InstanceKey, &Cluster) -> Listing,
+) -> BTreeMap<&'a InstanceKey, Listing> {
+    let (mut listings, mut with_replicas) = (BTreeMap::new(), BTreeSet::new());
+    for (key, _) in picture.registry.servers() {
+        let Some(cluster) = picture.registry.cluster_of(key).filter(|it| it.primary != *key) else { continue };
+        if serves_reads(key, cluster, picture, policy).unwrap_or_else(|| before(key, cluster).is_replica) {
+            listings.insert(key, Listing { is_primary: false, is_replica: true });
+            with_replicas.insert(cluster.id);
+        }
+    }
+    for cluster in picture.registry.clusters().filter(|it| it.is_confirmed || before(&it.primary, it).is_primary) {
+        let is_replica = policy.reads_fall_back && !with_replicas.contains(&cluster.id);
+        listings.insert(&cluster.primary, Listing { is_primary: true, is_replica });
+    }
+    listings
+}
+
+/// Whether a replica is fit and fresh; `None` if that can't be told now.
+fn serves_reads(key: &InstanceKey, cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<bool> {
+    if picture.verdict(key) == Verdict::Unknown {
+        let server = picture.registry.server(key)?;
+        return (!picture.is_member(key) || server.downtime.is_some() || server.maintenance.is_some()).then_some(false);
+    }
+    let Some(instance) = picture.current(key).filter(|_| picture.doubt(key, Duty::Read).is_none()) else {
+        return Some(false);
+    };
+    let is_secondary = instance.group.as_ref().is_some_and(|it| it.state == "ONLINE" && !it.is_primary);
+    if is_secondary || lag_s(instance).is_some_and(|lag_s| lag_s <= policy.lag_max_s) {
+        return is_fresh(key, instance, cluster, picture, policy);
+    }
+    // While its primary takes no writes it falls behind by nothing, and readers need it most.
+    let is_in_trouble = picture.registry.active_recovery(cluster.id).is_some()
+        || matches!(picture.verdict(&cluster.primary), Verdict::Down(..) | Verdict::Suspected(..));
+    (!is_in_trouble || picture.current(&cluster.primary).is_some()).then_some(false)
+}
+
+/// How far a replica says that it is behind its own source, if it replicates.
+fn lag_s(instance: &Instance) -> Option<u64> {
+    instance.lag_s().filter(|_| instance.is_replicating())
+}
+
+/// Whether it has all that the primary had `lag_max` ago. Its own figure doesn't tell: its source may be behind, or its
+/// receiver may hear nothing.
+fn is_fresh(
+    key: &InstanceKey,
+    instance: &Instance,
+    cluster: &Cluster,
+    picture: &Picture,
+    policy: &Policy,
+) -> Option<bool> {
+    let (lag_max_ms, seen_ms) = (policy.lag_max_s.saturating_mul(1_000), picture.sightings.get(key)?.seen_ms);
+    let history = picture.sightings.get(&cluster.primary).filter(|_| instance.has_gtids).map(|it| &it.history);
+    match history.map(|history| history.around(&instance.executed)).unwrap_or_default() {
+        (Some(_), None) => Some(true),
+        (_, Some(lacks_since_ms)) if seen_ms.saturating_sub(lacks_since_ms) > lag_max_ms => Some(false),
+        (covered_ms, Some(_)) => {
+            let proof_ms = lag_max_ms.saturating_add(PROOF_INTERVALS * policy.probe_interval_ms);
+            (seen_ms.saturating_sub(covered_ms?) <= proof_ms).then_some(true)
+        }
+        (None, None) => {
+            let above = picture.ancestors(key).into_iter().take_while(|it| **it != cluster.primary);
+            let lags: Option<Vec<u64>> = above.chain([key]).map(|it| lag_s(picture.current(it)?)).collect();
+            let total_s = lags.map(|lags| lags.into_iter().fold(0, u64::saturating_add));
+            // A secondary has no figure of its own.
+            instance.group.is_none().then(|| total_s.is_some_and(|total_s| total_s <= policy.lag_max_s))
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! What `check` says about a cluster, as far as the picture tells. It asks the same questions as a failover does.
+
+use crate::{Cluster, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, Writes, forecast, outage};
+
+/// The state of a cluster, and what should be mended. Each line names its server and a remedy.
+#[derive(Clone, Debug)]
+pub struct Review {
+    /// Why it takes no writes.
+    pub outage: Option<String>,
+    /// The server that would be promoted if the primary died now, or why none would.
+    pub successor: Result<InstanceKey, String>,
+    /// Whether it would get a new primary, from us or from its group.
+    pub would_fail_over: bool,
+    /// Whether a former primary may be taking writes too.
+    pub is_unfenced: bool,
+    /// What would make a failover fail, or lose what it is meant to keep.
+    pub problems: Vec<String>,
+    /// What would make it worse than it need be.
+    pub risks: Vec<String>,
+}
+
+/// Reviews a cluster.
+pub fn review(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Review {
+    let (key, successor) = (&cluster.primary, forecast(cluster, picture, policy));
+    let servers = || picture.registry.servers_of(cluster.id).map(|(key, _)| key);
+    let is_online = |key: &&InstanceKey| {
+        picture.current(key).and_then(|it| it.group.as_ref()).is_some_and(|it| it.state == "ONLINE")
+    };
+    // A majority must be left.
+    let would_elect =
+        picture.group_kind(key) == Some(GroupKind::Replication) && servers().filter(is_online).count() >= 3;
+    let mut review = Review {
+        outage: outage(cluster, picture, policy),
+        would_fail_over: successor.is_ok() || would_elect,
+        successor,
+        is_unfenced: servers().any(|key| picture.is_unfenced(key)),
+        problems: Vec::new(),
+        risks: Vec::new(),
+    };
+    for key in servers() {
+        review.add_server(key, cluster, picture, policy);
+    }
+    if let Some(primary) = picture.current(key).filter(|it| it.group.is_none()) {
+        review.add_primary(primary, cluster, picture);
+    }
+    review
+}
+
+impl Review {
+    fn add_server(&mut self, key: &InstanceKey, cluster: &Cluster, picture: &Picture, policy: &Policy) {
+        if picture.is_unfenced(key) {
+            self.problems.push(format!(
+                "{key}: it is a former primary, and may be taking writes. Remedy: let Quorate log in, or stop it"
+            ));
+        }
+        let Some(instance) = picture.current(key) else {
+            let error = picture.sightings.get(key).and_then(|it| it.error.as_ref());
+            return self.problems.extend(error.map(|error| format!("{key}: probes fail: {error}")));
+        };
+        if *key == cluster.primary || instance.group.is_some() {
+            return;
+        }
+        let rebuild = format!("quorate failover rebuild -i {key}");
+        if let Some(doubt) = picture.doubt(key, Duty::Follow) {
+            self.risks.push(format!("{key}: {doubt}. Remedy: {rebuild}"));
+        }
+        let errant = picture.errant(key);
+        if !errant.is_empty() {
+            self.risks.push(format!(
+                "{key}: it has errant transactions ({errant}). Remedy: {rebuild}, or gtid-errant-reset-master"
+            ));
+        }
+        if !instance.is_read_only && !picture.is_ruled_out(key, policy) {
+            self.risks.push(format!("{key}: it is writable, and not the primary. Remedy: SET GLOBAL read_only = ON"));
+        }
+        let successor =
+            self.successor.as_ref().ok().filter(|it| *it != key && picture.channel(key, &cluster.primary).is_some());
+        if let Some((successor, source)) = successor.and_then(|it| Some((it, picture.current(it)?))) {
+            let obstacle = instance.obstacle_to_following(source);
+            self.risks.extend(obstacle.map(|obstacle| format!("{key}: it could not follow {successor}: {obstacle}")));
+        }
+    }
+
+    fn add_primary(&mut self, primary: &Instance, cluster: &Cluster, picture: &Picture) {
+        let (key, sync) = (&cluster.primary, &primary.semi_sync);
+        let mut problem = |text: String| self.problems.push(format!("{key}: {text}"));
+        if let Some(replica) = picture.replica_ahead_of(key) {
+            problem(format!("it has lost transactions that {replica} has. Remedy: force-master-failover"));
+        }
+        if primary.is_read_only {
+            problem(format!("it is read-only. Remedy: quorate failover set-writeable -i {key}"));
+        }
+        if let Writes::Refused(reason) = &primary.writes {
+            problem(format!("a hang would go unnoticed, since heartbeat writes fail: {reason}"));
+        }
+        if sync.is_source_enabled && !sync.is_source_active {
+            problem("semi-synchronous replication has lapsed, so a failover loses commits. Remedy: let a replica acknowledge".to_owned());
+        } else if cluster.requires_semi_sync && !sync.is_required() {
+            problem(
+                "require_semi_sync does not hold yet. Remedy: load the plugins, and add a replica that can be promoted"
+                    .to_owned(),
+            );
+        }
+        for replica in picture.replicas(key).iter().filter(|_| sync.is_source_enabled) {
+            let acknowledges = picture.current(replica).is_some_and(|it| it.semi_sync.is_replica_active);
+            if let Some(doubt) = picture.doubt(replica, Duty::Lend).filter(|_| acknowledges) {
+                problem(format!(
+                    "{replica} acknowledges commits that a failover can't get from there, since {doubt}. \
+                     Remedy: quorate failover disable-semi-sync-replica -i {replica}"
+                ));
+            }
+        }
+        let immovable = picture.feeds(key).into_iter().filter_map(Result::err);
+        self.problems
+            .extend(immovable.map(|obstacle| format!("{obstacle}, so its successor would not replicate from there")));
+    }
+}

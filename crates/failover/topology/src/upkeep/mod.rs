@@ -1,0 +1,144 @@
+//! What is done outside of recoveries, whenever the picture calls for it: fencing, rejoining, and small repairs.
+//!
+//! Nothing here is remembered. A chore is asked for until the picture shows that it is done.
+
+mod fencing;
+mod replication;
+mod semi_sync;
+
+use crate::analysis::{Code, Finding};
+use crate::machine::is_closed;
+use crate::observations::Verdict;
+use crate::{Action, Cluster, InstanceKey, Picture, Policy, Sighting, Task};
+
+/// The reason for a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Chore {
+    /// A deposed primary is writable. This and the next are done even during a recovery or a refactoring.
+    Fence,
+    /// A primary was replaced a moment ago, and clients may have been sent back to it.
+    Evict,
+    /// A replica has emptied its `MEMORY` tables. The primary commits those GTIDs too, so that they are not errant.
+    Adopt,
+    /// A replica is connected to a source that no observer reaches, and hears nothing. A new connection tells whether
+    /// the source is idle or gone, long before the replica's own time-out would.
+    Reconnect,
+    /// That source answers again, and the replica would not try it for a minute.
+    Retry,
+    /// A former primary has refused privileged writes for long enough.
+    AllowPrivilegedWrites,
+    /// A replica is writable.
+    MakeReadOnly,
+    /// A server that a recovery has left out can follow the primary.
+    Rejoin,
+    /// A recovery or a refactoring that has failed could not start a replica again.
+    Restart,
+    /// The primary is read-only.
+    MakeWritable,
+    /// The primary has too few or too many semi-synchronous replicas.
+    SemiSync,
+    /// Enough of them have received the commits that wait.
+    ReleaseCommits,
+}
+
+impl Chore {
+    /// Its name in the audit.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Fence => "fence",
+            Self::Evict => "disconnect-clients",
+            Self::Adopt => "inject-empty",
+            Self::Reconnect => "reconnect",
+            Self::Retry => "retry",
+            Self::AllowPrivilegedWrites => "allow-privileged-writes",
+            Self::MakeReadOnly => "make-read-only",
+            Self::Rejoin => "rejoin",
+            Self::Restart => "restart",
+            Self::MakeWritable => "make-writable",
+            Self::SemiSync => "adjust-semi-sync",
+            Self::ReleaseCommits => "release-commits",
+        }
+    }
+
+    /// How long after a try there is no other for the same server.
+    pub fn pause_ms(self) -> u64 {
+        match self {
+            Self::Fence => 100,
+            Self::Evict => 500,
+            Self::Adopt | Self::Restart | Self::AllowPrivilegedWrites | Self::MakeReadOnly => 2_000,
+            Self::Reconnect | Self::Retry => 30_000,
+            Self::Rejoin | Self::MakeWritable | Self::SemiSync | Self::ReleaseCommits => 10_000,
+        }
+    }
+}
+
+/// What should be done now.
+pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(Chore, Task)> {
+    let registry = &picture.registry;
+    let being_fenced: Vec<_> = registry.active_recoveries().flat_map(|it| &it.fenced).collect();
+    let is_free = |key: &InstanceKey| {
+        registry.server(key).is_some_and(|server| {
+            !registry.are_recoveries_disabled()
+                && server.maintenance.is_none()
+                && server.cluster.is_some_and(|cluster| registry.active_recovery(cluster).is_none())
+        })
+    };
+    let mut chores = Vec::new();
+    for (key, server) in registry.servers() {
+        let chore = fencing::close(key, server, being_fenced.contains(&key), picture).or_else(|| {
+            let instance = picture.current(key)?;
+            fencing::allow_privileged_writes(key, server, instance, picture)
+                .or_else(|| replication::resume(key, server, instance, picture, policy).filter(|_| is_free(key)))
+        });
+        chores.extend(chore.map(|(chore, actions)| (chore, Task { key: key.clone(), actions })));
+    }
+    chores.extend(fencing::evictions(picture));
+    chores.extend(replication::adoptions(picture, policy).filter(|(_, task)| is_free(&task.key)));
+    let is_in_service = |it: &&Finding| registry.server(&it.key).is_some_and(|server| server.downtime.is_none());
+    for finding in findings.iter().filter(is_in_service) {
+        chores.extend(repair(finding, picture, policy).filter(|_| is_free(&finding.key)));
+    }
+    for cluster in registry.clusters().filter(|it| it.requires_semi_sync || it.awaits_semi_sync) {
+        let tasks = semi_sync::keep(cluster, picture, policy).into_iter().filter(|task| is_free(&task.key));
+        chores.extend(tasks.map(|task| (Chore::SemiSync, task)));
+    }
+    chores
+}
+
+fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chore, Task)> {
+    let cluster = picture.registry.cluster(finding.cluster)?;
+    let may_add_replicas = policy.recovers_semi_sync || policy.enforces_semi_sync_count || cluster.requires_semi_sync;
+    match finding.code? {
+        Code::ReadOnlyPrimary if policy.recovers_read_only || cluster.is_left_read_only => {
+            let actions = semi_sync::before_writes(cluster, picture, policy).into_iter().chain([Action::SetWritable]);
+            let task = Task { key: cluster.primary.clone(), actions: actions.collect() };
+            may_reopen(cluster, picture).then_some((Chore::MakeWritable, task))
+        }
+        Code::SemiSyncLocked if may_add_replicas => semi_sync::unlock(&finding.key, picture),
+        Code::TooManySemiSyncReplicas => semi_sync::drop_surplus(&finding.key, picture),
+        _ => None,
+    }
+}
+
+/// Whether a read-only primary is known to be the only server that would take writes, and to have lost nothing.
+fn may_reopen(cluster: &Cluster, picture: &Picture) -> bool {
+    let (key, registry) = (&cluster.primary, &picture.registry);
+    // If another server takes writes or has become its source, somebody is moving the primary by hand.
+    let is_writable = |key| picture.current(key).is_some_and(|instance| !instance.is_read_only);
+    let is_top = |other: &InstanceKey| {
+        registry.cluster_of(other).is_some_and(|it| it.id == cluster.id)
+            && picture.current(other).is_some_and(|it| registry.is_cut_loose_by_hand(other, it))
+    };
+    let is_alone = !registry.servers_of(cluster.id).any(|(key, _)| is_writable(key))
+        && !picture.ancestors(key).into_iter().any(is_top)
+        && registry.failed_candidates(cluster).into_iter().all(|(key, member)| is_closed(key, member, picture));
+    let is_informed = cluster.is_left_read_only || are_replicas_probed_since_read_only(key, picture);
+    is_alone && is_informed && cluster.is_confirmed && picture.replica_ahead_of(key).is_none()
+}
+
+/// Older answers can't show that a replica is ahead of a restarted primary, or that somebody has promoted it.
+fn are_replicas_probed_since_read_only(key: &InstanceKey, picture: &Picture) -> bool {
+    let Some(since_ms) = picture.sightings.get(key).and_then(|it| it.read_only_since_ms) else { return false };
+    let is_fresh = |it: &Sighting| it.verdict != Verdict::Unknown && (!it.is_up || it.seen_ms >= since_ms);
+    picture.replicas(key).iter().all(|replica| picture.sightings.get(replica).is_some_and(is_fresh))
+}
