@@ -177,6 +177,50 @@ groups:
           summary: "A database cluster that {{ $labels.job }} watches takes no writes"
           description: "The web UI and the leader's log say why."
 
+      - alert: QuorateDatabaseUnfenced
+        expr: |
+          quorate_failover_unfenced{job=~"quorate.*"} > 0
+          and on (job, instance) consul_server_isLeader{job=~"quorate.*"} == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "A former primary that {{ $labels.job }} watches may be taking writes"
+          description: "quorate failover check names it. Let Quorate log in to it, or stop it."
+
+      - alert: QuorateDatabaseNotRecovered
+        expr: |
+          quorate_failover_unrecovered{job=~"quorate.*"} > 0
+          and on (job, instance) consul_server_isLeader{job=~"quorate.*"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A database recovery in {{ $labels.job }} is due, but blocked or turned off"
+          description: "quorate failover replication-analysis says why."
+
+      - alert: QuorateDatabaseTransactionsLost
+        expr: |
+          increase(quorate_failover_transactions_lost{job=~"quorate.*"}[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A new primary lacks transactions of the old one, says {{ $labels.instance }}"
+          description: "They are on the old primary. quorate failover rebuild saves them before it replaces its data."
+
+      - alert: QuorateDatabaseHookFailed
+        expr: |
+          increase(quorate_failover_hooks_failed{job=~"quorate.*"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A failover hook failed on {{ $labels.instance }}"
+          description: "A proxy may still point at the old primary. The steps of the recovery have the output of the hook."
+
+      - alert: QuorateDatabaseRebuildFailed
+        expr: |
+          increase(quorate_failover_rebuilds_failed{job=~"quorate.*"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The rebuild of a database server failed on {{ $labels.instance }}"
+          description: "The log names the server, and quorate failover rebuild-status gives the reason."
+
       - alert: QuorateDatabaseRecoveryFailed
         expr: |
           increase(quorate_failover_recoveries_failed{job=~"quorate.*"}[15m]) > 0
