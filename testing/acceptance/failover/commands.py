@@ -27,6 +27,11 @@ class Operator:
         endpoints = " ".join(f"http://{node.address}:{API_PORT}/api" for node in stage.nodes)
         self.environment = os.environ | {"ORCHESTRATOR_API": endpoints, "QUORATE_FAILOVER_TOKEN": TOKEN}
 
+    def start(self, line: str) -> subprocess.Popen:
+        """Starts a command, and does not wait for it."""
+        command = [*DIE_WITH_PARENT, QUORATE_BIN, "failover", *shlex.split(line)]
+        return subprocess.Popen(command, env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
     def attempt(self, line: str) -> subprocess.CompletedProcess:
         """Runs a command, whatever comes of it."""
         self.used.add(line.split()[0])
@@ -95,6 +100,8 @@ def look_around(do: Operator, top: Database, a: Database, b: Database) -> None:
     do.prints("clusters-alias", f"{top},{ALIAS}")
     do.prints(f"which-cluster-alias -i {a}", ALIAS)
     do.prints("dominant-dc", "")
+    do.refuses(f"rebuild -i {top}", "it is a primary")
+    do.refuses(f"rebuild-status -i {a}", "has not been rebuilt")
     now, then, *_ = do("check")
     assert now == f"{ALIAS}: {top} takes writes", now
     assert then in [f"  if {top} died now, {it} would be promoted" for it in (a, b)], then
@@ -387,7 +394,7 @@ def drill(stage: Stage, *databases: Database) -> None:
                 stage.leader().kill()
             new = stage.successor(old, stage.strike(old, old.freeze if how == "frozen" else old.kill), how)
             wait(lambda: stage.dig("primary") == {new.port}, "DNS names a different server")
-            assert stage.resolve("primary", "A") == [f"{new.name}."]
+            assert stage.resolve("primary", "A") == [new.address]
             old.thaw() if how == "frozen" else old.start()
             wait(lambda: old.follows(new) and old.port in stage.dig("replica"), "it rejoins")
         stage.writers.start(old)

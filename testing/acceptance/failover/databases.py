@@ -51,6 +51,8 @@ else:
     SEMI_SYNC = ["source", "replica"] if IS_MYSQL_8 else ["master", "slave"]
     OPTIONS += ["--gtid-mode=ON", "--enforce-gtid-consistency", "--loose-mysqlx=OFF", f"--basedir={CONDA}"]
     OPTIONS += [f"--plugin-load-add=semisync_{side}.so" for side in SEMI_SYNC]
+if IS_MYSQL_8:
+    OPTIONS += ["--plugin-load-add=mysql_clone.so"]
 if FLAVOR == "mysql-5.7":
     OPTIONS += ["--master-info-repository=TABLE", "--relay-log-info-repository=TABLE"]
     OPTIONS += [f"--plugin-dir={CONDA}/lib/plugin", f"--lc-messages-dir={CONDA}/share/mysql"]
@@ -167,6 +169,17 @@ class Database:
         self.options += options
         self.start()
 
+    def back_up(self) -> None:
+        """Copies its files as a crash would leave them."""
+        self.freeze()
+        shutil.copytree(self.directory / "data", self.directory / "backup")
+        self.thaw()
+
+    def restore(self) -> None:
+        """Replaces its files by that copy. It must not be running."""
+        shutil.rmtree(self.directory / "data")
+        shutil.copytree(self.directory / "backup", self.directory / "data")
+
     def freeze(self) -> None:
         """SIGSTOP: the kernel still accepts connections, and nobody answers."""
         self.is_frozen = True
@@ -259,4 +272,5 @@ def topology(databases: list[Database]):
     finally:
         for database in databases:
             database.kill()
-            shutil.rmtree(database.directory / "data", ignore_errors=True)
+            for name in "data", "backup":
+                shutil.rmtree(database.directory / name, ignore_errors=True)

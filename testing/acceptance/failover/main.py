@@ -17,10 +17,15 @@ import tempfile
 import traceback
 
 # They register their scenarios. The longest come first, so that none is left to run alone at the end.
+import applications  # noqa: F401
 import commands  # noqa: F401
+import fencing  # noqa: F401
+import losses  # noqa: F401
+import obstacles  # noqa: F401
 import partitions  # noqa: F401
 import pitfalls  # noqa: F401
 import random_faults  # noqa: F401
+import rebuilds  # noqa: F401
 import reports  # noqa: F401
 import routes  # noqa: F401
 import scenarios  # noqa: F401
@@ -35,6 +40,11 @@ TOGETHER = 1 if ROUNDS > 1 else 4 if IS_MARIADB else 2
 # A scenario that takes this long hangs. Its process prints the stack of each thread, and exits.
 SCENARIO_SECONDS_MAX = 400
 LOG_LINES_SHOWN = 40
+# What each change is tested with on MySQL: one scenario for each thing that differs from MariaDB.
+CORE = [
+    "appliers-stopped", "semi-sync-takeovers", "pool-without-proxy", "old-primary-restored", "primary-cut-off",
+    "rebuild-by-command",
+]  # fmt: skip
 
 
 def play(name: str, directory: pathlib.Path, template: pathlib.Path) -> tuple[bool, str, dict[str, float]]:
@@ -87,6 +97,7 @@ def main() -> int:
     """Returns the exit code."""
     parser = argparse.ArgumentParser(prog="testing/acceptance/failover/run main")
     parser.add_argument("--only", action="append", choices=SCENARIOS, help="play only this scenario")
+    parser.add_argument("--core", dest="only", action="store_const", const=CORE, help="play only the most important ones")
     parser.add_argument("--keep", action="store_true", help="keep the logs of all servers")
     parser.add_argument("--play", nargs=3, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
@@ -95,7 +106,7 @@ def main() -> int:
         name, *paths = arguments.play
         print(json.dumps(play(name, *map(pathlib.Path, paths))))
         return 0
-    subprocess.run([ACCEPTANCE / "lib/install", "haproxy", "bind9-dnsutils", "iproute2"], check=True)
+    subprocess.run([ACCEPTANCE / "lib/install", "haproxy", "bind9-dnsutils", "iproute2", "mariadb-backup", "rsync"], check=True)
     names, work = arguments.only or list(SCENARIOS), pathlib.Path(tempfile.mkdtemp(prefix="failover-"))
     os.environ["KEEP_LOGS"] = "1" * arguments.keep
     try:

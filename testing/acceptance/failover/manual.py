@@ -1,10 +1,11 @@
-"""The examples of docs/operating/failover.md. The scenarios use them as they are written."""
+"""The examples of the manual's pages on failover. The scenarios use them as they are written."""
 
 import re
 
 from server import ACCEPTANCE
 
-TEXT = (ACCEPTANCE.parents[1] / "docs/operating/failover.md").read_text()
+PAGES = ["failover", "failover-clients", "failover-rebuilds"]
+TEXT = "".join((ACCEPTANCE.parents[1] / f"docs/operating/{page}.md").read_text() for page in PAGES)
 
 
 def example(language: str, containing: str = "") -> str:

@@ -1,8 +1,10 @@
 """Scenarios in which the network is cut. The writers use local sockets, so each database keeps its clients."""
 
+import contextlib
 import time
 
 import manual
+import pymysql
 from databases import Database, wait
 from lib.agents import Agent, client_arguments
 from lib.network import split
@@ -28,8 +30,9 @@ def quorate_cut_off(stage: Stage, primary: Database, *_: Database) -> None:
 
 @scenario()
 def primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
-    """Its agent loses the lease, and stops its clients before the other side promotes."""
+    """Its agent loses the lease, and stops its clients before the other side promotes, whatever their privileges."""
     stage.begin()
+    stage.writers.start(old, user="admin", seconds=1)
     file = stage.directory / "lease.hcl"
     file.write_text(manual.example("hcl", "lease"))
     arguments = [*client_arguments([node.host for node in stage.nodes]), f"-config-file={file}"]
@@ -42,6 +45,11 @@ def primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
     since = stage.strike(old, lambda: stage.network.set_faults(faults))
     new = stage.successor(old, since)
     assert not old.is_writable()
+    # This one overrides its session's default. It is refused, or waits until it gives up.
+    with contextlib.suppress(pymysql.Error), old.connect("admin", seconds=1) as session:
+        session.query("START TRANSACTION READ WRITE")
+        session.query("INSERT INTO test.t (id) VALUES (-1)")
+        session.query("COMMIT")
     stage.seconds["old one stopped"] = max(it.acknowledged for it in stage.writers.rows if it.database is old) - since
     assert 0 < stage.seconds["old one stopped"] < stage.seconds["writable again"]
 
@@ -49,4 +57,5 @@ def primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
     wait(lambda: stage.api("GET", f"instance/{old.name}/{old.port}")["GtidErrant"], "its own rows are reported")
     stage.writers.first_row(time.monotonic())
     stage.count(new, apart=(old,))
+    assert -1 not in old.ids()
     assert stage.writers.primaries() == [old, new], "never two at once"

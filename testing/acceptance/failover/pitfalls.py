@@ -38,8 +38,7 @@ def last_recovery(stage: Stage, has_failed: bool = False) -> dict:
 
 def is_alarmed(stage: Stage, reason: str) -> None:
     """The metric and the check must say that the cluster takes no writes."""
-    gauges = lambda: stage.leader().request("GET", "/v1/agent/metrics?format=prometheus")[1].decode()
-    wait(lambda: re.search(r"^quorate_failover_clusters_without_writes 1$", gauges(), re.MULTILINE), "the metric is 1")
+    wait(lambda: stage.metric("clusters_without_writes") == 1, "the metric is 1")
     checked = Operator(stage).attempt("check")
     assert checked.returncode == 2 and reason in checked.stdout.splitlines()[0], checked
 
@@ -407,7 +406,7 @@ def favourite_is_behind(stage: Stage, old: Database, other: Database, favourite:
     wait(lambda: not favourite.is_writable(), "it is read-only again")
     stage.writers.start(favourite)
     stage.api("POST", f"register-candidate/{at(favourite)}/prefer")
-    favourite.run("STOP SLAVE")
+    favourite.run("STOP SLAVE IO_THREAD")
     wait(lambda: len(other.ids()) > len(favourite.ids()) + 20, "it falls behind")
     assert stage.kill(old) is favourite
     stage.count(favourite)

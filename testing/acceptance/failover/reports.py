@@ -1,7 +1,6 @@
 """Situations from public reports of failovers that went wrong. Each names its issue or pull request on GitHub."""
 
 import contextlib
-import shutil
 import threading
 import time
 
@@ -37,7 +36,10 @@ def take_turns(stage: Stage, *successors: Database) -> None:
 
 @scenario()
 def takeover_meets_locks(stage: Stage, old: Database, new: Database, _: Database) -> None:
-    """Percona-Lab/pacemaker-replication-agents#44: `read_only` waits for a long statement and a table lock."""
+    """Percona-Lab/pacemaker-replication-agents#44: `read_only` waits for a long statement and a table lock.
+
+    The statement is not killed: the takeover is refused before any write has paused.
+    """
     old.run("CREATE TABLE test.locked (id INT PRIMARY KEY)", "CREATE TABLE test.report (id INT PRIMARY KEY)")
     stage.begin()
 
@@ -46,7 +48,13 @@ def takeover_meets_locks(stage: Stage, old: Database, new: Database, _: Database
             session_after(old, "INSERT INTO test.report SELECT SLEEP(3600)")
 
     threading.Thread(target=report, daemon=True).start()
-    wait(lambda: any(it["State"] == "User sleep" for it in old.read("SHOW PROCESSLIST")), "the statement runs")
+    sleepers = lambda: [it["Id"] for it in old.read("SHOW PROCESSLIST") if it["State"] == "User sleep"]
+    (sleeper,) = wait(sleepers, "the statement runs")
+    with session_after(old) as bystander:
+        Operator(stage).refuses(f"graceful-master-takeover-auto -alias {ALIAS} -d {new}", "has been writing for")
+        bystander.query("INSERT INTO test.locked VALUES (1)")
+    assert sleepers() == [sleeper]
+    old.run(f"KILL {sleeper}")
     with session_after(old, "LOCK TABLES test.locked WRITE"):
         take_turns(stage, new)
     stage.count(new, may_lose=False)
@@ -82,19 +90,15 @@ def connections_exhausted(stage: Stage, old: Database, new: Database, _: Databas
 @scenario()
 def primary_loses_binlog_tail(stage: Stage, old: Database, *_: Database) -> None:
     """MariaDB/server#3099: it restarts with less than its replicas have, before one is promoted. It must not stay."""
-    data, synced = old.directory / "data", old.directory / "synced"
     begun, is_back = stage.directory / "begun", stage.directory / "back"
     hook = f"touch {begun}; while [ ! -e {is_back} ] && kill -0 $PPID; do sleep 0.1; done"
     stage.writers.write(old, 5)
-    old.freeze()
-    shutil.copytree(data, synced)
-    old.thaw()
+    old.back_up()
     stage.begin(hooks={"pre_failover": [{"args": ["sh", "-c", hook]}]})
     stop_writing(stage, old)
     since = stage.strike(old, old.kill)
     wait(begun.exists, "a recovery begins")
-    shutil.rmtree(data)
-    synced.rename(data)
+    old.restore()
     old.start()
     wait(lambda: stage.known() == 3, "it answers")
     is_back.touch()
@@ -187,7 +191,7 @@ def named_channels(stage: Stage, old: Database, *replicas: Database) -> None:
 @scenario()
 def shutdown_with_delayed_replica(stage: Stage, old: Database, delayed: Database, new: Database) -> None:
     """openark/orchestrator#1408: after a clean shutdown, the failover waits for a delayed replica."""
-    stage.begin(loss_max_transactions=5)
+    stage.begin()
     delayed.follow(old, "MASTER_DELAY = 3600")
     wait(lambda: len(new.ids()) > len(delayed.ids()) + 20, "it falls behind")
     before = delayed.ids()

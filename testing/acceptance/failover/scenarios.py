@@ -312,9 +312,12 @@ def group_loses_member(stage: Stage, primary: Database, member: Database, other:
 
 @in_group
 def group_loses_primary(stage: Stage, old: Database, one: Database, other: Database, _: Database) -> None:
-    """The group elects the next. The published name and the asynchronous replica follow."""
+    """The group elects the next. The published names, the hooks and the asynchronous replica follow."""
     form_group([old, one, other])
-    stage.begin()
+    told = stage.directory / "told"
+    stage.begin(hooks={"post_primary": [{"args": ["sh", "-c", f"echo $QUORATE_SUCCESSOR_PORT >{told}"]}]})
+    wait(lambda: stage.dig("replica") >= {one.port, other.port}, "DNS has the secondaries")
     new = stage.kill(old)
+    wait(lambda: told.exists() and told.read_text() == f"{new.port}\n", "the hook runs")
     wait(lambda: stage.dig("primary") == {new.port}, "DNS has the new primary")
     stage.count(new, may_lose=False, members=(one, other))

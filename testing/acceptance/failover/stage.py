@@ -102,16 +102,20 @@ class Stage:
         # For each primary that has failed: when, and the rows that its replicas had then.
         self._failures: dict[Database, tuple[float, set[int]]] = {}
 
-    def begin(self, is_watching: bool = False, **failover) -> None:
-        """Starts Quorate with these further keys, waits until it knows the topology, and starts the writers."""
+    def begin(self, is_watching: bool = False, members: tuple[Database, ...] = (), **failover) -> None:
+        """Starts Quorate with these further keys, waits until it knows the cluster's `members`, and starts their writers.
+
+        By default, all servers are members.
+        """
+        members = members or tuple(self.databases)
         example = manual.example("hcl", "seeds")
         example = re.sub(".*recover_primaries.*", "", example) if is_watching else example
         (self.directory / "config/manual.hcl").write_text(example)
         self.start_nodes(recover_intermediates=["*"], **failover)
-        wait(lambda: self.known() == len(self.databases), "all database servers are discovered")
+        wait(lambda: self.known() == len(members), "all database servers are discovered")
         wait(lambda: self.published() == self.databases[0].key, "the primary is published")
-        self.writers.start(*self.databases)
-        wait(lambda: all(len(it.ids()) >= FIRST_ROWS for it in self.databases), "rows are replicated")
+        self.writers.start(*members)
+        wait(lambda: all(len(it.ids()) >= FIRST_ROWS for it in members), "rows are replicated")
 
     def start_nodes(self, **failover) -> None:
         """Starts Quorate with these keys."""
@@ -149,10 +153,15 @@ class Stage:
         status, instances = call(self.living().api, "GET", f"cluster/alias/{ALIAS}")
         return sum(instance["IsLastCheckValid"] for instance in instances) if status == 200 else 0
 
-    def published(self, key: str = "") -> str | None:
+    def metric(self, name: str) -> float:
+        """One of the leader's metrics about failover."""
+        metrics = self.leader().request("GET", "/v1/agent/metrics?format=prometheus")[1].decode()
+        return float(re.search(rf"^quorate_failover_{name} (.*)$", metrics, re.MULTILINE)[1])
+
+    def published(self, key: str = "", alias: str = ALIAS) -> str | None:
         """The primary's key in the key/value store, or one below it."""
         with contextlib.suppress(OSError, http.client.HTTPException):
-            status, value = self.living().request("GET", f"/v1/kv/mysql/master/{ALIAS}{key}?raw")
+            status, value = self.living().request("GET", f"/v1/kv/mysql/master/{alias}{key}?raw")
             return value.decode() if status == 200 else None
 
     def resolve(self, name: str, kind: str) -> list[str]:

@@ -1,0 +1,97 @@
+"""Ways to lose rows without anybody being told."""
+
+import time
+
+from commands import Operator
+from databases import Database, wait
+from pitfalls import findings, last_recovery, make_semi_sync, take_over
+from reports import session_after, stop_writing
+from scenarios import at
+from stage import ALIAS, Stage, scenario
+
+
+@scenario()
+def old_primary_restored(stage: Stage, old: Database, *_: Database) -> None:
+    """From an older backup. As a replica it would skip all that it wrote since, so it stays out."""
+    stage.writers.write(old, 1)
+    old.back_up()
+    stage.begin()
+    stop_writing(stage, old)
+    new = stage.kill(old)
+    old.restore()
+    old.restart("--read-only")
+    wait(lambda: "RewoundReplica" in findings(stage), "it is reported")
+    stage.writers.first_row(time.monotonic() + 3)
+    assert not old.channel() and old.port not in stage.dig("replica")
+    assert f"quorate failover rebuild -i {old}" in Operator(stage).attempt("check").stdout
+    stage.count(new, may_lose=False, apart=(old,))
+
+
+@scenario()
+def replica_being_reloaded(stage: Stage, old: Database, reloaded: Database, sound: Database) -> None:
+    """It has all GTIDs and no rows, and it is the favourite."""
+    stage.begin()
+    stop_writing(stage, old)
+    stage.api("POST", f"register-candidate/{at(reloaded)}/prefer")
+    stage.api("POST", f"begin-maintenance/{at(reloaded)}/me/reload")
+    reloaded.run("STOP SLAVE", "SET sql_log_bin = 0", "DELETE FROM test.t")
+    assert stage.kill(old) is sound
+    last_recovery(stage)
+    assert reloaded.ids() == set(), "its applier stays stopped"
+    stage.count(sound, may_lose=False, apart=(reloaded,))
+
+
+@scenario()
+def delayed_replica_stopped_on_purpose(stage: Stage, first: Database, second: Database, delayed: Database) -> None:
+    """It has the only copy of rows that were deleted by mistake. Neither a takeover nor a failover starts it."""
+    first.run("CREATE TABLE test.precious (id INT PRIMARY KEY)", "INSERT INTO test.precious VALUES (1)")
+    stage.begin()
+    delayed.follow(first, "MASTER_DELAY = 1")
+    delayed.run("STOP SLAVE SQL_THREAD")
+    first.run("DELETE FROM test.precious")
+
+    def is_untouched(source: Database) -> None:
+        stage.writers.first_row(time.monotonic() + 3)
+        assert delayed.read("SELECT id FROM test.precious") == [{"id": 1}]
+        assert [delayed.channel()[name] for name in ["Master_Port", "Slave_SQL_Running"]] == [source.port, "No"]
+
+    take_over(stage, second)
+    is_untouched(second)
+    stage.api("POST", "ack-all-recoveries?comment=next")
+    assert stage.kill(second) is first
+    is_untouched(first)
+    stage.count(first, apart=(delayed,))
+
+
+@scenario("--relay-log-recovery", servers=2)
+def both_crash_and_replica_returns_first(stage: Stage, primary: Database, replica: Database) -> None:
+    """The acknowledged rows were only in its relay log, which the restart discards. The failover waits."""
+    make_semi_sync(primary, replica)
+    stage.begin()
+    stop_writing(stage, primary)
+    with session_after(replica, "BEGIN", "SELECT * FROM test.t LOCK IN SHARE MODE"):
+        stage.writers.write(primary, 100)
+        replica.kill()
+        primary.kill()
+    replica.restart("--read-only")
+    assert f"{replica}, which has restarted" in last_recovery(stage, has_failed=True)["Steps"]
+    assert not replica.is_writable()
+    primary.start()
+    wait(lambda: stage.api("GET", f"active-cluster-recovery/{ALIAS}") == [], "no recovery is under way")
+    replica.follow(primary)
+    stage.count(primary, may_lose=False)
+
+
+@scenario()
+def loss_found_later(stage: Stage, old: Database, *replicas: Database) -> None:
+    """The old primary returns with rows that no probe had seen. They count."""
+    stage.begin()
+    stop_writing(stage, old)
+    new = stage.kill(old)
+    last_recovery(stage)
+    rows = "".join(f"INSERT INTO test.t (id) VALUES (-{id});\n" for id in range(1, 6))
+    (old.directory / "init.sql").write_text(rows)
+    old.restart("--read-only", f"--init-file={old.directory}/init.sql")
+    wait(lambda: stage.metric("transactions_lost") == 5, "the metric counts them")
+    assert last_recovery(stage)["LostTransactions"] == 5
+    stage.count(new, apart=(old,))

@@ -1,0 +1,63 @@
+"""An application with SQLAlchemy's connection pool. Like most, it keeps a connection that gets a read-only error."""
+
+import contextlib
+import itertools
+import threading
+import time
+from collections.abc import Callable, Iterator
+
+import pymysql
+import sqlalchemy
+from databases import SECONDS_MAX, wait
+from stage import Stage
+from writers import PAUSE_SECONDS, Row
+
+SIZE = 8
+# Above those of the stage's own writers.
+FIRST_ID = 10**9
+
+
+class Pool:
+    """A thread for each connection. Its rows are counted with the stage's."""
+
+    def __init__(self, stage: Stage, address: Callable[[], tuple[str, int]]) -> None:
+        self.stage, self.address = stage, address
+        self.rows: list[list[Row]] = [[] for _ in range(SIZE)]
+        self._ids, self._stop = itertools.count(FIRST_ID), threading.Event()
+        self._engine = sqlalchemy.create_engine(
+            "mysql+pymysql://", creator=self._connect, pool_size=SIZE, max_overflow=0, isolation_level="AUTOCOMMIT"
+        )
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator["Pool"]:
+        """Writes for the time of the context. Each thread has written once when that begins."""
+        threads = [threading.Thread(target=self._run, args=(rows,), daemon=True) for rows in self.rows]
+        for thread in threads:
+            thread.start()
+        try:
+            wait(lambda: all(self.rows), "the pool writes")
+            yield self
+        finally:
+            self._stop.set()
+        for thread in threads:
+            thread.join()
+
+    def pause_until(self, new_port: int) -> float:
+        """Waits until each thread writes to this server. Returns the longest time for which one had no commit."""
+        is_moved = lambda rows: rows[-1].database.port == new_port
+        wait(lambda: all(map(is_moved, self.rows)), "all pooled connections commit again")
+        moves = [[pair for pair in itertools.pairwise(rows) if pair[0].database is not pair[1].database] for rows in self.rows]
+        return max(after.acknowledged - before.acknowledged for *_, (before, after) in moves)
+
+    def _connect(self) -> pymysql.Connection:
+        host, port = self.address()
+        return pymysql.connect(host=host, port=port, user="pooled", read_timeout=SECONDS_MAX)
+
+    def _run(self, rows: list[Row]) -> None:
+        while not self._stop.wait(PAUSE_SECONDS):
+            with contextlib.suppress(sqlalchemy.exc.DBAPIError), self._engine.connect() as session:
+                port = session.exec_driver_sql("SELECT @@port").scalar()
+                id, sent = next(self._ids), time.monotonic()
+                session.exec_driver_sql(f"INSERT INTO test.t (id) VALUES ({id})")
+                rows.append(Row(id, next(it for it in self.stage.databases if it.port == port), sent, time.monotonic()))
+                self.stage.writers.rows.append(rows[-1])
