@@ -100,6 +100,7 @@ def commits_wait(do: Driver, primary: Database, _: Database, other: Database) ->
     for number, client in enumerate(clients):
         in_background(client, f"INSERT INTO test.t (id) VALUES ({number})")
         wait(lambda: sum("INSERT" in (it["Info"] or "") for it in primary.run("SHOW PROCESSLIST")) > number, "it waits")
+    wait(lambda: any("semi-sync ACK" in (it["State"] or "") for it in primary.run("SHOW PROCESSLIST")), "a commit waits")
     for _ in range(5):
         assert do(primary, "Beat")["semi_sync"]["waiting"] > 0
     stuck = [it for it in primary.run("SHOW PROCESSLIST") if "quorate probe" in (it["Info"] or "")]

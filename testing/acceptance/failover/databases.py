@@ -51,6 +51,8 @@ else:
     SEMI_SYNC = ["source", "replica"] if IS_MYSQL_8 else ["master", "slave"]
     OPTIONS += ["--gtid-mode=ON", "--enforce-gtid-consistency", "--loose-mysqlx=OFF", f"--basedir={CONDA}"]
     OPTIONS += [f"--plugin-load-add=semisync_{side}.so" for side in SEMI_SYNC]
+# MariaDB's default, with which a replica accepts a history that differs from its own.
+LAX = ["--skip-gtid-strict-mode"] * IS_MARIADB
 if IS_MYSQL_8:
     OPTIONS += ["--plugin-load-add=mysql_clone.so"]
 if FLAVOR == "mysql-5.7":

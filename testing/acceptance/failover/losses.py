@@ -3,8 +3,8 @@
 import time
 
 from commands import Operator
-from databases import Database, wait
-from pitfalls import findings, last_recovery, make_semi_sync, take_over
+from databases import LAX, Database, wait
+from pitfalls import findings, is_alarmed, last_recovery, make_semi_sync, take_over
 from reports import session_after, stop_writing
 from scenarios import at
 from stage import ALIAS, Stage, scenario
@@ -25,6 +25,43 @@ def old_primary_restored(stage: Stage, old: Database, *_: Database) -> None:
     assert not old.channel() and old.port not in stage.dig("replica")
     assert f"quorate failover rebuild -i {old}" in Operator(stage).attempt("check").stdout
     stage.count(new, may_lose=False, apart=(old,))
+
+
+@scenario(*LAX)
+def primary_restored_while_all_are_down(stage: Stage, old: Database, behind: Database, whole: Database) -> None:
+    """It is not made writable, although the replica that answers has no more. The other one replaces it."""
+    stage.begin(recover_read_only=True)
+    stop_writing(stage, old)
+    old.back_up()
+    behind.kill()
+    stage.writers.write(old, 20)
+    wait(lambda: whole.ids() == old.ids(), "the rows are replicated")
+    stage.api("POST", f"refresh/{at(old)}")
+    whole.kill()
+    old.kill()
+    old.restore()
+    for database in old, behind:
+        database.restart("--read-only")
+    is_alarmed(stage, "has lost transactions")
+    wait(lambda: behind.follows(old) and "RewoundMaster" in findings(stage), "its replica is back")
+    since = time.monotonic()
+    whole.restart("--read-only")
+    stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
+
+
+@scenario(*LAX)
+def primary_restored_within_delay(stage: Stage, old: Database, *_: Database) -> None:
+    """It returns writable, without rows that its replicas have."""
+    stage.begin(delay="1h")
+    stop_writing(stage, old)
+    old.back_up()
+    stage.writers.write(old, 20)
+    stop_writing(stage, old)
+    stage.api("POST", f"refresh/{at(old)}")
+    since = stage.strike(old, old.kill)
+    old.restore()
+    old.start()
+    stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
 
 
 @scenario()

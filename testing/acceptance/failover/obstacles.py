@@ -3,7 +3,7 @@
 import time
 
 from commands import Operator
-from databases import IS_MARIADB, IS_MYSQL_8, Database, wait
+from databases import IS_MARIADB, IS_MYSQL_8, LAX, Database, wait
 from pitfalls import errant, make_semi_sync
 from scenarios import at
 from stage import Stage, scenario
@@ -44,15 +44,17 @@ def group_name_never_used(stage: Stage, old: Database, *_: Database) -> None:
     stage.count(stage.kill(old))
 
 
-@scenario(servers=2, applies=IS_MYSQL_8)
+@scenario(*LAX, servers=2, applies=IS_MARIADB or IS_MYSQL_8)
 def memory_table_after_restart(stage: Stage, old: Database, replica: Database) -> None:
     """The replica empties it with a transaction of its own."""
     old.run("CREATE TABLE test.cache (id INT PRIMARY KEY) ENGINE = MEMORY", "INSERT INTO test.cache VALUES (1)")
     stage.begin()
     replica.restart("--read-only")
     replica.run("SELECT * FROM test.cache")
-    assert replica.value("SELECT @@gtid_executed LIKE CONCAT('%', @@server_uuid, '%')")
-    wait(lambda: errant(stage, replica) == "", "it is not errant")
+    own = "@@gtid_binlog_state LIKE CONCAT('%-', @@server_id, '-%')" if IS_MARIADB else "INSTR(@@gtid_executed, @@server_uuid)"
+    assert replica.value(f"SELECT {own}")
+    stage.api("POST", f"refresh/{at(replica)}")
+    is_forecast(stage, replica)
     stage.count(stage.kill(old))
 
 

@@ -28,8 +28,7 @@ def quorate_cut_off(stage: Stage, primary: Database, *_: Database) -> None:
     stage.count(primary)
 
 
-@scenario()
-def primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
+def loses_lease(stage: Stage, old: Database) -> Database:
     """Its agent loses the lease, and stops its clients before the other side promotes, whatever their privileges."""
     stage.begin()
     stage.writers.start(old, user="admin", seconds=1)
@@ -53,6 +52,21 @@ def primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
     stage.seconds["old one stopped"] = max(it.acknowledged for it in stage.writers.rows if it.database is old) - since
     assert 0 < stage.seconds["old one stopped"] < stage.seconds["writable again"]
 
+    assert -1 not in old.ids()
+    return new
+
+
+@scenario()
+def co_primary_cut_off(stage: Stage, old: Database, partner: Database, _: Database) -> None:
+    """The fence holds on a server with a channel, too."""
+    old.follow(partner)
+    old.run("SET GLOBAL read_only = 0")
+    assert loses_lease(stage, old) is partner
+
+
+@scenario()
+def primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
+    new = loses_lease(stage, old)
     stage.network.heal()
     wait(lambda: stage.api("GET", f"instance/{old.name}/{old.port}")["GtidErrant"], "its own rows are reported")
     stage.writers.first_row(time.monotonic())

@@ -4,22 +4,24 @@ import os
 import pathlib
 import re
 import subprocess
+import time
 from collections.abc import Callable
 
 import manual
 from commands import Operator
-from databases import IS_MARIADB, IS_MYSQL_8, Database, wait
-from pitfalls import errant, last_recovery
+from databases import IS_MARIADB, IS_MYSQL_8, LAX, Database, wait
+from pitfalls import errant, findings, last_recovery, take_over
 from reports import stop_writing
+from scenarios import at
 from server import ACCEPTANCE
-from stage import Stage, scenario
+from stage import ALIAS, Stage, scenario
 
 HOOK = ACCEPTANCE.parents[1] / "packaging/failover/rebuild-mariadb"
 REBUILD_SECONDS_MAX = 120
-# Stand-ins for the two programs with which the hook reaches a server. The first host has only the server that is rebuilt.
+# Stand-ins for the two programs with which the hook reaches a server. Here, several servers share a host.
 SSH = """#!/bin/sh
 while [ "$1" != -- ]; do shift; done
-[ "$2" = db1 ] && port=$QUORATE_REBUILT_PORT || port=$QUORATE_DONOR_PORT
+case $3 in *receive*) port=$QUORATE_REBUILT_PORT ;; *) port=$QUORATE_DONOR_PORT ;; esac
 MYSQL_HOME={directory}/db$((port - 3306)) exec bash -c "$3"
 """
 SYSTEMCTL = """#!/bin/sh
@@ -27,7 +29,8 @@ touch "$MYSQL_HOME/$1"
 while [ -e "$MYSQL_HOME/$1" ]; do sleep 0.1; done
 """
 
-rebuilding = scenario("--read-only", applies=IS_MARIADB or IS_MYSQL_8)
+CAN_REBUILD = IS_MARIADB or IS_MYSQL_8
+rebuilding = scenario("--read-only", applies=CAN_REBUILD)
 
 
 def begin(stage: Stage, **failover) -> None:
@@ -59,11 +62,21 @@ def supervise(database: Database, is_done: Callable[[], object]) -> None:
     wait(step, "the rebuild ends", REBUILD_SECONDS_MAX)
 
 
+def rebuild(stage: Stage, database: Database, flags: str = "") -> str:
+    """Runs the command, and returns what it has printed."""
+    command = Operator(stage).start(f"rebuild -i {database} {flags}")
+    supervise(database, lambda: command.poll() is not None)
+    steps = command.stdout.read()
+    assert command.returncode == 0 and steps.endswith(f"{database} is rebuilt, and replicates\n"), steps
+    return steps
+
+
 def diverge(stage: Stage, old: Database) -> Database:
     """Lets the primary die with a transaction that no replica has. Returns its successor."""
     stop_writing(stage, old)
-    new = stage.kill(old)
-    last_recovery(stage)
+    old.kill()
+    new = wait(lambda: next((it for it in stage.databases[1:] if it.key == stage.published()), None), "it is replaced")
+    wait(lambda: stage.api("GET", f"active-cluster-recovery/{ALIAS}") == [], "the recovery ends")
     init = old.directory / "init.sql"
     init.write_text("CREATE DATABASE only_here;\n")
     options, old.options = old.options, (*old.options, f"--init-file={init}")
@@ -87,11 +100,7 @@ def rebuild_by_command(stage: Stage, old: Database, *_: Database) -> None:
     begin(stage)
     new = diverge(stage, old)
     wait(lambda: errant(stage, old), "it is found errant")
-    command = Operator(stage).start(f"rebuild -i {old}")
-    supervise(old, lambda: command.poll() is not None)
-    steps = command.stdout.read()
-    assert command.returncode == 0 and steps.endswith(f"{old} is rebuilt, and replicates\n"), steps
-    assert_rebuilt(stage, old, new, steps)
+    assert_rebuilt(stage, old, new, rebuild(stage, old))
     Operator(stage).prints(f"graceful-master-takeover-auto -alias shop -d {old}", old)
     stage.writers.write(old, 10)
     stage.count(old, may_lose=False)
@@ -114,3 +123,76 @@ def rebuild_fails(stage: Stage, primary: Database, broken: Database, other: Data
     Operator(stage).refuses(f"rebuild -i {broken}", "or still has some of its own")
     assert stage.metric("rebuilds_failed") == 1 and stage.dig("replica") == {other.port}
     stage.count(primary, apart=(broken,))
+
+
+@scenario("--read-only", "--event-scheduler=ON", servers=2, applies=CAN_REBUILD)
+def rebuild_from_waiting_primary(stage: Stage, old: Database, new: Database) -> None:
+    """Its commits wait for the server that is rebuilt, and would hold up the copy. Its events must not run there."""
+    begin(stage, require_semi_sync=["*"])
+    old.run(
+        "CREATE TABLE test.ticks (id INT AUTO_INCREMENT PRIMARY KEY, server INT)",
+        "CREATE EVENT test.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO test.ticks (server) VALUES (@@server_id)",
+    )
+    wait(lambda: old.value("SELECT @@rpl_semi_sync_master_enabled") and new.read("SHOW EVENTS FROM test"), "it is set up")
+    stage.api("POST", f"refresh/{at(old)}")
+    diverge(stage, old)
+    wait(lambda: errant(stage, old) and stage.metric("clusters_without_writes") == 1, "commits wait")
+    rebuild(stage, old)
+    stage.writers.first_row(time.monotonic() + 2)
+    assert [it["Status"].split("_")[-1] for it in old.read("SHOW EVENTS FROM test")] == ["DISABLED"]
+    stage.count(new, may_lose=False)
+
+
+@scenario()
+def one_rebuild_at_a_time(stage: Stage, primary: Database, first: Database, second: Database) -> None:
+    """A second one would take the last replica that acknowledges commits."""
+    stage.begin(require_semi_sync=["*"], hooks={"rebuild": [{"args": ["sh", "-c", "while kill -0 $PPID; do sleep 1; done"]}]})
+    wait(lambda: all(it.value("SELECT @@rpl_semi_sync_slave_enabled") for it in (first, second)), "both acknowledge")
+    stage.api("POST", f"rebuild/{at(first)}")
+    Operator(stage).refuses(f"rebuild -i {second}", "a different server of the cluster is being rebuilt")
+    stage.writers.first_row(time.monotonic() + 1)
+    stage.count(primary, may_lose=False, apart=(first,))
+
+
+@scenario("--read-only", *LAX, applies=IS_MARIADB)
+def gap_in_second_domain(stage: Stage, old: Database, rebuilt: Database, behind: Database) -> None:
+    """The favourite lacks rows that are in no binary log of the rebuilt server, so it must not fetch from there."""
+    write = lambda ids: old.run("SET gtid_domain_id = 1", *[f"INSERT INTO test.t (id) VALUES (-{id})" for id in ids])
+    write([1])
+    begin(stage)
+    stop_writing(stage, old)
+    behind.run("STOP SLAVE IO_THREAD")
+    write(range(2, 52))
+    rebuild(stage, rebuilt, f"-d {old}")
+    stage.writers.write(old, 5)
+    write([52])
+    wait(lambda: rebuilt.ids() == old.ids(), "it catches up")
+    stage.api("POST", f"refresh/{at(rebuilt)}")
+    stage.api("POST", f"register-candidate/{at(behind)}/prefer")
+    assert stage.kill(old) is rebuilt
+
+
+@scenario("--read-only", *LAX, applies=IS_MARIADB)
+def replica_returns_after_failback(stage: Stage, old: Database, new: Database, ahead: Database) -> None:
+    """It has rows that a failover has lost. The newer GTIDs of the same primary seem to cover them."""
+    begin(stage)
+    stop_writing(stage, old)
+    stage.writers.stop()
+    new.run("STOP SLAVE IO_THREAD")
+    stage.writers.write(old, 10)
+    wait(lambda: ahead.ids() == old.ids(), "it is ahead")
+    ahead.kill()
+    old.kill()
+    new.run("START SLAVE")
+    last_recovery(stage)
+    stage.writers.write(new, 30)
+    old.start()
+    wait(lambda: errant(stage, old), "it is found errant")
+    rebuild(stage, old)
+    take_over(stage, old)
+    stage.writers.start(old)
+    stage.writers.first_row(time.monotonic())
+    ahead.start()
+    wait(lambda: "ErrantReplica" in findings(stage), "it is reported")
+    stage.writers.first_row(time.monotonic() + 3)
+    assert wait(lambda: stage.dig("replica"), "a replica is published") == {new.port}

@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
+import pymysql
 from databases import IS_MARIADB, Database, wait
 from lib.network import split
 from pitfalls import errant
@@ -113,9 +114,16 @@ class Trial:
         replica.run("STOP SLAVE")
         # A later commit proves that some other replica has all that this one has acknowledged.
         self.stage.writers.first_row(time.monotonic())
-        replica.run("SET sql_log_bin = 0", "DELETE FROM test.t")
+        wait(lambda: self.try_to_empty(replica), "a former primary lets root write")
         self.emptied.add(replica)
         yield
+
+    def try_to_empty(self, replica: Database) -> bool:
+        """Deletes its rows, without logging that."""
+        with contextlib.suppress(pymysql.OperationalError):
+            replica.run(*["SET GLOBAL super_read_only = 0"] * (not IS_MARIADB), "SET sql_log_bin = 0", "DELETE FROM test.t")
+            return True
+        return False
 
     def strike(self, names: list[str]) -> None:
         """Lets one fault happen, maybe while an operator is at work, or with a second. Adds their names to the list."""

@@ -40,7 +40,7 @@ class Writers:
 
     def stop(self, *databases: Database) -> None:
         """Stops writing to these, or to all, and waits for the last answers."""
-        writers = [it for database in databases or list(self._threads) for it in self._threads.pop(database)]
+        writers = [it for database in databases or list(self._threads) for it in self._threads.pop(database, [])]
         for _, stop in writers:
             stop.set()
         for thread, _ in writers:

@@ -32,6 +32,8 @@ pub(crate) struct Details {
     are_read: bool,
     /// Only for MariaDB.
     purged: Option<Gtids>,
+    /// If it was loaded without its GTID state: its oldest binary log, and what it had applied when that was first seen.
+    loaded: Option<(String, Gtids)>,
     filters: Option<String>,
     events: Vec<(String, String)>,
     emptied: Emptied,
@@ -53,7 +55,7 @@ impl Details {
     pub(crate) fn add_to(&self, instance: &mut Instance) {
         instance.has_details = self.are_read;
         instance.events.enabled.clone_from(&self.events);
-        instance.emptied = self.emptied.among(instance);
+        (instance.emptied, instance.before_emptied) = (self.emptied.among(instance), self.emptied.before.clone());
         instance.filters = instance.filters.take().or_else(|| self.filters.clone());
         if let Some(purged) = &self.purged {
             instance.purged = purged.clone();
@@ -84,7 +86,7 @@ impl Details {
             self.filters = (rules.width() > 0).then(|| options::filters(|name| by_name.first().get(name)));
         }
         if connection.dialect().is_mariadb() && instance.binlog.is_some() {
-            self.purged = Some(purged(connection, answers).await?);
+            self.purged = Some(purged(connection, answers, &mut self.loaded).await?);
         }
         self.are_read = true;
         self.emptied.read(connection, instance).await
@@ -93,16 +95,27 @@ impl Details {
 
 /// What a server of MariaDB had before its oldest binary log. One that was loaded from a dump does not say so, and
 /// would send a replica that is further back only what it has.
-async fn purged(connection: &mut Connection, answers: &Answers) -> Result<Gtids, Failure> {
+async fn purged(
+    connection: &mut Connection,
+    answers: &Answers,
+    loaded: &mut Option<(String, Gtids)>,
+) -> Result<Gtids, Failure> {
+    let parse = |name| Gtids::parse(answers.gtids.first().get(name)).unwrap_or_default();
     let mut before = Gtids::default();
     for file in connection.query_if_allowed(&format!("{PROBE_MARK} SHOW BINARY LOGS")).await?.iter().take(FILES_MAX) {
         let query = format!("{PROBE_MARK} SHOW BINLOG EVENTS IN {} LIMIT {HEAD_EVENTS}", literal(file.at(0)));
-        if let Some(found) = before_log(&connection.query_if_allowed(&query).await?) {
-            before = found;
-            break;
+        let events = connection.query_if_allowed(&query).await?;
+        let Some(found) = before_log(&events) else { continue };
+        before = found;
+        if !before.is_empty() && listed(&events).is_none() {
+            // Its first transaction only tells about one domain. In the others, anything may be missing that it had by now.
+            let key = format!("{} {before}", file.at(0));
+            loaded.take_if(|(known, _)| *known != key);
+            let (_, applied) = loaded.get_or_insert_with(|| (key, parse("applied")));
+            before = applied.select_entries(|domain, _, _| before.last_in(domain) == 0).union(&before);
         }
+        break;
     }
-    let parse = |name| Gtids::parse(answers.gtids.first().get(name)).unwrap_or_default();
     // The domains in which it has applied something, and logged nothing.
     let logged = parse("executed");
     Ok(before.union(&parse("applied").select_entries(|domain, _, _| logged.last_in(domain) == 0)))
@@ -110,13 +123,20 @@ async fn purged(connection: &mut Connection, answers: &Answers) -> Result<Gtids,
 
 /// What came before a binary log with these first events; `None` if they don't say.
 fn before_log(events: &Rows) -> Option<Gtids> {
-    let info = |kind| events.iter().find(|event| event.get("event_type") == kind).map(|event| event.get("info"));
-    let listed = info("Gtid_list").and_then(|list| Gtids::parse(list.trim_matches(['[', ']'])).ok());
-    listed.filter(|listed| !listed.is_empty()).or_else(|| {
-        let (origin, number) = info("Gtid")?.split_once("GTID ")?.1.split(' ').next()?.rsplit_once('-')?;
+    listed(events).or_else(|| {
+        let (origin, number) = info(events, "Gtid")?.split_once("GTID ")?.1.split(' ').next()?.rsplit_once('-')?;
         let last = number.parse::<u64>().ok()?.saturating_sub(1);
         if last == 0 { Some(Gtids::default()) } else { Gtids::parse(&format!("{origin}-{last}")).ok() }
     })
+}
+
+/// What a binary log itself lists as having come before it, if anything.
+pub(crate) fn listed(events: &Rows) -> Option<Gtids> {
+    Gtids::parse(info(events, "Gtid_list")?.trim_matches(['[', ']'])).ok().filter(|listed| !listed.is_empty())
+}
+
+fn info<'a>(events: &'a Rows, kind: &str) -> Option<&'a str> {
+    events.iter().find(|event| event.get("event_type") == kind).map(|event| event.get("info"))
 }
 
 #[cfg(test)]

@@ -149,6 +149,8 @@ pub enum Action {
     StartEvents(Events),
     /// Stops the scheduler.
     StopEvents,
+    /// Marks its enabled events as those of a replica, without logging that. It clears `super_read_only`.
+    DisableEvents,
     /// Kills all sessions but those of replication, of the server itself, and of our own account. Waits until they are
     /// gone.
     KillClients,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, Channel, ChannelOptions, Instance, InstanceKey, Picture, Resume, Thread};
+use crate::{Action, Channel, ChannelOptions, Instance, InstanceKey, Picture, Resume};
 
 /// A channel from outside the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ impl Picture {
     /// Each channel from outside that a primary uses; or why it can't be moved. One that somebody has stopped is left out.
     pub(crate) fn feeds(&self, primary: &InstanceKey) -> Vec<Result<Feed, String>> {
         let Some(instance) = self.instance(primary) else { return Vec::new() };
-        let used = instance.channels.iter().filter(|it| it.receiver != Thread::Stopped || it.receiver_error.is_some());
+        let used = instance.channels.iter().filter(|it| !it.is_unused());
         let feeds = used.filter_map(|channel| {
             let source = channel.source.as_ref()?;
             let is_outside = !self.ancestors(self.registry.canonical(source)).contains(&primary);

@@ -4,7 +4,7 @@
 //! answer has no evidence, and is fit for nothing. What operators merely prefer (rules, places) is not decided here.
 
 use crate::policy::is_listed;
-use crate::{Instance, InstanceKey, Picture, Policy, PromotionRule, Standing, Symptom};
+use crate::{Gtids, Instance, InstanceKey, Picture, Policy, PromotionRule, Standing, Symptom};
 
 /// What a server may be used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +32,8 @@ pub enum Doubt {
     /// It was restored from an older backup, say. A replica skips what has its own `server_id`, so it can't catch up.
     #[error("it lacks transactions that it once wrote, and would skip them")]
     Rewound,
-    /// Equal GTIDs may stand for different transactions.
-    #[error("it came back writable without its last transactions")]
+    /// It has used GTIDs again, or has lost transactions that newer GTIDs hide.
+    #[error("its GTIDs may stand for different transactions than the primary's")]
     Diverged,
     /// It leads a cluster that this one feeds.
     #[error("it is the primary of a different cluster")]
@@ -102,7 +102,7 @@ impl Doubt {
             Self::Silent | Self::Rewound | Self::Diverged => true,
             Self::Foreign | Self::Delayed | Self::SeveralSources => matches!(duty, Lead | LeadByForce | Lend),
             Self::NoBinlog => matches!(duty, Lead | LeadByForce | Lend | Feed),
-            Self::Filtered => matches!(duty, Lead | Lend),
+            Self::Filtered => matches!(duty, Lead | Lend | Read),
             Self::Errant => matches!(duty, Lead | Lend | Feed),
             Self::Grouped => matches!(duty, Lead | LeadByForce),
             Self::Maintenance | Self::Offline => matches!(duty, Lead | LeadByForce | Feed | Read),
@@ -136,14 +136,18 @@ impl Picture {
         let (registry, Some(server)) = (&self.registry, self.registry.server(key)) else { return true };
         match doubt {
             Doubt::Silent => false,
-            Doubt::Rewound => server.is_rewound || registry.lacks_own_transactions(key, &self.sightings) == Some(true),
-            Doubt::Diverged => self.sightings.get(key).is_some_and(|it| registry.may_have_diverged(key, it)),
+            Doubt::Rewound => {
+                server.is_rewound
+                    || self.before_rewind(key).is_some()
+                    || registry.lacks_own_transactions(key, &self.sightings) == Some(true)
+            }
+            Doubt::Diverged => registry.may_have_diverged(key, &self.sightings),
             Doubt::Foreign => self.is_primary(key),
             Doubt::Delayed => instance.channels.iter().any(|channel| channel.delay_s > 0),
             Doubt::SeveralSources => instance.channels.len() > 1,
             Doubt::NoBinlog => instance.binlog.is_none(),
             Doubt::Filtered => is_filtered.unwrap_or_else(|| self.is_filtered(key)),
-            Doubt::Errant => is_errant.unwrap_or_else(|| !self.errant(key).without(&instance.emptied).is_empty()),
+            Doubt::Errant => is_errant.unwrap_or_else(|| !self.errant(key).without(&self.emptied(key)).is_empty()),
             Doubt::Grouped => instance.group.is_some(),
             Doubt::Maintenance => server.maintenance.is_some(),
             Doubt::Offline => instance.is_offline,
@@ -151,6 +155,12 @@ impl Picture {
             Doubt::Downtime => server.downtime.is_some(),
             Doubt::Evicting => self.evicting.contains(key),
         }
+    }
+
+    /// What a primary was seen to have, if it has come back with less. It must take no writes, which would use those GTIDs
+    /// again.
+    pub(crate) fn before_rewind(&self, key: &InstanceKey) -> Option<Gtids> {
+        self.registry.before_rewind(key, &self.sightings)
     }
 
     /// Whether an operator has said that it must never be promoted.

@@ -62,8 +62,10 @@ pub struct Instance {
     pub filters: Option<String>,
     /// Its scheduled events.
     pub events: Events,
-    /// The transactions with which a replica of MySQL has emptied its `MEMORY` tables after a restart.
+    /// The transactions with which a replica has emptied its `MEMORY` tables after a restart.
     pub emptied: Gtids,
+    /// What a replica of MariaDB had written itself before those. Its newer GTIDs hide that.
+    pub before_emptied: Gtids,
     /// Whether the last four were read. They change seldom, and may be some seconds older than the rest.
     pub has_details: bool,
     /// Its sources, with the default channel first. Those of group replication are left out.
@@ -237,6 +239,11 @@ pub struct Channel {
 }
 
 impl Channel {
+    /// Whether somebody has stopped its receiver. No error has.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.receiver == Thread::Stopped && self.receiver_error.is_none()
+    }
+
     /// Whether somebody has stopped its applier. No error has.
     pub fn is_paused(&self) -> bool {
         self.applier == Thread::Stopped && self.applier_error.is_none()
@@ -458,6 +465,13 @@ impl Instance {
     /// source that they never had.
     pub(crate) fn passable(&self) -> Gtids {
         self.executed.without(&self.purged).union(&self.own_transactions())
+    }
+
+    /// Whether it lacks what it had in an earlier answer. Commits that were waiting for a replica don't count: MariaDB
+    /// shows them, and may drop them in a crash.
+    pub(crate) fn has_less_than(&self, earlier: &Self) -> bool {
+        let may_drop_some = earlier.semi_sync.waiting > 0 && earlier.version.flavor == Flavor::Mariadb;
+        self.has_gtids && !may_drop_some && earlier.passable().beyond(&self.executed) > 0
     }
 
     /// Whether it is as a [fence](crate::Action::Fence) leaves it.

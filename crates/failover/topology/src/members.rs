@@ -80,7 +80,7 @@ impl Member {
     /// Adds what the picture says about it, as a replica of `source`.
     fn found(mut self, key: &InstanceKey, source: &InstanceKey, picture: &Picture) -> Self {
         self.fate = if picture.current(key).is_some() { Fate::Undecided } else { Fate::Stray };
-        let emptied = picture.instance(key).map(|it| it.emptied.clone()).unwrap_or_default();
+        let emptied = picture.emptied(key);
         (self.rule, self.errant) = (picture.rule(key), picture.errant(key).without(&emptied).union(&self.errant));
         self.is_foreign = picture.is_primary(key);
         self.shares_filters = !picture.is_filtered(key);
@@ -108,6 +108,8 @@ impl Member {
             }
             // MariaDB shows its own writes in a channel's position, too.
             let received = instance.executed.clone().union(&channel.received).without(&self.errant);
+            // There, an emptied table takes a number that the primary uses too.
+            let received = received.without(&instance.emptied.select_entries(|_, _, _| true));
             self.received = Some(received.union(&self.received.take().unwrap_or_default()));
         }
         if self.donor.is_none() && !self.is_indirect {

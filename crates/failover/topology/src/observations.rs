@@ -98,6 +98,8 @@ pub struct Sighting {
     pub(crate) history: History,
     /// Its first answer after it was last out of reach, with the time.
     pub(crate) comeback: Option<(u64, Arc<Instance>)>,
+    /// Its last writable answer before a restart after which it had less, for a short while.
+    pub(crate) before_rewind: Option<(u64, Arc<Instance>)>,
     /// When the first probe began that has failed since its last answer.
     failed_ms: Option<u64>,
     /// One for each of its channels.
@@ -135,7 +137,15 @@ impl Sighting {
     }
 
     fn see(&mut self, new: &Arc<Instance>, at_ms: u64) {
+        /// Long enough for the registry to take note.
+        const REWIND_KEPT_MS: u64 = 10_000;
         let old = self.instance.replace(new.clone());
+        self.before_rewind.take_if(|(since_ms, _)| at_ms > *since_ms + REWIND_KEPT_MS);
+        let may_have_restarted = new.uptime_s.saturating_mul(1_000) < at_ms - self.seen_ms + 1_000;
+        if let Some(old) = old.as_ref().filter(|old| may_have_restarted && !old.is_read_only && new.has_less_than(old))
+        {
+            self.before_rewind = Some((at_ms, old.clone()));
+        }
         let stream_of = |channel: &Channel| {
             let channels = old.iter().flat_map(|old| &old.channels).zip(self.streams.iter());
             let mut same = channels.filter(|(it, _)| it.name == channel.name && it.source == channel.source);

@@ -15,6 +15,7 @@ pub fn outage(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<S
     let reason = match (sighting.verdict, sighting.current()) {
         (Verdict::Down(Symptom::DiskFull, _), _) => "has a full disk",
         (Verdict::Down(Symptom::Hung, _), _) => "commits nothing",
+        (_, Some(_)) if picture.before_rewind(key).is_some() => "has lost transactions",
         (_, Some(primary)) if primary.is_read_only || primary.is_transaction_read_only => "is read-only",
         (_, Some(primary)) if primary.is_offline => "is in offline_mode",
         (_, Some(primary)) if primary.is_crowded => "has no connection left",

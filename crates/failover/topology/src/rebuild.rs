@@ -15,6 +15,9 @@ pub struct RebuildPlan {
     pub donor: InstanceKey,
     /// Whether it goes on if something can't be saved.
     pub is_forced: bool,
+    /// Whether the donor is a primary whose commits wait for a replica that it doesn't have. They would hold up the copy, so
+    /// it is read-only meanwhile.
+    pub closes_donor: bool,
 }
 
 /// What a server has that its cluster lacks.
@@ -94,7 +97,8 @@ pub fn plan_rebuild(
         |it: &&InstanceKey| registry.server(it).is_none_or(|it| it.place.datacenter != server.place.datacenter);
     let replica = picture.replicas(&cluster.primary).iter().filter(|it| why_not(it).is_none()).min_by_key(is_far);
     let donor = donor.or(replica).unwrap_or(&cluster.primary).clone();
-    Ok(RebuildPlan { key: key.clone(), cluster: cluster.id, donor, is_forced })
+    let closes_donor = donor == cluster.primary && would_wait_without(key, cluster, picture);
+    Ok(RebuildPlan { key: key.clone(), cluster: cluster.id, donor, is_forced, closes_donor })
 }
 
 /// What not even force overrules.
@@ -102,14 +106,11 @@ fn obstacle(key: &InstanceKey, server: &Server, cluster: &Cluster, picture: &Pic
     let Some(primary) = picture.current(&cluster.primary).filter(|it| !it.is_read_only) else {
         return Some("the primary takes no writes");
     };
-    let acknowledges = |key: &&InstanceKey| picture.current(key).is_some_and(|it| it.semi_sync.is_replica_active);
-    let acknowledging: Vec<_> = picture.replicas(&cluster.primary).iter().filter(acknowledges).collect();
-    let is_awaited = primary.semi_sync.is_source_enabled
-        && acknowledging.contains(&key)
-        && acknowledging.len() <= primary.semi_sync.wait_count as usize;
+    let is_awaited = acknowledges(key, cluster, picture) && would_wait_without(key, cluster, picture);
     let obstacles = [
         (cluster.primary == *key, "it is a primary; to copy a different cluster, name a donor"),
         (server.rebuild.as_ref().is_some_and(|it| it.outcome.is_none()), "it is being rebuilt"),
+        (picture.registry.is_rebuilding(cluster.id), "a different server of the cluster is being rebuilt"),
         (picture.replicas(key).iter().any(|it| picture.is_member(it)), "it has replicas; move them away first"),
         (
             picture.group_kind(key).or(picture.group_kind(&cluster.primary)).is_some(),
@@ -119,6 +120,19 @@ fn obstacle(key: &InstanceKey, server: &Server, cluster: &Cluster, picture: &Pic
         (is_awaited, "the primary's commits would wait for it"),
     ];
     obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle))
+}
+
+fn acknowledges(key: &InstanceKey, cluster: &Cluster, picture: &Picture) -> bool {
+    picture.replicas(&cluster.primary).contains(key)
+        && picture.current(key).is_some_and(|it| it.semi_sync.is_replica_active)
+}
+
+/// Whether the primary's commits would wait if this server acknowledged none.
+fn would_wait_without(key: &InstanceKey, cluster: &Cluster, picture: &Picture) -> bool {
+    let others =
+        picture.replicas(&cluster.primary).iter().filter(|it| *it != key && acknowledges(it, cluster, picture));
+    let sync = picture.current(&cluster.primary).map(|primary| &primary.semi_sync);
+    sync.is_some_and(|it| it.is_source_enabled && it.is_source_active && others.count() < it.wait_count as usize)
 }
 
 /// What might be lost, since it can't be saved.
@@ -159,10 +173,6 @@ pub fn due_rebuilds(picture: &Picture, policy: &Policy) -> Vec<RebuildPlan> {
             let is_empty = instance.channels.is_empty() && instance.executed.is_empty() && !primary.executed.is_empty();
             !is_held && !is_special && (is_stuck || is_empty || picture.doubt(key, Duty::Follow).is_some())
         };
-        let mut rebuilds = registry.servers_of(cluster.id).filter_map(|(_, server)| server.rebuild.as_ref());
-        if rebuilds.any(|it| it.outcome.is_none()) {
-            return None;
-        }
         registry.servers_of(cluster.id).filter(is_due).find_map(|(key, _)| plan_rebuild(key, None, false, picture).ok())
     };
     let selected = registry.clusters().filter(|it| it.is_selected(&policy.rebuild_diverged));

@@ -84,6 +84,13 @@ impl Review {
     fn add_primary(&mut self, primary: &Instance, cluster: &Cluster, picture: &Picture) {
         let (key, sync) = (&cluster.primary, &primary.semi_sync);
         let mut problem = |text: String| self.problems.push(format!("{key}: {text}"));
+        if picture.before_rewind(key).is_some() {
+            return problem(
+                "it has come back with fewer transactions than it had. Remedy: start a replica that has them. To accept the \
+                 loss: force-master-failover, or begin-maintenance, set-writeable and end-maintenance"
+                    .to_owned(),
+            );
+        }
         if let Some(replica) = picture.replica_ahead_of(key) {
             problem(format!("it has lost transactions that {replica} has. Remedy: force-master-failover"));
         }
@@ -109,6 +116,10 @@ impl Review {
                      Remedy: quorate failover disable-semi-sync-replica -i {replica}"
                 ));
             }
+        }
+        for channel in primary.channels.iter().filter(|it| it.is_unused() && picture.co_primary(key).is_none()) {
+            let name = &channel.name;
+            self.risks.push(format!("{key}: its channel {name:?} is stopped, so its successor would not get it"));
         }
         let immovable = picture.feeds(key).into_iter().filter_map(Result::err);
         self.problems

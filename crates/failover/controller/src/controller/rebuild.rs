@@ -119,6 +119,9 @@ impl Rebuilding<'_> {
             }
             Ok(()) => {}
         }
+        if self.plan.closes_donor {
+            self.close_donor().await?;
+        }
         let (of_donor, began_ms) = (self.controller.probe(donor).await?.executed.clone(), self.controller.now_ms());
         self.say(format!("copying the data of {donor}")).await?;
         self.copy().await?;
@@ -152,6 +155,19 @@ impl Rebuilding<'_> {
             return Err(refused("somebody has written to it meanwhile"));
         }
         self.say(format!("saved {}", notes.join("; "))).await
+    }
+
+    async fn close_donor(&self) -> Result<(), Error> {
+        let (controller, RebuildPlan { donor, cluster, .. }) = (self.controller, self.plan);
+        self.say(format!("making {donor} read-only until the end: its commits wait for a replica")).await?;
+        controller.act(donor, &Action::SetReadOnly { grace_ms: Some(0) }).await?;
+        // The registry forgets the note if it sees the primary writable.
+        controller.probe(donor).await?;
+        let noted = controller.change(|registry, _| {
+            registry.reopen_later(*cluster);
+            Ok(())
+        });
+        noted.await
     }
 
     async fn copy(&self) -> Result<(), Error> {
@@ -214,7 +230,7 @@ impl Rebuilding<'_> {
         let (controller, key, primary) = (self.controller, &self.plan.key, self.primary()?);
         self.say(format!("pointing it at {primary}")).await?;
         let instance = controller.probe(key).await?;
-        let mut actions = vec![Action::SetReadOnly { grace_ms: Some(0) }];
+        let mut actions = vec![Action::DisableEvents, Action::SetReadOnly { grace_ms: Some(0) }];
         // Its applier would wait for replicas that it doesn't have.
         actions.extend(instance.semi_sync.is_source_enabled.then_some(Action::SetSemiSyncSource(false)));
         // These are the donor's, without their relay logs.

@@ -12,7 +12,8 @@ impl Actor<'_> {
         }
         let mut refusal = None;
         for (database, name) in &events.enabled {
-            match self.enable_event(database, name).await {
+            // The statement is logged, so the replicas and the old primary disable the event.
+            match self.alter_event(database, name, "%SIDE_DISABLED", "ENABLE").await {
                 // One that can't be enabled must not hold up the others.
                 Err(failure) if failure.code.is_some() => {
                     refusal = Some(format!("{database}.{name}: {}", failure.message))
@@ -23,11 +24,24 @@ impl Actor<'_> {
         refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 
-    /// The statement is logged, so the replicas and the old primary disable the event.
-    async fn enable_event(&mut self, database: &str, name: &str) -> Outcome {
+    pub(super) async fn disable_events(&mut self) -> Outcome {
+        const ENABLED: &str = "SELECT EVENT_SCHEMA, EVENT_NAME FROM information_schema.EVENTS WHERE STATUS = 'ENABLED'";
+        let change = if self.dialect.is_mysql_since((8, 2, 0)) { "DISABLE ON REPLICA" } else { "DISABLE ON SLAVE" };
+        for event in self.connection.query(ENABLED).await?.iter() {
+            if !self.dialect.is_mariadb() {
+                self.connection.run("SET GLOBAL super_read_only = OFF").await?;
+            }
+            self.connection.run("SET SESSION sql_log_bin = 0; SET SESSION TRANSACTION READ WRITE").await?;
+            self.alter_event(event.at(0), event.at(1), "ENABLED", change).await?;
+        }
+        Ok(())
+    }
+
+    /// Changes an event whose status is like this pattern.
+    async fn alter_event(&mut self, database: &str, name: &str, status: &str, change: &str) -> Outcome {
         let query = format!(
             "SELECT DEFINER, CHARACTER_SET_CLIENT, COLLATION_CONNECTION FROM information_schema.EVENTS \
-             WHERE EVENT_SCHEMA = {} AND EVENT_NAME = {} AND STATUS LIKE '%SIDE_DISABLED'",
+             WHERE EVENT_SCHEMA = {} AND EVENT_NAME = {} AND STATUS LIKE '{status}'",
             literal(database),
             literal(name)
         );
@@ -38,15 +52,19 @@ impl Actor<'_> {
         let (user, host) = event.at(0).rsplit_once('@').unwrap_or((event.at(0), ""));
         let definer =
             if host.is_empty() { identifier(user) } else { format!("{}@{}", identifier(user), identifier(host)) };
-        let statements =
-            format!("USE {0}; ALTER DEFINER = {definer} EVENT {0}.{1} ENABLE", identifier(database), identifier(name));
+        let statements = format!(
+            "USE {0}; ALTER DEFINER = {definer} EVENT {0}.{1} {change}",
+            identifier(database),
+            identifier(name)
+        );
         if statements.is_ascii() || event.at(1).starts_with("utf8") {
             self.connection
                 .run(&format!("SET NAMES {} COLLATE {}", literal(event.at(1)), literal(event.at(2))))
                 .await?;
         }
         self.connection.run(&statements).await?;
-        self.notes.push(format!("enabled the event {database}.{name}"));
+        let verb = if change == "ENABLE" { "enabled" } else { "disabled" };
+        self.notes.push(format!("{verb} the event {database}.{name}"));
         Ok(())
     }
 

@@ -2,8 +2,8 @@
 //!
 //! MySQL has `super_read_only` for that. MariaDB has nothing like it, so it gets two things. The transactions of new sessions
 //! are made read-only, which gives privileged clients and scheduled events an error, and alas also an applier that is started
-//! meanwhile. A client can override that, so a session of ours holds the global read lock, too, until the server gets a
-//! channel or is opened again.
+//! meanwhile. A client can override that, so a session of ours holds the global read lock, too, until the server is a
+//! replica or is opened again.
 
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ impl Actor<'_> {
     }
 
     pub(super) async fn fence(&mut self, grace: Duration) -> Outcome {
+        let was_writable = !self.connection.query(VARIABLES).await?.transposed().first().is_on("read_only");
         self.set_read_only(Some(grace)).await?;
         if !self.dialect.is_mariadb() {
             return self.kill_clients().await;
@@ -31,8 +32,8 @@ impl Actor<'_> {
         self.connection.run(STOP).await?;
         self.kill_clients().await?;
         let answers = self.answers().await?;
-        // The lock would stop its appliers.
-        if answers.fence_holder().is_none() && answers.channels()?.is_empty() {
+        // The lock stops appliers too, so a server that has already become a replica is spared.
+        if answers.fence_holder().is_none() && (was_writable || answers.channels()?.is_empty()) {
             self.holds_lock = self.connection.query(TAKE_FENCE_LOCK).await?.first().at(0) == "1";
         }
         Ok(())

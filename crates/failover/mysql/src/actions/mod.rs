@@ -104,7 +104,7 @@ impl Actor<'_> {
         use Action::*;
         let starts_applier =
             matches!(action, Start(_) | StartUntil(..) | StartApplier(_) | Delay(..) | SkipTransaction(_));
-        let writes = starts_applier || matches!(action, Follow { .. } | ForgetTransactions(_));
+        let writes = starts_applier || matches!(action, Follow { .. } | Reset(_) | ForgetTransactions(_));
         if writes && self.refuses_privileged_writes().await? {
             self.release_fence_lock().await?;
             if starts_applier {
@@ -139,6 +139,7 @@ impl Actor<'_> {
             Action::AllowPrivilegedWrites => self.allow_privileged_writes().await,
             Action::StartEvents(events) => self.start_events(events).await,
             Action::StopEvents => self.stop_events().await,
+            Action::DisableEvents => self.disable_events().await,
             Action::KillClients => self.kill_clients().await,
             Action::KillRemoteClients => self.kill_clients_where(|it| it.is_remote()).await,
             Action::BreakGlobalLock => self.break_global_lock().await,

@@ -69,6 +69,7 @@ named! {
         DeadGroupMember = "DeadReplicationGroupMemberWithReplicas": "A member of a replication group is down, and its replicas have lost it",
         DeadReplica = "DeadReplica": "A replica is down",
         Unfenced = "UnfencedFormerMaster": "A former primary answers, and is not confirmed to refuse writes",
+        RewoundPrimary = "RewoundMaster": "The primary has come back with fewer transactions than it had",
         Rewound = "RewoundReplica": "The server lacks transactions that it once wrote, and can't get them by replication",
         ErrantReplica = "ErrantReplica": "The server has transactions that its source or its primary lacks",
     }

@@ -140,6 +140,7 @@ impl<'a> Subject<'a> {
         match code {
             _ if self.picture.group_kind(self.key) == Some(GroupKind::Galera) => None,
             DeadPrimary | DeadPrimaryAndSomeReplicas => Some(Remedy::Promote),
+            RewoundPrimary => self.can_undo_rewind().then_some(Remedy::Promote),
             HungPrimary | FullPrimary if self.counts.answering > 0 && self.role != Role::GroupMember => {
                 Some(Remedy::Promote)
             }
@@ -156,6 +157,21 @@ impl<'a> Subject<'a> {
             | DeadGroupMember => Some(Remedy::Rehome),
             _ => None,
         }
+    }
+
+    /// Whether a primary that has lost transactions is closed, and a sound replica has received all of them.
+    fn can_undo_rewind(&self) -> bool {
+        let Self { key, picture, .. } = *self;
+        let Some((before, primary)) = picture.before_rewind(key).zip(picture.current(key)) else { return false };
+        let has_all = |replica: &InstanceKey| {
+            let received = picture.channel(replica, key).map(|channel| &channel.received);
+            picture
+                .current(replica)
+                .zip(received)
+                .is_some_and(|(it, received)| before.beyond(&it.executed.clone().union(received)) == 0)
+        };
+        primary.is_read_only
+            && picture.replicas(key).iter().any(|it| picture.doubt(it, Duty::Lend).is_none() && has_all(it))
     }
 
     fn is_down(&self) -> bool {
@@ -207,8 +223,11 @@ impl<'a> Subject<'a> {
     }
 
     fn when_answering(&self, instance: &Instance) -> Option<Code> {
-        if self.picture.doubt(self.key, Duty::Follow) == Some(Doubt::Rewound) {
-            return Some(Code::Rewound);
+        match self.picture.doubt(self.key, Duty::Follow) {
+            Some(Doubt::Rewound) if self.picture.is_primary(self.key) => return Some(Code::RewoundPrimary),
+            Some(Doubt::Rewound) => return Some(Code::Rewound),
+            Some(Doubt::Diverged) => return Some(Code::ErrantReplica),
+            _ => {}
         }
         let as_primary = self.picture.is_primary(self.key).then(|| self.as_primary(instance)).flatten();
         as_primary.or_else(|| self.as_source()).or_else(|| self.as_replica(instance))

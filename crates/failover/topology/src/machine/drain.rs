@@ -136,8 +136,7 @@ impl Recovery {
             match channel {
                 Some(channel) if is_takeover => {
                     member.was_receiving = channel.receiver != Thread::Stopped;
-                    member.is_paused =
-                        channel.is_paused() || (!member.was_receiving && channel.receiver_error.is_none());
+                    member.is_paused = channel.is_paused() || channel.is_unused();
                 }
                 Some(channel) if is_hands_off(key, member, round.picture) => member.is_paused = channel.is_paused(),
                 _ => {}

@@ -25,6 +25,7 @@ impl Recovery {
         let old = sighting.and_then(|it| it.instance.as_deref());
         let received = self.members.values().filter_map(|member| member.received.as_ref());
         let known = received.fold(old.map(Instance::passable).unwrap_or_default(), Gtids::union);
+        let known = round.picture.before_rewind(&self.failed).iter().fold(known, Gtids::union);
         let count = if candidate.has_gtids { known.beyond(&candidate.executed) } else { 0 };
         let rewound = sighting.and_then(|it| it.comeback_after(self.started_ms)).filter(|it| self.is_rewound(it));
         // Those have GTIDs that were used before.

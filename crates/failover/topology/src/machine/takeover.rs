@@ -7,8 +7,15 @@ use crate::instance::NEWER_SOURCE;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
 use crate::{Action, Instance, Picture, Policy, Resume, Task};
 
+/// How long the leader tries to get into a primary that other observers reach. On a full server they all share one connection.
+const ADMISSION_TIMEOUT_MS: u64 = 5_000;
+
 impl Recovery {
     pub(super) fn prepare(&mut self, round: &Round) -> Result<Step, String> {
+        let answers_only_others = round.seen(&self.failed).is_none() && round.picture.current(&self.failed).is_some();
+        if answers_only_others && self.waited_ms(round) < ADMISSION_TIMEOUT_MS {
+            return Ok(Step::Prepare);
+        }
         let primary = self.primary(round)?;
         if let Some(Err(obstacle)) = round.picture.feeds(&self.failed).into_iter().find(Result::is_err) {
             return Err(format!("{obstacle}; stop it, and set it up on the successor afterwards"));

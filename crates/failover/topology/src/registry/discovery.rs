@@ -113,7 +113,10 @@ impl Registry {
                 (instance.is_read_only && instance.channels.iter().any(is_back))
                     || primary.is_some_and(|primary| self.is_reinstated(key, instance, primary))
             }
-            Some(Standing::Stray(channel)) => is_followed(channel),
+            Some(Standing::Stray(channel)) => {
+                is_followed(channel)
+                    && self.server(key).is_some_and(|it| !it.may_have_diverged || it.maintenance.is_some())
+            }
             // A co-primary that was down.
             Some(Standing::Member) => {
                 let downtime = self.server(key).and_then(|server| server.downtime.as_ref());

@@ -1,27 +1,53 @@
 //! Stores what was seen once and must not be forgotten: about a dead primary, and about servers that have lost data. The
 //! leader that saw it may die too.
 
-use std::collections::BTreeMap;
-
-use super::{Registry, edit};
+use super::discovery::Sightings;
+use super::{Registry, Server, Standing, edit};
 use crate::{Gtids, Instance, InstanceKey, Recovery, Sighting, Thread};
 
 impl Registry {
-    /// Whether the GTIDs of a deposed primary may stand for different transactions than they do elsewhere.
-    pub(crate) fn may_have_diverged(&self, key: &InstanceKey, sighting: &Sighting) -> bool {
-        let shows = |recovery: &Recovery| {
+    /// Whether the GTIDs of a left-out server may stand for different transactions than they do elsewhere.
+    pub(crate) fn may_have_diverged(&self, key: &InstanceKey, sightings: &Sightings) -> bool {
+        let Some((server, sighting)) = self.server(key).zip(sightings.get(key)) else { return false };
+        let has_reused_gtids = |recovery: &Recovery| {
             sighting.comeback_after(recovery.started_ms).is_some_and(|it| !it.is_read_only && recovery.is_rewound(it))
         };
-        self.is_deposed(key) && (self.servers[key].may_have_diverged || self.replacement_of(key).is_some_and(shows))
+        match server.standing {
+            Standing::Member => false,
+            _ if server.may_have_diverged => true,
+            Standing::Deposed => self.replacement_of(key).is_some_and(has_reused_gtids),
+            Standing::Stray(_) => self.hides_lost_transactions(key, server, sightings) == Some(true),
+        }
+    }
+
+    /// Whether a replica of MariaDB has more from a replaced primary than its successor had, and that server has written
+    /// again since. Its newer GTIDs then seem to cover the lost ones. Only strict mode would notice.
+    fn hides_lost_transactions(&self, key: &InstanceKey, server: &Server, sightings: &Sightings) -> Option<bool> {
+        let (origin, kept) = server.left_at.as_ref().filter(|_| server.maintenance.is_none())?;
+        let instance = sightings.get(key)?.current().filter(|it| !(it.is_gtid_strict && it.is_replicating()))?;
+        let primary = sightings.get(&self.cluster_of(key)?.primary)?.instance.as_ref()?;
+        let beyond_kept =
+            |all: &Gtids| all.select_entries(|domain, it, last| it == *origin && last > kept.last_in(domain));
+        Some(!beyond_kept(&instance.executed).is_empty() && !beyond_kept(&primary.executed).is_empty())
+    }
+
+    /// What a primary was seen to have, if it has come back with less.
+    pub(crate) fn before_rewind(&self, key: &InstanceKey, sightings: &Sightings) -> Option<Gtids> {
+        let server = self.server(key).filter(|it| it.maintenance.is_none())?;
+        server.before_rewind.clone().or_else(|| {
+            let sighting = sightings.get(key).filter(|_| self.cluster_of(key).is_some_and(|it| it.primary == *key))?;
+            let instance = sighting.current().filter(|it| it.group.is_none())?;
+            let stored = server
+                .last_answer
+                .as_ref()
+                .filter(|(at_ms, it)| *at_ms < sighting.seen_ms && instance.has_less_than(it));
+            sighting.before_rewind.as_ref().or(stored).map(|(_, earlier)| earlier.passable())
+        })
     }
 
     /// Whether its primary has transactions with this server's `server_id` that it lacks, and would skip. `None` if that
     /// can't be told.
-    pub(crate) fn lacks_own_transactions(
-        &self,
-        key: &InstanceKey,
-        sightings: &BTreeMap<InstanceKey, Sighting>,
-    ) -> Option<bool> {
+    pub(crate) fn lacks_own_transactions(&self, key: &InstanceKey, sightings: &Sightings) -> Option<bool> {
         let cluster = self.cluster_of(key).filter(|cluster| cluster.primary != *key)?;
         let (own, theirs) = (sightings.get(key)?, sightings.get(&cluster.primary)?);
         let (instance, primary) = (own.current().filter(|it| it.has_gtids)?, theirs.instance.as_ref()?);
@@ -39,7 +65,7 @@ impl Registry {
         Some(lacks_some && instance.skips_own_transactions())
     }
 
-    fn note_rewinding(&mut self, key: &InstanceKey, sightings: &BTreeMap<InstanceKey, Sighting>) {
+    fn note_rewinding(&mut self, key: &InstanceKey, sightings: &Sightings) {
         let Some(lacks_some) = self.lacks_own_transactions(key, sightings) else { return };
         let (Some(server), Some(cluster)) = (self.server(key), self.cluster_of(key)) else { return };
         // The mark stays, so it must not rest on probes that a write may have come between.
@@ -67,7 +93,7 @@ impl Registry {
         }
     }
 
-    pub(super) fn keep_evidence(&mut self, sightings: &BTreeMap<InstanceKey, Sighting>) {
+    pub(super) fn keep_evidence(&mut self, sightings: &Sightings) {
         for (key, sighting) in sightings {
             self.note_rewinding(key, sightings);
             // In maintenance, somebody may be loading a dump.
@@ -75,8 +101,12 @@ impl Registry {
             if let Some(instance) = sighting.current().filter(|_| is_deposed) {
                 self.note_late_loss(key, instance);
             }
-            if self.may_have_diverged(key, sighting) {
+            if self.may_have_diverged(key, sightings) {
                 self.edit_if_known(key, |server| server.may_have_diverged = true);
+            }
+            let before_rewind = self.before_rewind(key, sightings);
+            if self.server(key).is_some_and(|server| server.before_rewind != before_rewind) {
+                self.edit_if_known(key, |server| server.before_rewind = before_rewind);
             }
             let Some((server, instance)) = self.server(key).zip(sighting.instance.as_ref()) else { continue };
             let is_missed = !sighting.is_up && self.cluster_of(key).is_some_and(|cluster| cluster.primary == *key);

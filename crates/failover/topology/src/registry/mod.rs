@@ -79,11 +79,15 @@ pub struct Server {
     pub standing: Standing,
     /// Whether it is deposed, or still refuses privileged writes because it was.
     pub(crate) was_deposed: bool,
-    /// Whether it came back writable without its last transactions, so that it may have used their GTIDs again.
+    /// Whether its GTIDs may stand for different transactions than they do elsewhere.
     pub may_have_diverged: bool,
     /// Whether it was seen without transactions that it once wrote. Only a maintenance or a rebuild ends that: after it has
     /// skipped them, its GTIDs may look whole.
     pub(crate) is_rewound: bool,
+    /// What it had as the primary, before it came back with less. Only a maintenance or a rebuild ends that, too.
+    pub(crate) before_rewind: Option<Gtids>,
+    /// While a recovery has left it out: the `server_id` of the replaced primary, and what the successor had.
+    pub(crate) left_at: Option<(u32, Gtids)>,
     /// The kind of group that it was in when it last answered.
     pub(crate) group_kind: Option<GroupKind>,
     /// Its last rebuild.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Hold, Refused, Registry, Standing};
-use crate::{InstanceKey, RebuildPlan};
+use crate::{ClusterId, InstanceKey, RebuildPlan};
 
 /// How long the maintenance of a rebuild lasts. Success ends it.
 const MAINTENANCE_MS: u64 = 365 * 24 * 3_600_000;
@@ -45,6 +45,16 @@ impl Registry {
             (server.cluster, server.standing, server.maintenance) = (Some(plan.cluster), Standing::Deposed, Some(hold));
             (server.left_stopped, server.rebuild) = (None, Some(Rebuild { epoch, ..Rebuild::default() }));
         })
+    }
+
+    /// Whether a server of this cluster is being rebuilt.
+    pub(crate) fn is_rebuilding(&self, cluster: ClusterId) -> bool {
+        self.servers_of(cluster).any(|(_, server)| server.rebuild.as_ref().is_some_and(|it| it.outcome.is_none()))
+    }
+
+    /// Notes that a rebuild has made a primary read-only. Upkeep undoes that when the rebuild has ended.
+    pub fn reopen_later(&mut self, cluster: ClusterId) {
+        self.edit_cluster(cluster, |cluster| cluster.is_left_read_only = true);
     }
 
     /// Changes the record of a rebuild that runs.

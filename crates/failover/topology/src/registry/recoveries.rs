@@ -178,7 +178,11 @@ impl Registry {
                 Fate::Stray | Fate::Lost if self.is_deposed(key) || member.is_foreign || recovery.failure.is_some() => {
                 }
                 Fate::Stray | Fate::Lost => {
-                    self.edit_if_known(key, |server| server.standing = Standing::Stray(member.channel.clone()));
+                    let left_at =
+                        self.server(&recovery.failed).map(|it| it.server_id).zip(recovery.promoted_with.clone());
+                    self.edit_if_known(key, |server| {
+                        (server.standing, server.left_at) = (Standing::Stray(member.channel.clone()), left_at);
+                    });
                     self.leave_behind(key, now_ms);
                 }
             }
@@ -205,7 +209,7 @@ impl Registry {
             edit(recovery, |it| it.promoted_with = None);
         }
         self.edit_if_known(key, |server| {
-            (server.standing, server.may_have_diverged) = (Standing::Member, false);
+            (server.standing, server.may_have_diverged, server.left_at) = (Standing::Member, false, None);
             server.downtime.take_if(|hold| hold.reason == LOST_IN_RECOVERY);
         });
     }
@@ -233,7 +237,9 @@ impl Registry {
         }
         for key in self.servers.keys().cloned().collect::<Vec<_>>() {
             self.readmit(&key);
-            self.edit_if_known(&key, |it| (it.left_stopped, it.last_answer, it.lagging_since_ms) = (None, None, None));
+            self.edit_if_known(&key, |it| {
+                (it.left_stopped, it.last_answer, it.lagging_since_ms, it.before_rewind) = (None, None, None, None);
+            });
         }
         for cluster in self.clusters.values_mut() {
             edit(cluster, |it| (it.is_confirmed, it.is_left_read_only, it.awaits_semi_sync) = (false, false, false));

@@ -30,13 +30,16 @@ pub(super) fn close(
     let writes_events = |it: &Instance| is_deposed && it.runs_events_when_read_only();
     let is_open = |it: &Instance| writes_events(it) || if is_spared { !it.is_read_only } else { !it.is_fenced() };
 
+    let is_wanted = |it: &Instance| picture.is_successor(key, it) && picture.before_rewind(key).is_none();
     let (last, error) = (picture.instance(key), picture.sightings.get(key)?.error.as_ref());
     let lets_in = picture.current(key).is_some()
         || error.is_some_and(|it| matches!(it.symptom, Symptom::Hung | Symptom::DiskFull));
-    if !lets_in || last.is_some_and(|it| !is_open(it) || picture.is_successor(key, it)) {
+    if !lets_in || last.is_some_and(|it| !is_open(it) || is_wanted(it)) {
         return None;
     }
     let mut actions = match server.maintenance {
+        // The session of whoever is loading it must live.
+        Some(_) if last.is_some_and(|it| it.is_read_only) => Vec::new(),
         Some(_) => vec![Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients],
         None => fence(),
     };

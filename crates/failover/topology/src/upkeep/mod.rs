@@ -85,7 +85,12 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
     };
     let mut chores = Vec::new();
     for (key, server) in registry.servers() {
-        let chore = fencing::close(key, server, being_fenced.contains(&key), picture).or_else(|| {
+        let is_rewound = || {
+            registry.cluster_of(key).is_some_and(|it| it.primary == *key && it.is_selected(&policy.recover_primaries))
+                && picture.before_rewind(key).is_some()
+                && is_free(key)
+        };
+        let chore = fencing::close(key, server, being_fenced.contains(&key) || is_rewound(), picture).or_else(|| {
             let instance = picture.current(key)?;
             fencing::allow_privileged_writes(key, server, instance, picture)
                 .or_else(|| replication::resume(key, server, instance, picture, policy).filter(|_| is_free(key)))
@@ -133,7 +138,10 @@ fn may_reopen(cluster: &Cluster, picture: &Picture) -> bool {
         && !picture.ancestors(key).into_iter().any(is_top)
         && registry.failed_candidates(cluster).into_iter().all(|(key, member)| is_closed(key, member, picture));
     let is_informed = cluster.is_left_read_only || are_replicas_probed_since_read_only(key, picture);
-    is_alone && is_informed && cluster.is_confirmed && picture.replica_ahead_of(key).is_none()
+    let is_whole = picture.replica_ahead_of(key).is_none() && picture.before_rewind(key).is_none();
+    // A rebuild may have closed it.
+    let is_copied = cluster.is_left_read_only && registry.is_rebuilding(cluster.id);
+    is_alone && is_informed && cluster.is_confirmed && is_whole && !is_copied
 }
 
 /// Older answers can't show that a replica is ahead of a restarted primary, or that somebody has promoted it.

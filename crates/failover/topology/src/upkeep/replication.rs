@@ -138,7 +138,8 @@ fn as_paused(key: &InstanceKey, channel: &Channel, picture: &Picture) -> Option<
 /// other replicas after a failover, once they are purged.
 pub(super) fn adoptions(picture: &Picture, policy: &Policy) -> impl Iterator<Item = (Chore, Task)> {
     picture.sightings.iter().filter_map(|(key, sighting)| {
-        let emptied = &sighting.current().filter(|it| !it.emptied.is_empty())?.emptied;
+        let emptied =
+            &sighting.current().filter(|it| !it.emptied.is_empty() && it.version.flavor == Flavor::Mysql)?.emptied;
         let cluster = picture.registry.cluster_of(key).filter(|it| it.is_selected(&policy.recover_primaries))?;
         let missing = emptied.without(&picture.current(&cluster.primary).filter(|it| !it.is_read_only)?.executed);
         let task = Task { key: cluster.primary.clone(), actions: vec![Action::InjectEmpty(missing.clone())] };
