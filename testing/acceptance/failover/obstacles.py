@@ -55,6 +55,15 @@ def memory_table_after_restart(stage: Stage, old: Database, replica: Database) -
     assert replica.value(f"SELECT {own}")
     stage.api("POST", f"refresh/{at(replica)}")
     is_forecast(stage, replica)
+    # That is not forgotten when the binary log has rotated, and the observers have restarted.
+    replica.run("FLUSH LOCAL BINARY LOGS")
+    stage.writers.first_row(time.monotonic() + 1)
+    for node in stage.nodes:
+        node.kill()
+    for node in stage.nodes:
+        node.start()
+    wait(lambda: stage.known() == 2, "both are probed")
+    is_forecast(stage, replica)
     stage.count(stage.kill(old))
 
 

@@ -143,6 +143,35 @@ def rebuild_from_waiting_primary(stage: Stage, old: Database, new: Database) -> 
     stage.count(new, may_lose=False)
 
 
+@scenario("--read-only", servers=2)
+def rebuild_fails_with_donor_closed(stage: Stage, old: Database, new: Database) -> None:
+    """The donor is opened again, so the rebuild can be repeated."""
+    old.run("SET GLOBAL read_only = 0")
+    stage.begin(require_semi_sync=["*"], hooks={"rebuild": [{"args": ["false"]}]})
+    wait(lambda: old.value("SELECT @@rpl_semi_sync_master_enabled"), "it is set up")
+    diverge(stage, old)
+    wait(lambda: errant(stage, old) and stage.metric("clusters_without_writes") == 1, "commits wait")
+    Operator(stage).refuses(f"rebuild -i {old}", "the rebuild hook failed")
+    assert f"making {new} read-only" in Operator(stage).attempt(f"rebuild-status -i {old}").stdout
+    wait(new.is_writable, "the donor is writable")
+    assert new.value("SELECT @@rpl_semi_sync_master_enabled")
+
+
+@scenario("--read-only", *LAX, applies=IS_MARIADB)
+def saved_transactions_are_replayed(stage: Stage, old: Database, *_: Database) -> None:
+    """The rebuilt server skips them, since they have its `server_id`."""
+    begin(stage)
+    stop_writing(stage, old)
+    position = old.value("SELECT @@gtid_binlog_pos")
+    new = diverge(stage, old)
+    wait(lambda: errant(stage, old), "it is found errant")
+    saved = re.search(r"saving to (\S+)", rebuild(stage, old))[1]
+    wait(lambda: old.port in stage.dig("replica"), "it is published")
+    statements = subprocess.check_output(["mariadb-binlog", f"--start-position={position}", saved])
+    subprocess.run(["mariadb", "--no-defaults", f"--socket={new.directory}/socket"], input=statements, check=True)
+    wait(lambda: "RewoundReplica" in findings(stage) and old.port not in stage.dig("replica"), "it is found out")
+
+
 @scenario()
 def one_rebuild_at_a_time(stage: Stage, primary: Database, first: Database, second: Database) -> None:
     """A second one would take the last replica that acknowledges commits."""

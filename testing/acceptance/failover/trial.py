@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterator
 import pymysql
 from databases import IS_MARIADB, Database, wait
 from lib.network import split
-from pitfalls import errant
 from scenarios import at
 from stage import ALIAS, Stage, call
 
@@ -105,7 +104,7 @@ class Trial:
         yield
         wait(lambda: not self.stage.api("GET", f"active-cluster-recovery/{ALIAS}"), "no recovery is under way")
         if replica.channel():
-            self.stage.api("POST", f"start-replica/{at(replica)}")
+            wait(lambda: call(self.stage.leader().api, "POST", f"start-replica/{at(replica)}")[0] == 200, "it is started")
 
     @contextlib.contextmanager
     def reload(self, replica: Database) -> Iterator[None]:
@@ -175,10 +174,10 @@ class Trial:
         self.rebuilt += 1
 
     def is_stuck(self, database: Database) -> bool:
-        """Whether it can't come back by itself."""
-        analysis = self.stage.api("GET", "replication-analysis")["Details"]
-        is_rewound = any((it["Analysis"], it["AnalyzedInstanceKey"]["Port"]) == ("RewoundReplica", database.port) for it in analysis)
-        return database in self.emptied or is_rewound or bool(errant(self.stage, database))
+        """Whether it can't come back by itself. `check` then advises a rebuild."""
+        self.stage.api("POST", f"refresh/{at(database)}")
+        (report,) = self.stage.api("GET", f"check/{ALIAS}")["Details"]
+        return database in self.emptied or any(f"rebuild -i {database}" in risk for risk in report["Risks"])
 
     def settle(self) -> None:
         """Waits until Quorate has put all in order, and rebuilds the servers that it has to leave out."""
@@ -191,7 +190,7 @@ class Trial:
             if is_busy or [it.key for it in writable] != [stage.published()]:
                 return False
             self.primary = writable[0]
-            inside = [it for it in self.others() if it not in self.emptied and any(map(it.follows, stage.databases))]
+            inside = [it for it in self.others() if any(map(it.follows, stage.databases)) and not self.is_stuck(it)]
             outside = [it for it in self.others() if it not in inside]
             donor = next((it for it in inside if it.follows(self.primary) and not it.channel()["SQL_Delay"]), None)
             if stuck := next(filter(self.is_stuck, outside), None):
@@ -206,5 +205,6 @@ class Trial:
         promised = {row.id for row in self.stage.writers.rows}
         missing = promised - self.primary.ids()
         assert not missing, f"{self.primary} lacks the acknowledged rows {sorted(missing)}"
-        wait(lambda: all(promised <= it.ids() for it in self.others()), "the replicas have all acknowledged rows")
+        for replica in self.others():
+            wait(lambda it=replica: promised <= it.ids(), f"{replica} has all acknowledged rows", SETTLE_SECONDS_MAX)
         wait(lambda: self.primary.value("SELECT @@rpl_semi_sync_master_enabled") in (1, "ON"), "it is semi-synchronous")

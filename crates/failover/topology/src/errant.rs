@@ -43,13 +43,7 @@ impl Picture {
 
     /// Those of a replica's errant transactions that have only emptied `MEMORY` tables.
     pub(crate) fn emptied(&self, key: &InstanceKey) -> Gtids {
-        let hides_nothing = |it: &&Instance| {
-            let is_known = |earlier| {
-                self.registry.cluster_of(key).is_some_and(|it| Gtids::without(earlier, &it.history).is_empty())
-            };
-            it.before_emptied.is_empty() || is_known(&it.before_emptied)
-        };
-        self.instance(key).filter(hides_nothing).map(|it| it.emptied.clone()).unwrap_or_default()
+        self.instance(key).map(|instance| self.registry.emptied(key, instance)).unwrap_or_default()
     }
 
     /// What was written on a server, without what its successor in a takeover has got.

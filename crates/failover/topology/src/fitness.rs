@@ -160,7 +160,8 @@ impl Picture {
     /// What a primary was seen to have, if it has come back with less. It must take no writes, which would use those GTIDs
     /// again.
     pub(crate) fn before_rewind(&self, key: &InstanceKey) -> Option<Gtids> {
-        self.registry.before_rewind(key, &self.sightings)
+        let is_accepted = self.registry.server(key)?.maintenance.is_some();
+        self.registry.before_rewind(key, &self.sightings).filter(|_| !is_accepted)
     }
 
     /// Whether an operator has said that it must never be promoted.

@@ -467,11 +467,9 @@ impl Instance {
         self.executed.without(&self.purged).union(&self.own_transactions())
     }
 
-    /// Whether it lacks what it had in an earlier answer. Commits that were waiting for a replica don't count: MariaDB
-    /// shows them, and may drop them in a crash.
+    /// Whether it lacks what it had in an earlier answer.
     pub(crate) fn has_less_than(&self, earlier: &Self) -> bool {
-        let may_drop_some = earlier.semi_sync.waiting > 0 && earlier.version.flavor == Flavor::Mariadb;
-        self.has_gtids && !may_drop_some && earlier.passable().beyond(&self.executed) > 0
+        self.has_gtids && earlier.passable().beyond(&self.executed) > 0
     }
 
     /// Whether it is as a [fence](crate::Action::Fence) leaves it.

@@ -98,12 +98,20 @@ pub struct Sighting {
     pub(crate) history: History,
     /// Its first answer after it was last out of reach, with the time.
     pub(crate) comeback: Option<(u64, Arc<Instance>)>,
-    /// Its last writable answer before a restart after which it had less, for a short while.
-    pub(crate) before_rewind: Option<(u64, Arc<Instance>)>,
+    /// Kept for a short while.
+    pub(crate) rewind: Option<Rewind>,
     /// When the first probe began that has failed since its last answer.
     failed_ms: Option<u64>,
     /// One for each of its channels.
     pub(crate) streams: Arc<[Stream]>,
+}
+
+/// A restart after which a writable server had less than before.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Rewind {
+    pub(crate) at_ms: u64,
+    pub(crate) before: Arc<Instance>,
+    pub(crate) after: Arc<Instance>,
 }
 
 /// What has lately arrived on a channel.
@@ -140,11 +148,11 @@ impl Sighting {
         /// Long enough for the registry to take note.
         const REWIND_KEPT_MS: u64 = 10_000;
         let old = self.instance.replace(new.clone());
-        self.before_rewind.take_if(|(since_ms, _)| at_ms > *since_ms + REWIND_KEPT_MS);
+        self.rewind.take_if(|rewind| at_ms > rewind.at_ms + REWIND_KEPT_MS);
         let may_have_restarted = new.uptime_s.saturating_mul(1_000) < at_ms - self.seen_ms + 1_000;
         if let Some(old) = old.as_ref().filter(|old| may_have_restarted && !old.is_read_only && new.has_less_than(old))
         {
-            self.before_rewind = Some((at_ms, old.clone()));
+            self.rewind = Some(Rewind { at_ms, before: old.clone(), after: new.clone() });
         }
         let stream_of = |channel: &Channel| {
             let channels = old.iter().flat_map(|old| &old.channels).zip(self.streams.iter());

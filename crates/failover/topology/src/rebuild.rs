@@ -1,8 +1,12 @@
 //! Decides whether a server may be rebuilt, from which donor, and what has to be saved first.
 
+use crate::machine::SEMI_SYNC_TIMEOUT_MS;
 use crate::{
-    Cluster, ClusterId, Duty, Gtids, Instance, InstanceKey, LOST_IN_RECOVERY, Picture, Policy, Refused, Server,
+    Channel, Cluster, ClusterId, Duty, Gtids, Instance, InstanceKey, LOST_IN_RECOVERY, Picture, Policy, Refused, Server,
 };
+
+/// What a receiver fails with if its source can't send from where it stands.
+const POSITION_REFUSED: u32 = 1236;
 
 /// A rebuild that may begin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +47,13 @@ impl Picture {
             return Surplus::Unknown;
         };
         if !instance.has_gtids || instance.binlog.is_none() || self.doubt(key, Duty::Follow).is_some() {
+            return Surplus::Unknown;
+        }
+        // The primary may have lost something, and used its GTIDs again.
+        let is_refused = |it: &Channel| it.receiver_error.as_ref().is_some_and(|error| error.code == POSITION_REFUSED);
+        let sent = instance.executed.written_on(&primary.uuid, primary.server_id);
+        let is_ahead = !instance.is_replicating() && sent.beyond(&primary.executed) > 0;
+        if is_ahead || (instance.channels.iter().any(is_refused) && !instance.needs_purged_logs_of(primary)) {
             return Surplus::Unknown;
         }
         let own = match self.sources(key).is_empty() && self.is_member(key) {
@@ -97,7 +108,8 @@ pub fn plan_rebuild(
         |it: &&InstanceKey| registry.server(it).is_none_or(|it| it.place.datacenter != server.place.datacenter);
     let replica = picture.replicas(&cluster.primary).iter().filter(|it| why_not(it).is_none()).min_by_key(is_far);
     let donor = donor.or(replica).unwrap_or(&cluster.primary).clone();
-    let closes_donor = donor == cluster.primary && would_wait_without(key, cluster, picture);
+    let waits_long = picture.current(&cluster.primary).is_some_and(|it| it.semi_sync.timeout_ms > SEMI_SYNC_TIMEOUT_MS);
+    let closes_donor = donor == cluster.primary && waits_long && would_wait_without(key, cluster, picture);
     Ok(RebuildPlan { key: key.clone(), cluster: cluster.id, donor, is_forced, closes_donor })
 }
 
@@ -143,6 +155,7 @@ fn risk(key: &InstanceKey, server: &Server, cluster: &Cluster, picture: &Picture
             && picture.unknown_to_primary(key, received).is_none_or(|it| !it.is_empty())
     };
     let risks = [
+        (instance.channels.len() > 1, "it has several sources, and would keep only this one"),
         (!instance.has_gtids || instance.binlog.is_none(), "without GTIDs and a binary log, nothing can be saved"),
         (
             server.cluster != Some(cluster.id) && !instance.executed.is_empty(),

@@ -160,7 +160,7 @@ impl Rebuilding<'_> {
     async fn close_donor(&self) -> Result<(), Error> {
         let (controller, RebuildPlan { donor, cluster, .. }) = (self.controller, self.plan);
         self.say(format!("making {donor} read-only until the end: its commits wait for a replica")).await?;
-        controller.act(donor, &Action::SetReadOnly { grace_ms: Some(0) }).await?;
+        controller.act(donor, &Action::Fence { grace_ms: 0 }).await?;
         // The registry forgets the note if it sees the primary writable.
         controller.probe(donor).await?;
         let noted = controller.change(|registry, _| {

@@ -237,15 +237,17 @@ impl<'a> Subject<'a> {
         let semi_sync = &instance.semi_sync;
         let since_ms = self.picture.sightings.get(self.key)?.unacknowledged_since_ms;
         let waits = semi_sync.is_source_enabled && semi_sync.is_source_active;
-        if since_ms.is_some_and(|since_ms| self.picture.now_ms >= since_ms.saturating_add(self.policy.stall_ms)) {
+        if instance.is_read_only && self.picture.registry.cluster_of(self.key)?.is_left_read_only {
+            Some(Code::ReadOnlyPrimary)
+        } else if since_ms.is_some_and(|since_ms| self.picture.now_ms >= since_ms.saturating_add(self.policy.stall_ms))
+        {
             Some(Code::SemiSyncLocked)
         } else if waits && semi_sync.clients < semi_sync.wait_count {
             Some(Code::SemiSyncMayBeLocked)
         } else if waits && self.policy.enforces_semi_sync_count && semi_sync.clients > semi_sync.wait_count {
             Some(Code::TooManySemiSyncReplicas)
         } else {
-            let is_in_use = self.counts.connected > 0 || self.picture.registry.cluster_of(self.key)?.is_left_read_only;
-            (instance.is_read_only && is_in_use).then_some(Code::ReadOnlyPrimary)
+            (instance.is_read_only && self.counts.connected > 0).then_some(Code::ReadOnlyPrimary)
         }
     }
 

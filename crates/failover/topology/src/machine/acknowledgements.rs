@@ -9,7 +9,7 @@ use crate::recovery::{Kind, Recovery};
 use crate::{InstanceKey, Loss, SemiSync};
 
 /// Both vendors' default for how long a commit waits for a replica. An operator who raises it wants no commit lost.
-const SEMI_SYNC_TIMEOUT_MS: u64 = 10_000;
+pub(crate) const SEMI_SYNC_TIMEOUT_MS: u64 = 10_000;
 
 impl Recovery {
     /// Refuses if as many replicas as a commit waits for may have lost it, or taken it with them. If they are merely cut

@@ -27,6 +27,7 @@ mod takeover;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub(crate) use self::acknowledgements::SEMI_SYNC_TIMEOUT_MS;
 pub(crate) use self::roll_back::is_closed;
 use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};

@@ -2,8 +2,12 @@
 //! leader that saw it may die too.
 
 use super::discovery::Sightings;
-use super::{Registry, Server, Standing, edit};
-use crate::{Gtids, Instance, InstanceKey, Recovery, Sighting, Thread};
+use super::{Cluster, Registry, Server, Standing, edit};
+use crate::{Flavor, Gtids, Instance, InstanceKey, Recovery, Sighting, Thread};
+
+/// The most commits that a semi-synchronous primary of MariaDB drops in a crash, and fetches again as a replica. A server
+/// that lacks more was restored.
+const IN_FLIGHT_MAX: u64 = 100;
 
 impl Registry {
     /// Whether the GTIDs of a left-out server may stand for different transactions than they do elsewhere.
@@ -33,7 +37,7 @@ impl Registry {
 
     /// What a primary was seen to have, if it has come back with less.
     pub(crate) fn before_rewind(&self, key: &InstanceKey, sightings: &Sightings) -> Option<Gtids> {
-        let server = self.server(key).filter(|it| it.maintenance.is_none())?;
+        let server = self.server(key)?;
         server.before_rewind.clone().or_else(|| {
             let sighting = sightings.get(key).filter(|_| self.cluster_of(key).is_some_and(|it| it.primary == *key))?;
             let instance = sighting.current().filter(|it| it.group.is_none())?;
@@ -41,8 +45,61 @@ impl Registry {
                 .last_answer
                 .as_ref()
                 .filter(|(at_ms, it)| *at_ms < sighting.seen_ms && instance.has_less_than(it));
-            sighting.before_rewind.as_ref().or(stored).map(|(_, earlier)| earlier.passable())
+            let noticed = sighting.rewind.as_ref().filter(|it| Some(it.at_ms) > server.rewind_accepted_ms);
+            let (earlier, then) = match noticed {
+                Some(rewind) => (&rewind.before, &*rewind.after),
+                None => (&stored?.1, instance),
+            };
+            Some(self.promised(key, earlier, sightings)).filter(|promised| promised.beyond(&then.executed) > 0)
         })
+    }
+
+    /// What clients may have been promised by the time of a primary's answer. MariaDB also shows the commits that wait for
+    /// a replica, and may drop those in a crash. Its replicas tell them apart, if all were seen.
+    fn promised(&self, key: &InstanceKey, answer: &Instance, sightings: &Sightings) -> Gtids {
+        let shows_more = answer.semi_sync.waiting > 0 && answer.version.flavor == Flavor::Mariadb;
+        let replicas = self.servers().filter(|(_, server)| server.source.as_ref() == Some(key));
+        let received = replicas.map(|(key, _)| {
+            let replica = sightings.get(key)?.instance.as_ref()?;
+            Some(replica.channels.iter().fold(replica.executed.clone(), |all, channel| all.union(&channel.received)))
+        });
+        match received.collect::<Option<Vec<_>>>().filter(|_| shows_more) {
+            Some(all) => all.iter().fold(Gtids::default(), Gtids::union).written_on(&answer.uuid, answer.server_id),
+            None => answer.passable(),
+        }
+    }
+
+    /// A maintenance accepts that a server has come back with less. If it is still the primary, it will use GTIDs again that
+    /// its replicas may have.
+    pub(super) fn accept_rewind(&mut self, key: &InstanceKey, now_ms: u64) {
+        if !self.server(key).is_some_and(|server| server.before_rewind.is_some() && server.maintenance.is_some()) {
+            return;
+        }
+        let led = self.cluster_of(key).filter(|cluster| cluster.primary == *key);
+        let others = led.into_iter().flat_map(|cluster| self.servers_of(cluster.id)).filter(|(it, _)| *it != key);
+        for other in others.map(|(it, _)| it.clone()).collect::<Vec<_>>() {
+            self.edit_if_known(&other, |server| {
+                server.may_have_diverged = true;
+                if server.standing == Standing::Member {
+                    server.standing = Standing::Stray(String::new());
+                }
+            });
+        }
+        self.edit_if_known(key, |it| (it.before_rewind, it.rewind_accepted_ms) = (None, Some(now_ms)));
+    }
+
+    /// Those of a replica's errant transactions that have only emptied `MEMORY` tables.
+    pub(crate) fn emptied(&self, key: &InstanceKey, instance: &Instance) -> Gtids {
+        let Some((server, cluster)) = self.server(key).zip(self.cluster_of(key)) else { return Gtids::default() };
+        let hides_nothing = instance.before_emptied.without(&cluster.history).without(&server.emptied).is_empty();
+        if hides_nothing { server.emptied.clone().union(&instance.emptied) } else { server.emptied.clone() }
+    }
+
+    /// What a cluster's primary has with this server's `server_id`.
+    fn written_by(&self, instance: &Instance, primary: &Instance, cluster: &Cluster) -> Gtids {
+        let former = cluster.origins.iter().filter(|(_, id)| **id == instance.server_id).map(|(uuid, _)| uuid);
+        let written = former.chain([&instance.uuid]).map(|uuid| primary.executed.written_on(uuid, instance.server_id));
+        written.fold(Gtids::default(), |all, more| all.union(&more))
     }
 
     /// Whether its primary has transactions with this server's `server_id` that it lacks, and would skip. `None` if that
@@ -55,14 +112,20 @@ impl Registry {
         if may_be_writing || instance.semi_sync.waiting > 0 {
             return None;
         }
-        let former = cluster.origins.iter().filter(|(_, id)| **id == instance.server_id).map(|(uuid, _)| uuid);
-        let written = former.chain([&instance.uuid]).map(|uuid| primary.executed.written_on(uuid, instance.server_id));
         // What is purged can't be sent, and so can't be skipped.
-        let written = written.fold(Gtids::default(), |all, more| all.union(&more)).without(&primary.purged);
-        // MariaDB's position passes what is skipped, but the entry for the server itself stays behind.
-        let remembered = written.select_entries(|domain, origin, _| instance.executed.has_entry(domain, origin));
-        let lacks_some = written.beyond(&instance.executed) > 0 || !remembered.without(&instance.executed).is_empty();
-        Some(lacks_some && instance.skips_own_transactions())
+        let written = self.written_by(instance, primary, cluster).without(&primary.purged);
+        // MariaDB's position passes what is skipped, but the entry for the server itself stays behind. One that was loaded
+        // from a copy has no such entry, and had all that the primary had then.
+        let remembered = match &self.server(key)?.own_on_primary {
+            Some(had) => written.select_entries(|_, _, _| true).without(had),
+            None => written.select_entries(|domain, origin, _| instance.executed.has_entry(domain, origin)),
+        };
+        let missing = written.beyond(&instance.executed);
+        Some(match missing {
+            0 => !remembered.without(&instance.executed).is_empty(),
+            1..=IN_FLIGHT_MAX => instance.skips_own_transactions(),
+            _ => true,
+        })
     }
 
     fn note_rewinding(&mut self, key: &InstanceKey, sightings: &Sightings) {
@@ -78,8 +141,17 @@ impl Registry {
             true => server.is_rewound || is_certain(),
             false => server.is_rewound && server.maintenance.is_none(),
         };
-        if is_rewound != server.is_rewound {
-            self.edit_if_known(key, |server| server.is_rewound = is_rewound);
+        let own_on_primary = match (sightings[key].current(), &sightings[&cluster.primary].instance) {
+            _ if server.maintenance.is_some() => None,
+            (Some(instance), Some(primary)) if !lacks_some && instance.version.flavor == Flavor::Mariadb => {
+                let written = self.written_by(instance, primary, cluster);
+                // It may still be fetching some.
+                (written.beyond(&instance.executed) == 0).then_some(written)
+            }
+            _ => server.own_on_primary.clone(),
+        };
+        if (is_rewound, &own_on_primary) != (server.is_rewound, &server.own_on_primary) {
+            self.edit_if_known(key, |server| (server.is_rewound, server.own_on_primary) = (is_rewound, own_on_primary));
         }
     }
 
@@ -104,9 +176,18 @@ impl Registry {
             if self.may_have_diverged(key, sightings) {
                 self.edit_if_known(key, |server| server.may_have_diverged = true);
             }
+            if let Some(instance) = sighting.current().filter(|it| it.version.flavor == Flavor::Mariadb) {
+                // Observers forget these when they restart. On MySQL, the primary adopts them.
+                let emptied = self.emptied(key, instance);
+                let emptied = emptied.select_entries(|domain, origin, _| instance.executed.has_entry(domain, origin));
+                if self.server(key).is_some_and(|server| server.emptied != emptied) {
+                    self.edit_if_known(key, |server| server.emptied = emptied);
+                }
+            }
             let before_rewind = self.before_rewind(key, sightings);
             if self.server(key).is_some_and(|server| server.before_rewind != before_rewind) {
                 self.edit_if_known(key, |server| server.before_rewind = before_rewind);
+                self.accept_rewind(key, sighting.seen_ms);
             }
             let Some((server, instance)) = self.server(key).zip(sighting.instance.as_ref()) else { continue };
             let is_missed = !sighting.is_up && self.cluster_of(key).is_some_and(|cluster| cluster.primary == *key);

@@ -86,6 +86,12 @@ pub struct Server {
     pub(crate) is_rewound: bool,
     /// What it had as the primary, before it came back with less. Only a maintenance or a rebuild ends that, too.
     pub(crate) before_rewind: Option<Gtids>,
+    /// When an operator last accepted such a loss.
+    pub(crate) rewind_accepted_ms: Option<u64>,
+    /// For MariaDB: what its primary had with this server's `server_id`, when it last lacked none of that.
+    pub(crate) own_on_primary: Option<Gtids>,
+    /// For MariaDB: the transactions with which it has emptied its `MEMORY` tables.
+    pub(crate) emptied: Gtids,
     /// While a recovery has left it out: the `server_id` of the replaced primary, and what the successor had.
     pub(crate) left_at: Option<(u32, Gtids)>,
     /// The kind of group that it was in when it last answered.

@@ -43,7 +43,8 @@ impl Registry {
         self.clusters.retain(|id, cluster| cluster.primary != plan.key || *id == plan.cluster);
         self.edit(&plan.key, |server| {
             (server.cluster, server.standing, server.maintenance) = (Some(plan.cluster), Standing::Deposed, Some(hold));
-            (server.left_stopped, server.rebuild) = (None, Some(Rebuild { epoch, ..Rebuild::default() }));
+            (server.left_stopped, server.before_rewind) = (None, None);
+            server.rebuild = Some(Rebuild { epoch, ..Rebuild::default() });
         })
     }
 
