@@ -8,6 +8,7 @@ from collections.abc import Iterator
 import manual
 import pymysql
 from databases import Database, wait
+from lib.network import split
 from pitfalls import make_semi_sync, take_over
 from pool import Pool
 from reports import session_after
@@ -83,6 +84,22 @@ def pool_behind_haproxy(stage: Stage, containing: str) -> None:
 @scenario()
 def haproxy_with_health_checks(stage: Stage, *_: Database) -> None:
     pool_behind_haproxy(stage, "primary-check")
+
+
+@scenario()
+def haproxy_with_quorate_server_cut_off(stage: Stage, old: Database, *_: Database) -> None:
+    """That one still names the old primary. It must not be asked, or HAProxy would end all sessions again and again."""
+    begin_with_account(stage)
+    with haproxy(stage, "primary-check"):
+        wait(lambda: reached(PRIMARY_PORT) == {old.port}, "HAProxy is ready")
+        stale = next(node for node in stage.nodes[:-1] if not node.leads())
+        stage.network.set_faults(split({stale.name}, {node.name for node in stage.nodes} - {stale.name}))
+        wait(lambda: call(stale.api, "GET", "routed-leader-check")[0] != 200, "it has lost the leader")
+        new = stage.kill(old)
+        stage.writers.first_row(time.monotonic() + 3)
+        wait(lambda: reached(PRIMARY_PORT) == {new.port}, "HAProxy follows")
+        with pymysql.connect(host="127.0.0.1", port=PRIMARY_PORT, user="pooled") as session:
+            session.query("DO SLEEP(3)")
 
 
 @scenario()

@@ -27,7 +27,9 @@ impl Picture {
         let used = instance.channels.iter().filter(|it| !it.is_unused());
         let feeds = used.filter_map(|channel| {
             let source = channel.source.as_ref()?;
-            let is_outside = !self.ancestors(self.registry.canonical(source)).contains(&primary);
+            let (source_key, cluster) =
+                (self.registry.canonical(source), |key| self.registry.server(key).map(|it| it.cluster));
+            let is_outside = cluster(source_key) != cluster(primary) || !self.ancestors(source_key).contains(&primary);
             is_outside.then(|| match self.obstacle_to_moving(channel, primary, instance) {
                 Some(obstacle) => Err(format!("{primary} replicates from {source}, and {obstacle}")),
                 None => {
@@ -45,12 +47,13 @@ impl Picture {
         let mixed = channel.received.select_entries(|domain, origin, _| {
             own.last_in(domain) > 0 && cluster().all(|(_, server)| server.server_id != origin)
         });
+        let has_same_filters = |key| self.instance(key).is_some_and(|it| it.filters.as_ref() == Some(&channel.filters));
         let obstacles = [
             (!channel.uses_gtids, "that channel does not use GTIDs"),
             (!channel.has_our_account, "that channel does not use database.replication_user"),
             (
-                channel.has_filters && primary.filters.as_ref() != Some(&channel.filters),
-                "that channel has its own filters",
+                channel.has_filters && !cluster().all(|(key, _)| has_same_filters(key)),
+                "that channel has filters that not all servers of the cluster have",
             ),
             (channel.delay_s > 0 || channel.is_paused(), "that channel is delayed or paused"),
             (!primary.relays(), "it does not log what it replicates"),

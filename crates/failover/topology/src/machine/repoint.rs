@@ -30,7 +30,10 @@ impl Recovery {
                 }
                 Fate::Promoted => {
                     let events = self.events_task(picture).filter(|_| !self.are_events_deferred());
-                    let feeds = self.feeds.iter().flat_map(Feed::set_up);
+                    let feeds = self
+                        .stop_acknowledging(key, picture)
+                        .into_iter()
+                        .chain(self.feeds.iter().flat_map(Feed::set_up));
                     let actions: Vec<_> = feeds.chain(events.into_iter().flat_map(|it| it.actions)).collect();
                     Some(actions).filter(|it| !it.is_empty())?
                 }
@@ -39,6 +42,14 @@ impl Recovery {
             Some(task(key, actions))
         });
         tasks.collect()
+    }
+
+    /// What keeps the successor from acknowledging the commits of an outside source, unless the old primary did. A failover
+    /// there could not get them from it.
+    fn stop_acknowledging(&self, successor: &InstanceKey, picture: &Picture) -> Option<Action> {
+        let does = picture.instance(successor).is_some_and(|it| it.semi_sync.is_replica_enabled);
+        let did = self.last_seen.as_ref().is_some_and(|(_, sync)| sync.is_replica_active);
+        (does && !did && !self.feeds.is_empty()).then_some(Action::SetSemiSyncReplica(false))
     }
 
     /// What a member needs before its channel is changed.

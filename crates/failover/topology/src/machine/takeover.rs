@@ -5,7 +5,7 @@ use super::choice::Replica;
 use super::{Round, task};
 use crate::instance::NEWER_SOURCE;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
-use crate::{Action, Instance, Picture, Policy, Resume, Task};
+use crate::{Action, Duty, Instance, Picture, Policy, Resume, Task};
 
 /// How long the leader tries to get into a primary that other observers reach. On a full server they all share one connection.
 const ADMISSION_TIMEOUT_MS: u64 = 5_000;
@@ -38,6 +38,12 @@ impl Recovery {
         }
         let successor = self.choose(&self.replicas(round), round)?.key.clone();
         self.check_sole_writer(&successor, round)?;
+        let will_follow = round.seen(&successor).is_some_and(|it| primary.obstacle_to_following(it).is_none());
+        let can_acknowledge =
+            |it: &Replica| *it.key != successor && it.doubt(Duty::Lend).is_none() && it.instance.is_replicating();
+        if self.requires_semi_sync && !will_follow && !self.replicas(round).iter().any(can_acknowledge) {
+            return Err(format!("{successor} would have no replica to acknowledge its commits"));
+        }
         self.members.values_mut().for_each(|member| member.defect = None);
         self.say(round.now_ms, format!("{successor} is to take over"));
         (self.successor, self.events) = (Some(successor), primary.events.clone());

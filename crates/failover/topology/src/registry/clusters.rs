@@ -176,6 +176,8 @@ impl Registry {
         let Some(primary) = self.cluster(id).and_then(|cluster| answering.get(&cluster.primary)) else { return };
         let is_on = primary.semi_sync.is_source_enabled;
         self.edit_cluster(id, |cluster| {
+            cluster.has_met_requirement =
+                cluster.requires_semi_sync && (cluster.has_met_requirement || primary.semi_sync.is_required());
             cluster.was_semi_sync = is_on || (cluster.was_semi_sync && primary.is_read_only);
             cluster.awaits_semi_sync =
                 !is_on && (cluster.awaits_semi_sync || (cluster.was_semi_sync && policy.recovers_read_only));
@@ -264,6 +266,7 @@ impl Registry {
             awaits_semi_sync: false,
             was_semi_sync: false,
             requires_semi_sync: false,
+            has_met_requirement: false,
             origins: BTreeMap::new(),
         };
         self.clusters.insert(id, Arc::new(cluster));

@@ -185,6 +185,9 @@ pub struct Cluster {
     /// Whether the policy requires that they do.
     #[serde(default)]
     pub requires_semi_sync: bool,
+    /// Whether that has ever held. From then on, it holds even if no replica can acknowledge.
+    #[serde(default)]
+    pub(crate) has_met_requirement: bool,
     /// The `server_id` of each `server_uuid` that its primaries have had. A restored server may have a new UUID.
     #[serde(default)]
     pub(crate) origins: BTreeMap<String, u32>,

@@ -55,12 +55,13 @@ fn require(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Vec<
     let (fit, unfit): (Vec<_>, Vec<_>) = working.partition(|(key, it)| may_acknowledge(key, it, picture));
     let has_enough =
         fit.iter().filter(|(_, it)| it.semi_sync.is_replica_active).count() >= sync.wait_count.max(1) as usize;
+    let is_due = has_enough || cluster.has_met_requirement;
     let wants_more = !(has_enough && policy.enforces_semi_sync_count);
     let idle = fit.iter().filter(|(_, it)| !it.semi_sync.is_replica_active && wants_more);
-    let worthless = unfit.iter().filter(|(_, it)| it.semi_sync.is_replica_enabled && has_enough);
+    let worthless = unfit.iter().filter(|(_, it)| it.semi_sync.is_replica_enabled && is_due);
     let mut tasks: Vec<_> = idle.map(|(key, _)| task(key, Action::SetSemiSyncReplica(true))).collect();
     tasks.extend(worthless.map(|(key, _)| task(key, Action::SetSemiSyncReplica(false))));
-    if sync.is_available && !sync.is_required() && has_enough {
+    if sync.is_available && !sync.is_required() && is_due {
         tasks.push(task(&cluster.primary, Action::RequireSemiSync));
     }
     Some(tasks)
