@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, Channel, ChannelOptions, Instance, InstanceKey, Picture, Resume};
+use crate::{Action, Channel, ChannelOptions, Flavor, Instance, InstanceKey, Picture, Resume};
 
 /// A channel from outside the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +48,9 @@ impl Picture {
             own.last_in(domain) > 0 && cluster().all(|(_, server)| server.server_id != origin)
         });
         let has_same_filters = |key| self.instance(key).is_some_and(|it| it.filters.as_ref() == Some(&channel.filters));
+        // The successor would ask for its own last transaction, which the source doesn't have yet.
+        let is_ring =
+            channel.source.as_ref().is_some_and(|it| self.ancestors(self.registry.canonical(it)).contains(&key));
         let obstacles = [
             (!channel.uses_gtids, "that channel does not use GTIDs"),
             (!channel.has_our_account, "that channel does not use database.replication_user"),
@@ -57,6 +60,7 @@ impl Picture {
             ),
             (channel.delay_s > 0 || channel.is_paused(), "that channel is delayed or paused"),
             (!primary.relays(), "it does not log what it replicates"),
+            (is_ring && primary.version.flavor == Flavor::Mariadb, "that source replicates from this cluster in turn"),
             (!mixed.is_empty(), "both write in one GTID domain"),
         ];
         obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle))

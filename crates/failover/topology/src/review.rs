@@ -121,6 +121,10 @@ impl Review {
             let name = &channel.name;
             self.risks.push(format!("{key}: its channel {name:?} is stopped, so its successor would not get it"));
         }
+        for error in primary.channels.iter().filter_map(|it| it.receiver_error.as_ref().or(it.applier_error.as_ref())) {
+            let is_fed = picture.co_primary(key).is_none();
+            self.problems.extend(is_fed.then(|| format!("{key}: a channel from outside has failed: {}", error.text)));
+        }
         let immovable = picture.feeds(key).into_iter().filter_map(Result::err);
         self.problems
             .extend(immovable.map(|obstacle| format!("{obstacle}, so its successor would not replicate from there")));
