@@ -147,10 +147,16 @@ impl Sighting {
     fn see(&mut self, new: &Arc<Instance>, at_ms: u64) {
         /// Long enough for the registry to take note.
         const REWIND_KEPT_MS: u64 = 10_000;
+        /// The default time-out of a probe.
+        const OVERTAKING_S: u64 = 2;
         let old = self.instance.replace(new.clone());
         self.rewind.take_if(|rewind| at_ms > rewind.at_ms + REWIND_KEPT_MS);
         let may_have_restarted = new.uptime_s.saturating_mul(1_000) < at_ms - self.seen_ms + 1_000;
-        if let Some(old) = old.as_ref().filter(|old| may_have_restarted && !old.is_read_only && new.has_less_than(old))
+        // Slow probes of two observers can overtake each other, so a young server may seem to go back without a restart.
+        let was_away = self.failed_ms.is_some_and(|failed_ms| failed_ms < at_ms);
+        let has_restarted =
+            |old: &Instance| may_have_restarted && (was_away || new.uptime_s + OVERTAKING_S < old.uptime_s);
+        if let Some(old) = old.as_ref().filter(|old| has_restarted(old) && !old.is_read_only && new.has_less_than(old))
         {
             self.rewind = Some(Rewind { at_ms, before: old.clone(), after: new.clone() });
         }
