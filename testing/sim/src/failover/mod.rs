@@ -31,7 +31,7 @@ use quorate_state::{FORMAT_NEWEST, Index};
 use quorate_topology::{ClusterFilter, Kind, Policy, PromotionRule, Request, Thread};
 use tokio::time::{Instant, sleep};
 
-use self::model::{Databases, End, Link, Power, TICK_MS, key_of, number_of};
+use self::model::{Databases, End, Link, Pause, Power, TICK_MS, key_of, number_of};
 pub use self::world::Variant;
 use self::world::{Access, Shared};
 use crate::cluster::Cluster;
@@ -189,7 +189,7 @@ impl Run {
         let server = &mut world.databases.all[self.random.usize(..DATABASES)];
         let Some(link) = &mut server.link else { return };
         match self.random.u8(..5) {
-            0 => link.is_applying = false,
+            0 => (link.is_applying, server.pause) = (false, Pause::Held),
             1 => link.is_blocked = true,
             2 => server.failures = self.random.u8(20..90),
             _ => link.slowness = self.random.u8(80..98),
@@ -297,6 +297,9 @@ impl Run {
         for (_, server) in databases.all.iter_mut().enumerate().filter(|(number, _)| Some(*number) != except) {
             (server.power, server.refuses_account, server.is_stalled, server.failures) = (Power::On, false, false, 0);
             (server.is_nameless, server.awaits_replica) = (false, false);
+            if except.is_none() && server.pause == Pause::Held {
+                server.pause = Pause::Ending;
+            }
             if let Some(link) = server.link.as_mut().filter(|link| except.is_none() && link.receiver != Thread::Stopped)
             {
                 (link.is_applying, link.is_blocked, link.slowness) = (true, false, 0);
@@ -320,6 +323,7 @@ impl Run {
         self.until("writers", |run| run.is_in_order(true)).await?;
         self.pass(2_000).await?;
         let mut world = self.world.lock();
+        world.databases.all.iter_mut().for_each(|server| server.pause = Pause::None);
         (world.troubled, world.is_taking_over, self.written_to) = ([].into(), false, [world.primary].into());
         Ok(())
     }

@@ -31,9 +31,20 @@ pub(super) enum Power {
     Off,
 }
 
+/// Whether an operator has stopped a server's applier. A recovery leaves that to the operator.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Pause {
+    #[default]
+    None,
+    Held,
+    /// The operator starts it as soon as no recovery keeps its receiver stopped.
+    Ending,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Database {
     pub(super) power: Power,
+    pub(super) pause: Pause,
     pub(super) is_writable: bool,
     pub(super) refuses_account: bool,
     /// It answers, but commits nothing, and can't be made read-only.
@@ -172,6 +183,7 @@ impl Databases {
             };
             self.receive(number, &mut link);
             let server = &mut self.all[number];
+            link.is_applying |= server.pause == Pause::Ending && link.receiver != Thread::Stopped;
             if link.is_applying && !link.is_blocked {
                 link.relay.drain(..link.relay.len().min(2)).for_each(|transaction| server.commit(transaction));
             }
