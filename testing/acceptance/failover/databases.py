@@ -24,7 +24,7 @@ CONDA_PACKAGES["mysql-9"] = "mysql-server=9.6"
 CONDA = pathlib.Path(os.environ.get("ACCEPTANCE_CACHE", ACCEPTANCE.parents[1] / "target/acceptance")) / FLAVOR
 # Nothing here takes a third of this, even on a busy machine.
 SECONDS_MAX = 30
-# Initialising and shutting down wait for a disk that other programs keep busy.
+# Initialising, starting and shutting down wait for a disk and a processor that other programs keep busy.
 DISK_SECONDS_MAX = 120
 READ_RETRIES = 3
 
@@ -141,7 +141,7 @@ class Database:
             with contextlib.suppress(pymysql.Error):
                 return self.value("SELECT 1")
 
-        wait(answers, f"{self} starts")
+        wait(answers, f"{self} starts", DISK_SECONDS_MAX)
 
     def start(self) -> None:
         """Both."""
