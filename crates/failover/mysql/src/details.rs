@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_topology::{Gtids, Instance};
 use tokio::time::Instant;
 
+use crate::binlog_events::{info, listed};
 use crate::connection::Connection;
 use crate::dialect::{PROBE_MARK, literal};
 use crate::failure::Failure;
@@ -128,15 +129,6 @@ fn before_log(events: &Rows) -> Option<Gtids> {
         let last = number.parse::<u64>().ok()?.saturating_sub(1);
         if last == 0 { Some(Gtids::default()) } else { Gtids::parse(&format!("{origin}-{last}")).ok() }
     })
-}
-
-/// What a binary log itself lists as having come before it, if anything.
-pub(crate) fn listed(events: &Rows) -> Option<Gtids> {
-    Gtids::parse(info(events, "Gtid_list")?.trim_matches(['[', ']'])).ok().filter(|listed| !listed.is_empty())
-}
-
-fn info<'a>(events: &'a Rows, kind: &str) -> Option<&'a str> {
-    events.iter().find(|event| event.get("event_type") == kind).map(|event| event.get("info"))
 }
 
 #[cfg(test)]

@@ -25,6 +25,7 @@
 //! their sessions are never killed.
 
 mod actions;
+mod binlog_events;
 mod connection;
 mod details;
 mod dialect;

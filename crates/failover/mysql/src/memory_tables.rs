@@ -5,8 +5,8 @@
 
 use quorate_topology::{Gtids, Instance, Position};
 
+use crate::binlog_events::listed;
 use crate::connection::Connection;
-use crate::details::listed;
 use crate::dialect::{PROBE_MARK, literal};
 use crate::failure::Failure;
 use crate::rows::Rows;

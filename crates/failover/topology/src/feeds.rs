@@ -1,16 +1,7 @@
 //! The channels by which a primary replicates from outside its cluster, and whether its successor can take them over.
 
-use serde::{Deserialize, Serialize};
-
-use crate::{Action, Channel, ChannelOptions, Flavor, Instance, InstanceKey, Picture, Resume};
-
-/// A channel from outside the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Feed {
-    pub(crate) channel: String,
-    pub(crate) source: InstanceKey,
-    pub(crate) options: ChannelOptions,
-}
+use crate::recovery::Feed;
+use crate::{Action, Channel, Flavor, Instance, InstanceKey, Picture, Resume};
 
 impl Feed {
     /// What sets it up on a new primary.

@@ -22,6 +22,7 @@
 mod analysis;
 mod assignment;
 mod databases;
+mod elections;
 mod errant;
 mod feeds;
 mod fitness;

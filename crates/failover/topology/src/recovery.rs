@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::feeds::Feed;
-use crate::{Events, Gtids, Instance, InstanceKey, Position, PromotionRule, RecordedVote, Resume, SemiSync};
+use crate::{
+    ChannelOptions, Events, Gtids, Instance, InstanceKey, Position, PromotionRule, RecordedVote, Resume, SemiSync,
+};
 
 /// The most lines in the log of a recovery. Beyond that, those in the middle are dropped.
 const LOG_LINES_MAX: usize = 100;
@@ -15,6 +16,14 @@ const LINE_BYTES_MAX: usize = 600;
 
 /// Names a cluster for as long as it exists.
 pub type ClusterId = u64;
+
+/// A channel from outside the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Feed {
+    pub(crate) channel: String,
+    pub(crate) source: InstanceKey,
+    pub(crate) options: ChannelOptions,
+}
 
 /// Where a server is. A text is empty if that is unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,29 +1,11 @@
 //! Makes the record with which a recovery, or its rehearsal, begins.
 
-use crate::recovery::{HookKind, Kind, Recovery, Step};
+use crate::recovery::{Kind, Recovery, Step};
 use crate::{Cluster, Events, InstanceKey, Picture, Policy, members};
 
 /// The server that would be promoted if a cluster's primary died now and nothing hindered the recovery.
 pub(crate) fn likely_successor(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result<InstanceKey, String> {
     new_recovery(Kind::Failover, &cluster.primary, cluster, picture).rehearse(picture, policy)
-}
-
-/// The record of an election in a replication group, after which `cluster` has its new primary.
-pub(crate) fn election(old: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Recovery {
-    let mut recovery = Recovery {
-        cluster_name: old.clone(),
-        cause: "ReplicationGroupElection".to_owned(),
-        description: "The replication group has elected a new primary".to_owned(),
-        members: Default::default(),
-        faults: Vec::new(),
-        successor: Some(cluster.primary.clone()),
-        is_promoted: true,
-        promoted_ms: Some(picture.now_ms),
-        step: Step::Hook(HookKind::PostPrimary, 0),
-        ..new_recovery(Kind::Failover, old, cluster, picture)
-    };
-    recovery.say(picture.now_ms, format!("the replication group has elected {}", cluster.primary));
-    recovery
 }
 
 pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Recovery {

@@ -53,7 +53,7 @@ impl Controller {
         }
         let begun = self.change(|registry, now_ms| {
             let plan = plan_rebuild(key, Some(&plan.donor), is_forced, &self.picture_of(registry.clone().into()))?;
-            registry.begin_rebuild(&plan, who, self.0.term, now_ms)
+            registry.begin_rebuild(&plan.key, plan.cluster, who, self.0.term, now_ms)
         });
         begun.await?;
         let (this, who) = (self.clone(), who.to_owned());

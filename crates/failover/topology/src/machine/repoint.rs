@@ -1,8 +1,7 @@
 //! Points the other servers at the successor, and waits until they are seen to replicate from it.
 
 use super::{Round, demote_semi_sync, is_spent, task, unblock};
-use crate::feeds::Feed;
-use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
+use crate::recovery::{Fate, Feed, HookKind, Kind, Member, Recovery, Step};
 use crate::{Action, Duty, Events, Instance, InstanceKey, Picture, Policy, Resume, Task, Thread};
 
 /// How long a replica may take to connect to its new source. The hooks after the promotion wait that long at most.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::discovery::{Answering, Sightings};
 use super::{Cluster, ClusterId, Registry, Standing};
 use crate::observations::Verdict;
-use crate::{Flavor, Gtids, Instance, InstanceKey, Picture, Policy, Thread, setup};
+use crate::{Flavor, Gtids, Instance, InstanceKey, Policy, Thread};
 
 /// How many UUIDs of primaries a cluster remembers. Each restore from a backup may add one.
 const ORIGINS_MAX: usize = 256;
@@ -114,22 +114,6 @@ impl Registry {
             self.depose(&old);
         }
         is_elected.then_some(old)
-    }
-
-    /// Records a group's election as a recovery that has only its last hooks left to run.
-    pub(super) fn announce_election(
-        &mut self,
-        id: ClusterId,
-        old: &InstanceKey,
-        sightings: &Sightings,
-        policy: &Policy,
-        now_ms: u64,
-    ) {
-        if let Some(cluster) = self.cluster(id).filter(|cluster| cluster.is_selected(&policy.recover_primaries)) {
-            let picture = Picture::new(Arc::new(self.clone()), sightings.clone(), now_ms);
-            // The cluster is idle, so this is refused only while hundreds of other recoveries are under way.
-            let _ = self.begin(setup::election(old, cluster, &picture));
-        }
     }
 
     /// The writable server that has taken the place of a primary: the one that a group has elected, or the one that all

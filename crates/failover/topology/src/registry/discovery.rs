@@ -16,8 +16,13 @@ pub(super) type Sightings = BTreeMap<InstanceKey, Sighting>;
 pub(super) type Answering<'a> = BTreeMap<&'a InstanceKey, &'a Instance>;
 
 impl Registry {
-    /// Takes over what was seen.
-    pub fn follow(&mut self, sightings: &Sightings, policy: &Policy, now_ms: u64) {
+    /// Takes over what was seen. Returns the clusters whose group has elected a new primary, each with its old one.
+    pub(crate) fn update(
+        &mut self,
+        sightings: &Sightings,
+        policy: &Policy,
+        now_ms: u64,
+    ) -> Vec<(ClusterId, InstanceKey)> {
         let known = sightings.iter().filter(|(key, _)| self.servers.contains_key(key));
         let mut answering: Answering = known.filter_map(|(key, seen)| Some((key, seen.current()?))).collect();
         for (key, _) in sightings.iter().filter(|(_, seen)| !seen.is_up && seen.verdict != Verdict::Unknown) {
@@ -33,10 +38,9 @@ impl Registry {
         for (key, instance) in &answering {
             self.describe(key, instance, &answering);
         }
+        let mut elections = Vec::new();
         for id in self.clusters.keys().copied().filter(|id| !busy.contains(id)).collect::<Vec<_>>() {
-            if let Some(old) = self.follow_primary(id, &answering, sightings) {
-                self.announce_election(id, &old, sightings, policy, now_ms);
-            }
+            elections.extend(self.follow_primary(id, &answering, sightings).map(|old| (id, old)));
             self.name_cluster(id, &answering, policy);
             self.extend_history(id, &answering);
             self.note_semi_sync(id, &answering, policy);
@@ -47,6 +51,7 @@ impl Registry {
         }
         let used: BTreeSet<ClusterId> = self.servers().filter_map(|(_, server)| server.cluster).collect();
         self.clusters.retain(|id, _| used.contains(id));
+        elections
     }
 
     fn add_neighbours(&mut self, instance: &Instance, policy: &Policy, now_ms: u64) {

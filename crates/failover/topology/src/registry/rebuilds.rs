@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Hold, Refused, Registry, Standing};
-use crate::{ClusterId, InstanceKey, RebuildPlan};
+use crate::{ClusterId, InstanceKey};
 
 /// How long the maintenance of a rebuild lasts. Success ends it.
 const MAINTENANCE_MS: u64 = 365 * 24 * 3_600_000;
@@ -38,11 +38,18 @@ fn shortened(line: &str) -> String {
 
 impl Registry {
     /// Takes a server out of service, and into the cluster that it is to be a copy of.
-    pub fn begin_rebuild(&mut self, plan: &RebuildPlan, who: &str, epoch: u64, now_ms: u64) -> Result<(), Refused> {
+    pub fn begin_rebuild(
+        &mut self,
+        key: &InstanceKey,
+        into: ClusterId,
+        who: &str,
+        epoch: u64,
+        now_ms: u64,
+    ) -> Result<(), Refused> {
         let hold = self.new_hold(who, "rebuild", now_ms, MAINTENANCE_MS)?;
-        self.clusters.retain(|id, cluster| cluster.primary != plan.key || *id == plan.cluster);
-        self.edit(&plan.key, |server| {
-            (server.cluster, server.standing, server.maintenance) = (Some(plan.cluster), Standing::Deposed, Some(hold));
+        self.clusters.retain(|id, cluster| cluster.primary != *key || *id == into);
+        self.edit(key, |server| {
+            (server.cluster, server.standing, server.maintenance) = (Some(into), Standing::Deposed, Some(hold));
             (server.left_stopped, server.before_rewind) = (None, None);
             server.rebuild = Some(Rebuild { epoch, ..Rebuild::default() });
         })
