@@ -98,7 +98,9 @@ fn keys_are_copied_once_and_differences_are_kept() {
 
 #[test]
 fn nodes_are_copied_with_their_services_and_checks() {
-    let (from, to) = (Agent::start_in_memory(&[]), Agent::start_in_memory(&[]));
+    let from = Agent::start_in_memory(&[]);
+    // Its ID begins with the name of a node that is copied.
+    let to = Agent::start_in_memory(&["-node-id=db1c6f2e-0d6b-4a51-9d0e-3f6f5f0f7c01"]);
     let register = |agent: &Agent, body: &str| put(agent, "/v1/catalog/register", body);
     register(
         &from,

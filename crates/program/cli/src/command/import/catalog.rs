@@ -30,7 +30,11 @@ impl Entries {
     /// None if there is no such node.
     async fn read(client: &Client, name: &str) -> Result<Option<Self>, Error> {
         let query = Query::default();
-        let Some(found) = client.catalog_node(name, &query).await?.value else { return Ok(None) };
+        // A name such as `db1` also finds the node whose ID begins with it.
+        let found = client.catalog_node(name, &query).await?.value;
+        let Some(found) = found.filter(|it| it.node.node.to_lowercase() == name.to_lowercase()) else {
+            return Ok(None);
+        };
         let mut services: Vec<NodeService<'static>> = found.services.into_values().collect();
         services.retain(|service| service.service != SERVER_SERVICE);
         let mut checks = client.health_node(name, &query).await?.value;
