@@ -14,8 +14,8 @@ use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
 use quorate_dns::{Listeners, Server, Settings, Zone};
 use quorate_node::{Config, ConsensusConfig, Handle};
-use quorate_protocol::NodeId;
-use quorate_state::{Check, CheckStatus, Node, Operation, Registration, Service};
+use quorate_protocol::{Caller, Consistency, NodeId};
+use quorate_state::{Check, CheckStatus, FORMAT_NEWEST, Node, Operation, Registration, Service};
 use rustix::net::{AddressFamily, SocketType};
 use tokio::time::Instant;
 
@@ -51,6 +51,12 @@ pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
             let host = Host { disk: Arc::new(MemoryDisk::new(64 << 20)), random, ..Host::real() };
             host.disk.create_directory("/".as_ref()).unwrap();
             let node = Handle::start_alone(config(registry), Vec::new(), host.clone()).await.unwrap();
+            // Until then, prepared queries are refused.
+            let is_current =
+                || node.view_now(&Caller::itself(), Consistency::STALE).is_some_and(|it| it.format() == FORMAT_NEWEST);
+            while !is_current() {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
             handles.send((node.clone(), host)).unwrap();
             while let Some((operation, done)) = received.recv().await {
                 node.propose(operation).await.unwrap();
