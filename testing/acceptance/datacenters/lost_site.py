@@ -64,14 +64,14 @@ class SiteStage(Stage):
 
 
 def resolved(agent: Node) -> list[str]:
-    """The host names that DNS gives for the primary."""
-    return [record.data.rstrip(".") for record in agent.resolve(PRIMARY_NAME).answer]
+    """The addresses that DNS gives for the primary."""
+    return [record.data for record in agent.resolve(PRIMARY_NAME).answer]
 
 
 def finds(agent: Node, primary: Database) -> None:
     """Waits until an agent names this primary, by key and by DNS."""
     becomes(lambda: agent.value(PRIMARY_KEY, "main"), primary.key.encode())
-    becomes(lambda: resolved(agent), [primary.name])
+    becomes(lambda: resolved(agent), [primary.address])
 
 
 @scenario
@@ -98,7 +98,7 @@ def lost_site(wan: Wan) -> None:
         stage.writers.first_row(killed + QUIET_SECONDS)
         same((neighbour.is_writable(), neighbour.channel()["Master_Port"]), (False, old.port))
         same(lost.ask("GET", f"kv/{PRIMARY_KEY}?raw&stale").body, old.key.encode())
-        same(resolved(lost), [old.name])
+        same(resolved(lost), [old.address])
 
         wan.heal()
         finds(lost, new)
