@@ -55,6 +55,8 @@ _reservations: list[socket.socket] = []
 # Consul leads and has registered itself after 3 s, and its cluster is complete after 10; a multiple of that is a failure,
 # not a slow machine.
 READY_SECONDS_MAX = 30
+# If Consul's first sync with the catalog comes before its election, the next comes up to this much later.
+CONSUL_RETRY_SECONDS = 30
 STOP_SECONDS_MAX = 15
 # The end of a log that is shown with a failure.
 LOG_LINES_SHOWN = 120
@@ -95,6 +97,7 @@ class Agent:
 
     def __init__(self, directory: str, node: str, is_consul: bool, arguments: list[str], consul_version: str):
         self.node = node
+        self._ready_seconds_max = READY_SECONDS_MAX + (CONSUL_RETRY_SECONDS if is_consul else 0)
         self.http_port, self.dns_port = free_port(), free_port()
         self.address = f"127.0.0.1:{self.http_port}"
         self.log_path = pathlib.Path(directory) / "server.log"
@@ -126,7 +129,7 @@ class Agent:
 
     def wait_for(self, path: str, accepts) -> None:
         """Repeats a GET of `path` until it is answered with 200 and JSON that `accepts` takes."""
-        give_up = time.monotonic() + READY_SECONDS_MAX
+        give_up = time.monotonic() + self._ready_seconds_max
         while time.monotonic() < give_up:
             if self.process.poll() is not None:
                 raise ServerError(f"the server exited with {self.process.returncode}\n{self.log_tail()}")
@@ -137,7 +140,7 @@ class Agent:
             except (OSError, http.client.HTTPException):
                 pass
             time.sleep(0.002)  # polling interval; the loop ends on a condition
-        raise ServerError(f"{path} had no acceptable answer within {READY_SECONDS_MAX} s\n{self.log_tail()}")
+        raise ServerError(f"{path} had no acceptable answer within {self._ready_seconds_max} s\n{self.log_tail()}")
 
     def get(self, path: str) -> tuple[int, bytes]:
         """One GET on its own connection."""
