@@ -7,7 +7,7 @@ from databases import LAX, Database, wait
 from pitfalls import findings, is_alarmed, last_recovery, make_semi_sync, take_over
 from reports import session_after, stop_writing
 from scenarios import at
-from stage import ALIAS, Stage, scenario
+from stage import ALIAS, IS_LONG, Stage, scenario
 
 
 @scenario()
@@ -132,3 +132,38 @@ def loss_found_later(stage: Stage, old: Database, *replicas: Database) -> None:
     wait(lambda: stage.metric("transactions_lost") == 5, "the metric counts them")
     assert last_recovery(stage)["LostTransactions"] == 5
     stage.count(new, apart=(old,))
+
+
+@scenario("--event-scheduler=ON", applies=IS_LONG)
+def event_disabled_just_before_crash(stage: Stage, old: Database, *replicas: Database) -> None:
+    """It would delete rows, and the last probe has still seen it enabled."""
+    old.run(*[f"CREATE EVENT test.{name} ON SCHEDULE EVERY 1 HOUR DO DO 1" for name in ("cleanup", "report")])
+    stage.begin()
+    stop_writing(stage, old)
+    # The clock has whole seconds.
+    old.run("SET timestamp = UNIX_TIMESTAMP() + 1", "ALTER EVENT test.cleanup DISABLE")
+    wait(lambda: all(it.has_received_all(old) for it in replicas), "the change arrives")
+    new = stage.kill(old)
+    enabled = lambda: [it["Name"] for it in new.read("SHOW EVENTS FROM test") if it["Status"] == "ENABLED"]
+    wait(lambda: "report" in enabled(), "the other event is enabled")
+    assert enabled() == ["report"]
+
+
+@scenario(applies=IS_LONG)
+def restore_is_accepted(stage: Stage, primary: Database, *_: Database) -> None:
+    """By the manual's three commands, without a pause. The replicas go out of service."""
+    primary.back_up()
+    stage.begin()
+    stop_writing(stage, primary)
+    for command in "refresh/{}", "begin-maintenance/{}/me/restore":
+        stage.api("POST", command.format(at(primary)))
+    primary.kill()
+    wait(lambda: stage.known() == 2, "it is missed")
+    primary.restore()
+    primary.restart("--read-only")
+    wait(lambda: stage.known() == 3, "it answers")
+    for command in "set-writeable", "end-maintenance":
+        stage.api("POST", f"{command}/{at(primary)}")
+    stage.writers.start(primary)
+    stage.stays(primary)
+    assert not stage.dig("replica")

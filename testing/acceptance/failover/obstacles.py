@@ -4,6 +4,7 @@ import time
 
 from commands import Operator
 from databases import IS_MARIADB, IS_MYSQL_8, LAX, Database, wait
+from partitions import hold_lease
 from pitfalls import errant, make_semi_sync
 from scenarios import at
 from stage import Stage, scenario
@@ -105,6 +106,17 @@ def check_tests_what_it_relies_on(stage: Stage, primary: Database, replica: Data
     checked = wait(lambda: "has lapsed" in (it := report()).stdout and it, "check notices")
     assert checked.returncode == 1 and "/no/such/program" in checked.stdout, checked
     assert ("init_rpl_role" in checked.stdout) == IS_MARIADB, checked
+
+
+@scenario()
+def check_finds_unusable_accounts(stage: Stage, primary: Database, replica: Database, _: Database) -> None:
+    """A replica lacks the replication account, and the agent with the primary's lease has an old password."""
+    replica.run(*["SET GLOBAL super_read_only = 0"] * (not IS_MARIADB), "SET sql_log_bin = 0", "DROP USER repl")
+    stage.begin()
+    hold_lease(stage, primary, password="last year's")
+    report = lambda: Operator(stage).attempt("check")
+    checked = wait(lambda: "could not fence it" in (it := report()).stdout and it, "check notices")
+    assert checked.returncode == 1 and f"{replica}: no replica could follow it" in checked.stdout, checked
 
 
 @scenario()

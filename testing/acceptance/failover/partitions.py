@@ -8,7 +8,8 @@ import pymysql
 from databases import Database, wait
 from lib.agents import Agent, client_arguments
 from lib.network import split
-from stage import Stage, call, scenario
+from pitfalls import make_semi_sync
+from stage import IS_LONG, Stage, call, scenario
 
 
 @scenario()
@@ -28,17 +29,22 @@ def quorate_cut_off(stage: Stage, primary: Database, *_: Database) -> None:
     stage.count(primary)
 
 
+def hold_lease(stage: Stage, database: Database, password: str = "secret") -> None:
+    """Starts an agent beside it."""
+    file = stage.directory / "lease.hcl"
+    file.write_text(manual.example("hcl", "lease").replace("secret", password))
+    arguments = [*client_arguments([node.host for node in stage.nodes]), f"-config-file={file}"]
+    agent = Agent(database.host, stage.directory, arguments)
+    stage.agents.append(agent)
+    agent.start()
+    wait(lambda: (stage.living().get(f"/v1/kv/quorate/leases/{database}") or [{}])[0].get("Session"), "the lease is held")
+
+
 def loses_lease(stage: Stage, old: Database) -> Database:
     """Its agent loses the lease, and stops its clients before the other side promotes, whatever their privileges."""
     stage.begin()
     stage.writers.start(old, user="admin", seconds=1)
-    file = stage.directory / "lease.hcl"
-    file.write_text(manual.example("hcl", "lease"))
-    arguments = [*client_arguments([node.host for node in stage.nodes]), f"-config-file={file}"]
-    agent = Agent(old.host, stage.directory, arguments)
-    stage.agents.append(agent)
-    agent.start()
-    wait(lambda: (stage.living().get(f"/v1/kv/quorate/leases/{old}") or [{}])[0].get("Session"), "the lease is held")
+    hold_lease(stage, old)
 
     faults = split({old.name}, stage.network.hosts.keys() - {old.name})
     since = stage.strike(old, lambda: stage.network.set_faults(faults))
@@ -73,3 +79,36 @@ def primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
     stage.count(new, apart=(old,))
     assert -1 not in old.ids()
     assert stage.writers.primaries() == [old, new], "never two at once"
+
+
+@scenario("--max-connections=30", applies=IS_LONG)
+def full_primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
+    """Privileged clients take every connection, including the reserved one. The agent has kept its own."""
+    stage.begin()
+    hold_lease(stage, old)
+    sessions = []
+
+    def is_replaced() -> bool:
+        with contextlib.suppress(pymysql.Error):
+            sessions.append(old.connect("admin"))
+        return stage.published() not in (old.key, None)
+
+    stage.network.set_faults(split({old.name}, stage.network.hosts.keys() - {old.name}))
+    wait(is_replaced, "it is replaced")
+    new = stage.successor(old, time.monotonic() + 1)
+    assert stage.writers.primaries() == [old, new], "never two at once"
+
+
+@scenario(applies=IS_LONG)
+def fence_releases_waiting_commits(stage: Stage, old: Database, *replicas: Database) -> None:
+    """That turns semi-synchronous replication off for a moment. Privileged clients must not commit in it."""
+    make_semi_sync(old, *replicas)
+    stage.begin()
+    stage.writers.start(*[old] * 8)
+    stage.writers.start(*[old] * 4, user="admin")
+    faults = split({old.name}, stage.network.hosts.keys() - {old.name})
+    new = stage.successor(old, stage.strike(old, lambda: stage.network.set_faults(faults)))
+    stage.network.heal()
+    wait(lambda: not old.is_writable(), "it is fenced")
+    stage.writers.first_row(time.monotonic() + 2)
+    stage.count(new, may_lose=False, apart=(old,))

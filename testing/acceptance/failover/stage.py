@@ -7,6 +7,7 @@ import collections
 import contextlib
 import http.client
 import json
+import os
 import pathlib
 import re
 import subprocess
@@ -23,6 +24,8 @@ from writers import Row, Writers
 
 # As in the manual.
 ALIAS, TOKEN, API_PORT, DATABASE_PORT = "shop", "a long random text", 3000, 3306
+# Only a long run plays the scenarios that take long, or that a transcript has too.
+IS_LONG = bool(os.environ.get("LONG"))
 # Longer than any failover takes.
 QUIET_SECONDS = 7
 # The replicas have this many rows before anything happens.

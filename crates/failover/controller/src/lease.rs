@@ -2,7 +2,7 @@
 //!
 //! The agent beside a database holds the key `quorate/leases/HOST:PORT` with a session; the value is the time to live
 //! in milliseconds. If it can't renew the session for that long, it keeps the database fenced. It never makes it
-//! writable.
+//! writable. While its own probes of the database fail, it says so in the key's flags.
 //!
 //! Before a promotion the controller ends the session, and waits until that time has passed. An agent that is not cut
 //! off notices sooner. It locks the key again only after the database is read-only or gone, which ends the wait.
@@ -30,6 +30,8 @@ const MARGIN: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(100);
 /// The pause between renewals, as a part of the time to live.
 const RENEWALS: u32 = 10;
+/// The flags of the key while the agent can't use its database, and so could not fence it.
+const CANNOT_FENCE: u64 = 1;
 
 /// The lease of the database beside this agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +47,7 @@ pub struct Lease {
 struct Entry {
     holder: Option<SessionId>,
     ttl: Duration,
+    flags: u64,
 }
 
 impl Lease {
@@ -66,11 +69,13 @@ impl Lease {
                 sleep(self.ttl).await;
             }
         };
+        let flags = watch::Sender::new(0);
         let renewing = async {
             let mut is_failing = false;
             loop {
                 let began = Instant::now();
-                let renewed = timeout(self.ttl / 2, self.renew(&node, &database)).await;
+                let flags = *flags.borrow();
+                let renewed = timeout(self.ttl / 2, self.renew(&node, &database, flags)).await;
                 let renewed = renewed.unwrap_or_else(|_| Err(Error::cluster("no answer in time")));
                 match &renewed {
                     Ok(()) => valid_until.send_modify(|until| *until = began + self.ttl),
@@ -81,7 +86,19 @@ impl Lease {
                 sleep(self.ttl / RENEWALS).await;
             }
         };
-        tokio::join!(resolving, renewing, self.enforce(watching, &database));
+        tokio::join!(resolving, renewing, self.verify_access(&*databases, &flags), self.enforce(watching, &database));
+    }
+
+    /// Keeps a session on the database, and sets the key's flags while it has none.
+    async fn verify_access(&self, databases: &dyn Databases, flags: &watch::Sender<u64>) {
+        loop {
+            let error = databases.probe(&self.database, Heartbeat::Skip).await.err();
+            let before = flags.send_replace(if error.is_some() { CANNOT_FENCE } else { 0 });
+            if let Some(error) = error.filter(|_| before != CANNOT_FENCE) {
+                warn!(%error, "can't probe the database, so it could not be fenced if the lease ran out");
+            }
+            sleep(self.ttl / RENEWALS).await;
+        }
     }
 
     async fn enforce(&self, valid_until: watch::Receiver<Instant>, database: &Database<'_>) {
@@ -105,14 +122,14 @@ impl Lease {
         }
     }
 
-    async fn renew(&self, node: &Handle, database: &Database<'_>) -> Result<(), Error> {
+    async fn renew(&self, node: &Handle, database: &Database<'_>, flags: u64) -> Result<(), Error> {
         let caller = node.agent_caller();
         let session = match read(node, &caller, &self.database).await? {
-            Some(Entry { holder: Some(session), ttl }) => {
+            Some(Entry { holder: Some(session), ttl, flags: stored }) => {
                 let Reply::Session(Some(_)) = serve(node, &caller, Body::RenewSession(session)).await? else {
                     return Err(Error::cluster("its session has ended"));
                 };
-                if ttl == self.ttl {
+                if ttl == self.ttl && stored == flags {
                     return Ok(());
                 }
                 session
@@ -124,7 +141,7 @@ impl Lease {
             }
             None => self.create_session(node, &caller).await?,
         };
-        let value = KeyValue { value: self.ttl.as_millis().to_string().into_bytes().into(), flags: 0 };
+        let value = KeyValue { value: self.ttl.as_millis().to_string().into_bytes().into(), flags };
         let verb = KeyVerb::Lock(value, SessionReference(session.to_string()));
         let lock = Operation::Key(KeyOperation { key: key_name(&self.database).as_str().into(), verb });
         match propose(node, &caller, lock, None).await? {
@@ -191,7 +208,7 @@ impl Database<'_> {
 pub(crate) async fn revoke(node: &Handle, term: u64, database: &InstanceKey) -> Result<Option<String>, Error> {
     let caller = Caller::itself();
     let (mut revoked, mut since) = (None, Instant::now());
-    while let Some(Entry { holder, ttl }) = read(node, &caller, database).await? {
+    while let Some(Entry { holder, ttl, .. }) = read(node, &caller, database).await? {
         match holder {
             Some(_) if revoked.is_some_and(|revoked| holder != Some(revoked)) => {
                 return Ok(Some(format!("the agent of {database} confirms that it takes no writes")));
@@ -208,6 +225,19 @@ pub(crate) async fn revoke(node: &Handle, term: u64, database: &InstanceKey) -> 
     Ok(None)
 }
 
+/// Why a database's lease would not stop its writes, with the remedy; `None` if it would, or if there is no lease.
+pub(crate) async fn problem(node: &Handle, database: &InstanceKey) -> Result<Option<String>, Error> {
+    Ok(match read(node, &Caller::itself(), database).await? {
+        Some(Entry { holder: None, .. }) => {
+            Some(format!("no agent holds its lease. Remedy: start the agent, or delete the key {}", key_name(database)))
+        }
+        Some(Entry { flags: CANNOT_FENCE, .. }) => {
+            Some("the agent with its lease could not fence it. Remedy: see that agent's log".to_owned())
+        }
+        _ => None,
+    })
+}
+
 fn key_name(database: &InstanceKey) -> String {
     format!("{}{database}", quorate_node::LEASE_PREFIX)
 }
@@ -220,7 +250,11 @@ async fn read(node: &Handle, caller: &Caller, database: &InstanceKey) -> Result<
     };
     let Answer::Key(Some(entry)) = &answered.answer.answer else { return Ok(None) };
     let ttl = std::str::from_utf8(&entry.value).ok().and_then(|text| text.parse().ok()).map(Duration::from_millis);
-    Ok(Some(Entry { holder: entry.session, ttl: ttl.unwrap_or(Lease::TTL_MAX).min(Lease::TTL_MAX) }))
+    Ok(Some(Entry {
+        holder: entry.session,
+        ttl: ttl.unwrap_or(Lease::TTL_MAX).min(Lease::TTL_MAX),
+        flags: entry.flags,
+    }))
 }
 
 async fn propose(node: &Handle, caller: &Caller, operation: Operation, term: Option<u64>) -> Result<Response, Error> {

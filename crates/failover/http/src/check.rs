@@ -41,6 +41,7 @@ async fn review(cluster: &Cluster, picture: &Picture, controller: &Controller) -
         quorate_topology::review(cluster, picture, &controller.settings().policy);
     problems.extend(controller.missing_hooks());
     for (key, _) in picture.registry.servers_of(cluster.id) {
+        problems.extend(controller.lease_problem(key).await);
         let reviews = match picture.verdict(key) {
             _ if picture.current(key).is_some() => &[Action::ReviewPrivileges, Action::ReviewSettings][..],
             Verdict::Suspected(Symptom::Refusing, _) => &[Action::ReviewPrivileges],

@@ -138,11 +138,16 @@ impl Connection {
         Dialect::of(&self.version)
     }
 
+    /// Sends statements, and does not wait for their answers. The session is of no further use until those are read.
+    pub(crate) async fn send(&mut self, statements: &str) -> Result<(), Failure> {
+        const QUERY: u8 = 3;
+        self.link.command(QUERY, statements.as_bytes()).await
+    }
+
     /// Sends statements in one round trip. The server stops at the first that fails. Returns the answers that have
     /// columns.
     pub(crate) async fn query_all(&mut self, statements: &str) -> Result<Vec<Rows>, Failure> {
-        const QUERY: u8 = 3;
-        self.link.command(QUERY, statements.as_bytes()).await?;
+        self.send(statements).await?;
         let mut reader = Reader::default();
         loop {
             if let Some(answers) = reader.feed(self.link.receive().await?)? {

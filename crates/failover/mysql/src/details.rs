@@ -37,6 +37,7 @@ pub(crate) struct Details {
     loaded: Option<(String, Gtids)>,
     filters: Option<String>,
     events: Vec<(String, String)>,
+    events_listed_s: Option<u64>,
     emptied: Emptied,
 }
 
@@ -56,6 +57,7 @@ impl Details {
     pub(crate) fn add_to(&self, instance: &mut Instance) {
         instance.has_details = self.are_read;
         instance.events.enabled.clone_from(&self.events);
+        instance.events.listed_s = self.events_listed_s;
         (instance.emptied, instance.before_emptied) = (self.emptied.among(instance), self.emptied.before.clone());
         instance.filters = instance.filters.take().or_else(|| self.filters.clone());
         if let Some(purged) = &self.purged {
@@ -73,10 +75,11 @@ impl Details {
             self.events.clear();
         } else {
             let query = format!(
-                "{PROBE_MARK} SELECT EVENT_SCHEMA, EVENT_NAME FROM information_schema.EVENTS \
+                "{PROBE_MARK} SELECT EVENT_SCHEMA, EVENT_NAME, UNIX_TIMESTAMP() AS now FROM information_schema.EVENTS \
                  WHERE STATUS = 'ENABLED' LIMIT {EVENTS_MAX}"
             );
             let events = connection.query_if_allowed(&query).await?;
+            self.events_listed_s = events.first().number("now");
             self.events =
                 events.iter().take(EVENTS_MAX).map(|it| (it.text("event_schema"), it.text("event_name"))).collect();
         }

@@ -67,6 +67,8 @@ pub struct Mysql {
     settings: Settings,
     connector: Arc<Connector>,
     writer: Option<Arc<Writer>>,
+    /// Whether the connection of probes is kept even on a full server, and serves for actions too.
+    reserves_connection: bool,
     /// What the last probe of each server has left for the next.
     servers: Mutex<HashMap<InstanceKey, Arc<Mutex<Kept>>>>,
 }
@@ -80,7 +82,15 @@ impl Mysql {
         }
         let connector = Arc::new(Connector::new(&settings, host.clone())?);
         let writer = settings.heartbeat_table.as_deref().map(|table| Writer::new(table, connector.clone(), host));
-        Ok(Self { writer: writer.transpose()?.map(Arc::new), connector, settings, servers: Mutex::default() })
+        let writer = writer.transpose()?.map(Arc::new);
+        Ok(Self { writer, connector, settings, reserves_connection: false, servers: Mutex::default() })
+    }
+
+    /// Lets actions use the connection that the last probe has left. The holder of a lease must be able to fence a server
+    /// that accepts no new ones.
+    #[must_use]
+    pub fn with_reserved_connection(self) -> Self {
+        Self { reserves_connection: true, ..self }
     }
 
     fn kept(&self, key: &InstanceKey) -> Arc<Mutex<Kept>> {
@@ -93,7 +103,16 @@ impl Databases for Mysql {
         Box::pin(async move {
             let Self { settings, connector, writer, .. } = self;
             let writer = writer.as_ref().filter(|_| heartbeat == Heartbeat::Write);
-            Probe { settings, connector, writer, key, kept: &self.kept(key) }.run().await
+            Probe {
+                settings,
+                connector,
+                writer,
+                key,
+                kept: &self.kept(key),
+                reserves_connection: self.reserves_connection,
+            }
+            .run()
+            .await
         })
     }
 
@@ -107,7 +126,8 @@ impl Databases for Mysql {
     }
 
     fn act<'a>(&'a self, key: &'a InstanceKey, action: &'a Action) -> Call<'a, Result<Vec<String>, ActionError>> {
-        Box::pin(actions::perform(&self.settings, &self.connector, key, action))
+        let reserved = self.reserves_connection.then(|| self.kept(key).lock().or_abort().connection.take()).flatten();
+        Box::pin(actions::perform(&self.settings, &self.connector, reserved, key, action))
     }
 
     fn forget(&self, key: &InstanceKey) {

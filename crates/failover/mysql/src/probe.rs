@@ -29,7 +29,7 @@ const WAKING: Duration = Duration::from_millis(50);
 /// What is kept about a server between probes. A probe takes the connection out, so probes don't wait for each other.
 #[derive(Default)]
 pub(crate) struct Kept {
-    connection: Option<Connection>,
+    pub(crate) connection: Option<Connection>,
     /// Whether the last probe has left a statement behind that did not return.
     was_hung: bool,
     /// Whether it has found commits waiting for a replica, and the binary log locked by them.
@@ -49,6 +49,8 @@ pub(crate) struct Probe<'a> {
     pub(crate) writer: Option<&'a Arc<Writer>>,
     pub(crate) key: &'a InstanceKey,
     pub(crate) kept: &'a Mutex<Kept>,
+    /// Whether the connection is kept even on a full server.
+    pub(crate) reserves_connection: bool,
 }
 
 /// The result of an attempt.
@@ -107,7 +109,7 @@ impl Probe<'_> {
             self.kept().details = details;
         }
         // Actions and operators need the reserved connection.
-        if let Some(reserved) = connection.take_if(|_| answers.spare_connections() < 0) {
+        if let Some(reserved) = connection.take_if(|_| answers.spare_connections() < 0 && !self.reserves_connection) {
             reserved.close().await;
         }
         let mut kept = self.kept();

@@ -82,7 +82,7 @@ impl Answers {
             is_gtid_strict: variables.is_on("gtid_strict_mode"),
             purged: gtids(self.gtids.first(), "purged")?,
             filters: self.is_mariadb().then(|| options::filters(|name| variables.get(name))),
-            events: Events { is_scheduler_on: variables.is_on("event_scheduler"), enabled: Vec::new() },
+            events: Events { is_scheduler_on: variables.is_on("event_scheduler"), ..Events::default() },
             channels: self.channels()?,
             replicas: self.replicas(search),
             semi_sync: self.semi_sync(),
@@ -187,6 +187,7 @@ impl Answers {
             },
             row_image: variables.text("binlog_row_image"),
             has_replicated: variables.is_on("log_replica_updates"),
+            filters: Some(self.binlog.first()).filter(|status| status.has("file")).map(options::binlog_filters),
         }
     }
 

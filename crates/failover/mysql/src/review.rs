@@ -2,9 +2,9 @@
 
 use quorate_topology::{Channel, Instance, Resume, Thread};
 
-use crate::Settings;
 use crate::dialect::{Dialect, Threads, identifier, literal};
 use crate::rows::{Row, Rows};
+use crate::{Settings, options};
 
 /// The variables that a probe does not read.
 pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'rpl_semi_sync%wait_point' \
@@ -72,7 +72,7 @@ pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own:
     let set = |assignment: &str| format!("SET GLOBAL {assignment}");
     let restart = |option: &str| format!("restart it with {option}");
     let semi_sync = |name: &str| set(&format!("rpl_semi_sync_{}_{name}", dialect.word("master", "source")));
-    let has_binlog_filters = ["binlog_do_db", "binlog_ignore_db"].iter().any(|name| !binlog.get(name).is_empty());
+    let has_binlog_filters = !options::binlog_filters(binlog).is_empty();
     let risks = [
         (!instance.relays(), "replicas can't follow it after a failover", restart("log_bin and log_slave_updates")),
         (

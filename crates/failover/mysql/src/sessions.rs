@@ -87,9 +87,10 @@ impl<'a> Session<'a> {
         self.0.get("info")
     }
 
-    /// Whether its statement certainly changes something.
+    /// Whether it has a statement that is not known to only read. A long comment may hide the verb.
     pub(crate) fn is_writing(self) -> bool {
-        self.changes_schema() || self.starts_with(&["INSERT", "UPDATE", "DELETE", "REPLACE", "LOAD", "CALL"])
+        let reads = self.starts_with(&["SELECT", "SHOW", "DO", "EXPLAIN", "CHECKSUM", "TABLE"]);
+        !(self.is_sleeping() || self.statement().is_empty() || reads)
     }
 
     /// Whether its statement changes or rebuilds a table.
@@ -99,7 +100,11 @@ impl<'a> Session<'a> {
 
     fn starts_with(self, verbs: &[&str]) -> bool {
         let mut statement = self.statement().trim_start();
-        while let Some((_, rest)) = statement.strip_prefix("/*").and_then(|rest| rest.split_once("*/")) {
+        let skip = |text: &'a str| {
+            let preludes = [("/*", "*/"), ("--", "\n"), ("#", "\n"), ("(", "")];
+            preludes.into_iter().find_map(|(start, end)| text.strip_prefix(start)?.split_once(end))
+        };
+        while let Some((_, rest)) = skip(statement) {
             statement = rest.trim_start();
         }
         let first = statement.split(|it: char| !it.is_ascii_alphabetic()).next().unwrap_or_default();
@@ -194,6 +199,21 @@ mod tests {
         ];
         for (rows, expected) in cases {
             assert_eq!(delay_of_write(&list(rows), 7), expected, "{rows}");
+        }
+    }
+
+    #[test]
+    fn a_statement_writes_unless_it_is_seen_to_read() {
+        let is_writing = |statement: &str| {
+            sessions(&Rows::from_batch(&format!("Command\tInfo\nQuery\t{statement}"))).any(Session::is_writing)
+        };
+        for statement in
+            ["-- job\\nINSERT", "/* cut off", "SET STATEMENT a = 1 FOR DELETE", "WITH a AS (SELECT 1) UPDATE"]
+        {
+            assert!(is_writing(statement), "{statement}");
+        }
+        for statement in ["", "select 1", "/* a */ (SELECT 1)"] {
+            assert!(!is_writing(statement), "{statement}");
         }
     }
 

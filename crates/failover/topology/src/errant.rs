@@ -78,6 +78,7 @@ impl Picture {
                     .any(|(_, it)| it.server_id == id && it.standing != Standing::Member)
             };
             let suspect = unknown.select_entries(|_, origin, _| is_left_out(origin));
+            let suspect = suspect.union(&self.registry.lost_in_failover(key, transactions, primary));
             unknown = self.unexplained(&suspect, transactions, &[primary], cluster);
         }
         // It may have rejoined a moment ago, and be ahead of what was last seen of the primary.

@@ -50,6 +50,12 @@ pub enum Doubt {
     /// Its data is less than the primary's.
     #[error("it has replication filters that the primary lacks")]
     Filtered,
+    /// It skips what a server above it writes, and its position passes that.
+    #[error("its IGNORE_SERVER_IDS lists a server above it")]
+    IgnoresSource,
+    /// Its replicas would get less than it has.
+    #[error("its binary log has filters that the primary's lacks")]
+    FilteredBinlog,
     /// Its data is more than the primary's.
     #[error("it has errant transactions")]
     Errant,
@@ -75,7 +81,7 @@ pub enum Doubt {
 
 impl Doubt {
     /// All that a server that answers can have. The first that applies is reported.
-    const OF_ANSWERS: [Self; 14] = {
+    const OF_ANSWERS: [Self; 16] = {
         use Doubt::*;
         [
             Rewound,
@@ -85,6 +91,8 @@ impl Doubt {
             SeveralSources,
             NoBinlog,
             Filtered,
+            IgnoresSource,
+            FilteredBinlog,
             Errant,
             Grouped,
             Maintenance,
@@ -103,7 +111,8 @@ impl Doubt {
             Self::Foreign | Self::Delayed | Self::SeveralSources => matches!(duty, Lead | LeadByForce | Lend),
             Self::NoBinlog => matches!(duty, Lead | LeadByForce | Lend | Feed),
             Self::Filtered => matches!(duty, Lead | Lend | Read),
-            Self::Errant => matches!(duty, Lead | Lend | Feed),
+            Self::IgnoresSource => matches!(duty, Lead | Lend | Feed | Read),
+            Self::FilteredBinlog | Self::Errant => matches!(duty, Lead | Lend | Feed),
             Self::Grouped => matches!(duty, Lead | LeadByForce),
             Self::Maintenance | Self::Offline => matches!(duty, Lead | LeadByForce | Feed | Read),
             Self::LeftOut => matches!(duty, Feed | Read),
@@ -147,6 +156,8 @@ impl Picture {
             Doubt::SeveralSources => instance.channels.len() > 1,
             Doubt::NoBinlog => instance.binlog.is_none(),
             Doubt::Filtered => is_filtered.unwrap_or_else(|| self.is_filtered(key)),
+            Doubt::IgnoresSource => self.ignores_source(key, instance),
+            Doubt::FilteredBinlog => self.has_own_binlog_filters(key, instance),
             Doubt::Errant => is_errant.unwrap_or_else(|| !self.errant(key).without(&self.emptied(key)).is_empty()),
             Doubt::Grouped => instance.group.is_some(),
             Doubt::Maintenance => server.maintenance.is_some(),
@@ -157,11 +168,37 @@ impl Picture {
         }
     }
 
+    fn ignores_source(&self, key: &InstanceKey, instance: &Instance) -> bool {
+        // With several sources, that is how transactions are kept from arriving twice.
+        let [channel] = &instance.channels[..] else { return false };
+        let Some(ignored) = channel.options.get("IGNORE_SERVER_IDS") else { return false };
+        let mut above =
+            self.ancestors(key).into_iter().filter(|it| *it != key).filter_map(|it| self.registry.server(it));
+        above.any(|server| ignored.split(',').any(|id| id.trim().parse() == Ok(server.server_id)))
+    }
+
+    /// A primary whose commits wait doesn't show its filters. Then all servers that do must agree.
+    fn has_own_binlog_filters(&self, key: &InstanceKey, instance: &Instance) -> bool {
+        let own = instance.binlog_filters().filter(|filters| !filters.is_empty());
+        let Some((own, cluster)) = own.and_then(|own| Some((own, self.registry.cluster_of(key)?))) else {
+            return false;
+        };
+        let differs = |key| Some(self.instance(key)?.binlog_filters()? != own);
+        differs(&cluster.primary)
+            .unwrap_or_else(|| self.registry.servers_of(cluster.id).any(|(key, _)| differs(key) == Some(true)))
+    }
+
     /// What a primary was seen to have, if it has come back with less. It must take no writes, which would use those GTIDs
     /// again.
     pub(crate) fn before_rewind(&self, key: &InstanceKey) -> Option<Gtids> {
         let is_accepted = self.registry.server(key)?.maintenance.is_some();
         self.registry.before_rewind(key, &self.sightings).filter(|_| !is_accepted)
+    }
+
+    /// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.
+    pub(crate) fn may_acknowledge(&self, key: &InstanceKey) -> bool {
+        self.current(key).is_some_and(|it| it.semi_sync.is_available && it.labels.semi_sync_priority != Some(0))
+            && self.doubt(key, Duty::Lend).is_none()
     }
 
     /// Whether an operator has said that it must never be promoted.

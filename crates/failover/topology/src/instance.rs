@@ -90,6 +90,8 @@ pub struct Events {
     pub is_scheduler_on: bool,
     /// The database and the name of each that is enabled. A replica has them all disabled, and can't tell which were not.
     pub enabled: Vec<(String, String)>,
+    /// When that list was read, in Unix time by the server's clock. It says nothing about an event that was altered later.
+    pub listed_s: Option<u64>,
 }
 
 /// The options of a channel that don't depend on its source, by their names in `CHANGE MASTER` without `MASTER_`.
@@ -144,6 +146,9 @@ pub struct Binlog {
     pub row_image: String,
     /// Whether it also has what was replicated (`log_replica_updates`).
     pub has_replicated: bool,
+    /// `binlog_do_db` and `binlog_ignore_db`, in a form that is equal for equal ones. Unknown whenever its end is.
+    #[serde(default)]
+    pub filters: Option<String>,
 }
 
 /// How changes are logged. A server that logs can only replicate from one with the same or an earlier format.
@@ -308,6 +313,12 @@ impl SemiSync {
     /// The longest timeout that all releases accept: 49 days.
     pub const TIMEOUT_MS_MAX: u64 = u32::MAX as u64;
 
+    /// Whether the timeout is above both vendors' default. An operator who raises it wants no commit lost.
+    pub(crate) fn waits_long(&self) -> bool {
+        const DEFAULT_TIMEOUT_MS: u64 = 10_000;
+        self.timeout_ms > DEFAULT_TIMEOUT_MS
+    }
+
     /// Whether commits wait for a replica, however long that takes.
     pub fn is_required(&self) -> bool {
         self.is_source_enabled && self.timeout_ms >= Self::TIMEOUT_MS_MAX
@@ -456,9 +467,19 @@ impl Instance {
         self.binlog.as_ref().is_some_and(|binlog| binlog.has_replicated)
     }
 
+    /// What its binary log leaves out; `None` if that is unknown.
+    pub(crate) fn binlog_filters(&self) -> Option<&str> {
+        self.binlog.as_ref()?.filters.as_deref()
+    }
+
     /// The transactions that were first committed here.
     pub fn own_transactions(&self) -> Gtids {
         self.executed.written_on(&self.uuid, self.server_id)
+    }
+
+    /// What it has committed, or has in a relay log.
+    pub(crate) fn received(&self) -> Gtids {
+        self.channels.iter().fold(self.executed.clone(), |all, channel| all.union(&channel.received))
     }
 
     /// What its replicas should all get. That leaves out what it has inherited and purged, which may be from a former

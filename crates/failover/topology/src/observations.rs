@@ -10,7 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::history::History;
-use crate::{Channel, Instance, InstanceKey, ProbeError, Symptom, Thread, Writes};
+use crate::{Channel, Gtids, Instance, InstanceKey, ProbeError, Symptom, Thread, Writes};
 
 /// An observer that has not reported for this long has no vote. They report ten times a second.
 const FRESH_MS: u64 = 2_000;
@@ -100,6 +100,10 @@ pub struct Sighting {
     pub(crate) comeback: Option<(u64, Arc<Instance>)>,
     /// Kept for a short while.
     pub(crate) rewind: Option<Rewind>,
+    /// When it was last found to have reset its binary log while it took writes.
+    pub(crate) reset_ms: Option<u64>,
+    /// What it had received before it discarded its relay log, until it has that again or gets a different source.
+    pub(crate) discarded: Option<Gtids>,
     /// When the first probe began that has failed since its last answer.
     failed_ms: Option<u64>,
     /// One for each of its channels.
@@ -160,6 +164,13 @@ impl Sighting {
         {
             self.rewind = Some(Rewind { at_ms, before: old.clone(), after: new.clone() });
         }
+        let same_source = old.as_ref().filter(|old| old.upstream() == new.upstream());
+        self.discarded = same_source.and_then(|old| {
+            // While the receiver runs, answers that overtake each other would look like a loss.
+            let is_cut_off = new.channel()?.receiver != Thread::Running;
+            let had = self.discarded.take().or_else(|| is_cut_off.then(|| old.received()))?;
+            (had.beyond(&new.received()) > 0).then_some(had)
+        });
         let stream_of = |channel: &Channel| {
             let channels = old.iter().flat_map(|old| &old.channels).zip(self.streams.iter());
             let mut same = channels.filter(|(it, _)| it.name == channel.name && it.source == channel.source);
@@ -222,9 +233,25 @@ struct Entry {
     votes: BTreeMap<ObserverId, Vote>,
     /// When an observer that had lost the server reached it again. The failed probes that began earlier no longer count.
     regained_ms: u64,
+    /// An answer, and when it arrived. No probe that begins later can be overtaken by it.
+    baseline: Option<(u64, Arc<Instance>)>,
 }
 
 impl Entry {
+    /// Notices `RESET MASTER` in the answer to a probe that began at `at_ms`.
+    fn check_for_reset(&mut self, new: &Arc<Instance>, at_ms: u64, now_ms: u64) {
+        if self.baseline.as_ref().is_some_and(|(arrived_ms, _)| at_ms <= *arrived_ms) {
+            return;
+        }
+        let Some((arrived_ms, old)) = self.baseline.replace((now_ms, new.clone())) else { return };
+        let Some((before, after)) = old.binlog.as_ref().zip(new.binlog.as_ref()) else { return };
+        let has_gone_back = !after.position.file.is_empty() && after.position < before.position;
+        let is_same_process = old.identity == new.identity && new.uptime_s > (now_ms - arrived_ms).div_ceil(1_000);
+        if has_gone_back && is_same_process && !old.is_read_only && new.has_less_than(&old) {
+            self.sighting.reset_ms = Some(at_ms);
+        }
+    }
+
     fn is_outdated(&self, vote: &Vote) -> bool {
         vote.error.is_some() && vote.at_ms < self.regained_ms
     }
@@ -248,6 +275,7 @@ impl Observations {
             entry.sighting.checked_ms = entry.sighting.checked_ms.max(at_ms);
             if let Some(instance) = result.as_ref().ok().filter(|_| at_ms >= entry.sighting.seen_ms) {
                 entry.sighting.see(instance, at_ms);
+                entry.check_for_reset(instance, at_ms, now_ms);
             }
             if result.is_err() && at_ms > entry.sighting.seen_ms {
                 entry.sighting.failed_ms.get_or_insert(at_ms);

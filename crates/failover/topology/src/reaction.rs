@@ -283,7 +283,7 @@ fn plan_rehoming(recovery: &mut Recovery, picture: &Picture, policy: &Policy) {
 
 /// Whether a replica lacks, even in its relay logs, transactions that `source` can no longer send.
 fn needs_purged(replica: &Instance, source: &Instance) -> bool {
-    source.purged.beyond(&replica.channels.iter().fold(replica.executed.clone(), |all, it| all.union(&it.received))) > 0
+    source.purged.beyond(&replica.received()) > 0
 }
 
 /// Whether a replica has yet to apply something that was written on `failed`, and that `source` could not send again.

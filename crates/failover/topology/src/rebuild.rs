@@ -1,6 +1,5 @@
 //! Decides whether a server may be rebuilt, from which donor, and what has to be saved first.
 
-use crate::machine::SEMI_SYNC_TIMEOUT_MS;
 use crate::{
     Channel, Cluster, ClusterId, Duty, Gtids, Instance, InstanceKey, LOST_IN_RECOVERY, Picture, Policy, Refused, Server,
 };
@@ -108,7 +107,7 @@ pub fn plan_rebuild(
         |it: &&InstanceKey| registry.server(it).is_none_or(|it| it.place.datacenter != server.place.datacenter);
     let replica = picture.replicas(&cluster.primary).iter().filter(|it| why_not(it).is_none()).min_by_key(is_far);
     let donor = donor.or(replica).unwrap_or(&cluster.primary).clone();
-    let waits_long = picture.current(&cluster.primary).is_some_and(|it| it.semi_sync.timeout_ms > SEMI_SYNC_TIMEOUT_MS);
+    let waits_long = picture.current(&cluster.primary).is_some_and(|it| it.semi_sync.waits_long());
     let closes_donor = donor == cluster.primary && waits_long && would_wait_without(key, cluster, picture);
     Ok(RebuildPlan { key: key.clone(), cluster: cluster.id, donor, is_forced, closes_donor })
 }

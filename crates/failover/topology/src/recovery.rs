@@ -112,6 +112,9 @@ pub struct Recovery {
     /// What it had committed then.
     #[serde(default)]
     pub(crate) stalled_at: Option<Gtids>,
+    /// What the old primary had when a takeover began.
+    #[serde(default)]
+    pub(crate) first_executed: Option<Gtids>,
     /// The old primary's scheduled events.
     #[serde(default)]
     pub(crate) events: Events,
@@ -270,7 +273,7 @@ impl HookKind {
 pub(crate) enum Step {
     /// Runs the hook of this kind with this number.
     Hook(HookKind, usize),
-    /// Chooses the successor for a takeover.
+    /// Chooses the successor for a takeover, and waits until it is close.
     Prepare,
     /// Makes sure that no batch runs, and that the new channels will be able to log in.
     Verify,

@@ -1,6 +1,6 @@
 //! What `check` says about a cluster, as far as the picture tells. It asks the same questions as a failover does.
 
-use crate::{Cluster, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, Writes, forecast, outage};
+use crate::{Cluster, Doubt, Duty, GroupKind, Instance, InstanceKey, Picture, Policy, Writes, forecast, outage};
 
 /// The state of a cluster, and what should be mended. Each line names its server and a remedy.
 #[derive(Clone, Debug)]
@@ -42,6 +42,7 @@ pub fn review(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Review {
     }
     if let Some(primary) = picture.current(key).filter(|it| it.group.is_none()) {
         review.add_primary(primary, cluster, picture);
+        review.add_acknowledgers(cluster, picture);
     }
     review
 }
@@ -64,6 +65,9 @@ impl Review {
         if let Some(doubt) = picture.doubt(key, Duty::Follow) {
             self.risks.push(format!("{key}: {doubt}. Remedy: {rebuild}"));
         }
+        if let Some(doubt @ Doubt::IgnoresSource) = picture.doubt(key, Duty::Read) {
+            self.problems.push(format!("{key}: {doubt}, so it skips writes. Remedy: {rebuild}"));
+        }
         let errant = picture.errant(key);
         if !errant.is_empty() {
             self.risks.push(format!(
@@ -78,6 +82,22 @@ impl Review {
         if let Some((successor, source)) = successor.and_then(|it| Some((it, picture.current(it)?))) {
             let obstacle = instance.obstacle_to_following(source);
             self.risks.extend(obstacle.map(|obstacle| format!("{key}: it could not follow {successor}: {obstacle}")));
+        }
+    }
+
+    /// Under `require_semi_sync`, a successor commits nothing until it has replicas that acknowledge.
+    fn add_acknowledgers(&mut self, cluster: &Cluster, picture: &Picture) {
+        let Some(key) = self.successor.as_ref().ok().filter(|_| cluster.requires_semi_sync) else { return };
+        let Some(successor) = picture.current(key) else { return };
+        let replicas = picture.replicas(&cluster.primary).iter().chain(picture.replicas(key));
+        let able = replicas.filter(|it| {
+            let can_follow = picture.current(it).is_some_and(|it| it.obstacle_to_following(successor).is_none());
+            can_follow && picture.may_acknowledge(it)
+        });
+        if able.count() < successor.semi_sync.wait_count.max(1) as usize {
+            self.problems.push(format!(
+                "{key}: as the primary it would commit nothing, since too few replicas could acknowledge. Remedy: add one"
+            ));
         }
     }
 

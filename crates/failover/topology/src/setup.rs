@@ -64,7 +64,8 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
         has_stopped_writes: false,
         is_of_stall: false,
         stalled_at: None,
-        events: events_of(failed, picture).filter(|_| kind != Kind::Rehome).cloned().unwrap_or_default(),
+        first_executed: None,
+        events: events_of(failed, picture).filter(|_| kind != Kind::Rehome).unwrap_or_default(),
         feeds: feeds.into_iter().flatten().collect(),
         last_seen,
         requires_semi_sync: cluster.requires_semi_sync && kind != Kind::Rehome,
@@ -74,8 +75,10 @@ pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, 
 }
 
 /// The events that a primary runs: as it was last seen, or else as it was promoted.
-fn events_of<'a>(primary: &InstanceKey, picture: &'a Picture) -> Option<&'a Events> {
+fn events_of(primary: &InstanceKey, picture: &Picture) -> Option<Events> {
     let is_just_promoted = picture.sightings.get(primary)?.superseded.is_some();
     let promotion = picture.registry.last_move_of(primary).filter(|_| is_just_promoted);
-    picture.instance(primary).map(|it| &it.events).or(promotion.map(|it| &it.events))
+    // The promotion itself has altered them since they were listed.
+    let inherited = promotion.map(|it| Events { listed_s: None, ..it.events.clone() });
+    picture.instance(primary).map(|it| it.events.clone()).or(inherited)
 }

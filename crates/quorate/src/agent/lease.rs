@@ -29,7 +29,7 @@ impl Prepared {
         let thread = Arc::new(SideThread::new("lease"));
         let host = Host { tasks: thread.clone(), ..host.clone() };
         let database = Mysql::new(settings.database.clone(), host.clone()).context("failover.database")?;
-        Ok(Self { lease: settings.lease.clone(), thread, host, database })
+        Ok(Self { lease: settings.lease.clone(), thread, host, database: database.with_reserved_connection() })
     }
 
     /// Holds the lease until the thread is stopped.

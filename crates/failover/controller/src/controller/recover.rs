@@ -248,6 +248,12 @@ impl Controller {
         missing.collect()
     }
 
+    /// A line about a server's lease, if a failover could not rely on it.
+    pub async fn lease_problem(&self, key: &InstanceKey) -> Option<String> {
+        let problem = lease::problem(self.node(), key).await.unwrap_or_else(|error| Some(error.to_string()))?;
+        Some(format!("{key}: {problem}"))
+    }
+
     pub(crate) fn hooks(&self, kind: HookKind) -> &[Hook] {
         self.settings().hooks.get(&kind).map_or(&[], Vec::as_slice)
     }

@@ -121,7 +121,7 @@ impl Controller {
     }
 
     /// Updates the registry with what has been seen, and what is published with it.
-    pub(super) async fn follow(&self) -> Result<(), Error> {
+    pub(crate) async fn follow(&self) -> Result<(), Error> {
         let before = self.registry().names().count();
         let followed = self.change(|registry, now_ms| {
             // Taken here, so that it is no older than the last step of any recovery.

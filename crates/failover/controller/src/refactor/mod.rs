@@ -47,6 +47,12 @@ impl Controller {
         let other = other.filter(|other| *other != own).map(|other| self.reserve(other)).transpose()?;
         let result = Work::new(&reserved).perform(&refactoring).await;
         drop((reserved, other));
+        if matches!(refactoring, Refactoring::SetWritable(_)) && result.is_ok() {
+            // That accepts a primary's lost transactions, but only while its maintenance lasts.
+            if let Err(error) = self.follow().await {
+                tracing::warn!(%error, server = %key, "could not record that the server is writable");
+            }
+        }
 
         if !matches!(refactoring, Refactoring::LocateErrant(_)) {
             self.note_refactoring(who, key, &refactoring, &result).await;

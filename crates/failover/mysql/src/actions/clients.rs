@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use quorate_topology::{InstanceKey, Symptom};
 use tokio::time::{Instant, sleep};
 
 use super::{Actor, Outcome, POLL};
 use crate::Settings;
-use crate::connection::Connection;
+use crate::connection::{Connection, Connector};
 use crate::dialect::{SESSIONS, VARIABLES};
 use crate::failure::Failure;
 use crate::locks::{self, Locks};
@@ -25,9 +26,9 @@ const LOGIN_TIMEOUT: Duration = Duration::from_millis(100);
 impl Actor<'_> {
     pub(super) async fn set_read_only(&mut self, grace: Option<Duration>) -> Outcome {
         let variables = self.connection.query(VARIABLES).await?.transposed();
-        // `super_read_only` sets both.
+        // `super_read_only` sets both. It already shows as set while it waits for `read_only`.
         let name = if variables.first().has("super_read_only") { "super_read_only" } else { "read_only" };
-        if variables.first().is_on(name) {
+        if variables.first().is_on(name) && variables.first().is_on("read_only") {
             return Ok(());
         }
         let statement = format!("SET GLOBAL {name} = ON");
@@ -35,7 +36,15 @@ impl Actor<'_> {
         let Self { settings, connector, key, connection, notes, .. } = self;
         let killing = async {
             sleep(grace).await;
-            kill_writers(&mut connector.connect(key).await?, settings, notes).await
+            loop {
+                match connector.connect(key).await {
+                    // The waiting statement already holds back new writes, so it must not be given up.
+                    Err(failure) if grace.is_zero() && failure.symptom == Symptom::TooManyConnections => {
+                        sleep(POLL).await
+                    }
+                    second => return kill_writers(&mut second?, connector, key, settings, notes).await,
+                }
+            }
         };
         tokio::select! {
             biased;
@@ -166,8 +175,15 @@ impl Actor<'_> {
 }
 
 /// Kills the sessions that may keep `read_only` from taking effect. Only a failure ends this.
-async fn kill_writers(connection: &mut Connection, settings: &Settings, notes: &mut Vec<String>) -> Outcome {
+async fn kill_writers(
+    connection: &mut Connection,
+    connector: &Connector,
+    key: &InstanceKey,
+    settings: &Settings,
+    notes: &mut Vec<String>,
+) -> Outcome {
     let (since, mut killed) = (Instant::now(), BTreeSet::new());
+    let mut guard: Option<Connection> = None;
     loop {
         let (is_late, list) = (since.elapsed() > IDLE_HOLDER_TIMEOUT, connection.query(SESSIONS).await?);
         for session in in_order_of_killing(&list).filter(|it| it.is_client(settings) || it.is_heartbeat()) {
@@ -176,12 +192,26 @@ async fn kill_writers(connection: &mut Connection, settings: &Settings, notes: &
                 kill(connection, session.id()).await?;
             }
         }
-        // In MySQL a killed commit goes on waiting. No client is left to be acknowledged, and new ones wait for us.
+        // In MySQL a killed commit goes on waiting. No client is left to be acknowledged, and new ones wait for the guard.
         if is_late && sessions(&list).any(Session::waits_for_replica) {
-            release_commits(connection).await?;
+            match guard.as_ref().map(|guard| guard.id) {
+                None => guard = request_global_lock(connector, key).await.ok(),
+                Some(id) if sessions(&list).any(|it| it.id() == id && it.waits_for_global_lock()) => {
+                    release_commits(connection).await?;
+                }
+                Some(_) => {}
+            }
         }
         sleep(POLL).await;
     }
+}
+
+/// A session that waits for the global read lock, and then holds it. MySQL releases its own lock between `read_only` and
+/// `super_read_only`. Privileged clients would commit in that gap, while no commit waits for a replica.
+async fn request_global_lock(connector: &Connector, key: &InstanceKey) -> Outcome<Connection> {
+    let mut connection = connector.connect(key).await?;
+    connection.send("FLUSH LOCAL TABLES WITH READ LOCK").await?;
+    Ok(connection)
 }
 
 /// Ends the wait of all commits for a replica. Later ones wait again.

@@ -10,8 +10,11 @@ impl Actor<'_> {
         if events.is_scheduler_on {
             self.connection.run("SET GLOBAL event_scheduler = ON").await?;
         }
-        let mut refusal = None;
-        for (database, name) in &events.enabled {
+        let unknown = self.events_altered_after(events.listed_s).await?;
+        let names: Vec<_> = unknown.iter().map(|(database, name)| format!("{database}.{name}")).collect();
+        let mut refusal = (!names.is_empty())
+            .then(|| format!("these were altered after the last probe, and stay disabled: {}", names.join(", ")));
+        for (database, name) in events.enabled.iter().filter(|event| !unknown.contains(event)) {
             // The statement is logged, so the replicas and the old primary disable the event.
             match self.alter_event(database, name, "%SIDE_DISABLED", "ENABLE").await {
                 // One that can't be enabled must not hold up the others.
@@ -22,6 +25,17 @@ impl Actor<'_> {
             }
         }
         refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
+    }
+
+    /// A replica can't tell whether such a change has enabled or disabled them.
+    async fn events_altered_after(&mut self, time_s: Option<u64>) -> Outcome<Vec<(String, String)>> {
+        let Some(time_s) = time_s else { return Ok(Vec::new()) };
+        let query = format!(
+            "SELECT EVENT_SCHEMA, EVENT_NAME FROM information_schema.EVENTS \
+             WHERE STATUS LIKE '%SIDE_DISABLED' AND UNIX_TIMESTAMP(LAST_ALTERED) > {time_s}"
+        );
+        let events = self.connection.query(&query).await?;
+        Ok(events.iter().map(|it| (it.text("event_schema"), it.text("event_name"))).collect())
     }
 
     pub(super) async fn disable_events(&mut self) -> Outcome {

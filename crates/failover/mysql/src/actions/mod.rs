@@ -46,6 +46,7 @@ type Outcome<T = ()> = Result<T, Failure>;
 pub(crate) async fn perform(
     settings: &Settings,
     connector: &Connector,
+    reserved: Option<Connection>,
     key: &InstanceKey,
     action: &Action,
 ) -> Result<Vec<String>, ActionError> {
@@ -57,9 +58,13 @@ pub(crate) async fn perform(
         _ => settings.action_timeout,
     };
     let work = async {
-        // Whoever waits for this wants to know soon that the server is silent.
-        let connecting = tokio::time::timeout(settings.probe_timeout, connector.connect(key)).await;
-        let connection = connecting.map_err(|_| format!("no answer within {:?}", settings.probe_timeout))??;
+        let connection = match reserved {
+            Some(connection) => connection,
+            // The caller wants to know soon that the server is silent.
+            None => tokio::time::timeout(settings.probe_timeout, connector.connect(key))
+                .await
+                .map_err(|_| format!("no answer within {:?}", settings.probe_timeout))??,
+        };
         let mut actor = Actor {
             settings,
             connector,
@@ -217,6 +222,13 @@ impl Actor<'_> {
         let account = self.connection.query("SELECT CURRENT_USER() AS account").await?.first().text("account");
         let grants = self.connection.query("SHOW GRANTS").await?;
         self.notes = review::privileges(&grants, &account, self.dialect, self.settings);
+        if let Some(user) = self.settings.replication_account.as_ref().map(|account| literal(&account.user)) {
+            // A trial login could lock the account, and would come from the wrong host.
+            let query = format!("SELECT COUNT(User) FROM mysql.user WHERE User = {user}");
+            if self.connection.query_if_allowed(&query).await?.first().at(0) == "0" {
+                self.notes.push(format!("no replica could follow it. Remedy: create the account {user} there"));
+            }
+        }
         Ok(())
     }
 

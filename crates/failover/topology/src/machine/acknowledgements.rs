@@ -1,73 +1,110 @@
 //! Decides whether the commits that a semi-synchronous primary has acknowledged are all within reach.
 //!
-//! Each of them was in the relay log of some replica. That proves nothing if the replica is gone, or has restarted since:
-//! a restart may discard the relay log.
+//! Each of them was in the relay log of some replica. So every replica is a suspect until it is cleared: either it answers and
+//! still has its relay log, or the candidate has all that was committed while that replica could acknowledge.
 
 use super::Round;
 use super::loss::refusal;
 use crate::recovery::{Kind, Recovery};
-use crate::{InstanceKey, Loss, SemiSync};
-
-/// Both vendors' default for how long a commit waits for a replica. An operator who raises it wants no commit lost.
-pub(crate) const SEMI_SYNC_TIMEOUT_MS: u64 = 10_000;
+use crate::{Instance, InstanceKey, Loss, Picture, SemiSync};
 
 impl Recovery {
     /// Refuses if as many replicas as a commit waits for may have lost it, or taken it with them. If they are merely cut
     /// off, the primary goes on committing.
     pub(super) fn check_acknowledgements(&mut self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
-        let Some(sighting) = round.picture.sightings.get(&self.failed) else { return Ok(()) };
-        let (seen_ms, sync, has_waited) = match (&self.last_seen, &sighting.instance, &sighting.superseded) {
-            (Some((seen_ms, sync)), ..) => (*seen_ms, sync, sync.is_source_active),
-            (None, Some(primary), _) => (sighting.seen_ms, &primary.semi_sync, primary.semi_sync.is_source_active),
-            (None, None, Some(as_replica)) => (sighting.seen_ms, &as_replica.semi_sync, self.was_semi_sync),
-            (None, None, None) => return Ok(()),
-        };
-        // The candidate is known to have all that was committed until then.
-        let lacked_ms = round.seen(candidate).and_then(|it| sighting.history.first_beyond(&it.executed));
-        let safe_until_ms = lacked_ms.map_or(seen_ms, |lacked_ms| lacked_ms.min(seen_ms));
-        let vanished = self.vanished(seen_ms, round).map(|key| format!("{key}, which does not answer"));
-        let restarted = self.restarted(safe_until_ms, sync, round).map(|key| format!("{key}, which has restarted"));
-        let suspects: Vec<_> = vanished.chain(restarted).collect();
-        if !has_waited || suspects.len() < sync.wait_count.max(1) as usize {
+        let Some(candidate) = round.seen(candidate) else { return Ok(()) };
+        let Some(commits) = self.waiting_commits(candidate, round.picture) else { return Ok(()) };
+        let replicas = round.picture.replicas(&self.failed).iter();
+        let suspects: Vec<_> =
+            replicas.filter_map(|key| Some(format!("{key}, which {}", commits.suspicion(key)?))).collect();
+        if suspects.len() < commits.sync.wait_count.max(1) as usize {
             return Ok(());
         }
         let risk = format!("acknowledged commits may have reached only {}", suspects.join(", or "));
-        if self.kind != Kind::Forced && round.policy.loss_max == Loss::Nothing && sync.timeout_ms > SEMI_SYNC_TIMEOUT_MS
-        {
+        if self.kind != Kind::Forced && round.policy.loss_max == Loss::Nothing && commits.sync.waits_long() {
             return Err(refusal(risk));
         }
         self.say(round.now_ms, risk);
         Ok(())
     }
 
-    /// The replicas that may have acknowledged commits after `seen_ms`, and don't answer.
-    fn vanished<'a>(&self, seen_ms: u64, round: &'a Round) -> impl Iterator<Item = &'a InstanceKey> {
-        let picture = round.picture;
-        picture.replicas(&self.failed).iter().filter(move |key| {
-            let silent_since_ms = picture.registry.server(key).and_then(|server| server.silent_since_ms);
-            let is_recent =
-                |since_ms| since_ms >= seen_ms || picture.sightings.get(key).is_some_and(|it| it.seen_ms > since_ms);
-            picture.current(key).is_none()
-                && silent_since_ms.is_none_or(is_recent)
-                && picture.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
-        })
+    /// `None` if the failed primary's commits did not wait for replicas.
+    fn waiting_commits<'a>(&'a self, candidate: &'a Instance, picture: &'a Picture) -> Option<Commits<'a>> {
+        let commits = |sync, safe_until_ms| Commits { primary: &self.failed, candidate, picture, sync, safe_until_ms };
+        let sighting = picture.sightings.get(&self.failed);
+        let Some((sighting, answer)) =
+            sighting.and_then(|it| Some((it, it.instance.as_ref().or(it.superseded.as_ref())?)))
+        else {
+            let wait_count = picture.registry.cluster(self.cluster)?.durable_wait_count?;
+            let sync =
+                SemiSync { wait_count, timeout_ms: SemiSync::TIMEOUT_MS_MAX, clients: u32::MAX, ..SemiSync::default() };
+            return Some(commits(sync, None));
+        };
+        let (seen_ms, sync) = self.last_seen.clone().unwrap_or_else(|| (sighting.seen_ms, answer.semi_sync.clone()));
+        let is_answer_of_primary = self.last_seen.is_some() || sighting.instance.is_some();
+        let has_waited = if is_answer_of_primary { sync.is_source_active } else { self.was_semi_sync };
+        let safe_until_ms = match sighting.history.around(&candidate.executed) {
+            (_, None) if !candidate.has_less_than(answer) => Some(seen_ms),
+            (covered_ms, _) => covered_ms.map(|covered_ms| covered_ms.min(seen_ms)),
+        };
+        has_waited.then(|| commits(sync, safe_until_ms))
+    }
+}
+
+/// What is known about the last commits of a semi-synchronous primary.
+struct Commits<'a> {
+    primary: &'a InstanceKey,
+    candidate: &'a Instance,
+    picture: &'a Picture,
+    sync: SemiSync,
+    /// The candidate has all that was committed until then. `None` if no such time is known.
+    safe_until_ms: Option<u64>,
+}
+
+impl Commits<'_> {
+    /// Why a replica may have acknowledged a commit that it can't pass on; `None` if it is cleared.
+    fn suspicion(&self, key: &InstanceKey) -> Option<&'static str> {
+        if self.picture.current(key).is_none() {
+            (self.may_acknowledge(key) && !self.has_left_in_time(key)).then_some("does not answer")
+        } else if self.has_restarted(key) {
+            // A restart may also have turned its acknowledgements off. Only the primary's count rules that out.
+            let are_all_found =
+                self.acknowledgers().filter(|it| !self.has_restarted(it)).count() >= self.sync.clients.max(1) as usize;
+            (self.may_acknowledge(key) || !are_all_found).then_some("has restarted")
+        } else {
+            let discarded = self.picture.registry.discarded(key, &self.picture.sightings)?;
+            let is_missed = discarded.beyond(&self.candidate.executed) > 0;
+            (self.may_acknowledge(key) && is_missed).then_some("has discarded its relay log")
+        }
     }
 
-    /// Those that may have acknowledged commits, and have started after `safe_until_ms`.
-    fn restarted<'a>(
-        &self,
-        safe_until_ms: u64,
-        sync: &SemiSync,
-        round: &'a Round,
-    ) -> impl Iterator<Item = &'a InstanceKey> {
-        let picture = round.picture;
-        let answering = picture.replicas(&self.failed).iter().filter(|key| picture.current(key).is_some());
-        let (restarted, steady): (Vec<_>, Vec<_>) =
-            answering.partition(|key| picture.sightings[*key].may_have_started_after(safe_until_ms));
-        let acknowledges =
-            move |key: &&InstanceKey| picture.current(key).is_some_and(|it| it.semi_sync.is_replica_enabled);
-        // A restart may also have turned its acknowledgements off. Only the primary's count rules that out.
-        let are_all_found = steady.into_iter().filter(acknowledges).count() >= sync.clients.max(1) as usize;
-        restarted.into_iter().filter(move |key| acknowledges(key) || !are_all_found)
+    fn may_acknowledge(&self, key: &InstanceKey) -> bool {
+        self.picture.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
+    }
+
+    /// The replicas that answer and acknowledge.
+    fn acknowledgers(&self) -> impl Iterator<Item = &InstanceKey> {
+        let replicas = self.picture.replicas(self.primary).iter();
+        replicas.filter(|key| self.picture.current(key).is_some() && self.may_acknowledge(key))
+    }
+
+    /// Whether a silent replica was gone before any commit that the candidate lacks. Its silence is no proof, since it may
+    /// only be cut off from us: the primary must have lost it too.
+    fn has_left_in_time(&self, key: &InstanceKey) -> bool {
+        let Picture { registry, sightings, .. } = self.picture;
+        let silent_since_ms = registry.server(key).and_then(|server| server.silent_since_ms);
+        let was_silent = silent_since_ms.is_some_and(|since_ms| {
+            Some(since_ms) < self.safe_until_ms && sightings.get(key).is_none_or(|it| it.seen_ms <= since_ms)
+        });
+        let mut connected = self.picture.instance(self.primary).into_iter().flat_map(|it| &it.replicas);
+        was_silent
+            && !connected.any(|name| registry.canonical(name) == key)
+            && self.acknowledgers().count() >= self.sync.clients as usize
+    }
+
+    /// Whether a replica may have restarted after a commit that the candidate lacks. That may discard its relay log.
+    fn has_restarted(&self, key: &InstanceKey) -> bool {
+        let since_ms = self.safe_until_ms.or_else(|| self.picture.registry.server(key)?.caught_up_ms);
+        self.picture.sightings[key].may_have_started_after(since_ms.unwrap_or(0))
     }
 }

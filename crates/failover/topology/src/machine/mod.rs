@@ -27,7 +27,6 @@ mod takeover;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(crate) use self::acknowledgements::SEMI_SYNC_TIMEOUT_MS;
 pub(crate) use self::roll_back::is_closed;
 use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
@@ -151,6 +150,7 @@ impl Recovery {
     pub fn is_waiting(&self) -> bool {
         match &self.step {
             Step::Survey | Step::Drain(_) | Step::CatchUp | Step::Restart | Step::Reopen => true,
+            Step::Prepare => self.first_executed.is_some(),
             Step::Promote => self.successor.iter().all(|key| self.members[key].may_be_writable),
             _ => false,
         }
@@ -169,7 +169,10 @@ impl Recovery {
         let next = match self.step.clone() {
             Step::Done => return,
             Step::Hook(kind, number) => self.after_hook(kind, number, event, &round),
-            Step::Prepare => self.prepare(&round),
+            Step::Prepare => match self.prepare(&round) {
+                Ok(Step::Verify) => self.await_successor(&round),
+                other => other,
+            },
             Step::Verify => self.verified(&round),
             Step::StopWrites => self.writes_stopped(&round),
             Step::CatchUp => self.catch_up(&round),

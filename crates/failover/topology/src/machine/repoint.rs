@@ -101,7 +101,11 @@ impl Recovery {
         let enabled: Vec<_> =
             self.events.enabled.iter().filter(|it| !server.events.enabled.contains(it)).cloned().collect();
         let is_scheduler_on = self.events.is_scheduler_on && !server.events.is_scheduler_on;
-        (is_scheduler_on || !enabled.is_empty()).then_some(Action::StartEvents(Events { is_scheduler_on, enabled }))
+        (is_scheduler_on || !enabled.is_empty()).then_some(Action::StartEvents(Events {
+            is_scheduler_on,
+            enabled,
+            listed_s: self.events.listed_s,
+        }))
     }
 
     fn events_task(&self, picture: &Picture) -> Option<Task> {

@@ -50,6 +50,21 @@ impl Recovery {
         Ok(Step::Verify)
     }
 
+    /// Waits until the successor has applied what the primary had when the takeover began. Its own figure for its lag doesn't
+    /// show that it applies anything, and writes would pause while it doesn't.
+    pub(super) fn await_successor(&mut self, round: &Round) -> Result<Step, String> {
+        let primary = self.primary(round)?;
+        let goal = self.first_executed.get_or_insert_with(|| primary.executed.clone());
+        let is_behind = |key: &_| round.seen(key).is_some_and(|it| it.has_gtids && goal.beyond(&it.executed) > 0);
+        match self.successor.take_if(|key| is_behind(key)) {
+            None => Ok(Step::Verify),
+            Some(key) if self.waited_ms(round) > round.policy.takeover_lag_max_s.saturating_mul(1_000) => {
+                Err(format!("{key} does not catch up, and nothing was changed"))
+            }
+            Some(_) => Ok(Step::Prepare),
+        }
+    }
+
     /// Whether the old primary is to follow its successor, and has no channel from it yet, as a co-primary does.
     pub(super) fn needs_new_channel(&self, picture: &Picture) -> bool {
         let successor = self.successor.as_ref().and_then(|key| picture.instance(key));

@@ -80,16 +80,13 @@ impl Registry {
 
     /// Begins a maintenance, unless there is one.
     pub fn begin_maintenance(&mut self, key: &InstanceKey, maintenance: Hold) -> Result<(), Refused> {
-        let since_ms = maintenance.since_ms;
         self.edit(key, |server| match &server.maintenance {
             Some(Hold { owner, reason, .. }) => Err(Refused(format!("{key} is in maintenance by {owner}: {reason}"))),
             None => {
                 server.maintenance = Some(maintenance);
                 Ok(())
             }
-        })??;
-        self.accept_rewind(key, since_ms);
-        Ok(())
+        })?
     }
 
     /// Ends a maintenance, if there is one.

@@ -162,6 +162,10 @@ impl Registry {
         self.edit_cluster(id, |cluster| {
             cluster.has_met_requirement =
                 cluster.requires_semi_sync && (cluster.has_met_requirement || primary.semi_sync.is_required());
+            if !primary.is_read_only {
+                let sync = &primary.semi_sync;
+                cluster.durable_wait_count = (sync.is_source_active && sync.waits_long()).then_some(sync.wait_count);
+            }
             cluster.was_semi_sync = is_on || (cluster.was_semi_sync && primary.is_read_only);
             cluster.awaits_semi_sync =
                 !is_on && (cluster.awaits_semi_sync || (cluster.was_semi_sync && policy.recovers_read_only));
@@ -251,6 +255,7 @@ impl Registry {
             was_semi_sync: false,
             requires_semi_sync: false,
             has_met_requirement: false,
+            durable_wait_count: None,
             origins: BTreeMap::new(),
         };
         self.clusters.insert(id, Arc::new(cluster));

@@ -111,15 +111,20 @@ impl Registry {
             let is_member = |source| self.server(source).is_some_and(|it| it.standing == Standing::Member);
             source.as_ref().is_some_and(|source| answering.contains_key(source) && is_member(source))
         };
+        let primary = self.cluster_of(key).and_then(|cluster| answering.get(&cluster.primary));
+        let has_same_data = || {
+            self.server(key).is_some_and(|it| it.maintenance.is_some())
+                || primary.is_some_and(|primary| !self.has_lost_transactions(key, instance, primary))
+        };
         let has_rejoined = match self.server(key).map(|server| &server.standing) {
             Some(Standing::Deposed) => {
-                let primary = self.cluster_of(key).and_then(|cluster| answering.get(&cluster.primary));
                 let is_back = |it: &Channel| is_followed(&it.name) && !self.is_handed_over(key, it);
-                (instance.is_read_only && instance.channels.iter().any(is_back))
+                (instance.is_read_only && instance.channels.iter().any(is_back) && has_same_data())
                     || primary.is_some_and(|primary| self.is_reinstated(key, instance, primary))
             }
             Some(Standing::Stray(channel)) => {
                 is_followed(channel)
+                    && has_same_data()
                     && self.server(key).is_some_and(|it| !it.may_have_diverged || it.maintenance.is_some())
             }
             // A co-primary that was down.

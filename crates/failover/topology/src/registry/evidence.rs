@@ -35,6 +35,22 @@ impl Registry {
         Some(!beyond_kept(&instance.executed).is_empty() && !beyond_kept(&primary.executed).is_empty())
     }
 
+    /// Those of a left-out server's transactions that a replaced primary wrote, and its successor never got.
+    pub(crate) fn lost_in_failover(&self, key: &InstanceKey, transactions: &Gtids, primary: &Instance) -> Gtids {
+        // After a failback, a server that follows it may be ahead of its last answer.
+        let left_at = self.server(key).and_then(|it| it.left_at.as_ref()).filter(|it| it.0 != primary.server_id);
+        let Some((origin, kept)) = left_at else { return Gtids::default() };
+        let unknown = transactions.without(&primary.executed);
+        unknown.select_entries(|domain, it, last| it == *origin && last > kept.last_in(domain))
+    }
+
+    /// Whether a left-out server has transactions that were lost in a failover. That it replicates says nothing then.
+    pub(super) fn has_lost_transactions(&self, key: &InstanceKey, instance: &Instance, primary: &Instance) -> bool {
+        let kept = self.replacement_of(key).filter(|_| self.is_deposed(key)).and_then(|it| it.promoted_with.as_ref());
+        kept.is_some_and(|kept| instance.own_transactions().without(&primary.executed).beyond(kept) > 0)
+            || !self.lost_in_failover(key, &instance.executed, primary).is_empty()
+    }
+
     /// What a primary was seen to have, if it has come back with less.
     pub(crate) fn before_rewind(&self, key: &InstanceKey, sightings: &Sightings) -> Option<Gtids> {
         let server = self.server(key)?;
@@ -59,22 +75,29 @@ impl Registry {
     fn promised(&self, key: &InstanceKey, answer: &Instance, sightings: &Sightings) -> Gtids {
         let shows_more = answer.semi_sync.waiting > 0 && answer.version.flavor == Flavor::Mariadb;
         let replicas = self.servers().filter(|(_, server)| server.source.as_ref() == Some(key));
-        let received = replicas.map(|(key, _)| {
-            let replica = sightings.get(key)?.instance.as_ref()?;
-            Some(replica.channels.iter().fold(replica.executed.clone(), |all, channel| all.union(&channel.received)))
-        });
+        let received = replicas.map(|(key, _)| Some(sightings.get(key)?.instance.as_ref()?.received()));
         match received.collect::<Option<Vec<_>>>().filter(|_| shows_more) {
             Some(all) => all.iter().fold(Gtids::default(), Gtids::union).written_on(&answer.uuid, answer.server_id),
             None => answer.passable(),
         }
     }
 
-    /// A maintenance accepts that a server has come back with less. If it is still the primary, it will use GTIDs again that
-    /// its replicas may have.
-    pub(super) fn accept_rewind(&mut self, key: &InstanceKey, now_ms: u64) {
-        if !self.server(key).is_some_and(|server| server.before_rewind.is_some() && server.maintenance.is_some()) {
-            return;
+    /// A maintenance accepts that a server has come back with less. A primary must also take writes: until then, a replica can
+    /// replace it without a loss. One that has reset its binary log has lost no data, and needs no consent.
+    fn is_rewind_accepted(&self, key: &InstanceKey, sighting: &Sighting) -> bool {
+        let Some(server) = self.server(key) else { return false };
+        let can_be_replaced = || {
+            self.cluster_of(key).is_some_and(|cluster| cluster.primary == *key)
+                && sighting.current().is_none_or(|it| it.is_read_only)
+        };
+        match server.before_rewind {
+            Some(_) => server.maintenance.is_some() && !can_be_replaced(),
+            None => sighting.reset_ms > server.rewind_accepted_ms,
         }
+    }
+
+    /// If the server is still the primary, it will use GTIDs again that its replicas may have.
+    fn accept_rewind(&mut self, key: &InstanceKey, now_ms: u64) {
         let led = self.cluster_of(key).filter(|cluster| cluster.primary == *key);
         let others = led.into_iter().flat_map(|cluster| self.servers_of(cluster.id)).filter(|(it, _)| *it != key);
         for other in others.map(|(it, _)| it.clone()).collect::<Vec<_>>() {
@@ -168,6 +191,7 @@ impl Registry {
     pub(super) fn keep_evidence(&mut self, sightings: &Sightings) {
         for (key, sighting) in sightings {
             self.note_rewinding(key, sightings);
+            self.note_relay_log(key, sightings);
             // In maintenance, somebody may be loading a dump.
             let is_deposed = self.is_deposed(key) && self.servers[key].maintenance.is_none();
             if let Some(instance) = sighting.current().filter(|_| is_deposed) {
@@ -187,6 +211,8 @@ impl Registry {
             let before_rewind = self.before_rewind(key, sightings);
             if self.server(key).is_some_and(|server| server.before_rewind != before_rewind) {
                 self.edit_if_known(key, |server| server.before_rewind = before_rewind);
+            }
+            if self.is_rewind_accepted(key, sighting) {
                 self.accept_rewind(key, sighting.seen_ms);
             }
             let Some((server, instance)) = self.server(key).zip(sighting.instance.as_ref()) else { continue };

@@ -10,6 +10,7 @@ mod documents;
 mod evidence;
 mod rebuilds;
 mod recoveries;
+mod relay_logs;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -102,6 +103,10 @@ pub struct Server {
     pub(crate) last_answer: Option<(u64, Arc<Instance>)>,
     /// While it receives nothing: since when its source has had more.
     pub(crate) lagging_since_ms: Option<u64>,
+    /// What it had received before it discarded its relay log, until it has that again or gets a different source.
+    pub(crate) discarded: Option<Gtids>,
+    /// In a durable cluster: a time after its last start at which it had received all that its source had.
+    pub(crate) caught_up_ms: Option<u64>,
     /// A channel that a failed recovery or refactoring may have left stopped, which is then started at the first
     /// chance.
     pub left_stopped: Option<String>,
@@ -188,6 +193,10 @@ pub struct Cluster {
     /// Whether that has ever held. From then on, it holds even if no replica can acknowledge.
     #[serde(default)]
     pub(crate) has_met_requirement: bool,
+    /// For how many replicas commits waited with a long timeout when its primary last took writes. All observers may restart
+    /// while that one is down.
+    #[serde(default)]
+    pub(crate) durable_wait_count: Option<u32>,
     /// The `server_id` of each `server_uuid` that its primaries have had. A restored server may have a new UUID.
     #[serde(default)]
     pub(crate) origins: BTreeMap<String, u32>,

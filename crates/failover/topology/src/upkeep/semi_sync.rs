@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::Chore;
-use crate::{Action, Cluster, Duty, Instance, InstanceKey, Picture, Policy, Task, Thread};
+use crate::{Action, Cluster, Doubt, Duty, Instance, InstanceKey, Picture, Policy, Task, Thread};
 
 fn task(key: &InstanceKey, action: Action) -> Task {
     Task { key: key.clone(), actions: vec![action] }
@@ -15,13 +15,6 @@ fn replicas<'a>(
     picture: &'a Picture,
 ) -> impl Iterator<Item = (&'a InstanceKey, &'a Instance)> + use<'a> {
     picture.replicas(key).iter().filter_map(|key| Some((key, picture.current(key)?)))
-}
-
-/// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.
-fn may_acknowledge(key: &InstanceKey, instance: &Instance, picture: &Picture) -> bool {
-    instance.semi_sync.is_available
-        && instance.labels.semi_sync_priority != Some(0)
-        && picture.doubt(key, Duty::Lend).is_none()
 }
 
 /// Better replicas come first.
@@ -52,13 +45,15 @@ fn restore(cluster: &Cluster, picture: &Picture) -> Option<Task> {
 fn require(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Vec<Task>> {
     let sync = &picture.current(&cluster.primary).filter(|it| it.group.is_none())?.semi_sync;
     let working = replicas(&cluster.primary, picture).filter(|(_, it)| it.is_replicating());
-    let (fit, unfit): (Vec<_>, Vec<_>) = working.partition(|(key, it)| may_acknowledge(key, it, picture));
+    let (fit, unfit): (Vec<_>, Vec<_>) = working.partition(|(key, _)| picture.may_acknowledge(key));
     let has_enough =
         fit.iter().filter(|(_, it)| it.semi_sync.is_replica_active).count() >= sync.wait_count.max(1) as usize;
     let is_due = has_enough || cluster.has_met_requirement;
     let wants_more = !(has_enough && policy.enforces_semi_sync_count);
     let idle = fit.iter().filter(|(_, it)| !it.semi_sync.is_replica_active && wants_more);
-    let worthless = unfit.iter().filter(|(_, it)| it.semi_sync.is_replica_enabled && is_due);
+    // An errant replica has every commit, and force can promote it. That is better than stopping all writes.
+    let is_last_resort = |key| !has_enough && picture.doubt(key, Duty::Lend) == Some(Doubt::Errant);
+    let worthless = unfit.iter().filter(|(key, it)| it.semi_sync.is_replica_enabled && is_due && !is_last_resort(key));
     let mut tasks: Vec<_> = idle.map(|(key, _)| task(key, Action::SetSemiSyncReplica(true))).collect();
     tasks.extend(worthless.map(|(key, _)| task(key, Action::SetSemiSyncReplica(false))));
     if sync.is_available && !sync.is_required() && is_due {
@@ -94,9 +89,8 @@ pub(super) fn unlock(key: &InstanceKey, picture: &Picture) -> Option<(Chore, Tas
     if replicas(key, picture).filter(has_all).count() >= primary.semi_sync.wait_count.max(1) as usize {
         return Some((Chore::ReleaseCommits, task(key, Action::ReleaseCommits)));
     }
-    let spare = replicas(key, picture).filter(|(key, it)| {
-        it.is_replicating() && may_acknowledge(key, it, picture) && !it.semi_sync.is_replica_active
-    });
+    let spare = replicas(key, picture)
+        .filter(|(key, it)| it.is_replicating() && picture.may_acknowledge(key) && !it.semi_sync.is_replica_active);
     let (best, _) = spare.min_by_key(|(key, it)| rank(key, it, picture))?;
     Some((Chore::SemiSync, task(best, Action::SetSemiSyncReplica(true))))
 }

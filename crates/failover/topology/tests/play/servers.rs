@@ -87,7 +87,11 @@ impl Described {
                     .iter_mut()
                     .for_each(|it| (it.has_filters, it.filters) = (!value.is_empty(), value.to_owned()));
             }
-            "events" => it.events = Events { is_scheduler_on: true, enabled: vec![("app".into(), value.into())] },
+            "events" => {
+                it.events =
+                    Events { is_scheduler_on: true, enabled: vec![("app".into(), value.into())], listed_s: None }
+            }
+            "binlog-filters" => it.binlog.as_mut().unwrap().filters = Some(value.to_owned()),
             "hung" => self.fail(Symptom::Hung, value),
             "unresolved" => self.fail(Symptom::Untried, value),
             "locked" => it.writes = Writes::Blocked,
@@ -256,6 +260,7 @@ fn set_channel(channel: &mut Channel, name: &str, value: &str) {
         "broken" => (channel.applier, channel.applier_error) = (Thread::Stopped, error(1062)),
         "detached" => (channel.detached_from, channel.receiver) = (channel.source.take(), Thread::Stopped),
         "our-account" => channel.has_our_account = true,
+        "ignores" => _ = channel.options.insert("IGNORE_SERVER_IDS".to_owned(), value.to_owned()),
         "filtered" => channel.has_filters = true,
         "delay" => channel.delay_s = value.parse().unwrap(),
         "lag" => channel.lag_s = value.parse().ok(),
