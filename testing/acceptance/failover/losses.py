@@ -3,7 +3,7 @@
 import time
 
 from commands import Operator
-from databases import LAX, Database, wait
+from databases import FLAVOR, LAX, Database, wait
 from pitfalls import findings, is_alarmed, last_recovery, make_semi_sync, take_over
 from reports import session_after, stop_writing
 from scenarios import at
@@ -167,3 +167,16 @@ def restore_is_accepted(stage: Stage, primary: Database, *_: Database) -> None:
     stage.writers.start(primary)
     stage.stays(primary)
     assert not stage.dig("replica")
+
+
+@scenario(applies=IS_LONG)
+def primary_resets_its_binlog(stage: Stage, primary: Database, *_: Database) -> None:
+    """Its replicas show no error, and skip its next transactions."""
+    stage.writers.write(primary, 100)
+    stage.begin()
+    stop_writing(stage, primary)
+    primary.run("RESET BINARY LOGS AND GTIDS" if FLAVOR in ("mysql", "mysql-9") else "RESET MASTER")
+    stage.writers.write(primary, 10)
+    wait(lambda: "ErrantReplica" in findings(stage) and not stage.dig("replica"), "they are out of service")
+    assert Operator(stage).attempt(f"graceful-master-takeover-auto -alias {ALIAS}").returncode == 1
+    assert primary.is_writable()

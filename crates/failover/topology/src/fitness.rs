@@ -197,8 +197,17 @@ impl Picture {
 
     /// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.
     pub(crate) fn may_acknowledge(&self, key: &InstanceKey) -> bool {
+        self.offers_acknowledgements(key) && self.doubt(key, Duty::Lend).is_none()
+    }
+
+    /// Whether a replica gets every commit, but only force would promote it. Its acknowledgements are better than no writes.
+    pub(crate) fn is_last_resort(&self, key: &InstanceKey) -> bool {
+        self.offers_acknowledgements(key)
+            && matches!(self.doubt(key, Duty::Lend), Some(Doubt::FilteredBinlog | Doubt::Errant))
+    }
+
+    fn offers_acknowledgements(&self, key: &InstanceKey) -> bool {
         self.current(key).is_some_and(|it| it.semi_sync.is_available && it.labels.semi_sync_priority != Some(0))
-            && self.doubt(key, Duty::Lend).is_none()
     }
 
     /// Whether an operator has said that it must never be promoted.

@@ -247,8 +247,14 @@ impl Entry {
         let Some((before, after)) = old.binlog.as_ref().zip(new.binlog.as_ref()) else { return };
         let has_gone_back = !after.position.file.is_empty() && after.position < before.position;
         let is_same_process = old.identity == new.identity && new.uptime_s > (now_ms - arrived_ms).div_ceil(1_000);
-        if has_gone_back && is_same_process && !old.is_read_only && new.has_less_than(&old) {
+        if !has_gone_back || !is_same_process || old.is_read_only {
+            return;
+        }
+        if new.has_less_than(&old) {
             self.sighting.reset_ms = Some(at_ms);
+        } else {
+            // A probe reads the GTIDs first, and the reset may come in between.
+            self.baseline = Some((arrived_ms, old));
         }
     }
 

@@ -92,7 +92,7 @@ impl Review {
         let replicas = picture.replicas(&cluster.primary).iter().chain(picture.replicas(key));
         let able = replicas.filter(|it| {
             let can_follow = picture.current(it).is_some_and(|it| it.obstacle_to_following(successor).is_none());
-            can_follow && picture.may_acknowledge(it)
+            can_follow && (picture.may_acknowledge(it) || picture.is_last_resort(it))
         });
         if able.count() < successor.semi_sync.wait_count.max(1) as usize {
             self.problems.push(format!(

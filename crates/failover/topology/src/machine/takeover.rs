@@ -111,6 +111,9 @@ impl Recovery {
         self.learn(round);
         let Some(successor) = self.successor.clone() else { return Err("no successor was chosen".to_owned()) };
         let candidate = round.seen(&successor).ok_or_else(|| format!("{successor} does not answer"))?;
+        if candidate.executed.written_on(&primary.uuid, primary.server_id).beyond(&primary.executed) > 0 {
+            return Err(format!("{successor} has GTIDs that {} has lost, so they can't be compared", self.failed));
+        }
         let end = primary.binlog.as_ref().map(|binlog| &binlog.position);
         let has_all = |key, instance: &Instance| {
             let channel = instance.channel_named(&self.members[key].channel);

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::Chore;
-use crate::{Action, Cluster, Doubt, Duty, Instance, InstanceKey, Picture, Policy, Task, Thread};
+use crate::{Action, Cluster, Instance, InstanceKey, Picture, Policy, Task, Thread};
 
 fn task(key: &InstanceKey, action: Action) -> Task {
     Task { key: key.clone(), actions: vec![action] }
@@ -50,10 +50,12 @@ fn require(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<Vec<
         fit.iter().filter(|(_, it)| it.semi_sync.is_replica_active).count() >= sync.wait_count.max(1) as usize;
     let is_due = has_enough || cluster.has_met_requirement;
     let wants_more = !(has_enough && policy.enforces_semi_sync_count);
-    let idle = fit.iter().filter(|(_, it)| !it.semi_sync.is_replica_active && wants_more);
-    // An errant replica has every commit, and force can promote it. That is better than stopping all writes.
-    let is_last_resort = |key| !has_enough && picture.doubt(key, Duty::Lend) == Some(Doubt::Errant);
-    let worthless = unfit.iter().filter(|(key, it)| it.semi_sync.is_replica_enabled && is_due && !is_last_resort(key));
+    let (spare, unfit): (Vec<_>, Vec<_>) =
+        unfit.into_iter().partition(|(key, _)| !has_enough && picture.is_last_resort(key));
+    let needs_spares = is_due && fit.len() < sync.wait_count.max(1) as usize;
+    let wanted = fit.iter().chain(spare.iter().filter(|_| needs_spares));
+    let idle = wanted.filter(|(_, it)| !it.semi_sync.is_replica_active && wants_more);
+    let worthless = unfit.iter().filter(|(_, it)| it.semi_sync.is_replica_enabled && is_due);
     let mut tasks: Vec<_> = idle.map(|(key, _)| task(key, Action::SetSemiSyncReplica(true))).collect();
     tasks.extend(worthless.map(|(key, _)| task(key, Action::SetSemiSyncReplica(false))));
     if sync.is_available && !sync.is_required() && is_due {
