@@ -37,12 +37,14 @@ class Operator:
         self.used.add(line.split()[0])
         command = [*DIE_WITH_PARENT, QUORATE_BIN, "failover", *shlex.split(line, comments=True)]
         options = {"env": self.environment, "capture_output": True, "text": True, "timeout": 2 * SECONDS_MAX}
-        return wait(lambda: not NOT_NOW.search((it := subprocess.run(command, **options)).stderr) and it, line)
+        # `api` and `api-post` print a refusal like any other answer.
+        is_put_off = lambda it: it.returncode != 0 and NOT_NOW.search(it.stderr or it.stdout)
+        return wait(lambda: not is_put_off(it := subprocess.run(command, **options)) and it, line)
 
     def __call__(self, line: str) -> list[str]:
         """The lines that a command prints. It must succeed."""
         ended = self.attempt(line)
-        assert ended.returncode == 0, f"{line}: {ended.stderr}"
+        assert ended.returncode == 0, f"{line}: {ended.stderr or ended.stdout}"
         return ended.stdout.splitlines()
 
     def prints(self, line: str, *expected) -> None:

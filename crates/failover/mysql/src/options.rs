@@ -2,7 +2,7 @@
 //!
 //! They travel through the registry, so a value is checked against its kind when it goes into a statement.
 
-use quorate_topology::ChannelOptions;
+use quorate_topology::{BinlogFilters, ChannelOptions};
 
 use self::Kind::{Account, Ids, Number, Switch, Text, Word};
 use crate::dialect::{ChannelOption, literal};
@@ -115,21 +115,18 @@ pub(crate) fn ids(list: &str) -> impl Iterator<Item = u32> {
 
 /// A text that is equal for equal filters, and empty for none. `rules` gives the list for each kind of filter.
 pub(crate) fn filters<'a>(rules: impl Fn(&str) -> &'a str) -> String {
-    normalized(&FILTERS, rules)
-}
-
-/// The filters in the status of a binary log, in the form of [`filters`].
-pub(crate) fn binlog_filters(status: Row) -> String {
-    normalized(&["binlog_do_db", "binlog_ignore_db"], |name| status.get(name))
-}
-
-fn normalized<'a>(names: &[&str], rules: impl Fn(&str) -> &'a str) -> String {
-    let kinds = names.iter().filter(|name| !rules(name).is_empty()).map(|name| {
+    let kinds = FILTERS.into_iter().filter(|name| !rules(name).is_empty()).map(|name| {
         let mut list: Vec<&str> = rules(name).split(',').map(str::trim).collect();
         list.sort_unstable();
         format!("{name}={}", list.join(","))
     });
     kinds.collect::<Vec<_>>().join(" ")
+}
+
+/// The filters in the status of a binary log.
+pub(crate) fn binlog_filters(status: Row) -> BinlogFilters {
+    let list = |name| status.text(name).split_terminator(',').map(str::to_owned).collect();
+    BinlogFilters { only: list("binlog_do_db"), ignored: list("binlog_ignore_db") }
 }
 
 #[cfg(test)]

@@ -158,6 +158,8 @@ pub enum Action {
     KillRemoteClients,
     /// Like [`Action::KillClients`], but only if a lock such as a backup's holds up all writes. MariaDB does not say who has it.
     BreakGlobalLock,
+    /// Kills the sessions that send the binary log to these host names or addresses.
+    DisconnectReplicas(Vec<String>),
     /// Kills the statement of one session.
     Kill(u64),
     /// Changes nothing. Returns a line with the statement that grants what our account lacks, if it lacks anything.

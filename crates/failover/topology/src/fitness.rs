@@ -177,15 +177,15 @@ impl Picture {
         above.any(|server| ignored.split(',').any(|id| id.trim().parse() == Ok(server.server_id)))
     }
 
-    /// A primary whose commits wait doesn't show its filters. Then all servers that do must agree.
+    /// A primary whose commits wait doesn't show its filters. Then it is compared with all servers that do.
     fn has_own_binlog_filters(&self, key: &InstanceKey, instance: &Instance) -> bool {
         let own = instance.binlog_filters().filter(|filters| !filters.is_empty());
         let Some((own, cluster)) = own.and_then(|own| Some((own, self.registry.cluster_of(key)?))) else {
             return false;
         };
-        let differs = |key| Some(self.instance(key)?.binlog_filters()? != own);
-        differs(&cluster.primary)
-            .unwrap_or_else(|| self.registry.servers_of(cluster.id).any(|(key, _)| differs(key) == Some(true)))
+        let logs_more = |key| Some(own.are_stricter_than(self.instance(key)?.binlog_filters()?));
+        logs_more(&cluster.primary)
+            .unwrap_or_else(|| self.registry.servers_of(cluster.id).any(|(key, _)| logs_more(key) == Some(true)))
     }
 
     /// What a primary was seen to have, if it has come back with less. It must take no writes, which would use those GTIDs
@@ -193,21 +193,6 @@ impl Picture {
     pub(crate) fn before_rewind(&self, key: &InstanceKey) -> Option<Gtids> {
         let is_accepted = self.registry.server(key)?.maintenance.is_some();
         self.registry.before_rewind(key, &self.sightings).filter(|_| !is_accepted)
-    }
-
-    /// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.
-    pub(crate) fn may_acknowledge(&self, key: &InstanceKey) -> bool {
-        self.offers_acknowledgements(key) && self.doubt(key, Duty::Lend).is_none()
-    }
-
-    /// Whether a replica gets every commit, but only force would promote it. Its acknowledgements are better than no writes.
-    pub(crate) fn is_last_resort(&self, key: &InstanceKey) -> bool {
-        self.offers_acknowledgements(key)
-            && matches!(self.doubt(key, Duty::Lend), Some(Doubt::FilteredBinlog | Doubt::Errant))
-    }
-
-    fn offers_acknowledgements(&self, key: &InstanceKey) -> bool {
-        self.current(key).is_some_and(|it| it.semi_sync.is_available && it.labels.semi_sync_priority != Some(0))
     }
 
     /// Whether an operator has said that it must never be promoted.

@@ -146,9 +146,35 @@ pub struct Binlog {
     pub row_image: String,
     /// Whether it also has what was replicated (`log_replica_updates`).
     pub has_replicated: bool,
-    /// `binlog_do_db` and `binlog_ignore_db`, in a form that is equal for equal ones. Unknown whenever its end is.
+    /// The databases that it has. Unknown whenever its end is.
     #[serde(default)]
-    pub filters: Option<String>,
+    pub filters: Option<BinlogFilters>,
+}
+
+/// Which databases a binary log has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BinlogFilters {
+    /// `binlog_do_db`. If there is any, the other list has no effect.
+    pub only: Vec<String>,
+    /// `binlog_ignore_db`.
+    pub ignored: Vec<String>,
+}
+
+impl BinlogFilters {
+    /// Whether everything is logged.
+    pub fn is_empty(&self) -> bool {
+        self.only.is_empty() && self.ignored.is_empty()
+    }
+
+    /// Whether they leave out a database that `other` logs.
+    pub(crate) fn are_stricter_than(&self, other: &Self) -> bool {
+        let mut named = self.ignored.iter().chain(&other.only);
+        (other.only.is_empty() && !self.only.is_empty()) || named.any(|name| other.logs(name) && !self.logs(name))
+    }
+
+    fn logs(&self, database: &String) -> bool {
+        if self.only.is_empty() { !self.ignored.contains(database) } else { self.only.contains(database) }
+    }
 }
 
 /// How changes are logged. A server that logs can only replicate from one with the same or an earlier format.
@@ -468,8 +494,8 @@ impl Instance {
     }
 
     /// What its binary log leaves out; `None` if that is unknown.
-    pub(crate) fn binlog_filters(&self) -> Option<&str> {
-        self.binlog.as_ref()?.filters.as_deref()
+    pub(crate) fn binlog_filters(&self) -> Option<&BinlogFilters> {
+        self.binlog.as_ref()?.filters.as_ref()
     }
 
     /// The transactions that were first committed here.

@@ -19,6 +19,7 @@
 //! - No server is made writable while a different one is known to take writes, and each promotion says what it loses.
 //! - Whatever a recovery asks for may be done twice, so the next leader can repeat the last step.
 
+mod acknowledgers;
 mod analysis;
 mod assignment;
 mod databases;

@@ -63,7 +63,12 @@ impl Review {
         }
         let rebuild = format!("quorate failover rebuild -i {key}");
         if let Some(doubt) = picture.doubt(key, Duty::Follow) {
-            self.risks.push(format!("{key}: {doubt}. Remedy: {rebuild}"));
+            let by_hand = if doubt == Doubt::Diverged {
+                ", or reconnect it during a maintenance if its data is right"
+            } else {
+                ""
+            };
+            self.risks.push(format!("{key}: {doubt}. Remedy: {rebuild}{by_hand}"));
         }
         if let Some(doubt @ Doubt::IgnoresSource) = picture.doubt(key, Duty::Read) {
             self.problems.push(format!("{key}: {doubt}, so it skips writes. Remedy: {rebuild}"));
@@ -127,6 +132,12 @@ impl Review {
                 "require_semi_sync does not hold yet. Remedy: load the plugins, and add a replica that can be promoted"
                     .to_owned(),
             );
+        }
+        for replica in picture.silent_acknowledgers(cluster) {
+            problem(format!(
+                "{replica} does not answer, but may be acknowledging commits, so a failover may wait for it. Remedy: if it is \
+                 down, kill its Binlog Dump thread here"
+            ));
         }
         for replica in picture.replicas(key).iter().filter(|_| sync.is_source_enabled) {
             let acknowledges = picture.current(replica).is_some_and(|it| it.semi_sync.is_replica_active);

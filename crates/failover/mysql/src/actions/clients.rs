@@ -81,6 +81,15 @@ impl Actor<'_> {
         }
     }
 
+    pub(super) async fn disconnect_replicas(&mut self, hosts: &[String]) -> Outcome {
+        let list = self.connection.query(SESSIONS).await?;
+        for sender in sessions(&list).filter(|it| it.is_sender() && hosts.iter().any(|host| host == it.host())) {
+            kill(&mut self.connection, sender.id()).await?;
+            self.notes.push(format!("killed {}", sender.name()));
+        }
+        Ok(())
+    }
+
     pub(super) async fn break_global_lock(&mut self) -> Outcome {
         const LOCK_WAIT_TIMEOUT: u16 = 1205;
         // This changes nothing, but asks for the lock that any write needs.

@@ -147,6 +147,7 @@ impl Actor<'_> {
             Action::DisableEvents => self.disable_events().await,
             Action::KillClients => self.kill_clients().await,
             Action::KillRemoteClients => self.kill_clients_where(|it| it.is_remote()).await,
+            Action::DisconnectReplicas(hosts) => self.disconnect_replicas(hosts).await,
             Action::BreakGlobalLock => self.break_global_lock().await,
             Action::Kill(id) => self.connection.run(&format!("KILL QUERY {id}")).await,
             Action::ReviewPrivileges => self.review_privileges().await,

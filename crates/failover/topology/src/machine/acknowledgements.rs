@@ -67,9 +67,9 @@ impl Commits<'_> {
         if self.picture.current(key).is_none() {
             (self.may_acknowledge(key) && !self.has_left_in_time(key)).then_some("does not answer")
         } else if self.has_restarted(key) {
-            // A restart may also have turned its acknowledgements off. Only the primary's count rules that out.
-            let are_all_found =
-                self.acknowledgers().filter(|it| !self.has_restarted(it)).count() >= self.sync.clients.max(1) as usize;
+            // It may have acknowledged for too short a time to be seen. Only the primary's count rules that out.
+            let are_all_found = self.picture.acknowledgers(self.primary).filter(|it| !self.has_restarted(it)).count()
+                >= self.sync.clients.max(1) as usize;
             (self.may_acknowledge(key) || !are_all_found).then_some("has restarted")
         } else {
             let discarded = self.picture.registry.discarded(key, &self.picture.sightings)?;
@@ -78,14 +78,10 @@ impl Commits<'_> {
         }
     }
 
+    /// Whether it was set to acknowledge at any time at which the candidate may have missed a commit.
     fn may_acknowledge(&self, key: &InstanceKey) -> bool {
-        self.picture.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
-    }
-
-    /// The replicas that answer and acknowledge.
-    fn acknowledgers(&self) -> impl Iterator<Item = &InstanceKey> {
-        let replicas = self.picture.replicas(self.primary).iter();
-        replicas.filter(|key| self.picture.current(key).is_some() && self.may_acknowledge(key))
+        let until_ms = self.picture.registry.server(key).and_then(|server| server.acknowledged_until_ms);
+        until_ms > self.safe_until_ms || self.picture.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
     }
 
     /// Whether a silent replica was gone before any commit that the candidate lacks. Its silence is no proof, since it may
@@ -96,10 +92,7 @@ impl Commits<'_> {
         let was_silent = silent_since_ms.is_some_and(|since_ms| {
             Some(since_ms) < self.safe_until_ms && sightings.get(key).is_none_or(|it| it.seen_ms <= since_ms)
         });
-        let mut connected = self.picture.instance(self.primary).into_iter().flat_map(|it| &it.replicas);
-        was_silent
-            && !connected.any(|name| registry.canonical(name) == key)
-            && self.acknowledgers().count() >= self.sync.clients as usize
+        was_silent && !self.picture.is_still_connected(key, self.primary, &self.sync)
     }
 
     /// Whether a replica may have restarted after a commit that the candidate lacks. That may discard its relay log.

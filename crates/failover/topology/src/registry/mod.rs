@@ -105,6 +105,8 @@ pub struct Server {
     pub(crate) lagging_since_ms: Option<u64>,
     /// What it had received before it discarded its relay log, until it has that again or gets a different source.
     pub(crate) discarded: Option<Gtids>,
+    /// Until when it may have acknowledged commits; `u64::MAX` while it does. A restart or a repair may turn that off.
+    pub(crate) acknowledged_until_ms: Option<u64>,
     /// In a durable cluster: a time after its last start at which it had received all that its source had.
     pub(crate) caught_up_ms: Option<u64>,
     /// A channel that a failed recovery or refactoring may have left stopped, which is then started at the first

@@ -178,8 +178,9 @@ impl Registry {
                 Fate::Stray | Fate::Lost if self.is_deposed(key) || member.is_foreign || recovery.failure.is_some() => {
                 }
                 Fate::Stray | Fate::Lost => {
-                    let left_at =
-                        self.server(&recovery.failed).map(|it| it.server_id).zip(recovery.promoted_with.clone());
+                    let may_have_lost = recovery.kind != Kind::Takeover || recovery.lost_transactions > 0;
+                    let kept = recovery.promoted_with.clone().filter(|_| may_have_lost);
+                    let left_at = self.server(&recovery.failed).map(|it| it.server_id).zip(kept);
                     self.edit_if_known(key, |server| {
                         (server.standing, server.left_at) = (Standing::Stray(member.channel.clone()), left_at);
                     });

@@ -34,8 +34,16 @@ impl Registry {
         let is_outdated = is_durable && sighting.may_have_started_after(noted_ms);
         let caught_up_ms = is_outdated.then(last_caught_up_ms).flatten().or(server.caught_up_ms);
         let discarded = self.discarded(key, sightings).cloned();
-        if discarded != server.discarded || caught_up_ms != server.caught_up_ms {
+        let until_ms = match instance.semi_sync.is_replica_enabled {
+            true => Some(u64::MAX),
+            false => server.acknowledged_until_ms.map(|until_ms| until_ms.min(sighting.seen_ms)),
+        };
+        if discarded != server.discarded
+            || caught_up_ms != server.caught_up_ms
+            || until_ms != server.acknowledged_until_ms
+        {
             self.edit_if_known(key, |server| {
+                server.acknowledged_until_ms = until_ms;
                 server.discarded = discarded;
                 server.caught_up_ms = caught_up_ms;
             });

@@ -39,6 +39,8 @@ pub enum Chore {
     SemiSync,
     /// Enough of them have received the commits that wait.
     ReleaseCommits,
+    /// The primary still has the connection of one that is down. It would notice only after many minutes.
+    DisconnectReplica,
 }
 
 impl Chore {
@@ -57,6 +59,7 @@ impl Chore {
             Self::MakeWritable => "make-writable",
             Self::SemiSync => "adjust-semi-sync",
             Self::ReleaseCommits => "release-commits",
+            Self::DisconnectReplica => "disconnect-replica",
         }
     }
 
@@ -67,7 +70,9 @@ impl Chore {
             Self::Evict => 500,
             Self::Adopt | Self::Restart | Self::AllowPrivilegedWrites | Self::MakeReadOnly => 2_000,
             Self::Reconnect | Self::Retry => 30_000,
-            Self::Rejoin | Self::MakeWritable | Self::SemiSync | Self::ReleaseCommits => 10_000,
+            Self::Rejoin | Self::MakeWritable | Self::SemiSync | Self::ReleaseCommits | Self::DisconnectReplica => {
+                10_000
+            }
         }
     }
 }
@@ -106,6 +111,11 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
     for cluster in registry.clusters().filter(|it| it.requires_semi_sync || it.awaits_semi_sync) {
         let tasks = semi_sync::keep(cluster, picture, policy).into_iter().filter(|task| is_free(&task.key));
         chores.extend(tasks.map(|task| (Chore::SemiSync, task)));
+    }
+    for cluster in registry.clusters() {
+        let task = semi_sync::disconnect_dead(cluster, picture);
+        let task = task.filter(|task| cluster.is_selected(&policy.recover_primaries) && is_free(&task.key));
+        chores.extend(task.map(|task| (Chore::DisconnectReplica, task)));
     }
     chores
 }

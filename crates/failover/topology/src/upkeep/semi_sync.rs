@@ -3,7 +3,10 @@
 use std::cmp::Reverse;
 
 use super::Chore;
-use crate::{Action, Cluster, Instance, InstanceKey, Picture, Policy, Task, Thread};
+use crate::{Action, Cluster, Instance, InstanceKey, Picture, Policy, Task, Thread, Verdict};
+
+/// For how long a replica that is down is disconnected from its primary. One that keeps returning is only cut off from us.
+const DISCONNECT_MS: u64 = 30_000;
 
 fn task(key: &InstanceKey, action: Action) -> Task {
     Task { key: key.clone(), actions: vec![action] }
@@ -105,4 +108,19 @@ pub(super) fn drop_surplus(key: &InstanceKey, picture: &Picture) -> Option<(Chor
     let has_surplus = active.len() > picture.current(key)?.semi_sync.wait_count as usize;
     let (worst, _) = active.into_iter().max_by_key(|(key, it)| rank(key, it, picture)).filter(|_| has_surplus)?;
     Some((Chore::SemiSync, task(worst, Action::SetSemiSyncReplica(false))))
+}
+
+/// Has a primary drop the replicas that are down, so that a failover need not wait for them. One that lives reconnects.
+pub(super) fn disconnect_dead(cluster: &Cluster, picture: &Picture) -> Option<Task> {
+    let hosts_of = |key: &InstanceKey| {
+        let last = picture.registry.server(key).and_then(|server| server.address.as_ref());
+        let addresses = last.iter().flat_map(|last| &last.addresses).map(ToString::to_string);
+        addresses.chain([key.host().to_owned()]).collect::<Vec<_>>()
+    };
+    let has_just_died = |key: &&InstanceKey| matches!(picture.verdict(key), Verdict::Down(_, since_ms) if picture.now_ms < since_ms + DISCONNECT_MS);
+    let mut hosts: Vec<_> = picture.silent_acknowledgers(cluster).filter(has_just_died).flat_map(hosts_of).collect();
+    // The process list doesn't tell replicas on one host apart.
+    hosts.retain(|host| replicas(&cluster.primary, picture).all(|(key, _)| !hosts_of(key).contains(host)));
+    let is_due = !hosts.is_empty() && picture.acknowledgers(&cluster.primary).next().is_some();
+    is_due.then(|| task(&cluster.primary, Action::DisconnectReplicas(hosts)))
 }

@@ -91,7 +91,10 @@ impl Described {
                 it.events =
                     Events { is_scheduler_on: true, enabled: vec![("app".into(), value.into())], listed_s: None }
             }
-            "binlog-filters" => it.binlog.as_mut().unwrap().filters = Some(value.to_owned()),
+            "binlog-filters" => {
+                let ignored = value.split(',').map(str::to_owned).collect();
+                it.binlog.as_mut().unwrap().filters = Some(BinlogFilters { only: Vec::new(), ignored });
+            }
             "hung" => self.fail(Symptom::Hung, value),
             "unresolved" => self.fail(Symptom::Untried, value),
             "locked" => it.writes = Writes::Blocked,
