@@ -38,8 +38,8 @@ pub(super) fn close(
         return None;
     }
     let mut actions = match server.maintenance {
-        // The session of whoever is loading it must live.
-        Some(_) if last.is_some_and(|it| it.is_read_only) => Vec::new(),
+        // A fence would kill the session that is loading it, or break the applier that is being started.
+        _ if is_spared && last.is_some_and(|it| it.is_read_only) => Vec::new(),
         Some(_) => vec![Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients],
         None => fence(),
     };
