@@ -1,13 +1,17 @@
 """Ways to end up with two writers."""
 
+import contextlib
 import shutil
 import time
 
 import manual
+import pymysql
 from commands import Operator
 from databases import IS_MARIADB, Database, wait
-from pitfalls import findings
-from stage import QUIET_SECONDS, Stage, scenario
+from lib.network import split
+from partitions import hold_lease
+from pitfalls import findings, make_semi_sync
+from stage import IS_LONG, QUIET_SECONDS, Stage, scenario
 
 # Long enough for each observer to give up on more probes than the server allows.
 FROZEN_SECONDS = 15
@@ -83,3 +87,36 @@ def galera_node_stops(stage: Stage, first: Database, second: Database, replica: 
     first.stop()
     stage.writers.first_row(time.monotonic() + QUIET_SECONDS)
     assert stage.writers.primaries() == [second] and not replica.is_writable()
+
+
+@scenario("--max-connections=30", applies=IS_LONG)
+def full_primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
+    """Privileged clients take every connection, including the reserved one. The agent has kept its own."""
+    stage.begin()
+    hold_lease(stage, old)
+    sessions = []
+
+    def is_replaced() -> bool:
+        with contextlib.suppress(pymysql.Error):
+            sessions.append(old.connect("admin"))
+        return stage.published() not in (old.key, None)
+
+    stage.network.set_faults(split({old.name}, stage.network.hosts.keys() - {old.name}))
+    wait(is_replaced, "it is replaced")
+    new = stage.successor(old, time.monotonic() + 1)
+    assert stage.writers.primaries() == [old, new], "never two at once"
+
+
+@scenario(applies=IS_LONG)
+def fence_releases_waiting_commits(stage: Stage, old: Database, *replicas: Database) -> None:
+    """That turns semi-synchronous replication off for a moment. Privileged clients must not commit in it."""
+    make_semi_sync(old, *replicas)
+    stage.begin()
+    stage.writers.start(*[old] * 8)
+    stage.writers.start(*[old] * 4, user="admin")
+    faults = split({old.name}, stage.network.hosts.keys() - {old.name})
+    new = stage.successor(old, stage.strike(old, lambda: stage.network.set_faults(faults)))
+    stage.network.heal()
+    wait(lambda: not old.is_writable(), "it is fenced")
+    stage.writers.first_row(time.monotonic() + 2)
+    stage.count(new, may_lose=False, apart=(old,))
