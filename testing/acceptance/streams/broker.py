@@ -92,10 +92,10 @@ class Broker:
             producer.produce(topic, value, **fields)
         assert producer.flush(SECONDS_MAX) == 0
 
-    def read(self, topic: str, at_least: int) -> list[Message]:
-        """All committed records of a topic with one partition, once there are so many."""
+    def read(self, topic: str, at_least: int, partition: int = 0) -> list[Message]:
+        """All committed records of one partition, once there are so many."""
         consumer = Consumer(self.client | {"group.id": "test", "enable.auto.commit": False, "enable.partition.eof": True})
-        consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
+        consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING)])
         records, deadline = [], time.monotonic() + SECONDS_MAX
         while (message := consumer.poll(max(0, deadline - time.monotonic()))) is not None:
             if not message.error():

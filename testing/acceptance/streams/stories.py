@@ -1,5 +1,6 @@
 """What the connectors must survive, and what they must refuse."""
 
+import itertools
 import os
 import pathlib
 import random
@@ -53,7 +54,11 @@ def only_committed_transactions_are_read(broker: Broker) -> None:
 
 
 def kills_of_the_process_and_of_the_broker_double_and_lose_nothing(broker: Broker) -> None:
-    relay, producer, minutes = Relay(broker, "kills", partitions=3), broker.producer(), 0
+    relay = Relay(broker, "kills", partitions=3)
+    # Idempotence alone doesn't keep this producer's records unique and in order across a restart of the broker. So it sends
+    # one request at a time, and none is under way when the broker is killed.
+    producer = broker.producer({"max.in.flight": "1"})
+    minutes = 0
 
     def add_minute() -> None:
         nonlocal minutes
@@ -76,6 +81,7 @@ def kills_of_the_process_and_of_the_broker_double_and_lose_nothing(broker: Broke
         with relay.running("--follow", "reconnect.backoff.max.ms=500"):
             feed_until_it_writes()
             if kill % 8 == 1:
+                same(producer.flush(SECONDS_MAX), 0)
                 broker.kill()
                 broker.start()
                 feed_until_it_writes()
@@ -83,8 +89,13 @@ def kills_of_the_process_and_of_the_broker_double_and_lose_nothing(broker: Broke
             time.sleep(random.uniform(0, 0.05))
     same(producer.flush(SECONDS_MAX), 0)
     relay.finish()
-    by_partition = sorted(map(int, relay.copies(minutes * 60)), key=lambda second: second % 3)
-    assert by_partition == sorted(range(60, 60 + minutes * 60), key=lambda second: second % 3)
+    copies = [int(value) for value in relay.copies(minutes * 60)]
+    for partition in range(3):
+        sent = range(60 + partition, 60 + minutes * 60, 3)
+        stored = [int(record.value()) for record in broker.read(relay.source, len(sent), partition)]
+        for name, found in ("source", stored), ("target", [it for it in copies if it % 3 == partition]):
+            wrong = [pair for pair in itertools.zip_longest(found, sent) if pair[0] != pair[1]]
+            assert not wrong, f"the {name} has {len(found)} of {len(sent)} records; found and sent: {wrong[:50]}"
     same(relay.lines("minutes.csv"), [f"{minute * MINUTE_MS},60" for minute in range(1, minutes + 1)])
     same(relay.lines("rejected.log"), [])
 
