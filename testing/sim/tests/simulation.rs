@@ -52,6 +52,13 @@ fn failover_keeps_all_properties() {
     assert!(output.status.success(), "{}", text(&output));
 }
 
+/// The source of a replica dies just after a sibling of that source has purged its binary logs.
+#[test]
+fn a_replica_gets_no_source_that_has_just_purged_what_it_needs() {
+    let output = simulate(&["--failover", "--seed=573934236"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
 /// A replica that was down during the failover has the only copy of some transactions, and a lock keeps it from applying
 /// them. Rejoining would discard them.
 #[test]

@@ -281,9 +281,10 @@ fn plan_rehoming(recovery: &mut Recovery, picture: &Picture, policy: &Policy) {
     lines.iter().for_each(|line| recovery.say(picture.now_ms, line));
 }
 
-/// Whether a replica lacks, even in its relay logs, transactions that `source` can no longer send.
+/// Whether a replica lacks transactions that `source` can no longer send. Its relay log counts if it is being applied.
 fn needs_purged(replica: &Instance, source: &Instance) -> bool {
-    source.purged.beyond(&replica.received()) > 0
+    let is_applying = replica.channels.iter().all(|it| it.applier == Thread::Running && it.delay_s == 0);
+    if is_applying { source.purged.beyond(&replica.received()) > 0 } else { replica.needs_purged_logs_of(source) }
 }
 
 /// Whether a replica has yet to apply something that was written on `failed`, and that `source` could not send again.

@@ -5,7 +5,7 @@
 //! counts.
 
 use super::Round;
-use super::choice::Replica;
+use super::choice::{PURGED, Replica};
 use crate::recovery::{Fate, Kind, Member, Recovery, Step};
 use crate::{Channel, Doubt, Duty, InstanceKey, Loss, Picture, Symptom, Thread, Verdict, members};
 
@@ -98,10 +98,22 @@ impl Recovery {
         let source =
             self.successor.as_ref().and_then(|key| round.picture.current(key)).filter(|it| it.is_replicating());
         let mut received = self.live().filter_map(|(_, member)| member.received.as_ref());
-        let is_source_ready = source.is_none_or(|source| received.all(|it| it.beyond(&source.executed) == 0));
+        let is_source_ready = source.is_none_or(move |source| received.all(|it| it.beyond(&source.executed) == 0));
         match self.waited_ms(round) {
-            waited_ms if (awaited.is_empty() && is_source_ready) || waited_ms >= REHOME_TIMEOUT_MS => Step::Repoint,
+            waited_ms if (awaited.is_empty() && is_source_ready) || waited_ms >= REHOME_TIMEOUT_MS => {
+                self.leave_out_if_purged(round);
+                Step::Repoint
+            }
             waited_ms => Step::Drain(if waited_ms >= BLOCKED_MS { awaited } else { Vec::new() }),
+        }
+    }
+
+    /// A move discards what a replica has not applied, and the new source may be unable to send that again.
+    fn leave_out_if_purged(&mut self, round: &Round) {
+        let Some(source) = self.successor.as_ref().and_then(|key| round.picture.instance(key)) else { return };
+        let stuck = self.replicas(round).into_iter().filter(|it| it.instance.needs_purged_logs_of(source));
+        for key in stuck.map(|it| it.key.clone()).collect::<Vec<_>>() {
+            self.leave_out(&key, &format!("can't be moved: {PURGED}"), round);
         }
     }
 

@@ -123,12 +123,9 @@ impl Recovery {
             }),
             Step::Drain(blocked) => {
                 let unblock = if policy.kills_blockers { Action::KillBlockers } else { Action::NameBlockers };
-                let mut tasks = self.tasks(|key, member| {
+                self.tasks(|key, member| {
                     blocked.contains(key).then(|| unblock(member.channel.clone())).into_iter().collect()
-                });
-                let new_source = self.successor.iter().filter(|_| self.kind == Kind::Rehome);
-                tasks.extend(new_source.map(|key| task(key, Vec::new())));
-                tasks
+                })
             }
             Step::Borrow { candidate, donor } => {
                 let mut actions = follow_by_gtids(candidate, &self.members[candidate].channel, donor, picture);
@@ -323,9 +320,10 @@ impl Recovery {
         self.members.iter().filter(|(_, member)| member.fate != Fate::Stray)
     }
 
-    /// A task for each member that answers.
+    /// A task for each member that answers. The new source of a rehoming is probed too, since it may just have purged logs.
     fn tasks(&self, actions: impl Fn(&InstanceKey, &Member) -> Vec<Action>) -> Vec<Task> {
-        self.live().map(|(key, member)| task(key, actions(key, member))).collect()
+        let new_source = self.successor.iter().filter(|_| self.kind == Kind::Rehome).map(|key| task(key, Vec::new()));
+        self.live().map(|(key, member)| task(key, actions(key, member))).chain(new_source).collect()
     }
 
     fn member(&mut self, key: &InstanceKey) -> &mut Member {
