@@ -32,7 +32,9 @@ impl Registry {
         let primary = sightings.get(&self.cluster_of(key)?.primary)?.instance.as_ref()?;
         let beyond_kept =
             |all: &Gtids| all.select_entries(|domain, it, last| it == *origin && last > kept.last_in(domain));
-        Some(!beyond_kept(&instance.executed).is_empty() && !beyond_kept(&primary.executed).is_empty())
+        // As the primary, it may have written since its last probe.
+        let has_written = primary.server_id == *origin || !beyond_kept(&primary.executed).is_empty();
+        Some(has_written && !beyond_kept(&instance.executed).is_empty())
     }
 
     /// Those of a left-out server's transactions that a replaced primary wrote, and its successor never got.
