@@ -238,7 +238,7 @@ struct Entry {
 }
 
 impl Entry {
-    /// Notices `RESET MASTER` in the answer to a probe that began at `at_ms`.
+    /// Notices `RESET MASTER`, or a restore so quick that no probe has failed. The probe began at `at_ms`.
     fn check_for_reset(&mut self, new: &Arc<Instance>, at_ms: u64, now_ms: u64) {
         if self.baseline.as_ref().is_some_and(|(arrived_ms, _)| at_ms <= *arrived_ms) {
             return;
@@ -247,6 +247,10 @@ impl Entry {
         let Some((before, after)) = old.binlog.as_ref().zip(new.binlog.as_ref()) else { return };
         let has_gone_back = !after.position.file.is_empty() && after.position < before.position;
         let is_same_process = old.identity == new.identity && new.uptime_s > (now_ms - arrived_ms).div_ceil(1_000);
+        let is_new_process = old.identity == new.identity && !is_same_process;
+        if is_new_process && !old.is_read_only && new.has_less_than(&old) && self.sighting.rewind.is_none() {
+            self.sighting.rewind = Some(Rewind { at_ms, before: old.clone(), after: new.clone() });
+        }
         if !has_gone_back || !is_same_process || old.is_read_only {
             return;
         }
