@@ -56,6 +56,8 @@ def memory_table_after_restart(stage: Stage, old: Database, replica: Database) -
     assert replica.value(f"SELECT {own}")
     stage.api("POST", f"refresh/{at(replica)}")
     is_forecast(stage, replica)
+    # The other observers read such details every 5 s, and their answers may replace that of the refresh.
+    stage.writers.first_row(time.monotonic() + 7)
     # That is not forgotten when the binary log has rotated, and the observers have restarted.
     replica.run("FLUSH LOCAL BINARY LOGS")
     stage.writers.first_row(time.monotonic() + 1)
