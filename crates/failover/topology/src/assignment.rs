@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::observations::{ObserverId, Verdict};
+use crate::observations::ObserverId;
+use crate::sighting::Verdict;
 use crate::{GroupKind, Heartbeat, InstanceKey, LastAddress, Picture, Policy, Recovery, Standing};
 
 /// How often a server is probed while trouble with it, its source or its primary is new.

@@ -44,6 +44,7 @@ mod recovery;
 mod registry;
 mod review;
 mod setup;
+mod sighting;
 mod upkeep;
 
 pub use analysis::{Code, Counts, Finding, Remedy, Role, Warning, analyse};
@@ -55,7 +56,7 @@ pub use instance::*;
 pub use key::{DEFAULT_PORT, InstanceKey, InvalidKey};
 pub use listing::{Listing, listings};
 pub use machine::{Event, TaskResult, Work};
-pub use observations::{Observations, ObserverId, Opinion, Probed, RecordedVote, Sighting, Verdict};
+pub use observations::{Observations, ObserverId, Opinion, Probed, RecordedVote};
 pub use outage::outage;
 pub use picture::{Hearing, Picture};
 pub use policy::{ClusterFilter, Loss, Policy, Reach};
@@ -67,4 +68,5 @@ pub use registry::{
     Standing,
 };
 pub use review::{Review, review};
+pub use sighting::{Sighting, Verdict};
 pub use upkeep::{Chore, upkeep};

@@ -1,6 +1,6 @@
 //! Says whether a cluster takes writes, whatever the cause and whatever may be done about it.
 
-use crate::observations::Verdict;
+use crate::sighting::Verdict;
 use crate::{Channel, Cluster, Hearing, Picture, Policy, Symptom, Thread};
 
 /// For how long a heartbeat write that waits for a lock counts. Reports of it come once in each probe interval.

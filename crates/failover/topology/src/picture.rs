@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::observations::{Sighting, Stream, Verdict};
 use crate::registry::{ClusterId, Registry, Standing};
+use crate::sighting::{Sighting, Stream, Verdict};
 use crate::{Channel, GroupKind, Instance, InstanceKey, Policy, PromotionRule, Thread};
 
 /// How long a receiver must have been connecting, without an error, before that says something about its source.

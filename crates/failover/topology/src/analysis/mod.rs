@@ -8,8 +8,8 @@ mod warnings;
 
 pub use codes::{Code, Remedy, Warning};
 
-use crate::observations::Verdict;
 use crate::policy::is_listed;
+use crate::sighting::Verdict;
 use crate::{ClusterId, Doubt, Duty, GroupKind, Hearing, Instance, InstanceKey, Picture, Policy, Symptom, Thread};
 
 /// What is wrong with a server.

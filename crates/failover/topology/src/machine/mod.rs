@@ -28,8 +28,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use self::roll_back::is_closed;
-use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
+use crate::sighting::Verdict;
 use crate::{Action, Hindrance, Instance, InstanceKey, Picture, Policy, Symptom, Task, Writes};
 
 /// What a recovery needs done.

@@ -3,8 +3,8 @@
 use super::choice::{PURGED, Replica};
 use super::{Round, fence, task};
 use crate::instance::NEWER_SOURCE;
-use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
+use crate::sighting::Verdict;
 use crate::{Action, Duty, InstanceKey, Picture, Policy, Resume, Task};
 
 /// How long we try to make a successor writable that answers, before we take the next.

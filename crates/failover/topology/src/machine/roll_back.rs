@@ -1,8 +1,8 @@
 //! Puts everything back when a step before the promotion has failed.
 
 use super::{Round, fence, follow_by_gtids, is_spent, task};
-use crate::observations::Verdict;
 use crate::recovery::{HookKind, Kind, Member, Recovery, Step};
+use crate::sighting::Verdict;
 use crate::{Action, InstanceKey, Picture, Policy, Symptom, Task};
 
 impl Recovery {

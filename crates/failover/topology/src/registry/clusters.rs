@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::discovery::{Answering, Sightings};
 use super::{Cluster, ClusterId, Registry, Standing};
-use crate::observations::Verdict;
+use crate::sighting::Verdict;
 use crate::{Flavor, Gtids, Instance, InstanceKey, Policy, Thread};
 
 /// How many UUIDs of primaries a cluster remembers. Each restore from a backup may add one.

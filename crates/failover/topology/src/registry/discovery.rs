@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ClusterId, LOST_IN_RECOVERY, Place, Registry, Standing};
-use crate::observations::{Sighting, Verdict};
 use crate::policy::is_listed;
+use crate::sighting::{Sighting, Verdict};
 use crate::{Channel, Instance, InstanceKey, LastAddress, Policy, Thread};
 
 pub(super) type Sightings = BTreeMap<InstanceKey, Sighting>;

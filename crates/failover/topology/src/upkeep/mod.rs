@@ -8,7 +8,7 @@ mod semi_sync;
 
 use crate::analysis::{Code, Finding};
 use crate::machine::is_closed;
-use crate::observations::Verdict;
+use crate::sighting::Verdict;
 use crate::{Action, Cluster, InstanceKey, Picture, Policy, Sighting, Task};
 
 /// The reason for a task.

@@ -2,9 +2,9 @@
 
 use super::Chore;
 use crate::machine::{demote_semi_sync, unblock};
-use crate::observations::Verdict;
 use crate::picture::{CONNECTION_ERRORS, REFUSALS};
 use crate::registry::{Server, Standing};
+use crate::sighting::Verdict;
 use crate::{
     Action, Channel, Duty, Flavor, Hearing, Instance, InstanceKey, Member, Picture, Policy, Resume, Symptom, Task,
     Thread,

@@ -1,0 +1,45 @@
+//! Semi-synchronous replication, as one server reports it.
+
+use serde::{Deserialize, Serialize};
+
+/// The settings and the state of semi-synchronous replication.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SemiSync {
+    /// Whether the server has it at all.
+    pub is_available: bool,
+    /// Whether commits are to wait for replicas.
+    pub is_source_enabled: bool,
+    /// Whether they do; not after a time-out.
+    pub is_source_active: bool,
+    /// How long a commit waits at most.
+    pub timeout_ms: u64,
+    /// For how many replicas a commit waits. Always 1 for MariaDB.
+    pub wait_count: u32,
+    /// How many replicas that acknowledge are connected.
+    pub clients: u32,
+    /// How many sessions wait for them.
+    pub waiting: u32,
+    /// How many commits they have acknowledged.
+    pub acknowledged: u64,
+    /// Whether it is to acknowledge what it receives.
+    pub is_replica_enabled: bool,
+    /// Whether it does.
+    pub is_replica_active: bool,
+}
+
+impl SemiSync {
+    /// The longest timeout that all releases accept: 49 days.
+    pub const TIMEOUT_MS_MAX: u64 = u32::MAX as u64;
+
+    /// Whether the timeout is above both vendors' default. An operator who raises it wants no commit lost.
+    pub(crate) fn waits_long(&self) -> bool {
+        const DEFAULT_TIMEOUT_MS: u64 = 10_000;
+        self.timeout_ms > DEFAULT_TIMEOUT_MS
+    }
+
+    /// Whether commits wait for a replica, however long that takes.
+    pub fn is_required(&self) -> bool {
+        self.is_source_enabled && self.timeout_ms >= Self::TIMEOUT_MS_MAX
+    }
+}

@@ -1,0 +1,167 @@
+//! What the leader knows about one server: its last answer, and what has changed from one answer to the next.
+
+use std::sync::Arc;
+
+use crate::history::History;
+use crate::{Channel, Gtids, Instance, ProbeError, Symptom, Thread, Writes};
+
+/// What observers agree on about a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Verdict {
+    /// Nobody has probed it lately.
+    #[default]
+    Unknown,
+    /// Nobody has trouble with it.
+    Fine,
+    /// Somebody has had trouble with it since this time, but no majority finds it down.
+    Suspected(Symptom, u64),
+    /// A majority has found it down since this time.
+    Down(Symptom, u64),
+}
+
+/// All that is known about a server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Sighting {
+    /// Its last answer, however old.
+    pub instance: Option<Arc<Instance>>,
+    /// When the probe with that answer began; 0 for never.
+    pub seen_ms: u64,
+    /// Takes the place of `instance` if a recovery has moved the server since. Only the settings in it still hold.
+    pub(crate) superseded: Option<Arc<Instance>>,
+    /// When the last probe began; 0 for never.
+    pub checked_ms: u64,
+    /// Whether it answers at least one observer.
+    pub is_up: bool,
+    /// What observers agree on.
+    pub verdict: Verdict,
+    /// The last failure among the current votes.
+    pub error: Option<Arc<ProbeError>>,
+    /// Since when no replica acknowledges its commits, although they wait for that.
+    pub(crate) unacknowledged_since_ms: Option<u64>,
+    /// When the first probe began that has found it read-only, if it still is.
+    pub(crate) read_only_since_ms: Option<u64>,
+    /// When a heartbeat write was last found waiting for a lock, unless one was committed since.
+    pub(crate) blocked_ms: Option<u64>,
+    /// What it had while it was writable.
+    pub(crate) history: History,
+    /// Its first answer after it was last out of reach, with the time.
+    pub(crate) comeback: Option<(u64, Arc<Instance>)>,
+    /// Kept for a short while.
+    pub(crate) rewind: Option<Rewind>,
+    /// When it was last found to have reset its binary log while it took writes.
+    pub(crate) reset_ms: Option<u64>,
+    /// What it had received before it discarded its relay log, until it has that again or gets a different source.
+    pub(crate) discarded: Option<Gtids>,
+    /// When the first probe began that has failed since its last answer.
+    pub(crate) failed_ms: Option<u64>,
+    /// One for each of its channels.
+    pub(crate) streams: Arc<[Stream]>,
+}
+
+/// A restart after which a writable server had less than before.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Rewind {
+    pub(crate) at_ms: u64,
+    pub(crate) before: Arc<Instance>,
+    pub(crate) after: Arc<Instance>,
+}
+
+/// What has lately arrived on a channel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stream {
+    /// Since when neither an event nor a heartbeat has arrived.
+    pub(crate) silent_since_ms: u64,
+    /// When an event was last seen to arrive.
+    pub(crate) moved_ms: Option<u64>,
+    /// Since when its receiver has been in the present state.
+    pub(crate) state_since_ms: u64,
+}
+
+impl Sighting {
+    /// Its last answer, if it still answers.
+    pub fn current(&self) -> Option<&Instance> {
+        self.instance.as_deref().filter(|_| self.is_up)
+    }
+
+    /// Whether it may have been started after this time. An uptime is the difference of two whole seconds, so it may be up
+    /// to a second too long or too short.
+    pub fn may_have_started_after(&self, time_ms: u64) -> bool {
+        self.instance.as_ref().is_some_and(|it| {
+            self.seen_ms.saturating_add(1_000) > time_ms.saturating_add(it.uptime_s.saturating_mul(1_000))
+        })
+    }
+
+    /// Its first answer after a failure, if that came after this time.
+    pub(crate) fn comeback_after(&self, since_ms: u64) -> Option<&Instance> {
+        self.comeback.as_ref().filter(|(at_ms, _)| *at_ms > since_ms).map(|(_, instance)| &**instance)
+    }
+
+    pub(crate) fn see(&mut self, new: &Arc<Instance>, at_ms: u64) {
+        /// Long enough for the registry to take note.
+        const REWIND_KEPT_MS: u64 = 10_000;
+        /// The default time-out of a probe.
+        const OVERTAKING_S: u64 = 2;
+        let old = self.instance.replace(new.clone());
+        self.rewind.take_if(|rewind| at_ms > rewind.at_ms + REWIND_KEPT_MS);
+        let may_have_restarted = new.uptime_s.saturating_mul(1_000) < at_ms - self.seen_ms + 1_000;
+        // Slow probes of two observers can overtake each other, so a young server may seem to go back without a restart.
+        let was_away = self.failed_ms.is_some_and(|failed_ms| failed_ms < at_ms);
+        let has_restarted =
+            |old: &Instance| may_have_restarted && (was_away || new.uptime_s + OVERTAKING_S < old.uptime_s);
+        if let Some(old) = old.as_ref().filter(|old| has_restarted(old) && !old.is_read_only && new.has_less_than(old))
+        {
+            self.rewind = Some(Rewind { at_ms, before: old.clone(), after: new.clone() });
+        }
+        let same_source = old.as_ref().filter(|old| old.upstream() == new.upstream());
+        self.discarded = same_source.and_then(|old| {
+            // While the receiver runs, answers that overtake each other would look like a loss.
+            let is_cut_off = new.channel()?.receiver != Thread::Running;
+            let had = self.discarded.take().or_else(|| is_cut_off.then(|| old.received()))?;
+            (had.beyond(&new.received()) > 0).then_some(had)
+        });
+        let stream_of = |channel: &Channel| {
+            let channels = old.iter().flat_map(|old| &old.channels).zip(self.streams.iter());
+            let mut same = channels.filter(|(it, _)| it.name == channel.name && it.source == channel.source);
+            match same.next() {
+                Some((before, stream)) => stream.continued(before, channel, at_ms),
+                None => Stream { silent_since_ms: at_ms, moved_ms: None, state_since_ms: at_ms },
+            }
+        };
+        self.streams = new.channels.iter().map(stream_of).collect();
+        // A new leader gets old answers after the failures that followed them.
+        if self.failed_ms.take_if(|failed_ms| *failed_ms < at_ms).is_some() {
+            self.comeback = Some((at_ms, new.clone()));
+        }
+        // The binary log says nothing: it grows while clients give up and try again.
+        let sync = &new.semi_sync;
+        let is_stuck = sync.waiting > 0 && old.is_some_and(|old| old.semi_sync.acknowledged == sync.acknowledged);
+        let waits = sync.is_source_enabled && sync.is_source_active && (sync.clients < sync.wait_count || is_stuck);
+        self.unacknowledged_since_ms = self.unacknowledged_since_ms.or(Some(at_ms)).filter(|_| waits);
+        match new.writes {
+            Writes::Untested => {}
+            _ => self.blocked_ms = (new.writes == Writes::Blocked).then_some(at_ms),
+        }
+        self.read_only_since_ms = self.read_only_since_ms.or(Some(at_ms)).filter(|_| new.is_read_only);
+        if !new.is_read_only {
+            self.history.add(&new.passable(), at_ms);
+        }
+        self.seen_ms = at_ms;
+    }
+}
+
+impl Stream {
+    fn continued(self, before: &Channel, now: &Channel, at_ms: u64) -> Self {
+        // With MariaDB's InnoDB binary log, only GTIDs move.
+        let has_only_gtids = now.received_position.offset == 0 && now.receiver == Thread::Running;
+        let has_moved =
+            before.received_position != now.received_position || (has_only_gtids && before.received != now.received);
+        let has_changed = before.receiver != now.receiver;
+        let has_connected = has_changed && now.receiver == Thread::Running;
+        let has_heard = has_moved || has_connected || before.heartbeats != now.heartbeats;
+        Self {
+            silent_since_ms: if has_heard { at_ms } else { self.silent_since_ms },
+            moved_ms: if has_moved { Some(at_ms) } else { self.moved_ms },
+            state_since_ms: if has_changed { at_ms } else { self.state_since_ms },
+        }
+    }
+}
