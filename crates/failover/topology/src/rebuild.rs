@@ -118,8 +118,10 @@ fn obstacle(key: &InstanceKey, server: &Server, cluster: &Cluster, picture: &Pic
         return Some("the primary takes no writes");
     };
     let is_awaited = acknowledges(key, cluster, picture) && would_wait_without(key, cluster, picture);
+    let is_in_use = picture.instance(key).is_some_and(|it| !it.is_read_only && !it.executed.is_empty());
     let obstacles = [
         (cluster.primary == *key, "it is a primary; to copy a different cluster, name a donor"),
+        (picture.is_primary(key) && is_in_use, "it takes writes for a different cluster; make it read-only first"),
         (server.rebuild.as_ref().is_some_and(|it| it.outcome.is_none()), "it is being rebuilt"),
         (picture.registry.is_rebuilding(cluster.id), "a different server of the cluster is being rebuilt"),
         (picture.replicas(key).iter().any(|it| picture.is_member(it)), "it has replicas; move them away first"),
