@@ -25,6 +25,21 @@ impl Picture {
         })
     }
 
+    /// How many replicas acknowledge a primary's commits beyond all known ones that ever may have.
+    pub(crate) fn unknown_acknowledgers(&self, primary: &InstanceKey, sync: &SemiSync) -> usize {
+        let cluster = self.registry.server(primary).and_then(|server| server.cluster);
+        // The primary still counts a replica for a while after that was given a different source.
+        let known = self.registry.servers().filter(|(key, server)| {
+            let is_related = server.cluster == cluster || self.replicas(primary).contains(key);
+            let may_have = || {
+                server.acknowledged_until_ms.is_some()
+                    || self.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
+            };
+            *key != primary && is_related && may_have()
+        });
+        (sync.clients as usize).saturating_sub(known.count())
+    }
+
     /// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.
     pub(crate) fn may_acknowledge(&self, key: &InstanceKey) -> bool {
         self.offers_acknowledgements(key) && self.doubt(key, Duty::Lend).is_none()

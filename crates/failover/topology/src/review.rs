@@ -139,6 +139,12 @@ impl Review {
                  down, kill its Binlog Dump thread here"
             ));
         }
+        if let count @ 1.. = picture.unknown_acknowledgers(key, sync) {
+            problem(format!(
+                "{count} of the replicas that acknowledge its commits are unknown, so a failover may wait for them. Remedy: \
+                 discover them, or turn off their semi-synchronous replication"
+            ));
+        }
         for replica in picture.replicas(key).iter().filter(|_| sync.is_source_enabled) {
             let acknowledges = picture.current(replica).is_some_and(|it| it.semi_sync.is_replica_active);
             if let Some(doubt) = picture.doubt(replica, Duty::Lend).filter(|_| acknowledges) {

@@ -15,11 +15,14 @@ impl Recovery {
         let Some(candidate) = round.seen(candidate) else { return Ok(()) };
         let Some(commits) = self.waiting_commits(candidate, round.picture) else { return Ok(()) };
         let replicas = round.picture.replicas(&self.failed).iter();
-        let suspects: Vec<_> =
+        let mut suspects: Vec<_> =
             replicas.filter_map(|key| Some(format!("{key}, which {}", commits.suspicion(key)?))).collect();
-        if suspects.len() < commits.sync.wait_count.max(1) as usize {
+        let unknown =
+            self.last_seen.as_ref().map_or(0, |(_, sync)| round.picture.unknown_acknowledgers(&self.failed, sync));
+        if suspects.len() + unknown < commits.sync.wait_count.max(1) as usize {
             return Ok(());
         }
+        suspects.extend((unknown > 0).then(|| "a replica that was never discovered".to_owned()));
         let risk = format!("acknowledged commits may have reached only {}", suspects.join(", or "));
         if self.kind != Kind::Forced && round.policy.loss_max == Loss::Nothing && commits.sync.waits_long() {
             return Err(refusal(risk));
