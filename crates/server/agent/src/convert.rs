@@ -23,12 +23,13 @@ impl TryFrom<api::ServiceDefinition> for ServiceDefinition {
 
     fn try_from(body: api::ServiceDefinition) -> Result<Self, DefinitionError> {
         validate::service_names(&body.id, &body.name).map_err(wrong)?;
+        body.check.iter().chain(&body.checks).try_for_each(|check| limit_headers(&check.header))?;
         Self::of_stored(body)
     }
 }
 
 impl ServiceDefinition {
-    /// Converts a stored definition. Earlier releases had no limit on its names.
+    /// Converts a stored definition. Earlier releases had no limit on its names and headers.
     pub(crate) fn of_stored(mut body: api::ServiceDefinition) -> Result<Self, DefinitionError> {
         if body.name.is_empty() {
             return Err(wrong("Missing service name"));
@@ -101,7 +102,16 @@ pub(crate) fn show_as_of_service(check: &mut CheckDefinition) {
 impl TryFrom<api::AgentCheckDefinition> for CheckDefinition {
     type Error = DefinitionError;
 
-    fn try_from(mut body: api::AgentCheckDefinition) -> Result<Self, DefinitionError> {
+    fn try_from(body: api::AgentCheckDefinition) -> Result<Self, DefinitionError> {
+        limit_headers(&body.header)?;
+        Self::of_stored(body)
+    }
+}
+
+impl CheckDefinition {
+    /// Converts a stored definition. Earlier releases had no limit on its headers, and without its check a service would
+    /// pass.
+    pub(crate) fn of_stored(mut body: api::AgentCheckDefinition) -> Result<Self, DefinitionError> {
         if body.name.is_empty() {
             return Err(wrong("Missing check name"));
         }
@@ -215,9 +225,13 @@ fn check_meta(meta: &api::catalog::TextMap) -> Result<(), DefinitionError> {
     Ok(())
 }
 
+fn limit_headers(headers: &BTreeMap<String, Vec<String>>) -> Result<(), DefinitionError> {
+    let counts = headers.iter().map(|(name, values)| (name.as_str(), values.len()));
+    validate::headers(counts).map_err(|text| wrong(format!("Invalid check: {text}")))
+}
+
 /// Refuses a check that can't run or contradicts itself.
 fn validate(check: &api::AgentCheckDefinition) -> Result<(), String> {
-    validate::headers(check.header.iter().map(|(name, values)| (name.as_str(), values.len())))?;
     let is_alias = !check.alias_node.is_empty() || !check.alias_service.is_empty();
     let runs = [&check.http, &check.h2ping, &check.tcp, &check.udp, &check.grpc, &check.os_service];
     let runs = !check.script_args.is_empty() || runs.iter().any(|text| !text.is_empty());
@@ -343,6 +357,15 @@ mod tests {
         let body = api::ServiceDefinition { name: "n".repeat(5_000), ..Default::default() };
         assert!(ServiceDefinition::try_from(body.clone()).is_err());
         assert!(ServiceDefinition::of_stored(body).is_ok());
+    }
+
+    #[test]
+    fn only_a_stored_check_may_have_very_many_headers() {
+        let headers: Vec<_> = (0..2_000).map(|number| format!(r#""h{number}":["a"]"#)).collect();
+        let json = format!(r#"{{"Name":"c","HTTP":"x","Interval":"1s","Header":{{{}}}}}"#, headers.join(","));
+        assert_eq!(check_error(&json), "Invalid check: 2000 headers exceed the limit of 1024");
+        assert_eq!(service_error(&format!(r#"{{"Name":"s","Check":{json}}}"#)), check_error(&json));
+        assert!(CheckDefinition::of_stored(go_json::from_slice(json.as_bytes()).unwrap()).is_ok());
     }
 
     #[test]

@@ -87,7 +87,7 @@ impl Agent {
         let restored = match record {
             Record::Check { definition, is_of_service } => {
                 // This sets the id of a check that was registered without one.
-                CheckDefinition::try_from(*definition).map_err(AgentError::from).and_then(|mut definition| {
+                CheckDefinition::of_stored(*definition).map_err(AgentError::from).and_then(|mut definition| {
                     if is_of_service {
                         convert::show_as_of_service(&mut definition);
                     }

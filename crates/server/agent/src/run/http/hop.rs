@@ -22,6 +22,8 @@ const OF_BODY: [HeaderName; 4] = [CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LO
 const SECRET: [HeaderName; 5] = [AUTHORIZATION, COOKIE, WWW_AUTHENTICATE, PROXY_AUTHORIZATION, PROXY_AUTHENTICATE];
 /// Headers that this module or hyper sets.
 const OF_EXCHANGE: [HeaderName; 4] = [HOST, CONTENT_LENGTH, TRANSFER_ENCODING, TRAILER];
+/// Only a check that an earlier release has stored can have more. The HTTP library panics at about 25,000.
+const HEADERS_MAX: usize = 16_384;
 
 /// A request.
 pub(super) struct Hop<'a> {
@@ -91,6 +93,9 @@ impl<'a> Hop<'a> {
 
     /// Adds the headers of the definition.
     fn set_given(&self, headers: &mut HeaderMap) -> Result<(), String> {
+        if self.check.headers.len() > HEADERS_MAX {
+            return Err(format!("the check has more than {HEADERS_MAX} headers"));
+        }
         for (name, value) in &self.check.headers {
             let no_name = |_| format!("net/http: invalid header field name {name:?}");
             let no_value = |_| format!("net/http: invalid header field value for {name:?}");
@@ -167,5 +172,13 @@ mod tests {
             assert_eq!(back.request().unwrap().headers().contains_key(AUTHORIZATION), is_sent);
             assert_eq!(back.request().unwrap().method(), Method::GET);
         }
+    }
+
+    #[test]
+    fn a_stored_check_with_too_many_headers_fails() {
+        let headers = (0..30_000).map(|number| (format!("h{number}"), String::new())).collect();
+        let check = Http { method: "GET".into(), headers, ..Http::default() };
+        let error = Hop::first(&check, Url::parse("http://a/").unwrap()).request().unwrap_err();
+        assert_eq!(error, "the check has more than 16384 headers");
     }
 }

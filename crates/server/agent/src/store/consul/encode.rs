@@ -38,7 +38,7 @@ pub fn encode(record: &Record, defined: &Defined, all: &BTreeMap<StoreKey, Recor
     let mut file = match record {
         Record::Service(body) => service(body, all)?,
         Record::Check { definition: body, is_of_service } => {
-            let mut definition = CheckDefinition::try_from((**body).clone()).ok()?;
+            let mut definition = CheckDefinition::of_stored((**body).clone()).ok()?;
             if *is_of_service {
                 show_as_of_service(&mut definition);
             }

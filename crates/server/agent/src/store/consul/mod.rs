@@ -95,7 +95,7 @@ impl Registrations {
     pub fn reset_by_consul(&self) -> impl Iterator<Item = String> {
         self.records.values().filter_map(|record| {
             let Record::Check { definition, .. } = record else { return None };
-            let CheckDefinition { id, check, .. } = (**definition).clone().try_into().ok()?;
+            let CheckDefinition { id, check, .. } = CheckDefinition::of_stored((**definition).clone()).ok()?;
             (!matches!(check, Check::Ttl(_))).then_some(id)
         })
     }
