@@ -54,13 +54,9 @@ def memory_table_after_restart(stage: Stage, old: Database, replica: Database) -
     replica.run("SELECT * FROM test.cache")
     own = "@@gtid_binlog_state LIKE CONCAT('%-', @@server_id, '-%')" if IS_MARIADB else "INSTR(@@gtid_executed, @@server_uuid)"
     assert replica.value(f"SELECT {own}")
-    stage.api("POST", f"refresh/{at(replica)}")
-    is_forecast(stage, replica)
-    # The other observers read such details every 5 s, and their answers may replace that of the refresh.
-    stage.writers.first_row(time.monotonic() + 7)
-    # That is not forgotten when the binary log has rotated, and the observers have restarted.
+    # It is recognised even if the binary log rotates before any probe, and if the observers restart.
     replica.run("FLUSH LOCAL BINARY LOGS")
-    stage.writers.first_row(time.monotonic() + 1)
+    is_forecast(stage, replica)
     for node in stage.nodes:
         node.kill()
     for node in stage.nodes:

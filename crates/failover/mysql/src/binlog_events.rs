@@ -1,12 +1,31 @@
-//! Reads the answer to `SHOW BINLOG EVENTS`.
+//! Lists binary logs, and reads how they begin.
 
 use quorate_topology::Gtids;
 
+use crate::connection::Connection;
+use crate::dialect::{PROBE_MARK, literal};
+use crate::failure::Failure;
 use crate::rows::Rows;
 
-/// What a binary log itself lists as having come before it, if anything.
-pub(crate) fn listed(events: &Rows) -> Option<Gtids> {
-    Gtids::parse(info(events, "Gtid_list")?.trim_matches(['[', ']'])).ok().filter(|listed| !listed.is_empty())
+/// The events before a binary log's first transaction, and that one's GTID.
+const HEAD_EVENTS: usize = 6;
+
+/// The names of a server's binary logs, oldest first.
+pub(crate) async fn files(connection: &mut Connection) -> Result<Vec<String>, Failure> {
+    let files = connection.query_if_allowed(&format!("{PROBE_MARK} SHOW BINARY LOGS")).await?;
+    Ok(files.iter().map(|file| file.at(0).to_owned()).collect())
+}
+
+/// The first events of a binary log.
+pub(crate) async fn head(connection: &mut Connection, file: &str) -> Result<Rows, Failure> {
+    let query = format!("{PROBE_MARK} SHOW BINLOG EVENTS IN {} LIMIT {HEAD_EVENTS}", literal(file));
+    connection.query_if_allowed(&query).await
+}
+
+/// What a binary log lists as having been logged before it; `None` if these events have no such list.
+pub(crate) fn earlier(events: &Rows) -> Option<Gtids> {
+    let list = info(events, "Gtid_list").or_else(|| info(events, "Previous_gtids"))?;
+    Gtids::parse(list.trim_matches(['[', ']'])).ok()
 }
 
 /// The text of the first event of this kind.

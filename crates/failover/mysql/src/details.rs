@@ -7,9 +7,9 @@ use std::time::Duration;
 use quorate_topology::{Gtids, Instance};
 use tokio::time::Instant;
 
-use crate::binlog_events::{info, listed};
+use crate::binlog_events::{earlier, files, head, info};
 use crate::connection::Connection;
-use crate::dialect::{PROBE_MARK, literal};
+use crate::dialect::PROBE_MARK;
 use crate::failure::Failure;
 use crate::memory_tables::Emptied;
 use crate::options;
@@ -22,8 +22,6 @@ const FRESH: Duration = Duration::from_secs(5);
 const EVENTS_MAX: usize = 1_000;
 /// How many binary logs are searched for the first transaction. Each restart leaves one without any.
 const FILES_MAX: usize = 16;
-/// The events before a binary log's first transaction, and that one's GTID.
-const HEAD_EVENTS: usize = 6;
 
 /// The details of one server.
 #[derive(Clone, Default)]
@@ -48,8 +46,8 @@ impl Details {
     }
 
     /// Whether they are to be read now. If so, they won't be for a while, whatever comes of it.
-    pub(crate) fn take_turn(&mut self) -> bool {
-        let is_due = self.asked.is_none_or(|asked| asked.elapsed() >= FRESH);
+    pub(crate) fn take_turn(&mut self, instance: &Instance) -> bool {
+        let is_due = self.asked.is_none_or(|asked| asked.elapsed() >= FRESH) || self.emptied.take_turn(instance);
         self.asked = if is_due { Some(Instant::now()) } else { self.asked };
         is_due
     }
@@ -106,14 +104,13 @@ async fn purged(
 ) -> Result<Gtids, Failure> {
     let parse = |name| Gtids::parse(answers.gtids.first().get(name)).unwrap_or_default();
     let mut before = Gtids::default();
-    for file in connection.query_if_allowed(&format!("{PROBE_MARK} SHOW BINARY LOGS")).await?.iter().take(FILES_MAX) {
-        let query = format!("{PROBE_MARK} SHOW BINLOG EVENTS IN {} LIMIT {HEAD_EVENTS}", literal(file.at(0)));
-        let events = connection.query_if_allowed(&query).await?;
+    for file in files(connection).await?.iter().take(FILES_MAX) {
+        let events = head(connection, file).await?;
         let Some(found) = before_log(&events) else { continue };
         before = found;
         if !before.is_empty() && listed(&events).is_none() {
             // Its first transaction only tells about one domain. In the others, anything may be missing that it had by now.
-            let key = format!("{} {before}", file.at(0));
+            let key = format!("{file} {before}");
             loaded.take_if(|(known, _)| *known != key);
             let (_, applied) = loaded.get_or_insert_with(|| (key, parse("applied")));
             before = applied.select_entries(|domain, _, _| before.last_in(domain) == 0).union(&before);
@@ -123,6 +120,11 @@ async fn purged(
     // The domains in which it has applied something, and logged nothing.
     let logged = parse("executed");
     Ok(before.union(&parse("applied").select_entries(|domain, _, _| logged.last_in(domain) == 0)))
+}
+
+/// What a binary log itself lists as having come before it, if anything.
+fn listed(events: &Rows) -> Option<Gtids> {
+    earlier(events).filter(|listed| !listed.is_empty())
 }
 
 /// What came before a binary log with these first events; `None` if they don't say.

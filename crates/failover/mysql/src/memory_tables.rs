@@ -5,7 +5,7 @@
 
 use quorate_topology::{Gtids, Instance, Position};
 
-use crate::binlog_events::listed;
+use crate::binlog_events::{earlier, files, head};
 use crate::connection::Connection;
 use crate::dialect::{PROBE_MARK, literal};
 use crate::failure::Failure;
@@ -19,6 +19,9 @@ const FIRST_EVENT: u64 = 4;
 /// How many events are read at a time, and how often. What comes later stays errant.
 const PAGE_EVENTS: usize = 2_000;
 const PAGES_MAX: usize = 10;
+/// How many of the newest binary logs are considered, and how many of those are read.
+const RECENT_FILES: usize = 16;
+const READ_FILES_MAX: usize = 2;
 
 /// What was found on one server.
 #[derive(Clone, Default)]
@@ -28,6 +31,8 @@ pub(crate) struct Emptied {
     pub(crate) before: Gtids,
     /// The server's own transactions at the last look.
     own: Gtids,
+    /// Whether the last look has failed, or has found a client's writes. The next one then waits for the other details.
+    is_paced: bool,
     /// The end of its binary log at the last two looks. A transaction is logged a moment before its GTID shows.
     ends: [Position; 2],
 }
@@ -40,30 +45,51 @@ impl Emptied {
         present.without(&instance.own_transactions().without(&present).select_entries(|_, _, _| true))
     }
 
+    /// Whether to look at once: the server has new transactions of its own, which would pass for errant meanwhile.
+    pub(crate) fn take_turn(&mut self, instance: &Instance) -> bool {
+        let is_due = !self.is_paced && end_of_replica(instance).is_some() && instance.own_transactions() != self.own;
+        self.is_paced |= is_due;
+        is_due
+    }
+
     /// Reads what was logged lately, if the server has committed something of its own since the last look.
     pub(crate) async fn read(&mut self, connection: &mut Connection, instance: &Instance) -> Result<(), Failure> {
-        let is_mariadb = connection.dialect().is_mariadb();
-        let is_replica = instance.is_read_only && !instance.channels.is_empty();
-        let Some(end) = instance.binlog.as_ref().map(|binlog| &binlog.position).filter(|_| is_replica) else {
+        let Some(end) = end_of_replica(instance) else {
             *self = Self::default();
             return Ok(());
         };
         let [start, last] = std::mem::take(&mut self.ends);
-        (self.ends, self.found) = ([last, end.clone()], self.among(instance));
-        if std::mem::replace(&mut self.own, instance.own_transactions()) == self.own {
+        self.ends = [last, end.clone()];
+        self.found = self.among(instance);
+        let known = std::mem::replace(&mut self.own, instance.own_transactions());
+        self.is_paced = known != self.own;
+        if known == self.own {
             return Ok(());
         }
-        // MariaDB has one number for all of a server's transactions, so each since its start must be looked at.
-        let mut offset =
-            if start.file == end.file && start <= *end && !is_mariadb { start.offset } else { FIRST_EVENT };
+        for file in files_with_more_than(&known, connection, instance).await? {
+            // MariaDB has one number for all of a server's transactions, so each in the file must be looked at.
+            let can_resume = start.file == file && start <= *end && !connection.dialect().is_mariadb();
+            self.read_file(&file, if can_resume { start.offset } else { FIRST_EVENT }, connection, instance).await?;
+        }
+        self.is_paced = !self.own.without(&known).without(&self.found).is_empty();
+        Ok(())
+    }
+
+    async fn read_file(
+        &mut self,
+        file: &str,
+        mut offset: u64,
+        connection: &mut Connection,
+        instance: &Instance,
+    ) -> Result<(), Failure> {
         let own = |all: Gtids| all.written_on(&instance.uuid, instance.server_id);
         for _ in 0..PAGES_MAX {
             let query =
-                format!("{PROBE_MARK} SHOW BINLOG EVENTS IN {} FROM {offset} LIMIT {PAGE_EVENTS}", literal(&end.file));
+                format!("{PROBE_MARK} SHOW BINLOG EVENTS IN {} FROM {offset} LIMIT {PAGE_EVENTS}", literal(file));
             let events = connection.query_if_allowed(&query).await?;
             let (emptying, others) = classify(&events);
-            if is_mariadb && offset == FIRST_EVENT {
-                let listed = own(listed(&events).unwrap_or_default());
+            if connection.dialect().is_mariadb() && offset == FIRST_EVENT {
+                let listed = own(earlier(&events).unwrap_or_default());
                 self.before = listed.without(&self.found).union(&self.before);
             }
             self.before = own(others).select_entries(|_, _, _| true).union(&self.before);
@@ -77,6 +103,33 @@ impl Emptied {
         }
         Ok(())
     }
+}
+
+/// The end of a server's binary log, if it is a read-only replica.
+fn end_of_replica(instance: &Instance) -> Option<&Position> {
+    let is_replica = instance.is_read_only && !instance.channels.is_empty();
+    instance.binlog.as_ref().filter(|_| is_replica).map(|binlog| &binlog.position)
+}
+
+/// The last binary logs in which a server has committed transactions of its own beyond `known`, oldest first.
+async fn files_with_more_than(
+    known: &Gtids,
+    connection: &mut Connection,
+    instance: &Instance,
+) -> Result<Vec<String>, Failure> {
+    let mut found = Vec::new();
+    let mut at_end = instance.own_transactions();
+    for file in files(connection).await?.into_iter().rev().take(RECENT_FILES) {
+        let at_start = earlier(&head(connection, &file).await?).unwrap_or_default();
+        let at_start = at_start.written_on(&instance.uuid, instance.server_id);
+        found.extend((at_start != at_end).then_some(file));
+        if at_start.without(known).is_empty() || found.len() == READ_FILES_MAX {
+            break;
+        }
+        at_end = at_start;
+    }
+    found.reverse();
+    Ok(found)
 }
 
 /// The transactions among these events that do nothing but empty a `MEMORY` table, and the other whole ones.

@@ -3,6 +3,7 @@
 use quorate_topology::{Gtids, Thread};
 
 use super::{Actor, Outcome};
+use crate::binlog_events::earlier;
 use crate::dialect::literal;
 
 /// The most empty transactions in one action. Each is a commit, and all must fit into the time-out.
@@ -53,8 +54,8 @@ impl Actor<'_> {
                 break;
             }
             let events = self.connection.query(&format!("SHOW BINLOG EVENTS IN {} LIMIT 3", literal(&file))).await?;
-            let earlier = events.iter().find(|event| event.get("event_type") == "Previous_gtids").unwrap_or_default();
-            let here = wanted.without(&Gtids::parse(earlier.get("info")).map_err(|error| error.to_string())?);
+            let here =
+                wanted.without(&earlier(&events).ok_or_else(|| format!("{file} does not list earlier transactions"))?);
             if !here.is_empty() {
                 self.notes.insert(0, file);
                 wanted = wanted.without(&here);
