@@ -64,6 +64,47 @@ def primary_restored_within_delay(stage: Stage, old: Database, *_: Database) -> 
     stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
 
 
+def restart_and_write(database: Database, count: int, *options: str) -> None:
+    """Starts it with as many new rows, which no probe can precede."""
+    rows = "".join(f"INSERT INTO test.t (id) VALUES (-{id});\n" for id in range(1, count + 1))
+    (database.directory / "init.sql").write_text(rows)
+    database.restart(*options, f"--init-file={database.directory}/init.sql")
+
+
+@scenario(*LAX)
+def restored_primary_outwrites_its_loss(stage: Stage, old: Database, *_: Database) -> None:
+    """By the first probe it has more GTIDs than ever, but 20 of them stand for different rows."""
+    stage.begin(delay="1h")
+    stop_writing(stage, old)
+    old.back_up()
+    stage.writers.write(old, 20)
+    stop_writing(stage, old)
+    stage.api("POST", f"refresh/{at(old)}")
+    since = stage.strike(old, old.kill)
+    old.restore()
+    restart_and_write(old, 30)
+    stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
+    assert last_recovery(stage)["LostTransactions"] >= 20
+
+
+@scenario(*LAX)
+def former_primary_uses_gtids_again(stage: Stage, old: Database, *_: Database) -> None:
+    """It returns with the same GTIDs as it had, but the last 20 stand for different rows. It stays out."""
+    stage.begin()
+    stop_writing(stage, old)
+    old.back_up()
+    stage.writers.write(old, 20)
+    stop_writing(stage, old)
+    new = stage.kill(old)
+    last_recovery(stage)
+    old.restore()
+    restart_and_write(old, 20)
+    wait(lambda: "ErrantReplica" in findings(stage) and not old.is_writable(), "it is reported and fenced")
+    stage.writers.first_row(time.monotonic() + 3)
+    assert not old.channel()
+    stage.count(new, may_lose=False, apart=(old,))
+
+
 @scenario()
 def replica_being_reloaded(stage: Stage, old: Database, reloaded: Database, sound: Database) -> None:
     """It has all GTIDs and no rows, and it is the favourite."""
@@ -126,9 +167,7 @@ def loss_found_later(stage: Stage, old: Database, *replicas: Database) -> None:
     stop_writing(stage, old)
     new = stage.kill(old)
     last_recovery(stage)
-    rows = "".join(f"INSERT INTO test.t (id) VALUES (-{id});\n" for id in range(1, 6))
-    (old.directory / "init.sql").write_text(rows)
-    old.restart("--read-only", f"--init-file={old.directory}/init.sql")
+    restart_and_write(old, 5, "--read-only")
     wait(lambda: stage.metric("transactions_lost") == 5, "the metric counts them")
     assert last_recovery(stage)["LostTransactions"] == 5
     stage.count(new, apart=(old,))

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
-use quorate_topology::{InstanceKey, LastAddress, Symptom, Version};
+use quorate_topology::{Gtids, InstanceKey, LastAddress, Symptom, Version};
 use tokio::time::{Instant, sleep};
 
 use crate::dialect::{Dialect, GREETING, VARIABLES};
@@ -123,11 +123,22 @@ pub(crate) struct Connection {
     pub(crate) version: Version,
     /// What the server's name has resolved to.
     pub(crate) addresses: Vec<IpAddr>,
+    /// `None` until a probe has asked.
+    pub(crate) start: Option<Start>,
+}
+
+/// What a server has said about its start. Each part is `None` if it doesn't say.
+#[derive(Clone, Default)]
+pub(crate) struct Start {
+    /// When that was, in Unix time.
+    pub(crate) at_s: Option<u64>,
+    /// What it had committed then, or more.
+    pub(crate) executed: Option<Gtids>,
 }
 
 impl Connection {
     async fn new(link: Link) -> Result<Self, Failure> {
-        let mut connection = Self { link, id: 0, version: Version::default(), addresses: Vec::new() };
+        let mut connection = Self { link, id: 0, version: Version::default(), addresses: Vec::new(), start: None };
         let answer = connection.query(GREETING).await?;
         connection.id = answer.first().number("id").unwrap_or(0);
         connection.version = Version::parse(&answer.first().text("version"), &answer.first().text("comment"));

@@ -95,6 +95,15 @@ impl Dialect {
         }
     }
 
+    /// Both values are from the start of the statement, so the result is exact, even if the clock was set meanwhile.
+    pub(crate) fn start_time(self) -> String {
+        let schema = if self.is_mariadb() { "information_schema" } else { "performance_schema" };
+        format!(
+            "SELECT UNIX_TIMESTAMP() - CAST(VARIABLE_VALUE AS SIGNED) AS started FROM {schema}.global_status \
+             WHERE VARIABLE_NAME = 'Uptime'"
+        )
+    }
+
     pub(crate) fn binlog(self) -> &'static str {
         if self.is_mysql_since((8, 2, 0)) { "SHOW BINARY LOG STATUS" } else { "SHOW MASTER STATUS" }
     }

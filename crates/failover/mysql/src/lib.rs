@@ -1,7 +1,7 @@
 //! Probes and changes real MySQL (5.7 to 9.6) and MariaDB (10.5.9 and later) servers.
 //!
 //! [`Mysql`] is the real side of the seam [`Databases`]. What is said to a server (`dialect`, `options`, `wire`) and what its
-//! answers mean (`reading`, `sessions`, `locks`, `review`) is pure. `probe`, `details`, `heartbeat`, `labels` and `actions` hold the
+//! answers mean (`reading`, `sessions`, `locks`, `review`) is pure. `probe`, `start`, `details`, `heartbeat`, `labels` and `actions` hold the
 //! conversations.
 //!
 //! An observer keeps one connection to each server for probes, and a second one to a primary for heartbeat writes.
@@ -43,6 +43,7 @@ mod review;
 mod rows;
 mod sessions;
 mod settings;
+mod start;
 mod tls;
 mod wire;
 

@@ -21,7 +21,7 @@ use crate::heartbeat::{Beats, Writer};
 use crate::reading::{Answers, has_caught_up};
 use crate::rows::Rows;
 use crate::sessions::{Session, are_commits_stuck, delay_of_write, sessions, waits_behind_replica};
-use crate::{Settings, labels};
+use crate::{Settings, labels, start};
 
 /// How long a thread that has been given work may take to wake up and show it.
 const WAKING: Duration = Duration::from_millis(50);
@@ -96,12 +96,22 @@ impl Probe<'_> {
         let result = timeout_at(deadline, self.attempts(&verdict)).await;
         let result = result.unwrap_or_else(|_| Err(verdict.failure(timeout)));
         self.kept().was_hung = result.as_ref().is_err_and(|it| matches!(it.symptom, Symptom::Hung | Symptom::DiskFull));
-        let Reading { connection, answers, mut instance, binlog } = result?;
+        let Reading { mut connection, answers, mut instance, binlog } = result?;
 
         instance.writes = self.write(&answers, &instance);
         (instance.labels, instance.addresses) = (self.kept().labels.clone(), connection.addresses.clone());
-        let mut connection = labels::read(&self.settings.labels, self.key, connection, &mut instance, deadline).await;
-        if let Some(open) = connection.as_mut().filter(|_| binlog == Binlog::Ask && self.kept().details.take_turn()) {
+        let is_usable = connection.start.is_some()
+            || binlog == Binlog::Skip
+            || matches!(timeout_at(deadline, start::read(&mut connection, &answers, &instance)).await, Ok(Ok(())));
+        let start = connection.start.clone().unwrap_or_default();
+        instance.started_s = start.at_s;
+        instance.executed_at_start = start.executed;
+        let mut connection = match is_usable {
+            true => labels::read(&self.settings.labels, self.key, connection, &mut instance, deadline).await,
+            false => None,
+        };
+        let wants_details = || binlog == Binlog::Ask && self.kept().details.take_turn(&instance);
+        if let Some(open) = connection.as_mut().filter(|_| wants_details()) {
             let mut details = self.kept().details.clone();
             if !matches!(timeout_at(deadline, details.read(open, &answers, &instance)).await, Ok(Ok(()))) {
                 connection = None;

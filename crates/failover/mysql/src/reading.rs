@@ -153,6 +153,11 @@ impl Answers {
         Ok(gtids(self.gtids.first(), "executed")?.union(&gtids(self.gtids.first(), "applied")?))
     }
 
+    /// What it has that may never have been in its binary log, such as the transactions of a dump.
+    pub(crate) fn unlogged(&self) -> Gtids {
+        gtids(self.gtids.first(), if self.is_mariadb() { "applied" } else { "purged" }).unwrap_or_default()
+    }
+
     pub(crate) fn channels(&self) -> Result<Vec<Channel>, String> {
         let executed = self.executed()?;
         let mut channels =

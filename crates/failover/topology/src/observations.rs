@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::sighting::{Rewind, Sighting, Verdict};
+use crate::sighting::{Sighting, Verdict};
 use crate::{Instance, InstanceKey, ProbeError, Symptom, Writes};
 
 /// An observer that has not reported for this long has no vote. They report ten times a second.
@@ -77,7 +77,7 @@ struct Entry {
 }
 
 impl Entry {
-    /// Notices `RESET MASTER`, or a restore so quick that no probe has failed. The probe began at `at_ms`.
+    /// Notices `RESET MASTER`. The probe began at `at_ms`.
     fn check_for_reset(&mut self, new: &Arc<Instance>, at_ms: u64, now_ms: u64) {
         if self.baseline.as_ref().is_some_and(|(arrived_ms, _)| at_ms <= *arrived_ms) {
             return;
@@ -86,10 +86,6 @@ impl Entry {
         let Some((before, after)) = old.binlog.as_ref().zip(new.binlog.as_ref()) else { return };
         let has_gone_back = !after.position.file.is_empty() && after.position < before.position;
         let is_same_process = old.identity == new.identity && new.uptime_s > (now_ms - arrived_ms).div_ceil(1_000);
-        let is_new_process = old.identity == new.identity && !is_same_process;
-        if is_new_process && !old.is_read_only && new.has_less_than(&old) && self.sighting.rewind.is_none() {
-            self.sighting.rewind = Some(Rewind { at_ms, before: old.clone(), after: new.clone() });
-        }
         if !has_gone_back || !is_same_process || old.is_read_only {
             return;
         }
@@ -123,7 +119,7 @@ impl Observations {
             let (entry, at_ms) = (self.entries.entry(key).or_default(), now_ms.saturating_sub(age_ms));
             entry.sighting.checked_ms = entry.sighting.checked_ms.max(at_ms);
             if let Some(instance) = result.as_ref().ok().filter(|_| at_ms >= entry.sighting.seen_ms) {
-                entry.sighting.see(instance, at_ms);
+                entry.sighting.see(instance, at_ms, now_ms);
                 entry.check_for_reset(instance, at_ms, now_ms);
             }
             if result.is_err() && at_ms > entry.sighting.seen_ms {

@@ -326,10 +326,15 @@ impl Recovery {
 
     /// Whether the failed server lacks transactions that it had sent to the members, as after a power cut.
     pub(crate) fn is_rewound(&self, failed: &Instance) -> bool {
+        self.has_sent_more_than(&failed.executed, failed)
+    }
+
+    /// Whether the members have transactions of the failed server beyond those that it has kept.
+    pub(crate) fn has_sent_more_than(&self, kept: &Gtids, failed: &Instance) -> bool {
         let mut received = self.members.values().filter_map(|member| member.received.as_ref());
         // A primary that answered all along may just have sent more since.
         let was_dead = self.kind == Kind::Failover && !self.is_of_stall;
-        was_dead && received.any(|it| it.written_on(&failed.uuid, failed.server_id).beyond(&failed.executed) > 0)
+        was_dead && received.any(|it| it.written_on(&failed.uuid, failed.server_id).beyond(kept) > 0)
     }
 
     /// The members that were left behind.

@@ -46,8 +46,10 @@ pub struct Sighting {
     pub(crate) history: History,
     /// Its first answer after it was last out of reach, with the time.
     pub(crate) comeback: Option<(u64, Arc<Instance>)>,
-    /// Kept for a short while.
-    pub(crate) rewind: Option<Rewind>,
+    /// A recent restart that has ended its writes.
+    pub(crate) restart: Option<Restart>,
+    /// What it had received when it was last found cut off from its source, and when that answer arrived.
+    pub(crate) cut_off: Option<(u64, Arc<Gtids>)>,
     /// When it was last found to have reset its binary log while it took writes.
     pub(crate) reset_ms: Option<u64>,
     /// What it had received before it discarded its relay log, until it has that again or gets a different source.
@@ -58,12 +60,26 @@ pub struct Sighting {
     pub(crate) streams: Arc<[Stream]>,
 }
 
-/// A restart after which a writable server had less than before.
+/// The two sides of a restart.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Rewind {
-    pub(crate) at_ms: u64,
+pub(crate) struct Restart {
+    /// The last answer before it.
     pub(crate) before: Arc<Instance>,
-    pub(crate) after: Arc<Instance>,
+    /// When the probe with that answer began.
+    pub(crate) before_ms: u64,
+    /// When the probe began that has found the restart.
+    pub(crate) found_ms: u64,
+    /// The new process has certainly not started before this time.
+    pub(crate) earliest_ms: u64,
+    /// The least that the server has had since.
+    pub(crate) kept: Gtids,
+}
+
+impl Restart {
+    pub(crate) fn new(before: Arc<Instance>, before_ms: u64, after: &Instance, found_ms: u64) -> Self {
+        let earliest_ms = found_ms.saturating_sub(after.uptime_s.saturating_add(1).saturating_mul(1_000));
+        Self { kept: after.least_since(&before).clone(), before, before_ms, found_ms, earliest_ms }
+    }
 }
 
 /// What has lately arrived on a channel.
@@ -96,27 +112,20 @@ impl Sighting {
         self.comeback.as_ref().filter(|(at_ms, _)| *at_ms > since_ms).map(|(_, instance)| &**instance)
     }
 
-    pub(crate) fn see(&mut self, new: &Arc<Instance>, at_ms: u64) {
-        /// Long enough for the registry to take note.
-        const REWIND_KEPT_MS: u64 = 10_000;
-        /// The default time-out of a probe.
-        const OVERTAKING_S: u64 = 2;
+    /// Takes the answer to a probe that began at `at_ms`.
+    pub(crate) fn see(&mut self, new: &Arc<Instance>, at_ms: u64, now_ms: u64) {
         let old = self.instance.replace(new.clone());
-        self.rewind.take_if(|rewind| at_ms > rewind.at_ms + REWIND_KEPT_MS);
-        let may_have_restarted = new.uptime_s.saturating_mul(1_000) < at_ms - self.seen_ms + 1_000;
-        // Slow probes of two observers can overtake each other, so a young server may seem to go back without a restart.
-        let was_away = self.failed_ms.is_some_and(|failed_ms| failed_ms < at_ms);
-        let has_restarted =
-            |old: &Instance| may_have_restarted && (was_away || new.uptime_s + OVERTAKING_S < old.uptime_s);
-        if let Some(old) = old.as_ref().filter(|old| has_restarted(old) && !old.is_read_only && new.has_less_than(old))
-        {
-            self.rewind = Some(Rewind { at_ms, before: old.clone(), after: new.clone() });
+        if let Some(old) = &old {
+            self.note_restart(old, new, at_ms);
         }
-        let same_source = old.as_ref().filter(|old| old.upstream() == new.upstream());
+        let is_cut_off = |it: &Instance| it.channel().is_some_and(|channel| channel.receiver != Thread::Running);
+        if is_cut_off(new) && old.as_ref().is_none_or(|old| !is_cut_off(old) || old.upstream() != new.upstream()) {
+            self.cut_off = Some((now_ms, Arc::new(new.received())));
+        }
+        let same_source = old.as_ref().filter(|old| old.upstream() == new.upstream() && new.channel().is_some());
         self.discarded = same_source.and_then(|old| {
             // While the receiver runs, answers that overtake each other would look like a loss.
-            let is_cut_off = new.channel()?.receiver != Thread::Running;
-            let had = self.discarded.take().or_else(|| is_cut_off.then(|| old.received()))?;
+            let had = self.discarded.take().or_else(|| is_cut_off(new).then(|| old.received()))?;
             (had.beyond(&new.received()) > 0).then_some(had)
         });
         let stream_of = |channel: &Channel| {
@@ -146,6 +155,21 @@ impl Sighting {
             self.history.add(&new.passable(), at_ms);
         }
         self.seen_ms = at_ms;
+    }
+
+    fn note_restart(&mut self, old: &Arc<Instance>, new: &Instance, at_ms: u64) {
+        /// Long enough for the registry to take note.
+        const KEPT_MS: u64 = 10_000;
+        // A server that has been made writable was judged before that.
+        let is_reopened = old.is_read_only && !new.is_read_only;
+        self.restart.take_if(|restart| is_reopened || at_ms > restart.found_ms + KEPT_MS);
+        if new.has_restarted_since(old) && !old.is_read_only {
+            self.restart = Some(Restart::new(old.clone(), self.seen_ms, new, at_ms));
+        }
+        // The first probe may not have got to the binary log.
+        if let Some(restart) = self.restart.as_mut().filter(|it| it.kept.beyond(new.least_since(&it.before)) > 0) {
+            restart.kept = new.least_since(&restart.before).clone();
+        }
     }
 }
 

@@ -42,6 +42,10 @@ pub struct Instance {
     pub version: Version,
     /// Seconds since it started.
     pub uptime_s: u64,
+    /// When it started, in Unix time by its own clock. Equal in all answers of one process; `None` if that is not reported.
+    pub started_s: Option<u64>,
+    /// What it had committed when it started, or more: what came before a binary log that this process has opened.
+    pub executed_at_start: Option<Gtids>,
     /// `read_only`.
     pub is_read_only: bool,
     /// `super_read_only`; `None` if it has no such setting.
@@ -183,6 +187,24 @@ impl Instance {
     /// Whether it lacks what it had in an earlier answer.
     pub(crate) fn has_less_than(&self, earlier: &Self) -> bool {
         self.has_gtids && earlier.passable().beyond(&self.executed) > 0
+    }
+
+    /// Whether this answer comes from a later process than that one.
+    pub(crate) fn has_restarted_since(&self, earlier: &Self) -> bool {
+        /// The default time-out of a probe. The answers to two probes can overtake each other by that much.
+        const OVERTAKING_S: u64 = 2;
+        match self.started_s.zip(earlier.started_s) {
+            Some((started_s, earlier_s)) if started_s >= earlier_s => started_s > earlier_s,
+            // Its clock was set back, or an observer of an earlier release has answered.
+            _ => self.uptime_s.saturating_add(OVERTAKING_S) < earlier.uptime_s,
+        }
+    }
+
+    /// The least that it is known to have had since an earlier answer. After a restart it may have lost transactions, and
+    /// used their GTIDs again.
+    pub(crate) fn least_since(&self, earlier: &Self) -> &Gtids {
+        let is_restart = self.server_id == earlier.server_id && self.has_restarted_since(earlier);
+        self.executed_at_start.as_ref().filter(|_| is_restart).unwrap_or(&self.executed)
     }
 
     /// Whether it is as a [fence](crate::Action::Fence) leaves it.

@@ -25,14 +25,14 @@ impl Recovery {
         let old = sighting.and_then(|it| it.instance.as_deref());
         let received = self.members.values().filter_map(|member| member.received.as_ref());
         let known = received.fold(old.map(Instance::passable).unwrap_or_default(), Gtids::union);
-        let known = round.picture.before_rewind(&self.failed).iter().fold(known, Gtids::union);
-        let count = if candidate.has_gtids { known.beyond(&candidate.executed) } else { 0 };
-        let rewound = sighting.and_then(|it| it.comeback_after(self.started_ms)).filter(|it| self.is_rewound(it));
-        // Those have GTIDs that were used before.
-        let count = count.max(rewound.zip(old).map_or(0, |(then, now)| now.executed.beyond(&then.executed)));
+        let before_rewind = round.picture.before_rewind(&self.failed);
+        let known = before_rewind.iter().fold(known, Gtids::union);
+        let lacked = if candidate.has_gtids { known.beyond(&candidate.executed) } else { 0 };
+        let reused = self.reused_gtids(candidate, before_rewind.as_ref(), round);
+        let count = lacked.max(reused);
         let (position, end) = (&self.members[key].position, old.and_then(|old| Some(&old.binlog.as_ref()?.position)));
         let loss = match end {
-            _ if count > 0 && rewound.is_some() => Some(format!("{count} transactions")),
+            _ if reused > 0 => Some(format!("{count} transactions")),
             _ if count > 0 => Some(format!("{count} transactions, up to {}", known.without(&candidate.executed))),
             Some(end) if !candidate.has_gtids && position < end => {
                 Some(format!("the binary log from {position} to {end}"))
@@ -63,6 +63,22 @@ impl Recovery {
         let loss = loss.map_or("no transaction is known to be lost".to_owned(), |it| format!("lost: {it}"));
         self.say(round.now_ms, format!("{loss}; {} {unseen}", self.failed));
         Ok(())
+    }
+
+    /// How many transactions the candidate lacks that the old primary has committed since it came back with less. Their GTIDs
+    /// were used before, so the candidate may seem to have them.
+    fn reused_gtids(&self, candidate: &Instance, before_rewind: Option<&Gtids>, round: &Round) -> u64 {
+        let Some((sighting, old)) = round.picture.sightings.get(&self.failed).zip(round.picture.instance(&self.failed))
+        else {
+            return 0;
+        };
+        if let Some((before, kept)) = before_rewind.zip(old.executed_at_start.as_ref()) {
+            // Those after the lost ones can reach a replica.
+            let fetched = candidate.executed.written_on(&old.uuid, old.server_id).beyond(before);
+            return old.own_transactions().beyond(kept).saturating_sub(fetched);
+        }
+        let first = sighting.comeback_after(self.started_ms).filter(|it| self.is_rewound(it));
+        first.map_or(0, |first| old.executed.beyond(&first.executed))
     }
 
     /// Looks whether the old primary of a takeover has committed anything since the successor caught up with it.

@@ -14,7 +14,10 @@ impl Registry {
     pub(crate) fn may_have_diverged(&self, key: &InstanceKey, sightings: &Sightings) -> bool {
         let Some((server, sighting)) = self.server(key).zip(sightings.get(key)) else { return false };
         let has_reused_gtids = |recovery: &Recovery| {
-            sighting.comeback_after(recovery.started_ms).is_some_and(|it| !it.is_read_only && recovery.is_rewound(it))
+            let Some(first) = sighting.comeback_after(recovery.started_ms) else { return false };
+            let has_restarted = recovery.last_seen.as_ref().is_some_and(|it| sighting.may_have_started_after(it.0));
+            let kept = first.executed_at_start.as_ref().filter(|_| has_restarted).unwrap_or(&first.executed);
+            !first.is_read_only && recovery.has_sent_more_than(kept, first)
         };
         match server.standing {
             Standing::Member => false,
@@ -51,66 +54,6 @@ impl Registry {
         let kept = self.replacement_of(key).filter(|_| self.is_deposed(key)).and_then(|it| it.promoted_with.as_ref());
         kept.is_some_and(|kept| instance.own_transactions().without(&primary.executed).beyond(kept) > 0)
             || !self.lost_in_failover(key, &instance.executed, primary).is_empty()
-    }
-
-    /// What a primary was seen to have, if it has come back with less.
-    pub(crate) fn before_rewind(&self, key: &InstanceKey, sightings: &Sightings) -> Option<Gtids> {
-        let server = self.server(key)?;
-        server.before_rewind.clone().or_else(|| {
-            let sighting = sightings.get(key).filter(|_| self.cluster_of(key).is_some_and(|it| it.primary == *key))?;
-            let instance = sighting.current().filter(|it| it.group.is_none())?;
-            let stored = server
-                .last_answer
-                .as_ref()
-                .filter(|(at_ms, it)| *at_ms < sighting.seen_ms && instance.has_less_than(it));
-            let noticed = sighting.rewind.as_ref().filter(|it| Some(it.at_ms) > server.rewind_accepted_ms);
-            let (earlier, then) = match noticed {
-                Some(rewind) => (&rewind.before, &*rewind.after),
-                None => (&stored?.1, instance),
-            };
-            Some(self.promised(key, earlier, sightings)).filter(|promised| promised.beyond(&then.executed) > 0)
-        })
-    }
-
-    /// What clients may have been promised by the time of a primary's answer. MariaDB also shows the commits that wait for
-    /// a replica, and may drop those in a crash. Its replicas tell them apart, if all were seen.
-    fn promised(&self, key: &InstanceKey, answer: &Instance, sightings: &Sightings) -> Gtids {
-        let shows_more = answer.semi_sync.waiting > 0 && answer.version.flavor == Flavor::Mariadb;
-        let replicas = self.servers().filter(|(_, server)| server.source.as_ref() == Some(key));
-        let received = replicas.map(|(key, _)| Some(sightings.get(key)?.instance.as_ref()?.received()));
-        match received.collect::<Option<Vec<_>>>().filter(|_| shows_more) {
-            Some(all) => all.iter().fold(Gtids::default(), Gtids::union).written_on(&answer.uuid, answer.server_id),
-            None => answer.passable(),
-        }
-    }
-
-    /// A maintenance accepts that a server has come back with less. A primary must also take writes: until then, a replica can
-    /// replace it without a loss. One that has reset its binary log has lost no data, and needs no consent.
-    fn is_rewind_accepted(&self, key: &InstanceKey, sighting: &Sighting) -> bool {
-        let Some(server) = self.server(key) else { return false };
-        let can_be_replaced = || {
-            self.cluster_of(key).is_some_and(|cluster| cluster.primary == *key)
-                && sighting.current().is_none_or(|it| it.is_read_only)
-        };
-        match server.before_rewind {
-            Some(_) => server.maintenance.is_some() && !can_be_replaced(),
-            None => sighting.reset_ms > server.rewind_accepted_ms,
-        }
-    }
-
-    /// If the server is still the primary, it will use GTIDs again that its replicas may have.
-    fn accept_rewind(&mut self, key: &InstanceKey, now_ms: u64) {
-        let led = self.cluster_of(key).filter(|cluster| cluster.primary == *key);
-        let others = led.into_iter().flat_map(|cluster| self.servers_of(cluster.id)).filter(|(it, _)| *it != key);
-        for other in others.map(|(it, _)| it.clone()).collect::<Vec<_>>() {
-            self.edit_if_known(&other, |server| {
-                server.may_have_diverged = true;
-                if server.standing == Standing::Member {
-                    server.standing = Standing::Stray(String::new());
-                }
-            });
-        }
-        self.edit_if_known(key, |it| (it.before_rewind, it.rewind_accepted_ms) = (None, Some(now_ms)));
     }
 
     /// Those of a replica's errant transactions that have only emptied `MEMORY` tables.
@@ -210,13 +153,7 @@ impl Registry {
                     self.edit_if_known(key, |server| server.emptied = emptied);
                 }
             }
-            let before_rewind = self.before_rewind(key, sightings);
-            if self.server(key).is_some_and(|server| server.before_rewind != before_rewind) {
-                self.edit_if_known(key, |server| server.before_rewind = before_rewind);
-            }
-            if self.is_rewind_accepted(key, sighting) {
-                self.accept_rewind(key, sighting.seen_ms);
-            }
+            self.note_rewind_of_primary(key, sightings);
             let Some((server, instance)) = self.server(key).zip(sighting.instance.as_ref()) else { continue };
             let is_missed = !sighting.is_up && self.cluster_of(key).is_some_and(|cluster| cluster.primary == *key);
             let last_answer = is_missed.then(|| (sighting.seen_ms, instance.clone()));

@@ -11,6 +11,7 @@ mod evidence;
 mod rebuilds;
 mod recoveries;
 mod relay_logs;
+mod rewinds;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

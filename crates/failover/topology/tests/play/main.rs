@@ -28,7 +28,7 @@ use quorate_topology::*;
 
 use self::servers::{Described, OBSERVERS, key};
 
-quorate_transcript::transcripts!(play: analysis, discovery, durability, evidence, feeds, fitness, listing, losses, outages, overtaken, promotion, rebuilds, rivals, setbacks, takeover, upkeep_after);
+quorate_transcript::transcripts!(play: analysis, discovery, durability, evidence, feeds, fitness, listing, losses, outages, overtaken, promotion, rebuilds, restarts, rivals, setbacks, takeover, upkeep_after);
 
 #[derive(Default)]
 struct World {

@@ -126,6 +126,10 @@ impl Described {
             }
             "galera" => it.group = Some(Group { kind: GroupKind::Galera, is_primary: true, ..Group::default() }),
             "uptime" => it.uptime_s = number(),
+            "started-with" => {
+                it.started_s = Some(it.started_s.unwrap_or(0) + 1);
+                it.executed_at_start = Gtids::parse(&format!("0-97-{value}")).ok();
+            }
             "empty" => self.is_empty = true,
             "no-offsets" => self.lacks_offsets = true,
             "restarted" => {
