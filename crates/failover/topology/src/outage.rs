@@ -28,15 +28,16 @@ pub fn outage(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Option<S
         }
         (_, None) => {
             let moved_ms = replicas().filter_map(|it| picture.stream(it, key)?.1.moved_ms).max();
-            // A receiver that was just started has heard nothing yet.
-            let has_tried = |it: &Channel| it.receiver == Thread::Running || it.receiver_error.is_some();
-            let mut witnesses = replicas().filter(|it| picture.channel(it, key).is_some_and(has_tried));
+            // A receiver that was just started has heard nothing yet, and one that is refused gets no commits.
+            let receives = |it: &Channel| it.receiver == Thread::Running;
+            let mut witnesses = replicas().filter(|it| picture.channel(it, key).is_some_and(receives));
             let is_heard = witnesses.any(|it| matches!(picture.hearing(it, key), Hearing::Hears | Hearing::Quiet));
             match sighting.verdict {
                 _ if is_heard && moved_ms.is_some_and(|at_ms| is_recent(at_ms, policy.stall_ms)) => return None,
                 Verdict::Suspected(Symptom::TooManyConnections, _) => "has no connection left",
                 // It may be idle, and refuse only us.
                 _ if is_heard => return None,
+                Verdict::Suspected(Symptom::Refusing, _) => "refuses Quorate, and has no replica connected",
                 _ => "does not answer",
             }
         }
