@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::rows::Rows;
 
 /// The events before a binary log's first transaction, and that one's GTID.
-const HEAD_EVENTS: usize = 6;
+pub(crate) const HEAD_EVENTS: usize = 8;
 
 /// The names of a server's binary logs, oldest first.
 pub(crate) async fn files(connection: &mut Connection) -> Result<Vec<String>, Failure> {

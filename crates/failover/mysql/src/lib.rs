@@ -38,6 +38,7 @@ mod logins;
 mod memory_tables;
 mod options;
 mod probe;
+mod purged;
 mod reading;
 mod review;
 mod rows;
