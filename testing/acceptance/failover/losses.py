@@ -6,6 +6,7 @@ from commands import Operator
 from databases import FLAVOR, LAX, Database, wait
 from pitfalls import findings, is_alarmed, last_recovery, make_semi_sync, take_over
 from reports import session_after, stop_writing
+from restarts import restart_and_write
 from scenarios import at
 from stage import ALIAS, IS_LONG, Stage, scenario
 
@@ -64,47 +65,6 @@ def primary_restored_within_delay(stage: Stage, old: Database, *_: Database) -> 
     stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
 
 
-def restart_and_write(database: Database, count: int, *options: str) -> None:
-    """Starts it with as many new rows, which no probe can precede."""
-    rows = "".join(f"INSERT INTO test.t (id) VALUES (-{id});\n" for id in range(1, count + 1))
-    (database.directory / "init.sql").write_text(rows)
-    database.restart(*options, f"--init-file={database.directory}/init.sql")
-
-
-@scenario(*LAX)
-def restored_primary_outwrites_its_loss(stage: Stage, old: Database, *_: Database) -> None:
-    """By the first probe it has more GTIDs than ever, but 20 of them stand for different rows."""
-    stage.begin(delay="1h")
-    stop_writing(stage, old)
-    old.back_up()
-    stage.writers.write(old, 20)
-    stop_writing(stage, old)
-    stage.api("POST", f"refresh/{at(old)}")
-    since = stage.strike(old, old.kill)
-    old.restore()
-    restart_and_write(old, 30)
-    stage.count(stage.successor(old, since), may_lose=False, apart=(old,))
-    assert last_recovery(stage)["LostTransactions"] >= 20
-
-
-@scenario(*LAX)
-def former_primary_uses_gtids_again(stage: Stage, old: Database, *_: Database) -> None:
-    """It returns with the same GTIDs as it had, but the last 20 stand for different rows. It stays out."""
-    stage.begin()
-    stop_writing(stage, old)
-    old.back_up()
-    stage.writers.write(old, 20)
-    stop_writing(stage, old)
-    new = stage.kill(old)
-    last_recovery(stage)
-    old.restore()
-    restart_and_write(old, 20)
-    wait(lambda: "ErrantReplica" in findings(stage) and not old.is_writable(), "it is reported and fenced")
-    stage.writers.first_row(time.monotonic() + 3)
-    assert not old.channel()
-    stage.count(new, may_lose=False, apart=(old,))
-
-
 @scenario()
 def replica_being_reloaded(stage: Stage, old: Database, reloaded: Database, sound: Database) -> None:
     """It has all GTIDs and no rows, and it is the favourite."""
@@ -158,6 +118,22 @@ def both_crash_and_replica_returns_first(stage: Stage, primary: Database, replic
     wait(lambda: stage.api("GET", f"active-cluster-recovery/{ALIAS}") == [], "no recovery is under way")
     replica.follow(primary)
     stage.count(primary, may_lose=False)
+
+
+@scenario(applies=IS_LONG)
+def acknowledging_replica_is_reset(stage: Stage, primary: Database, behind: Database, whole: Database) -> None:
+    """An operator has begun to promote it by hand. The failover leaves the rest to them."""
+    make_semi_sync(primary, whole)
+    stage.begin(delay="5s")
+    behind.run("STOP SLAVE IO_THREAD")
+    stage.writers.stop(primary)
+    stage.writers.write(primary, 20)
+    wait(lambda: whole.ids() == primary.ids(), "the rows are replicated")
+    primary.kill()
+    whole.run("STOP SLAVE", "RESET SLAVE ALL")
+    behind.run("START SLAVE IO_THREAD")
+    assert f"{whole} no longer replicates" in last_recovery(stage, has_failed=True)["Steps"]
+    assert not behind.is_writable()
 
 
 @scenario()

@@ -27,6 +27,7 @@ import pitfalls  # noqa: F401
 import random_faults  # noqa: F401
 import rebuilds  # noqa: F401
 import reports  # noqa: F401
+import restarts  # noqa: F401
 import routes  # noqa: F401
 import scenarios  # noqa: F401
 from databases import IS_MARIADB, make_template, topology

@@ -5,9 +5,9 @@ import time
 from commands import Operator
 from databases import IS_MARIADB, IS_MYSQL_8, LAX, Database, wait
 from partitions import hold_lease
-from pitfalls import errant, make_semi_sync
+from pitfalls import AN_HOUR_MS, errant, make_semi_sync
 from scenarios import at
-from stage import Stage, scenario
+from stage import IS_LONG, Stage, scenario
 
 GROUP_NAME = "--loose-group-replication-group-name=aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa"
 
@@ -63,6 +63,15 @@ def memory_table_after_restart(stage: Stage, old: Database, replica: Database) -
         node.start()
     wait(lambda: stage.known() == 2, "both are probed")
     is_forecast(stage, replica)
+    stage.count(stage.kill(old))
+
+
+@scenario(servers=2, applies=IS_LONG)
+def replica_waits_for_its_own_replicas(stage: Stage, old: Database, replica: Database) -> None:
+    """It has the primary's semi-sync settings, so it applies nothing. `check` says so, and a failover frees it."""
+    stage.begin()
+    replica.run(f"SET GLOBAL rpl_semi_sync_master_timeout = {AN_HOUR_MS}", "SET GLOBAL rpl_semi_sync_master_enabled = 1")
+    wait(lambda: "its applier waits" in Operator(stage).attempt("check").stdout, "check names it")
     stage.count(stage.kill(old))
 
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
-use quorate_topology::{Gtids, InstanceKey, LastAddress, Symptom, Version};
+use quorate_topology::{Gtids, InstanceKey, LastAddress, Position, Symptom, Version};
 use tokio::time::{Instant, sleep};
 
 use crate::dialect::{Dialect, GREETING, VARIABLES};
@@ -134,6 +134,8 @@ pub(crate) struct Start {
     pub(crate) at_s: Option<u64>,
     /// What it had committed then, or more.
     pub(crate) executed: Option<Gtids>,
+    /// The beginning of the binary log that lists those.
+    pub(crate) binlog: Option<Position>,
 }
 
 impl Connection {

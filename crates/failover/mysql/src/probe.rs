@@ -106,6 +106,7 @@ impl Probe<'_> {
         let start = connection.start.clone().unwrap_or_default();
         instance.started_s = start.at_s;
         instance.executed_at_start = start.executed;
+        instance.binlog_at_start = start.binlog;
         let mut connection = match is_usable {
             true => labels::read(&self.settings.labels, self.key, connection, &mut instance, deadline).await,
             false => None,

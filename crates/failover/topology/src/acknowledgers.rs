@@ -1,5 +1,7 @@
 //! Which replicas acknowledge a primary's commits, and which should.
 
+use std::collections::BTreeSet;
+
 use crate::{Cluster, Doubt, Duty, InstanceKey, Picture, SemiSync};
 
 impl Picture {
@@ -25,19 +27,27 @@ impl Picture {
         })
     }
 
-    /// How many replicas acknowledge a primary's commits beyond all known ones that ever may have.
-    pub(crate) fn unknown_acknowledgers(&self, primary: &InstanceKey, sync: &SemiSync) -> usize {
-        let cluster = self.registry.server(primary).and_then(|server| server.cluster);
-        // The primary still counts a replica for a while after that was given a different source.
-        let known = self.registry.servers().filter(|(key, server)| {
-            let is_related = server.cluster == cluster || self.replicas(primary).contains(key);
-            let may_have = || {
-                server.acknowledged_until_ms.is_some()
-                    || self.instance(key).is_none_or(|it| it.semi_sync.is_replica_enabled)
-            };
-            *key != primary && is_related && may_have()
-        });
-        (sync.clients as usize).saturating_sub(known.count())
+    /// How many of the replicas that acknowledge a primary's commits can't be named, or have removed their channel since.
+    /// `receives` says whether one of its replicas was connected, for a primary that doesn't list it by its name.
+    pub(crate) fn unknown_acknowledgers(
+        &self,
+        primary: &InstanceKey,
+        sync: &SemiSync,
+        receives: impl Fn(&InstanceKey) -> bool,
+    ) -> usize {
+        let sighting = self.sightings.get(primary);
+        let answer = sighting.and_then(|it| it.instance.as_ref().or(it.superseded.as_ref()));
+        let listed = answer.iter().flat_map(|it| &it.replicas).map(|name| self.registry.canonical(name));
+        // A primary still lists a replica for a while after that was given a different source.
+        let listed = listed.filter(|key| !self.sources(key).is_empty());
+        let connected = self.replicas(primary).iter().filter(|key| receives(key));
+        let acknowledges = |key: &&InstanceKey| {
+            let until_ms = self.registry.server(key).and_then(|server| server.acknowledged_until_ms);
+            self.instance(key).is_some_and(|it| it.semi_sync.is_replica_enabled || it.semi_sync.is_replica_active)
+                || until_ms.is_some_and(|until_ms| sighting.is_none_or(|it| until_ms >= it.seen_ms))
+        };
+        let known: BTreeSet<_> = listed.chain(connected).filter(acknowledges).collect();
+        (sync.clients as usize).saturating_sub(known.len())
     }
 
     /// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.

@@ -118,6 +118,12 @@ impl Gtids {
         })
     }
 
+    /// Leaves out those domains of MariaDB in which `other` has nothing. A server may have deleted an obsolete one.
+    #[must_use]
+    pub(crate) fn in_domains_of(&self, other: &Self) -> Self {
+        self.without(&self.select_entries(|domain, _, _| other.last_in(domain) == 0))
+    }
+
     /// Whether it has an entry of MariaDB with this domain and origin.
     pub(crate) fn has_entry(&self, domain: u32, server_id: u32) -> bool {
         self.0.contains_key(&Origin::Mariadb { domain, server_id })

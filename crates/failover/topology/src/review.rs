@@ -73,6 +73,12 @@ impl Review {
         if let Some(doubt @ Doubt::IgnoresSource) = picture.doubt(key, Duty::Read) {
             self.problems.push(format!("{key}: {doubt}, so it skips writes. Remedy: {rebuild}"));
         }
+        if instance.semi_sync.lacks_acknowledgers() && instance.is_read_only {
+            self.problems.push(format!(
+                "{key}: its applier waits for semi-synchronous replicas of its own. Remedy: quorate failover \
+                 disable-semi-sync-master -i {key}"
+            ));
+        }
         let errant = picture.errant(key);
         if !errant.is_empty() {
             self.risks.push(format!(
@@ -118,8 +124,12 @@ impl Review {
         }
         if let Some(replica) = picture.replica_ahead_of(key) {
             problem(format!("it has lost transactions that {replica} has. Remedy: force-master-failover"));
-        }
-        if primary.is_read_only {
+        } else if let Some(replica) = picture.registry.missing_witness(key, &picture.sightings) {
+            problem(format!(
+                "it has restarted unobserved, and {replica} may have transactions that it has lost. Remedy: start that \
+                 replica. To accept the risk: set-writeable"
+            ));
+        } else if primary.is_read_only {
             problem(format!("it is read-only. Remedy: quorate failover set-writeable -i {key}"));
         }
         if let Writes::Refused(reason) = &primary.writes {
@@ -139,9 +149,10 @@ impl Review {
                  down, kill its Binlog Dump thread here"
             ));
         }
-        if let count @ 1.. = picture.unknown_acknowledgers(key, sync) {
+        let receives = |replica: &InstanceKey| picture.channel(replica, key).is_some_and(|it| !it.is_unused());
+        if let count @ 1.. = picture.unknown_acknowledgers(key, sync, receives) {
             problem(format!(
-                "{count} of the replicas that acknowledge its commits are unknown, so a failover may wait for them. Remedy: \
+                "it has more replicas that acknowledge commits than Quorate knows ({count} more), so a failover may wait. Remedy: \
                  discover them, or turn off their semi-synchronous replication"
             ));
         }

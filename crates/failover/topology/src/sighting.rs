@@ -48,8 +48,8 @@ pub struct Sighting {
     pub(crate) comeback: Option<(u64, Arc<Instance>)>,
     /// A recent restart that has ended its writes.
     pub(crate) restart: Option<Restart>,
-    /// What it had received when it was last found cut off from its source, and when that answer arrived.
-    pub(crate) cut_off: Option<(u64, Arc<Gtids>)>,
+    /// Its first answer after its receiver last ceased to run, and when that answer arrived.
+    pub(crate) cut_off: Option<(u64, Arc<Instance>)>,
     /// When it was last found to have reset its binary log while it took writes.
     pub(crate) reset_ms: Option<u64>,
     /// What it had received before it discarded its relay log, until it has that again or gets a different source.
@@ -120,7 +120,7 @@ impl Sighting {
         }
         let is_cut_off = |it: &Instance| it.channel().is_some_and(|channel| channel.receiver != Thread::Running);
         if is_cut_off(new) && old.as_ref().is_none_or(|old| !is_cut_off(old) || old.upstream() != new.upstream()) {
-            self.cut_off = Some((now_ms, Arc::new(new.received())));
+            self.cut_off = Some((now_ms, new.clone()));
         }
         let same_source = old.as_ref().filter(|old| old.upstream() == new.upstream() && new.channel().is_some());
         self.discarded = same_source.and_then(|old| {

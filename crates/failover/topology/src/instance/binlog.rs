@@ -68,6 +68,14 @@ pub struct Position {
     pub offset: u64,
 }
 
+impl Position {
+    /// Whether it is in an earlier file of the same log.
+    pub(crate) fn is_in_file_before(&self, other: &Self) -> bool {
+        let stem = |file: &str| file.rsplit_once('.').map(|(stem, _)| stem.to_owned());
+        stem(&self.file).is_some() && stem(&self.file) == stem(&other.file) && self.file != other.file && self < other
+    }
+}
+
 impl Ord for Position {
     fn cmp(&self, other: &Self) -> Ordering {
         // The number after `bin.999999` has one more digit.

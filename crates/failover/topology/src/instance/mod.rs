@@ -46,6 +46,8 @@ pub struct Instance {
     pub started_s: Option<u64>,
     /// What it had committed when it started, or more: what came before a binary log that this process has opened.
     pub executed_at_start: Option<Gtids>,
+    /// Where that binary log begins.
+    pub binlog_at_start: Option<Position>,
     /// `read_only`.
     pub is_read_only: bool,
     /// `super_read_only`; `None` if it has no such setting.

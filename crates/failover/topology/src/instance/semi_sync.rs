@@ -38,6 +38,11 @@ impl SemiSync {
         self.timeout_ms > DEFAULT_TIMEOUT_MS
     }
 
+    /// Whether commits are waiting, and too few replicas are connected to end that.
+    pub(crate) fn lacks_acknowledgers(&self) -> bool {
+        self.is_source_enabled && self.waiting > 0 && self.clients < self.wait_count
+    }
+
     /// Whether commits wait for a replica, however long that takes.
     pub fn is_required(&self) -> bool {
         self.is_source_enabled && self.timeout_ms >= Self::TIMEOUT_MS_MAX

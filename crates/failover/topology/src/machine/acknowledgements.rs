@@ -17,12 +17,17 @@ impl Recovery {
         let replicas = round.picture.replicas(&self.failed).iter();
         let mut suspects: Vec<_> =
             replicas.filter_map(|key| Some(format!("{key}, which {}", commits.suspicion(key)?))).collect();
-        let unknown =
-            self.last_seen.as_ref().map_or(0, |(_, sync)| round.picture.unknown_acknowledgers(&self.failed, sync));
+        let receives = |key: &InstanceKey| self.members.get(key).is_none_or(|member| member.was_receiving);
+        let unknown = self
+            .last_seen
+            .as_ref()
+            .map_or(0, |(_, sync)| round.picture.unknown_acknowledgers(&self.failed, sync, receives));
         if suspects.len() + unknown < commits.sync.wait_count.max(1) as usize {
             return Ok(());
         }
-        suspects.extend((unknown > 0).then(|| "a replica that was never discovered".to_owned()));
+        suspects.extend(
+            suspects.is_empty().then(|| "a replica that is not discovered, or has removed its channel".to_owned()),
+        );
         let risk = format!("acknowledged commits may have reached only {}", suspects.join(", or "));
         if self.kind != Kind::Forced && round.policy.loss_max == Loss::Nothing && commits.sync.waits_long() {
             return Err(refusal(risk));

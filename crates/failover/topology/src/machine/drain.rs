@@ -65,6 +65,7 @@ impl Recovery {
             Next::Ready(candidate, losses) => {
                 self.check_sole_writer(&candidate, round)?;
                 self.check_latecomers(&candidate, round)?;
+                self.check_leavers(&candidate, round)?;
                 self.check_acknowledgements(&candidate, round)?;
                 self.account_for_loss(&candidate, round)?;
                 losses.iter().for_each(|loss| self.say(round.now_ms, loss));

@@ -2,7 +2,7 @@
 
 use super::Round;
 use crate::recovery::{Kind, Recovery};
-use crate::{Gtids, Instance, InstanceKey, Loss};
+use crate::{Gtids, Instance, InstanceKey, Loss, Picture};
 
 impl Recovery {
     /// Gives up if a replica that was left out answers again, and has more than the candidate. The next try includes it.
@@ -18,6 +18,30 @@ impl Recovery {
         }
     }
 
+    /// Refuses if a server of the cluster has more of the primary's transactions than the candidate, but no channel by which
+    /// to be a member. Somebody may have begun to promote it by hand.
+    pub(super) fn check_leavers(&self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
+        let picture = round.picture;
+        let is_binding = self.kind == Kind::Failover && round.policy.loss_max == Loss::Nothing;
+        let Some(candidate) = round.seen(candidate).filter(|_| is_binding) else { return Ok(()) };
+        let has_left = |key: &&InstanceKey| {
+            **key != self.failed
+                && picture.is_member(key)
+                && !self.members.contains_key(key)
+                && !picture.ancestors(key).contains(&&self.failed)
+        };
+        for key in picture.registry.servers_of(self.cluster).map(|(key, _)| key).filter(has_left) {
+            let Some(instance) = picture.current(key) else { continue };
+            let sent = picture.registry.written_on(&self.failed, &instance.received());
+            if let count @ 1.. = sent.in_domains_of(&candidate.executed).beyond(&candidate.executed) {
+                return Err(refusal(format!(
+                    "{key} no longer replicates, and has {count} transactions that the candidate lacks. Promote it by hand"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Compares a candidate that has all it can get with all that the old primary and its replicas were seen to have.
     pub(super) fn account_for_loss(&mut self, key: &InstanceKey, round: &Round) -> Result<(), String> {
         let Some(candidate) = round.seen(key) else { return Ok(()) };
@@ -25,10 +49,9 @@ impl Recovery {
         let old = sighting.and_then(|it| it.instance.as_deref());
         let received = self.members.values().filter_map(|member| member.received.as_ref());
         let known = received.fold(old.map(Instance::passable).unwrap_or_default(), Gtids::union);
-        let before_rewind = round.picture.before_rewind(&self.failed);
-        let known = before_rewind.iter().fold(known, Gtids::union);
+        let known = round.picture.before_rewind(&self.failed).iter().fold(known, Gtids::union);
         let lacked = if candidate.has_gtids { known.beyond(&candidate.executed) } else { 0 };
-        let reused = self.reused_gtids(candidate, before_rewind.as_ref(), round);
+        let reused = self.reused_gtids(candidate, round).unwrap_or(0);
         let count = lacked.max(reused);
         let (position, end) = (&self.members[key].position, old.and_then(|old| Some(&old.binlog.as_ref()?.position)));
         let loss = match end {
@@ -65,20 +88,14 @@ impl Recovery {
         Ok(())
     }
 
-    /// How many transactions the candidate lacks that the old primary has committed since it came back with less. Their GTIDs
-    /// were used before, so the candidate may seem to have them.
-    fn reused_gtids(&self, candidate: &Instance, before_rewind: Option<&Gtids>, round: &Round) -> u64 {
-        let Some((sighting, old)) = round.picture.sightings.get(&self.failed).zip(round.picture.instance(&self.failed))
-        else {
-            return 0;
-        };
-        if let Some((before, kept)) = before_rewind.zip(old.executed_at_start.as_ref()) {
-            // Those after the lost ones can reach a replica.
-            let fetched = candidate.executed.written_on(&old.uuid, old.server_id).beyond(before);
-            return old.own_transactions().beyond(kept).saturating_sub(fetched);
-        }
-        let first = sighting.comeback_after(self.started_ms).filter(|it| self.is_rewound(it));
-        first.map_or(0, |first| old.executed.beyond(&first.executed))
+    /// How many transactions the candidate lacks that the old primary has committed since it came back with less.
+    fn reused_gtids(&self, candidate: &Instance, round: &Round) -> Option<u64> {
+        let Picture { registry, sightings, .. } = round.picture;
+        registry.reused_gtids(&self.failed, &candidate.executed, sightings).or_else(|| {
+            let first =
+                sightings.get(&self.failed)?.comeback_after(self.started_ms).filter(|it| self.is_rewound(it))?;
+            Some(round.picture.instance(&self.failed)?.executed.beyond(&first.executed))
+        })
     }
 
     /// Looks whether the old primary of a takeover has committed anything since the successor caught up with it.

@@ -123,8 +123,11 @@ impl Recovery {
             }),
             Step::Drain(blocked) => {
                 let unblock = if policy.kills_blockers { Action::KillBlockers } else { Action::NameBlockers };
-                self.tasks(|key, member| {
-                    blocked.contains(key).then(|| unblock(member.channel.clone())).into_iter().collect()
+                self.tasks(|key, member| match blocked.contains(key) {
+                    true => {
+                        release_applier(key, picture).into_iter().chain([unblock(member.channel.clone())]).collect()
+                    }
+                    false => Vec::new(),
                 })
             }
             Step::Borrow { candidate, donor } => {
@@ -370,7 +373,14 @@ pub(crate) fn demote_semi_sync(old: &Instance) -> Vec<Action> {
 /// What lets a channel be changed, if the policy allows it. An applier that waits for a lock can't be stopped.
 pub(crate) fn unblock(key: &InstanceKey, channel: &str, picture: &Picture, policy: &Policy) -> Vec<Action> {
     let may_be_blocked = policy.kills_blockers && !is_spent(key, channel, picture);
-    may_be_blocked.then(|| Action::KillBlockers(channel.to_owned())).into_iter().collect()
+    let kill = may_be_blocked.then(|| Action::KillBlockers(channel.to_owned()));
+    release_applier(key, picture).into_iter().chain(kill).collect()
+}
+
+/// What frees an applier that waits for semi-synchronous replicas of its own, as it does with a primary's settings.
+fn release_applier(key: &InstanceKey, picture: &Picture) -> Option<Action> {
+    let is_stuck = picture.instance(key).is_some_and(|it| it.is_read_only && it.semi_sync.lacks_acknowledgers());
+    (is_stuck && !picture.is_primary(key)).then_some(Action::SetSemiSyncSource(false))
 }
 
 /// Whether a replica was last seen with nothing left in its relay log.

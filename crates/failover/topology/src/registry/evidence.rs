@@ -3,7 +3,7 @@
 
 use super::discovery::Sightings;
 use super::{Cluster, Registry, Server, Standing, edit};
-use crate::{Flavor, Gtids, Instance, InstanceKey, Recovery, Sighting, Thread};
+use crate::{Flavor, Gtids, Instance, InstanceKey, Sighting, Thread};
 
 /// The most commits that a semi-synchronous primary of MariaDB drops in a crash, and fetches again as a replica. A server
 /// that lacks more was restored.
@@ -12,17 +12,11 @@ const IN_FLIGHT_MAX: u64 = 100;
 impl Registry {
     /// Whether the GTIDs of a left-out server may stand for different transactions than they do elsewhere.
     pub(crate) fn may_have_diverged(&self, key: &InstanceKey, sightings: &Sightings) -> bool {
-        let Some((server, sighting)) = self.server(key).zip(sightings.get(key)) else { return false };
-        let has_reused_gtids = |recovery: &Recovery| {
-            let Some(first) = sighting.comeback_after(recovery.started_ms) else { return false };
-            let has_restarted = recovery.last_seen.as_ref().is_some_and(|it| sighting.may_have_started_after(it.0));
-            let kept = first.executed_at_start.as_ref().filter(|_| has_restarted).unwrap_or(&first.executed);
-            !first.is_read_only && recovery.has_sent_more_than(kept, first)
-        };
+        let Some(server) = self.server(key).filter(|_| sightings.contains_key(key)) else { return false };
         match server.standing {
             Standing::Member => false,
             _ if server.may_have_diverged => true,
-            Standing::Deposed => self.replacement_of(key).is_some_and(has_reused_gtids),
+            Standing::Deposed => self.has_returned_writable_with_less(key, sightings),
             Standing::Stray(_) => self.hides_lost_transactions(key, server, sightings) == Some(true),
         }
     }
@@ -61,6 +55,15 @@ impl Registry {
         let Some((server, cluster)) = self.server(key).zip(self.cluster_of(key)) else { return Gtids::default() };
         let hides_nothing = instance.before_emptied.without(&cluster.history).without(&server.emptied).is_empty();
         if hides_nothing { server.emptied.clone().union(&instance.emptied) } else { server.emptied.clone() }
+    }
+
+    /// Those of the transactions that were first committed on a primary, which need not answer.
+    pub(crate) fn written_on(&self, key: &InstanceKey, transactions: &Gtids) -> Gtids {
+        let Some((server, cluster)) = self.server(key).zip(self.cluster_of(key)) else { return Gtids::default() };
+        let uuids = cluster.origins.iter().filter(|(_, id)| **id == server.server_id).map(|(uuid, _)| uuid.as_str());
+        uuids
+            .chain([""])
+            .fold(Gtids::default(), |all, uuid| all.union(&transactions.written_on(uuid, server.server_id)))
     }
 
     /// What a cluster's primary has with this server's `server_id`.
@@ -124,9 +127,11 @@ impl Registry {
     }
 
     /// Counts what a deposed primary turns out to have beyond its successor, when it answers again.
-    fn note_late_loss(&mut self, key: &InstanceKey, instance: &Instance) {
+    fn note_late_loss(&mut self, key: &InstanceKey, instance: &Instance, sightings: &Sightings) {
         let Some(recovery) = self.replacement_of(key).filter(|it| it.ended_ms.is_some()) else { return };
-        let count = recovery.promoted_with.as_ref().map_or(0, |kept| instance.own_transactions().beyond(kept));
+        let count = recovery.promoted_with.as_ref().map_or(0, |kept| {
+            instance.own_transactions().beyond(kept).max(self.reused_gtids(key, kept, sightings).unwrap_or(0))
+        });
         let id = recovery.id;
         if let Some(recovery) = self.recoveries.get_mut(&id).filter(|it| count > it.lost_transactions) {
             edit(recovery, |it| it.lost_transactions = count);
@@ -140,7 +145,7 @@ impl Registry {
             // In maintenance, somebody may be loading a dump.
             let is_deposed = self.is_deposed(key) && self.servers[key].maintenance.is_none();
             if let Some(instance) = sighting.current().filter(|_| is_deposed) {
-                self.note_late_loss(key, instance);
+                self.note_late_loss(key, instance, sightings);
             }
             if self.may_have_diverged(key, sightings) {
                 self.edit_if_known(key, |server| server.may_have_diverged = true);

@@ -88,6 +88,8 @@ pub struct Server {
     pub(crate) is_rewound: bool,
     /// What it had as the primary, before it came back with less. Only a maintenance or a rebuild ends that, too.
     pub(crate) before_rewind: Option<Gtids>,
+    /// When its process started. For a primary, this is noted only once the restart has been checked for such a loss.
+    pub(crate) started_s: Option<u64>,
     /// When an operator last accepted such a loss.
     pub(crate) rewind_accepted_ms: Option<u64>,
     /// For MariaDB: what its primary had with this server's `server_id`, when it last lacked none of that.

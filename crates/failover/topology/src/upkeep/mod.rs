@@ -148,7 +148,9 @@ fn may_reopen(cluster: &Cluster, picture: &Picture) -> bool {
         && !picture.ancestors(key).into_iter().any(is_top)
         && registry.failed_candidates(cluster).into_iter().all(|(key, member)| is_closed(key, member, picture));
     let is_informed = cluster.is_left_read_only || are_replicas_probed_since_read_only(key, picture);
-    let is_whole = picture.replica_ahead_of(key).is_none() && picture.before_rewind(key).is_none();
+    let is_whole = picture.replica_ahead_of(key).is_none()
+        && picture.before_rewind(key).is_none()
+        && registry.missing_witness(key, &picture.sightings).is_none();
     // A rebuild may have closed it.
     let is_copied = cluster.is_left_read_only && registry.is_rebuilding(cluster.id);
     is_alone && is_informed && cluster.is_confirmed && is_whole && !is_copied

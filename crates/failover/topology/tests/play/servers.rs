@@ -20,6 +20,8 @@ pub(crate) struct Described {
     is_empty: bool,
     /// Whether all positions are zero, as with MariaDB's InnoDB binary log.
     lacks_offsets: bool,
+    /// How many binary logs its source had rotated when it last received something.
+    rotations: u64,
     /// Transactions of its own.
     errant: u64,
     /// Further entries of its GTID state.
@@ -129,7 +131,10 @@ impl Described {
             "started-with" => {
                 it.started_s = Some(it.started_s.unwrap_or(0) + 1);
                 it.executed_at_start = Gtids::parse(&format!("0-97-{value}")).ok();
+                it.binlog_at_start = Some(Position { file: format!("bin.{}", it.started_s.unwrap()), offset: 0 });
             }
+            "rotations" => self.rotations = number(),
+            "lists" => it.replicas = value.split(',').map(key).collect(),
             "empty" => self.is_empty = true,
             "no-offsets" => self.lacks_offsets = true,
             "restarted" => {
@@ -161,8 +166,8 @@ impl Described {
         let mut instance = self.instance.clone();
         let gtids =
             |text: String| Gtids::parse(if self.instance.has_gtids && !self.is_empty { &text } else { "" }).unwrap();
-        let position =
-            |offset| Position { file: "bin.1".to_owned(), offset: if self.lacks_offsets { 0 } else { offset } };
+        let file = format!("bin.{}", self.rotations + 1);
+        let position = |offset| Position { file: file.clone(), offset: if self.lacks_offsets { 0 } else { offset } };
         let origin = self.origin.unwrap_or(b'a');
         let own = if self.errant > 0 { format!(",1-{}-{}", instance.server_id, self.errant) } else { String::new() };
         instance.executed = gtids(format!("0-{origin}-{}{own},{}", self.applied, self.also));
