@@ -175,7 +175,8 @@ class Trial:
 
     def is_stuck(self, database: Database) -> bool:
         """Whether it can't come back by itself. `check` then advises a rebuild."""
-        self.stage.api("POST", f"refresh/{at(database)}")
+        # A server that has just started may miss a probe's timeout.
+        wait(lambda: call(self.stage.leader().api, "POST", f"refresh/{at(database)}")[0] == 200, f"{database} answers a probe")
         (report,) = self.stage.api("GET", f"check/{ALIAS}")["Details"]
         return database in self.emptied or any(f"rebuild -i {database}" in risk for risk in report["Risks"])
 
