@@ -13,6 +13,7 @@ import threading
 import time
 import traceback
 
+import half_transactions  # noqa: F401 (it registers its story)
 import pymysql
 import relay_logs  # noqa: F401 (it registers its stories)
 from databases import IS_MARIADB, Database, make_template, topology, wait

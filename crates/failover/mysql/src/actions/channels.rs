@@ -42,11 +42,13 @@ impl Actor<'_> {
         statements.extend_from_slice(more);
         let has_workers = !self.dialect.is_mariadb() && threads != Threads::Receiver && answers.workers() > 0;
         let is_cut_short = |it: &Channel| {
-            it.receiver != Thread::Running && it.is_applier_idle && it.applied_position < it.received_position
+            it.receiver != Thread::Running
+                && it.applier == Thread::Running
+                && it.applied_position < it.received_position
         };
         // The process list does not say which channel a worker belongs to.
         if has_workers && matches!(&answers.channels()?[..], [only] if only.name == name && is_cut_short(only)) {
-            self.roll_back_half_transaction().await?;
+            self.roll_back_half_transaction(name).await?;
         }
         self.connection.run(&statements.join("; ")).await
     }

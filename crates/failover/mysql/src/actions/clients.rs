@@ -104,18 +104,34 @@ impl Actor<'_> {
         }
     }
 
-    /// Kills the idle worker of MySQL's applier that has half a transaction, which rolls that back. Otherwise stopping the
-    /// applier would wait a minute for the rest. In 5.7 nothing ends that wait once it has begun.
-    pub(super) async fn roll_back_half_transaction(&mut self) -> Outcome {
+    /// Kills a worker of MySQL's applier if the relay log ends in half a transaction, which rolls that back. Otherwise
+    /// stopping the applier would wait a minute for the rest. In 5.7 nothing ends that wait once it has begun.
+    pub(super) async fn roll_back_half_transaction(&mut self, name: &str) -> Outcome {
+        // 5.7 lacks this column.
+        const BEING_READ: &str = "SELECT 1 FROM performance_schema.replication_applier_status_by_coordinator \
+            WHERE PROCESSING_TRANSACTION <> ''";
+        let is_half_read = loop {
+            let seen = self.channel(name).await?;
+            let is_half_read = self.connection.query_if_allowed(BEING_READ).await?.iter().next().is_some();
+            if seen.channel.is_applier_idle {
+                break is_half_read;
+            }
+            if !is_half_read || !seen.answers.has_waiting_workers() {
+                return Ok(());
+            }
+            // The workers first finish the whole transactions.
+            sleep(POLL).await;
+        };
         let open = self
             .connection
             .query_if_allowed("SELECT trx_mysql_thread_id AS id FROM information_schema.INNODB_TRX")
             .await?;
         let list = self.connection.query(SESSIONS).await?;
         let is_open = |worker: &Session| open.iter().any(|it| it.number("id") == Some(worker.id()));
-        let Some(id) = sessions(&list).filter(|it| it.is_idle_worker()).find(is_open).map(Session::id) else {
-            return Ok(());
-        };
+        let workers = || sessions(&list).filter(|it| it.is_idle_worker());
+        // Before its first row, no worker has the transaction open. The death of any one stops them all.
+        let victim = workers().find(is_open).or_else(|| workers().next().filter(|_| is_half_read));
+        let Some(id) = victim.map(Session::id) else { return Ok(()) };
         kill(&mut self.connection, id).await?;
         self.notes.push("rolled back a transaction of which only a part had arrived".to_owned());
         while sessions(&self.connection.query(SESSIONS).await?).any(|it| it.id() == id) {
