@@ -60,12 +60,32 @@ fn add_replicas_of(
 /// The candidates that earlier tries could not make writable. They have left the primary, but may have the most.
 pub(crate) fn failed_candidates(cluster: &Cluster, picture: &Picture) -> Members {
     let again = |(key, old): (&InstanceKey, &Member)| {
-        let own = picture.instance(key).map(Instance::own_transactions).unwrap_or_default();
-        let errant = old.received.as_ref().map(|received| own.without(received)).unwrap_or_default();
         let member = Member { was_tried: false, was_receiving: false, defect: None, donor: None, ..old.clone() };
-        (key.clone(), Member { errant, ..member.found(key, &cluster.primary, picture) })
+        let mut member = member.found(key, &cluster.primary, picture);
+        let own = picture.instance(key).map(Instance::own_transactions).unwrap_or_default();
+        match &old.received {
+            None => member.errant = Gtids::default(),
+            // It did become writable, and its clients' commits continue the primary's history.
+            Some(received) if old.may_be_writable && old.errant.is_empty() && has_all(key, received, picture) => {
+                member.errant = Gtids::default();
+                member.received = Some(own.union(received));
+            }
+            Some(received) => {
+                // An earlier try may have counted its commits as received, before a different server had any.
+                let unknown_to_primary = picture.registry.written_on(key, &member.errant);
+                member.errant = own.without(received).union(&unknown_to_primary);
+            }
+        }
+        (key.clone(), member)
     };
     picture.registry.failed_candidates(cluster).into_iter().map(again).collect()
+}
+
+/// Whether no other server of its cluster was seen with more than a server has received.
+fn has_all(key: &InstanceKey, received: &Gtids, picture: &Picture) -> bool {
+    let Some(cluster) = picture.registry.cluster_of(key) else { return false };
+    let others = picture.registry.servers_of(cluster.id).filter(|(other, _)| *other != key);
+    others.filter_map(|(other, _)| picture.instance(other)).all(|other| other.received().without(received).is_empty())
 }
 
 impl Member {
