@@ -27,12 +27,12 @@ impl Picture {
         })
     }
 
-    /// How many of the replicas that acknowledge a primary's commits can't be named, or have removed their channel since.
+    /// How many of the `count` replicas that acknowledge a primary's commits can't be named, or have removed their channel.
     /// `receives` says whether one of its replicas was connected, for a primary that doesn't list it by its name.
     pub(crate) fn unknown_acknowledgers(
         &self,
         primary: &InstanceKey,
-        sync: &SemiSync,
+        count: u32,
         receives: impl Fn(&InstanceKey) -> bool,
     ) -> usize {
         let sighting = self.sightings.get(primary);
@@ -47,7 +47,7 @@ impl Picture {
                 || until_ms.is_some_and(|until_ms| sighting.is_none_or(|it| until_ms >= it.seen_ms))
         };
         let known: BTreeSet<_> = listed.chain(connected).filter(acknowledges).collect();
-        (sync.clients as usize).saturating_sub(known.len())
+        (count as usize).saturating_sub(known.len())
     }
 
     /// Whether a replica's acknowledgement is worth anything: a failover must be able to get the commit from there.

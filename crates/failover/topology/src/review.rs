@@ -150,7 +150,7 @@ impl Review {
             ));
         }
         let receives = |replica: &InstanceKey| picture.channel(replica, key).is_some_and(|it| !it.is_unused());
-        if let count @ 1.. = picture.unknown_acknowledgers(key, sync, receives) {
+        if let count @ 1.. = picture.unknown_acknowledgers(key, sync.clients, receives) {
             problem(format!(
                 "it has more replicas that acknowledge commits than Quorate knows ({count} more), so a failover may wait. Remedy: \
                  discover them, or turn off their semi-synchronous replication"

@@ -18,10 +18,11 @@ impl Recovery {
         let mut suspects: Vec<_> =
             replicas.filter_map(|key| Some(format!("{key}, which {}", commits.suspicion(key)?))).collect();
         let receives = |key: &InstanceKey| self.members.get(key).is_none_or(|member| member.was_receiving);
-        let unknown = self
-            .last_seen
-            .as_ref()
-            .map_or(0, |(_, sync)| round.picture.unknown_acknowledgers(&self.failed, sync, receives));
+        let count = match &self.last_seen {
+            Some((_, sync)) => sync.clients,
+            None => round.picture.registry.server(&self.failed).map_or(0, |server| server.acknowledger_count),
+        };
+        let unknown = round.picture.unknown_acknowledgers(&self.failed, count, receives);
         if suspects.len() + unknown < commits.sync.wait_count.max(1) as usize {
             return Ok(());
         }

@@ -110,6 +110,8 @@ pub struct Server {
     pub(crate) discarded: Option<Gtids>,
     /// Until when it may have acknowledged commits; `u64::MAX` while it does. A restart or a repair may turn that off.
     pub(crate) acknowledged_until_ms: Option<u64>,
+    /// How many replicas acknowledged its commits when it last answered.
+    pub(crate) acknowledger_count: u32,
     /// In a durable cluster: a time after its last start at which it had received all that its source had.
     pub(crate) caught_up_ms: Option<u64>,
     /// A channel that a failed recovery or refactoring may have left stopped, which is then started at the first

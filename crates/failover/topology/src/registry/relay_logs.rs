@@ -1,4 +1,4 @@
-//! Stores what tells the next leader whether a replica still has all that it has acknowledged.
+//! Stores what tells the next leader whether replicas still have all that they have acknowledged.
 
 use super::Registry;
 use super::discovery::Sightings;
@@ -38,12 +38,15 @@ impl Registry {
             true => Some(u64::MAX),
             false => server.acknowledged_until_ms.map(|until_ms| until_ms.min(sighting.seen_ms)),
         };
+        let acknowledger_count = instance.semi_sync.clients;
         if discarded != server.discarded
+            || acknowledger_count != server.acknowledger_count
             || caught_up_ms != server.caught_up_ms
             || until_ms != server.acknowledged_until_ms
         {
             self.edit_if_known(key, |server| {
                 server.acknowledged_until_ms = until_ms;
+                server.acknowledger_count = acknowledger_count;
                 server.discarded = discarded;
                 server.caught_up_ms = caught_up_ms;
             });
