@@ -96,37 +96,50 @@ impl Probe<'_> {
         let result = timeout_at(deadline, self.attempts(&verdict)).await;
         let result = result.unwrap_or_else(|_| Err(verdict.failure(timeout)));
         self.kept().was_hung = result.as_ref().is_err_and(|it| matches!(it.symptom, Symptom::Hung | Symptom::DiskFull));
-        let Reading { mut connection, answers, mut instance, binlog } = result?;
+        let Reading { connection, answers, mut instance, binlog } = result?;
 
         instance.writes = self.write(&answers, &instance);
-        (instance.labels, instance.addresses) = (self.kept().labels.clone(), connection.addresses.clone());
-        let is_usable = connection.start.is_some()
-            || binlog == Binlog::Skip
-            || matches!(timeout_at(deadline, start::read(&mut connection, &answers, &instance)).await, Ok(Ok(())));
-        let start = connection.start.clone().unwrap_or_default();
-        instance.started_s = start.at_s;
-        instance.executed_at_start = start.executed;
-        instance.binlog_at_start = start.binlog;
-        let mut connection = match is_usable {
-            true => labels::read(&self.settings.labels, self.key, connection, &mut instance, deadline).await,
-            false => None,
-        };
-        let wants_details = || binlog == Binlog::Ask && self.kept().details.take_turn(&instance);
-        if let Some(open) = connection.as_mut().filter(|_| wants_details()) {
-            let mut details = self.kept().details.clone();
-            if !matches!(timeout_at(deadline, details.read(open, &answers, &instance)).await, Ok(Ok(()))) {
-                connection = None;
-            }
-            self.kept().details = details;
-        }
+        instance.labels = self.kept().labels.clone();
+        instance.addresses = connection.addresses.clone();
+        let mut connection = self.read_extras(connection, &answers, &mut instance, binlog, deadline).await;
         // Actions and operators need the reserved connection.
         if let Some(reserved) = connection.take_if(|_| answers.spare_connections() < 0 && !self.reserves_connection) {
             reserved.close().await;
         }
         let mut kept = self.kept();
         kept.details.add_to(&mut instance);
-        (kept.connection, kept.labels, kept.was_held) = (connection, instance.labels.clone(), binlog == Binlog::Skip);
+        kept.connection = connection;
+        kept.labels = instance.labels.clone();
+        kept.was_held = binlog == Binlog::Skip;
         Ok(instance)
+    }
+
+    /// Reads what a probe can do without: the server's start, its labels and its details. Returns the connection if it is
+    /// still usable.
+    async fn read_extras(
+        &self,
+        mut connection: Connection,
+        answers: &Answers,
+        instance: &mut Instance,
+        binlog: Binlog,
+        deadline: Instant,
+    ) -> Option<Connection> {
+        if connection.start.is_none() && binlog == Binlog::Ask {
+            timeout_at(deadline, start::read(&mut connection, answers, instance)).await.ok()?.ok()?;
+        }
+        let start = connection.start.clone().unwrap_or_default();
+        instance.started_s = start.at_s;
+        instance.executed_at_start = start.executed;
+        instance.binlog_at_start = start.binlog;
+
+        let mut connection = labels::read(&self.settings.labels, self.key, connection, instance, deadline).await?;
+        if binlog == Binlog::Ask && self.kept().details.take_turn(instance) {
+            let mut details = self.kept().details.clone();
+            let result = timeout_at(deadline, details.read(&mut connection, answers, instance)).await;
+            self.kept().details = details;
+            result.ok()?.ok()?;
+        }
+        Some(connection)
     }
 
     fn kept(&self) -> MutexGuard<'_, Kept> {

@@ -60,17 +60,7 @@ impl Registry {
     /// Those of the transactions that were first committed on a primary, which need not answer.
     pub(crate) fn written_on(&self, key: &InstanceKey, transactions: &Gtids) -> Gtids {
         let Some((server, cluster)) = self.server(key).zip(self.cluster_of(key)) else { return Gtids::default() };
-        let uuids = cluster.origins.iter().filter(|(_, id)| **id == server.server_id).map(|(uuid, _)| uuid.as_str());
-        uuids
-            .chain([""])
-            .fold(Gtids::default(), |all, uuid| all.union(&transactions.written_on(uuid, server.server_id)))
-    }
-
-    /// What a cluster's primary has with this server's `server_id`.
-    fn written_by(&self, instance: &Instance, primary: &Instance, cluster: &Cluster) -> Gtids {
-        let former = cluster.origins.iter().filter(|(_, id)| **id == instance.server_id).map(|(uuid, _)| uuid);
-        let written = former.chain([&instance.uuid]).map(|uuid| primary.executed.written_on(uuid, instance.server_id));
-        written.fold(Gtids::default(), |all, more| all.union(&more))
+        cluster.written_by(server.server_id, "", transactions)
     }
 
     /// Whether its primary has transactions with this server's `server_id` that it lacks, and would skip. `None` if that
@@ -84,7 +74,8 @@ impl Registry {
             return None;
         }
         // What is purged can't be sent, and so can't be skipped.
-        let written = self.written_by(instance, primary, cluster).without(&primary.purged);
+        let written =
+            cluster.written_by(instance.server_id, &instance.uuid, &primary.executed).without(&primary.purged);
         // MariaDB's position passes what is skipped, but the entry for the server itself stays behind. One that was loaded
         // from a copy has no such entry, and had all that the primary had then.
         let remembered = match &self.server(key)?.own_on_primary {
@@ -115,7 +106,7 @@ impl Registry {
         let own_on_primary = match (sightings[key].current(), &sightings[&cluster.primary].instance) {
             _ if server.maintenance.is_some() => None,
             (Some(instance), Some(primary)) if !lacks_some && instance.version.flavor == Flavor::Mariadb => {
-                let written = self.written_by(instance, primary, cluster);
+                let written = cluster.written_by(instance.server_id, &instance.uuid, &primary.executed);
                 // It may still be fetching some.
                 (written.beyond(&instance.executed) == 0).then_some(written)
             }
@@ -170,6 +161,14 @@ impl Registry {
                 self.edit_if_known(key, |it| (it.last_answer, it.lagging_since_ms) = (last_answer, lagging_since_ms));
             }
         }
+    }
+}
+
+impl Cluster {
+    /// Those of the transactions that a server has written, under this UUID or under one that it had as the primary.
+    fn written_by(&self, server_id: u32, uuid: &str, transactions: &Gtids) -> Gtids {
+        let former = self.origins.iter().filter(|(_, id)| **id == server_id).map(|(uuid, _)| uuid.as_str());
+        former.chain([uuid]).fold(Gtids::default(), |all, uuid| all.union(&transactions.written_on(uuid, server_id)))
     }
 }
 
