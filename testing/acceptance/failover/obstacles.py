@@ -116,6 +116,18 @@ def check_tests_what_it_relies_on(stage: Stage, primary: Database, replica: Data
 
 
 @scenario()
+def check_finds_settings_that_hide_losses(stage: Stage, primary: Database, replica: Database, sound: Database) -> None:
+    """A server that starts writable, and one that passes over the transactions that it can't apply."""
+    primary.restart("--read-only=0")
+    replica.restart("--read-only=1", "--slave-skip-errors=1062", "--slave-exec-mode=IDEMPOTENT")
+    stage.begin()
+    lines = Operator(stage).attempt("check").stdout.splitlines()
+    named = lambda risk: [it for it in (primary, replica, sound) for line in lines if it.key in line and risk in line]
+    assert named("it was started writable") == [primary], lines
+    assert named("_skip_errors") == named("_exec_mode = STRICT") == [replica], lines
+
+
+@scenario()
 def check_finds_unusable_accounts(stage: Stage, primary: Database, replica: Database, _: Database) -> None:
     """A replica lacks the replication account, and the agent with the primary's lease has an old password."""
     replica.run(*["SET GLOBAL super_read_only = 0"] * (not IS_MARIADB), "SET sql_log_bin = 0", "DROP USER repl")

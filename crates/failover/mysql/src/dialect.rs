@@ -104,6 +104,17 @@ impl Dialect {
         )
     }
 
+    /// Whether `read_only` is off, and has been since the start. Once it is set, no server shows how it began.
+    pub(crate) fn has_started_writable(self) -> &'static str {
+        if self.is_mariadb() {
+            "SELECT GLOBAL_VALUE_ORIGIN <> 'SQL' AND GLOBAL_VALUE = 'OFF' AS has_started_writable \
+             FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME = 'read_only'"
+        } else {
+            "SELECT VARIABLE_SOURCE <> 'DYNAMIC' AND NOT @@read_only AS has_started_writable \
+             FROM performance_schema.variables_info WHERE VARIABLE_NAME = 'read_only'"
+        }
+    }
+
     pub(crate) fn binlog(self) -> &'static str {
         if self.is_mysql_since((8, 2, 0)) { "SHOW BINARY LOG STATUS" } else { "SHOW MASTER STATUS" }
     }

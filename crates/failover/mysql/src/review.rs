@@ -9,16 +9,17 @@ use crate::{Settings, options};
 /// The variables that a probe does not read.
 pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'rpl_semi_sync%wait_point' \
     OR Variable_name IN ('sync_binlog', 'innodb_flush_log_at_trx_commit', 'gtid_strict_mode', 'report_host', \
-    'binlog_storage_engine')";
+    'binlog_storage_engine', 'slave_skip_errors', 'replica_skip_errors', 'slave_exec_mode', 'replica_exec_mode')";
 /// MariaDB shows its option `init_rpl_role` only as this.
 pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS LIKE 'Rpl_status'";
 
-/// The answers to those two, and the server's answer about the end of its binary log.
+/// The answers to those two, and the server's answers about the end of its binary log and about its start.
 #[derive(Clone, Copy)]
 pub(crate) struct Shown<'a> {
     pub(crate) variables: Row<'a>,
     pub(crate) status: Row<'a>,
     pub(crate) binlog: Row<'a>,
+    pub(crate) start: Row<'a>,
 }
 
 /// The global privileges that all commands need between them. docs/operating/failover.md has the same.
@@ -67,7 +68,7 @@ pub(crate) fn privileges(grants: &Rows, account: &str, dialect: Dialect, setting
 
 /// A line for each risky setting.
 pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own: &Settings) -> Vec<String> {
-    let Shown { variables, status, binlog } = shown;
+    let Shown { variables, status, binlog, start } = shown;
     let (sync, is_primary) = (&instance.semi_sync, instance.channels.is_empty());
     let set = |assignment: &str| format!("SET GLOBAL {assignment}");
     let restart = |option: &str| format!("restart it with {option}");
@@ -95,6 +96,21 @@ pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own:
             variables.get("innodb_flush_log_at_trx_commit") != "1",
             "a power cut can undo its commits",
             set("innodb_flush_log_at_trx_commit = 1"),
+        ),
+        (
+            start.is_on("has_started_writable"),
+            "it was started writable, so after a crash it takes writes before its data can be checked",
+            "put read_only = 1 into its option file".to_owned(),
+        ),
+        (
+            variables.get("replica_skip_errors") != "OFF",
+            "it skips transactions that fail, so its GTIDs don't show what it lacks",
+            format!("restart it without {}_skip_errors", dialect.word("slave", "replica")),
+        ),
+        (
+            variables.get("replica_exec_mode") == "IDEMPOTENT",
+            "it ignores missing and duplicate rows, so its data can diverge unnoticed",
+            set(&format!("{}_exec_mode = STRICT", dialect.word("slave", "replica"))),
         ),
         (
             dialect.is_mariadb() && !variables.is_on("gtid_strict_mode"),

@@ -240,7 +240,13 @@ impl Actor<'_> {
         let is_held = sync.is_source_active && sync.clients < sync.wait_count;
         let binlog = if is_held { Default::default() } else { self.connection.query(self.dialect.binlog()).await? };
         let status = self.connection.query(review::STATUS).await?.transposed();
-        let shown = review::Shown { variables: variables.first(), status: status.first(), binlog: binlog.first() };
+        let start = self.connection.query_if_allowed(self.dialect.has_started_writable()).await?;
+        let shown = review::Shown {
+            variables: variables.first(),
+            status: status.first(),
+            binlog: binlog.first(),
+            start: start.first(),
+        };
         self.notes = review::settings(&instance, shown, self.dialect, self.settings);
         Ok(())
     }
