@@ -15,6 +15,8 @@ use crate::reading::Answers;
 pub(crate) async fn read(connection: &mut Connection, answers: &Answers, instance: &Instance) -> Result<(), Failure> {
     let time = connection.query_if_allowed(&format!("{PROBE_MARK} {}", connection.dialect().start_time())).await?;
     let file = instance.binlog.as_ref().filter(|_| instance.has_gtids).map(|binlog| binlog.position.file.clone());
+    // MariaDB's InnoDB binary log goes on in the same file, whose head says nothing about the start.
+    let file = file.filter(|file| !file.ends_with(".ibb"));
     let logged = match &file {
         Some(file) => earlier(&head(connection, file).await?),
         None => None,
