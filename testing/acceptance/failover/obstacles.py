@@ -116,15 +116,15 @@ def check_tests_what_it_relies_on(stage: Stage, primary: Database, replica: Data
 
 
 @scenario()
-def check_finds_settings_that_hide_losses(stage: Stage, primary: Database, replica: Database, sound: Database) -> None:
-    """A server that starts writable, and one that passes over the transactions that it can't apply."""
-    primary.restart("--read-only=0")
-    replica.restart("--read-only=1", "--slave-skip-errors=1062", "--slave-exec-mode=IDEMPOTENT")
+def check_finds_settings_that_hide_losses(stage: Stage, _: Database, careless: Database, sound: Database) -> None:
+    """A server starts writable, and passes over the transactions that it can't apply."""
+    careless.restart("--read-only=0", "--slave-skip-errors=1062", "--slave-exec-mode=IDEMPOTENT")
+    sound.restart("--read-only=1")
     stage.begin()
     lines = Operator(stage).attempt("check").stdout.splitlines()
-    named = lambda risk: [it for it in (primary, replica, sound) for line in lines if it.key in line and risk in line]
-    assert named("it was started writable") == [primary], lines
-    assert named("_skip_errors") == named("_exec_mode = STRICT") == [replica], lines
+    for risk in ["it was started writable", "_skip_errors", "_exec_mode = STRICT"]:
+        named = [it for it in (careless, sound) for line in lines if it.key in line and risk in line]
+        assert named == [careless], (risk, lines)
 
 
 @scenario()
