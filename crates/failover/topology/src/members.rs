@@ -62,7 +62,8 @@ pub(crate) fn failed_candidates(cluster: &Cluster, picture: &Picture) -> Members
     let again = |(key, old): (&InstanceKey, &Member)| {
         let member = Member { was_tried: false, was_receiving: false, defect: None, donor: None, ..old.clone() };
         let mut member = member.found(key, &cluster.primary, picture);
-        let own = picture.instance(key).map(Instance::own_transactions).unwrap_or_default();
+        let instance = picture.instance(key);
+        let own = instance.map(Instance::own_transactions).unwrap_or_default();
         match &old.received {
             None => member.errant = Gtids::default(),
             // It did become writable, and its clients' commits continue the primary's history.
@@ -72,8 +73,8 @@ pub(crate) fn failed_candidates(cluster: &Cluster, picture: &Picture) -> Members
             }
             Some(received) => {
                 // An earlier try may have counted its commits as received, before a different server had any.
-                let unknown_to_primary = picture.registry.written_on(key, &member.errant);
-                member.errant = own.without(received).union(&unknown_to_primary);
+                let unknown_to_primary = instance.map(|it| member.errant.written_on(&it.uuid, it.server_id));
+                member.errant = own.without(received).union(&unknown_to_primary.unwrap_or_default());
             }
         }
         (key.clone(), member)

@@ -82,6 +82,7 @@ impl Described {
             "has" => (self.received, self.applied) = (number(), number()),
             "errant" => self.errant = number(),
             "also" => self.also = value.to_owned(),
+            "uuid" => it.uuid = value.to_owned(),
             "purged" => it.purged = Gtids::parse(&format!("0-97-{value}")).unwrap(),
             "filters" => {
                 it.filters = Some(value.to_owned());
