@@ -15,7 +15,7 @@
 //! | divide states by key | [`Contact::partition`] | |
 //! | run inner systems as actors, with streams and async links | `actors`, `flow` | `actors` |
 //! | work with event time, windows and timers | [`guide::streams`], [`time`] | |
-//! | read and write files and Kafka | [`guide::streams`], `connect` | `files`, `kafka` |
+//! | read and write files and Kafka | [`guide::connectors`], `connect` | `files`, `kafka` |
 //! | spread a system over hosts | `hosts` | `hosts` |
 //! | run the hosts in a Quorate cluster | `hosts::Host::follow_kv` | `consul` |
 //! | check and plan a deployment without its code | `deployment` | `deployment` |

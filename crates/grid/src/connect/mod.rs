@@ -1,5 +1,5 @@
 //! Sources and sinks, and the [`Pipeline`] that connects them to a running system. Needs the feature `actors`.
-//! [The guide](crate::guide::streams#sources-and-sinks) introduces them.
+//! [The guide](crate::guide::connectors) introduces them.
 //!
 //! | for | see | feature |
 //! |---|---|---|
