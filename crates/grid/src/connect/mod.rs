@@ -31,6 +31,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::pipeline::Pipeline;
 use crate::flow::Failed;
+pub use crate::picture::Lag;
 use crate::{Value, lock};
 
 /// Where a pipeline reads. Its methods may block, and none is called after one has failed.
@@ -45,6 +46,12 @@ pub trait Source: Send + 'static {
 
     /// Returns the next items, about a megabyte at most, and the position after them. It does not wait for new ones.
     fn read(&mut self) -> Result<(Batch<Self::Item>, Self::Position), ConnectError>;
+
+    /// How much was unread after the last [`read`](Self::read), if it knows. It is called after each one, so it must
+    /// be cheap.
+    fn lag(&self) -> Option<Lag> {
+        None
+    }
 }
 
 /// What a [`Source`] has read in one go.

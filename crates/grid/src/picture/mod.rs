@@ -25,6 +25,7 @@
 mod counters;
 mod dot;
 mod drawing;
+mod lag;
 mod layout;
 mod mermaid;
 mod prometheus;
@@ -33,6 +34,7 @@ mod svg;
 
 pub use self::counters::{ContactCounters, Counters, SystemCounters};
 use self::drawing::Drawing;
+pub use self::lag::Lag;
 use crate::schema::{Invalid, Schema};
 
 /// How many levels of inner systems a picture can open. The writers recurse once for each.
