@@ -5,12 +5,18 @@ import pathlib
 import re
 
 from lib.agents import Agent, have_formed, leader_of
-from stage import Checks, Stage, eventually, logs, reads, require, start, status, writes
+from stage import STATUSES, Checks, Stage, eventually, logs, reads, require, start, status, writes
 
 
 def files(agent: Agent) -> dict[pathlib.Path, bytes]:
     """Everything in an agent's data directory."""
     return {path: path.read_bytes() for path in agent.data.rglob("*") if path.is_file()}
+
+
+def clusters(observer: Agent) -> set[str]:
+    """The clusters of the servers that an agent sees alive."""
+    members = observer.get("/v1/agent/members") or []
+    return {it["Tags"]["cluster"] for it in members if STATUSES[it["Status"]] == "alive" and "cluster" in it["Tags"]}
 
 
 def lost_majority(stage: Stage) -> Checks:
@@ -43,6 +49,7 @@ def lost_majority(stage: Stage) -> Checks:
     new = stage.start("s4", server=True, retry_join=[survivor.address])
     yield "a new server votes", eventually(lambda: have_formed([survivor, new]))
     yield "it gets the data", eventually(lambda: reads(new, "before", "stale") and reads(new, "after", "stale"))
+    yield "the client agent sees only the recovered cluster", eventually(lambda: clusters(client) == clusters(survivor))
 
     for server in lost:
         start(server)
