@@ -70,6 +70,7 @@ pub(crate) mod json;
 pub mod likeness;
 mod reader;
 mod standard;
+mod stored;
 mod survey;
 mod token;
 mod writer;
@@ -84,6 +85,7 @@ use self::check::Typed;
 use self::likeness::{Compare, by_discriminant};
 pub(crate) use self::reader::Nesting;
 use self::reader::Reader;
+pub use self::stored::decode_stored;
 pub use self::survey::allow_changes;
 use self::token::Form;
 

@@ -25,6 +25,10 @@ pub(super) struct Reader<'a> {
     pub(super) has_guessed: bool,
     /// Those to present as text to a type that guesses, in the order of the bytes.
     pub(super) addresses: &'a [&'a Address<'a>],
+    /// Called when a type skips a value other than nil, with the bytes from its key on.
+    pub(super) on_skip: Option<&'a dyn Fn(&[u8])>,
+    /// The bytes from the last key of a map on.
+    key: &'a [u8],
     nesting: Nesting,
     depth: Depth,
 }
@@ -43,7 +47,16 @@ impl<'a> Reader<'a> {
             [ESCAPE, ..] => return Err(Error::new(&"it is damaged, or was written by a later release")),
             _ => (Form::Plain, bytes),
         };
-        Ok(Self { rest, form, has_guessed: false, addresses: &[], nesting, depth: Depth::default() })
+        Ok(Self {
+            rest,
+            form,
+            has_guessed: false,
+            addresses: &[],
+            on_skip: None,
+            key: &[],
+            nesting,
+            depth: Depth::default(),
+        })
     }
 
     /// Returns the depth to go back to.
@@ -190,6 +203,9 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
     }
 
     fn deserialize_ignored_any<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
+        if let Some(on_skip) = self.on_skip.filter(|_| self.rest.first() != Some(&NIL)) {
+            on_skip(self.key);
+        }
         token::skip(&mut self.rest)?;
         visitor.visit_unit()
     }
@@ -288,6 +304,7 @@ impl<'a> MapAccess<'a> for Items<'_, 'a> {
 
     #[inline]
     fn next_key_seed<S: DeserializeSeed<'a>>(&mut self, seed: S) -> Result<Option<S::Value>> {
+        self.reader.key = self.reader.rest;
         self.next_element_seed(seed)
     }
 
