@@ -6,6 +6,8 @@
 mod integers;
 #[cfg(feature = "hosts")]
 pub(crate) mod rows;
+#[cfg(feature = "hosts")]
+pub(crate) mod states;
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -21,7 +23,8 @@ use crate::value::Value;
 #[derive(Default)]
 pub(crate) struct Codecs {
     pub(crate) contacts: BTreeMap<usize, NewCoder>,
-    pub(crate) states: BTreeMap<usize, StateCodec>,
+    #[cfg(feature = "hosts")]
+    pub(crate) states: BTreeMap<usize, states::StateCodec>,
     pub(crate) keys: BTreeMap<usize, Key>,
     pub(crate) weights: BTreeMap<usize, Weight>,
     /// These two are there for all contacts and states, to undo a link that panics.
@@ -61,29 +64,22 @@ pub(crate) trait Coder: Send {
     fn read_row(&self, number: u16, bytes: &[u8], items_max: usize, lane: &mut Lane) -> usize;
 }
 
-pub(crate) struct StateCodec {
-    pub(crate) write: fn(&AnyState) -> Result<Vec<u8>, String>,
-    pub(crate) read: fn(&[u8]) -> Result<AnyState, String>,
-}
-
 #[cfg(feature = "hosts")]
 pub(crate) use self::formats::{from_message_pack, protobuf_coder, serde_coder};
 
 #[cfg(feature = "hosts")]
 mod formats {
     use std::fmt::Display;
-    use std::sync::{Arc, Mutex};
+    use std::sync::Arc;
 
     use quorate_actor::encoding::{self, Encoder};
     use serde::Serialize;
     use serde::de::DeserializeOwned;
 
+    use super::Coder;
     use super::integers::{read_integers, write_integers};
     use super::rows::{read_row, write_row};
-    use super::{Coder, StateCodec};
     use crate::lane::Lane;
-    use crate::link::AnyState;
-    use crate::lock;
     use crate::slots::{AnySlots, Owner, Signal, Slots};
     use crate::value::Value;
 
@@ -146,15 +142,5 @@ mod formats {
             read,
             is_message_pack: false,
         })
-    }
-
-    impl StateCodec {
-        pub(crate) fn of<S: Serialize + DeserializeOwned + Send + 'static>() -> Self {
-            let write = |state: &AnyState| {
-                let state = state.downcast_ref::<Mutex<S>>().ok_or("it has the wrong type")?;
-                encoding::encode(&*lock(state)).map_err(|error| error.to_string())
-            };
-            Self { write, read: |bytes| Ok(Arc::new(Mutex::new(from_message_pack::<S>(bytes)?))) }
-        }
     }
 }

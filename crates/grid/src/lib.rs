@@ -17,6 +17,7 @@
 //! | work with event time, windows and timers | [`guide::streams`], [`time`] | |
 //! | read and write files and Kafka | [`guide::connectors`], `connect` | `files`, `kafka` |
 //! | spread a system over hosts | `hosts` | `hosts` |
+//! | change stored states, or keep large ones | `guide::states`, [`StateMap`] | `hosts` |
 //! | run the hosts in a Quorate cluster | `hosts::Host::follow_kv` | `consul` |
 //! | check and plan a deployment without its code | `deployment` | `deployment` |
 //! | look at it | [`picture`], [`Runner::trace`], [`schema`] | |
@@ -47,6 +48,7 @@ mod runner;
 pub mod schema;
 mod signals;
 mod slots;
+mod state_map;
 mod system;
 pub mod time;
 mod value;
@@ -57,6 +59,7 @@ pub use key::KeyHash;
 pub use parallel::ParallelRunner;
 pub use runner::{Runner, Step, Trace};
 pub use signals::{Port, Signals};
+pub use state_map::StateMap;
 pub use system::{Limits, NoSuchPort, StaticSystem};
 pub use value::{Error, Value};
 

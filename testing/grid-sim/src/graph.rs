@@ -1,7 +1,7 @@
 //! The system that is deployed. Each of its states depends on the order of all that it has seen, so a signal that is
 //! lost, doubled or overtaken anywhere changes the outputs. All its builds give the same outputs.
 
-use quorate_grid::{Builder, Contact, KeyHash, Port, StaticSystem};
+use quorate_grid::{Builder, Contact, KeyHash, Port, StateMap, StaticSystem};
 
 use crate::hash::mix;
 use crate::picky::Picky;
@@ -11,7 +11,7 @@ use crate::poison::Poison;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Build {
     First,
-    /// `/count/hash`, which calls no other subsystem, has an added state.
+    /// `/count/hash`, which calls no other subsystem, has an added state. Its other one has a new name, type and version.
     Leaves,
     /// Also, `/count/tally` is replaced by `/count/audit` and `/halve` by `/shift`, and `/split` has a new output.
     Callers,
@@ -31,6 +31,12 @@ pub(crate) const STATELESS: [&str; 3] = ["/split", "/halve", "/shift"];
 
 /// How many key groups `/keyed` has.
 pub(crate) const GROUPS: usize = 3;
+
+/// How many keys the map of each group has at most. With these, a restore needs several layers.
+const KEYS: u64 = 500;
+
+/// The states that only one of the builds has.
+pub(crate) const DISCARDED: [&str; 3] = ["/count/hash/added", "/count/tally", "/count/audit"];
 
 pub(crate) struct Graph {
     pub(crate) system: StaticSystem,
@@ -65,11 +71,29 @@ fn split(system: &Builder, build: Build) -> (Boundary<'_>, Option<Contact<'_, u6
 
 fn hash(system: &Builder, build: Build) -> Boundary<'_> {
     let (input, output) = boundary(system);
-    if build != Build::First {
+    if build == Build::First {
+        let state = system.state("hash", 0).renamed_from("halves").migrate(2, from_halves);
+        input.map_with(state, mix).to(output);
+    } else {
         input.map_with(system.state("added", 0).portable(), mix).discard();
+        let state = system.state("halves", halves(0)).renamed_from("hash").version(2).migrate(1, halves);
+        let mix_halves = |state: &mut [u32; 2], number| {
+            let mut whole = from_halves(*state);
+            let mixed = mix(&mut whole, number);
+            *state = halves(whole);
+            mixed
+        };
+        input.map_with(state, mix_halves).to(output);
     }
-    input.map_with(system.state("hash", 0).portable(), mix).to(output);
     (input, output)
+}
+
+fn halves(whole: u64) -> [u32; 2] {
+    [(whole >> 32) as u32, whole as u32]
+}
+
+fn from_halves([high, low]: [u32; 2]) -> u64 {
+    u64::from(high) << 32 | u64::from(low)
 }
 
 /// It uses its state before and after a call.
@@ -86,7 +110,14 @@ fn count(system: &Builder, build: Build, poison: Poison) -> Boundary<'_> {
 
 fn key_group(system: &Builder) -> Boundary<'_> {
     let (input, output) = boundary(system);
-    input.map_with(system.state("hash", Picky(0)).portable(), |state, number| mix(&mut state.0, number)).to(output);
+    let hashes = system.state("hashes", StateMap::from_iter((0..KEYS).map(|key| (key, 0)))).incremental();
+    input
+        .map_with(system.state("hash", Picky(0)).portable(), |state, number| mix(&mut state.0, number))
+        .map_with(hashes, |hashes, number| {
+            let removed = hashes.remove(&(number / KEYS % KEYS)).unwrap_or(0);
+            mix(hashes.get_or_default(number % KEYS), number ^ removed)
+        })
+        .to(output);
     (input, output)
 }
 

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::{Instrument as _, info, info_span};
 
-use crate::graph::{Build, GROUPS, STATELESS, graph};
+use crate::graph::{Build, DISCARDED, GROUPS, STATELESS, graph};
 use crate::journal::Flaky;
 use crate::picky::{self, REFUSING};
 use crate::{Plan, Scenario, Variant};
@@ -144,6 +144,7 @@ impl World {
         descriptor = descriptor.with_spares((1..self.processes.len()).map(name_of));
         if self.is_rolling() {
             descriptor = descriptor.allow_builds(self.builds.iter().map(|it| BuildId::of(it.schema())));
+            descriptor = DISCARDED.into_iter().fold(descriptor, Descriptor::discard);
         }
         if self.plan.scenario() == Scenario::Snapshots {
             descriptor = descriptor.snapshots(Duration::from_millis(self.random.u64(0..1_500)));

@@ -1,13 +1,13 @@
-//! Marks what may leave its process.
+//! Marks the contacts whose signals may leave their process.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::Contact;
 use super::weights::encoded_len;
-use super::{Contact, State};
-use crate::codec::{Key, NewCoder, StateCodec, protobuf_coder, serde_coder};
+use crate::codec::{Key, NewCoder, protobuf_coder, serde_coder};
 use crate::slots::Slots;
 use crate::value::Value;
 
@@ -54,23 +54,6 @@ impl<T: Value> Contact<'_, T> {
         draft.schema.contacts[self.position].crosses = true;
         draft.schema.contacts[self.position].is_protobuf = is_protobuf;
         draft.code.codecs.contacts.insert(self.position, coder);
-        self
-    }
-}
-
-impl<S: Serialize + DeserializeOwned + Send + 'static> State<'_, S> {
-    /// Lets it move between [hosts](crate::hosts) and be part of snapshots. All states of a deployed system need this.
-    ///
-    /// It [comes back as it was](quorate_actor::encoding). If it would not, the move or the snapshot fails.
-    ///
-    /// **A link must not depend on the order of a `HashMap` or `HashSet`.** That is different after a death, when the
-    /// link has to repeat its signals exactly; the subsystem would [stop](crate::deployment::OnDivergence). Sort them,
-    /// or use a `BTreeMap`.
-    #[must_use]
-    pub fn portable(self) -> Self {
-        let draft = &mut *self.builder.0.borrow_mut();
-        draft.schema.states[self.position].is_portable = true;
-        draft.code.codecs.states.insert(self.position, StateCodec::of::<S>());
         self
     }
 }

@@ -7,6 +7,8 @@ mod join;
 mod marks;
 mod partition;
 mod plain;
+#[cfg(feature = "hosts")]
+mod portable;
 mod stateful;
 mod stop;
 mod switch;
@@ -173,6 +175,8 @@ impl Builder {
             link.to.push(handlers[link.system]);
         }
         faults.extend(check(&schema));
+        #[cfg(feature = "hosts")]
+        faults.extend(portable::faults(&schema, &code.codecs));
         if faults.is_empty() { Ok(StaticSystem::new(schema, code, limits)) } else { Err(Faults(faults)) }
     }
 

@@ -50,7 +50,7 @@ impl<'b, T: Value> Contact<'b, T> {
     ///
     /// There can be 1 to 64 `groups`. Choose as many as the cores that you may ever want to use for this system.
     /// **Keep that number and the key for as long as you keep the states.** Hosts refuse to go on with a different
-    /// number. With a different key, signals reach groups that don't have their history.
+    /// number, unless the descriptor discards the states. With a different key, signals reach groups that don't have their history.
     ///
     /// For several inputs or outputs, use [`Builder::partitioned`].
     pub fn partition<U: Value>(

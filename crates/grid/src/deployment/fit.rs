@@ -46,6 +46,9 @@ pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), Stri
         let setting = place.hosts.iter().find(|name| is_setting(name));
         problems.extend(setting.map(|name| format!("{path}: {name:?} is a setting, not a host")));
     }
+    for path in descriptor.discarded().filter(|path| !path.starts_with('/')) {
+        problems.push(format!("`discard` lists {path:?}, but a path begins with \"/\""));
+    }
     for KeyGroup { whole, count, .. } in layout.partitioned() {
         let hosts = descriptor.places.get(whole).map_or(0, |place| place.hosts.len());
         problems.extend((hosts > count).then(|| format!("{whole}: it has {hosts} hosts, but only {count} key groups")));

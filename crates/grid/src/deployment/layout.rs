@@ -68,6 +68,12 @@ impl Layout {
         (0..self.schema.states.len()).filter(move |it| self.around(self.schema.states[*it].system) == subsystem)
     }
 
+    /// Whether a system has states, or any in it has.
+    #[cfg(feature = "hosts")]
+    pub(crate) fn has_states_within(&self, system: usize) -> bool {
+        self.schema.states.iter().any(|state| self.schema.outwards(state.system).any(|it| it == system))
+    }
+
     /// Why a subsystem can't have several instances. Those of a subsystem in it would have several callers.
     pub(crate) fn why_single(&self, subsystem: usize) -> Option<String> {
         if let Some(group) = self.schema.outwards(subsystem).find_map(|it| KeyGroup::at(self.path(it))) {

@@ -10,6 +10,7 @@
 mod builds;
 mod change;
 mod descriptor;
+mod discards;
 mod fit;
 mod keys;
 mod layout;
@@ -38,6 +39,7 @@ pub use self::text::ParseError;
 pub use self::trouble::{Trouble, TroubleKind};
 #[cfg(feature = "hosts")]
 pub(crate) use self::{
+    discards::Discards,
     fit::{check, check_marks},
     layout::Layout,
 };

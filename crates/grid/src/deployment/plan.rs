@@ -32,8 +32,8 @@ const UNLISTED_BUILDS: &str = "for a rolling change, add this to the descriptor"
 ///
 /// # What it can't know
 /// - Its hosts are those of the descriptors. It assumes that they are alive, and that no other stands in for one.
-/// - A schema has no closures, and only the names of types. If a state's type keeps its name but can't read its old
-///   encoding, its subsystem does not start. A signal that can't be read becomes an error.
+/// - A schema has no closures, no migrations, and only the names of types. Only `hosts::check_stored` can tell whether a
+///   build reads the stored states. A signal that can't be read becomes an error.
 /// - It does not read the journal. A state that it calls new or lost is still restored if an old snapshot has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -103,6 +103,11 @@ pub enum StateChange {
     New,
     /// Its value is lost, for this reason.
     Lost(String),
+    /// Its type or its version changes, as this text says. It keeps its value if the new build can read that, and
+    /// otherwise its subsystem does not start.
+    Converted(String),
+    /// The new build won't find it, for this reason. A subsystem does not start, unless it has renamed the state.
+    Unclaimed(String),
 }
 
 /// The new descriptor would be refused. The text has a line for each reason.
@@ -136,9 +141,9 @@ impl Plan {
             new.0.schema().states.iter().map(|it| (it.path.clone(), StateChange::New)).collect();
         if let Some(current) = current {
             for (position, state) in current.0.schema().states.iter().enumerate() {
-                let loss = loss(position, current.0, new.0);
-                let loss = loss.or_else(|| lack_of_snapshots(current.1, new.1).filter(|_| rollout == Rollout::Restart));
-                states.insert(state.path.clone(), loss.map_or(StateChange::CarriedOver, StateChange::Lost));
+                let lack = lack_of_snapshots(current.1, new.1).filter(|_| rollout == Rollout::Restart);
+                let change = lack.map_or_else(|| state_change(position, current.0, new), StateChange::Lost);
+                states.insert(state.path.clone(), change);
             }
         }
         let policies = current.map(|current| policy_changes(current.1, new.1)).unwrap_or_default();
@@ -176,19 +181,21 @@ fn hosts((layout, descriptor): Deployment<'_>) -> impl Iterator<Item = (String, 
     layout.paths().flat_map(|path| descriptor.instances_of(path)).map(|(name, host)| (name, host.to_owned()))
 }
 
-/// Why the new build won't find a state. It moves and is stored under the names of the system and the subsystem.
-fn loss(state: usize, current: &Layout, new: &Layout) -> Option<String> {
+/// A state moves and is stored under the names of the system and the subsystem.
+fn state_change(state: usize, current: &Layout, (new, descriptor): Deployment<'_>) -> StateChange {
+    let change = |what, from: &str, to: &str| (from != to).then(|| format!("{what} changes from {from} to {to}"));
+    if let Some(reason) = change("the name of the system", &current.schema().name, &new.schema().name) {
+        return StateChange::Lost(reason);
+    }
     let before = &current.schema().states[state];
+    let missing = if descriptor.discards().covers(&before.path) { StateChange::Lost } else { StateChange::Unclaimed };
     let Some(after) = new.schema().states.iter().find(|it| it.path == before.path) else {
-        return Some("the new build does not have it".into());
+        return missing("the new build does not have it".into());
     };
-    let compared = [
-        ("its type", before.type_name.as_str(), after.type_name.as_str()),
-        ("its subsystem", current.path(current.around(before.system)), new.path(new.around(after.system))),
-        ("the name of the system", &current.schema().name, &new.schema().name),
-    ];
-    let (what, from, to) = compared.into_iter().find(|(_, from, to)| from != to)?;
-    Some(format!("{what} changes from {from} to {to}"))
+    let moved =
+        change("its subsystem", current.path(current.around(before.system)), new.path(new.around(after.system)));
+    let converted = || change("its type", &before.type_name, &after.type_name).map(StateChange::Converted);
+    moved.map(missing).or_else(converted).unwrap_or(StateChange::CarriedOver)
 }
 
 fn lack_of_snapshots(current: &Descriptor, new: &Descriptor) -> Option<String> {
@@ -229,6 +236,12 @@ impl fmt::Display for Plan {
             StateChange::CarriedOver => writeln!(f, "state {path} is carried over{source}"),
             StateChange::New => writeln!(f, "state {path} is new"),
             StateChange::Lost(reason) => writeln!(f, "state {path} is LOST: {reason}"),
+            StateChange::Converted(change) => {
+                writeln!(f, "state {path} is carried over{source} if the new build can read it: {change}")
+            }
+            StateChange::Unclaimed(reason) => {
+                writeln!(f, "state {path} STOPS the new build, unless it is renamed or in `discard`: {reason}")
+            }
         })
     }
 }

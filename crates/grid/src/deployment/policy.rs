@@ -6,9 +6,11 @@
 #![expect(deprecated, reason = "the policies are stored in `spares`")]
 
 use super::descriptor::Descriptor;
+use super::discards::Discards;
 
 const SET_ASIDE: &str = "$on_poison=set_aside";
 const CONTINUE: &str = "$on_divergence=continue";
+const DISCARD: &str = "$on_restore_discard=";
 
 /// What happens when a link panics on a signal. Under `panic = "abort"` its host dies instead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -59,6 +61,21 @@ impl Descriptor {
     /// What [`on_divergence`](Self::on_divergence) has chosen.
     pub fn divergence_policy(&self) -> OnDivergence {
         if self.spares.contains(CONTINUE) { OnDivergence::Continue } else { OnDivergence::Stop }
+    }
+
+    /// Lets a build start although it lacks the stored state with this path, or can't read all of it. What it can read
+    /// is kept. The path of a system stands for all in it, and `/count` for all its key groups.
+    pub fn discard(self, path: &str) -> Self {
+        self.spare(&format!("{DISCARD}{path}"))
+    }
+
+    /// The paths that were given to [`discard`](Self::discard).
+    pub fn discarded(&self) -> impl Iterator<Item = &str> {
+        self.spares.iter().filter_map(|entry| entry.strip_prefix(DISCARD))
+    }
+
+    pub(crate) fn discards(&self) -> Discards {
+        Discards(self.discarded().map(str::to_owned).collect())
     }
 
     fn without(mut self, choice: &str) -> Self {

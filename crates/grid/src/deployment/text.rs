@@ -41,6 +41,7 @@ impl Descriptor {
     ///     spares         = ["reserve"] # Optional.
     ///     on_poison      = "set_aside" # Optional. The default is "stop".
     ///     on_divergence  = "stop"      # Optional. Or "continue".
+    ///     discard        = ["/old"]    # Optional. Stored states that the build may lack.
     ///     builds         = ["07c3f9a1d2e4b586", "e1b0c44298fc1c14"] # Only for a rolling change.
     ///
     ///     place "/"        { host = "front" on_death = "wait" }
@@ -64,9 +65,9 @@ impl Descriptor {
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         let items = quorate_hcl::parse_syntax(text).map_err(|error| error_at(error.line, error.problem))?;
         let (blocks, others): (Vec<_>, Vec<_>) = items.iter().partition(|item| item.key.name == "place");
-        let [version, every, spares, builds, on_poison, on_divergence, _] = attributes(
+        let [version, every, spares, builds, on_poison, on_divergence, discard, _] = attributes(
             others,
-            ["version", "snapshot_every", "spares", "builds", "on_poison", "on_divergence", "place"],
+            ["version", "snapshot_every", "spares", "builds", "on_poison", "on_divergence", "discard", "place"],
         )?;
         #[expect(deprecated, reason = "the policies are added below")]
         let mut descriptor = Self {
@@ -84,7 +85,8 @@ impl Descriptor {
             let rule = "`on_divergence` must be \"stop\" or \"continue\"";
             descriptor = descriptor.on_divergence(read_word(node, &ON_DIVERGENCE, rule)?);
         }
-        Ok(descriptor)
+        let discarded: Option<Vec<_>> = discard.map(|it| read_list(it, "discard", read_path)).transpose()?;
+        Ok(discarded.iter().flatten().fold(descriptor, |descriptor, path| descriptor.discard(path)))
     }
 }
 
@@ -164,6 +166,10 @@ fn read_host(node: &Node) -> Result<String, ParseError> {
     text_of(node).map(str::to_owned).ok_or_else(|| unexpected(node, "the name of a host must be a string"))
 }
 
+fn read_path(node: &Node) -> Result<String, ParseError> {
+    text_of(node).map(str::to_owned).ok_or_else(|| unexpected(node, "a path must be a string"))
+}
+
 fn read_places(blocks: &[&Item]) -> Result<BTreeMap<String, Place>, ParseError> {
     let mut places = BTreeMap::new();
     for block in blocks {
@@ -238,6 +244,9 @@ impl fmt::Display for Descriptor {
         }
         if self.divergence_policy() != OnDivergence::default() {
             writeln!(f, "on_divergence = \"{}\"", word_for(self.divergence_policy(), &ON_DIVERGENCE))?;
+        }
+        if self.discarded().next().is_some() {
+            writeln!(f, "discard = {}", list(self.discarded()))?;
         }
         if !self.builds.is_empty() {
             writeln!(f, "builds = {}", list(&self.builds))?;

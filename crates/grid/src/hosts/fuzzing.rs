@@ -7,7 +7,7 @@ use super::messages::{Body, Data, Frame, Generation, Open, Progress, Route, Rout
 use super::part::Part;
 use crate::build::Builder;
 use crate::codec::from_message_pack;
-use crate::deployment::{BuildId, Descriptor, Layout, OnDeath, Plan, Spread, instance_name};
+use crate::deployment::{BuildId, Descriptor, Discards, Layout, OnDeath, Plan, Spread, instance_name};
 use crate::picture::{Counters, Picture};
 use crate::schema::Schema;
 use crate::system::StaticSystem;
@@ -134,7 +134,7 @@ impl Subject {
     fn start(image: Option<Image>) -> Option<Self> {
         let layout = Arc::new(Layout::new(SYSTEM.schema()));
         let subsystem = (layout.subsystem(MIDDLE)?, MIDDLE);
-        let part = Part::new((&SYSTEM, layout), subsystem, Generation::default(), image).ok()?;
+        let part = Part::new((&SYSTEM, layout), subsystem, Generation::default(), image, &Discards::default()).ok()?;
         let mut subject = Self { part, caller: SessionId::default(), callees: Default::default() };
         subject.configure(1, Spread::RoundRobin, None);
         subject.work();
@@ -166,7 +166,11 @@ impl Subject {
                 let spread = if is_marked { Spread::Key } else { Spread::RoundRobin };
                 self.configure(instance + 1, spread, script.number().checked_sub(1));
             }
-            6 => self.part.take_snapshot().expect("its state can be encoded").iter().for_each(|_| self.part.saved()),
+            6 => {
+                if let Some(snapshot) = self.part.take_snapshot().expect("its state can be encoded") {
+                    self.part.saved(snapshot.image.chain);
+                }
+            }
             _ if self.part.is_idle() => self.restart(is_marked.then_some(script)),
             _ => {}
         }
@@ -198,7 +202,7 @@ impl Subject {
 
     /// Goes on from its image, which the script may damage.
     fn restart(&mut self, script: Option<&mut Script<'_>>) {
-        let mut bytes = self.part.image().expect("its state can be encoded");
+        let mut bytes = self.part.capture().and_then(|image| image.encode()).expect("its state can be encoded");
         script.into_iter().for_each(|script| script.damage(&mut bytes));
         if let Some(next) = Image::decode(&bytes).ok().and_then(|image| Self::start(Some(image))) {
             *self = next;

@@ -1,24 +1,30 @@
 //! All that a subsystem is while no run is under way. It is what moves, and what a snapshot holds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
+use std::mem;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tracing::warn;
 
 use super::channel::Ledger;
+use super::layers::{self, Chain};
 use super::messages::Generation;
+use super::snapshots::Stored;
 use crate::codec::from_message_pack;
+use crate::codec::states::{Encoded, FIRST_VERSION, StateCodec};
 use crate::deployment::BuildId;
 use crate::link::AnyState;
-use crate::system::StaticSystem;
+use crate::schema::State;
 
-/// The format of images.
-const FORMAT: u32 = 1;
+/// The format of an image that all releases can read.
+const FIRST_FORMAT: u32 = 1;
+
+/// That of one with a state that has a version, was renamed, or is in layers. Earlier releases would drop the state.
+const FORMAT: u32 = 2;
 
 /// It grows when fields with defaults are added. Hosts of earlier releases skip those, so images can still move there.
-const MINOR_VERSION: u32 = 1;
+const MINOR_VERSION: u32 = 2;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Image {
@@ -39,61 +45,74 @@ pub(super) struct Image {
     /// The newest start of its caller that it has let in.
     #[serde(default)]
     pub(super) caller: Generation,
-    /// By path, each with its type.
+    /// By path, each with the name of its type. Those in the chain have no bytes here.
     states: BTreeMap<String, (String, Bytes)>,
-    /// In place of those, all states of a start in this process.
+    /// Of the states that don't have the first.
+    #[serde(default)]
+    versions: BTreeMap<String, u32>,
+    #[serde(default, skip_serializing_if = "Chain::is_empty")]
+    pub(super) chain: Chain,
+    /// What the layers of that chain have for each state.
     #[serde(skip)]
-    pub(super) live_states: Option<Vec<AnyState>>,
+    patches: BTreeMap<String, Vec<Bytes>>,
+    /// In place of all those, the states of a start in this process.
+    #[serde(skip)]
+    pub(super) live_states: Option<States>,
+    /// The callees that have no states, and none further in. A later build may lack these.
+    #[serde(default)]
+    pub(super) stateless_callees: BTreeSet<String>,
     pub(super) upstream: Ledger,
     /// By the callee's path.
     pub(super) downstream: BTreeMap<String, Ledger>,
 }
 
+/// The states of a running subsystem.
+#[derive(Clone)]
+pub(super) struct States {
+    /// One for each state of the whole system.
+    pub(super) values: Vec<AnyState>,
+    /// By path, the type under which a state was stored first. Earlier releases drop a state whose type has a different
+    /// name, so keeping it allows a rollback to them.
+    pub(super) type_names: BTreeMap<String, String>,
+}
+
+/// One state in an image.
+pub(super) struct Record {
+    pub(super) type_name: String,
+    pub(super) version: u32,
+    pub(super) encoded: Encoded,
+}
+
 impl Image {
     /// One without states, calls or answers.
     pub(super) fn new(generation: Generation, shape: u64) -> Self {
-        Self { format: FORMAT, minor: MINOR_VERSION, generation, shape, ..Self::default() }
+        Self { format: FIRST_FORMAT, minor: MINOR_VERSION, generation, shape, ..Self::default() }
     }
 
-    /// Adds the states at these positions.
-    pub(super) fn keep(
-        &mut self,
-        system: &StaticSystem,
-        positions: impl Iterator<Item = usize>,
-        states: &[AnyState],
-    ) -> Result<(), String> {
-        for position in positions {
-            let state = &system.schema().states[position];
-            let bytes = (system.0.code.codecs.states[&position].write)(&states[position]);
-            let bytes = bytes.map_err(|problem| format!("can't encode the state {}: {problem}", state.path))?;
-            self.states.insert(state.path.clone(), (state.type_name.clone(), bytes.into()));
+    /// Adds a state. It has no bytes if it is in the chain.
+    pub(super) fn keep(&mut self, state: &State, codec: &StateCodec, states: &States, bytes: Option<Vec<u8>>) {
+        if codec.version != FIRST_VERSION {
+            self.versions.insert(state.path.clone(), codec.version);
         }
-        Ok(())
+        if codec.version != FIRST_VERSION || !codec.earlier_paths.is_empty() || bytes.is_none() {
+            self.format = FORMAT;
+        }
+        let type_name = states.type_names.get(&state.path).unwrap_or(&state.type_name);
+        self.states.insert(state.path.clone(), (type_name.clone(), bytes.unwrap_or_default().into()));
     }
 
-    /// All states of a system. Those at these positions are carried over, if it has them under the same path and type.
-    pub(super) fn restore(
-        &mut self,
-        system: &StaticSystem,
-        positions: impl Iterator<Item = usize>,
-    ) -> Result<Vec<AnyState>, String> {
-        if let Some(states) = self.live_states.take() {
-            return Ok(states);
+    /// Takes its states out, by their paths.
+    pub(super) fn take_records(&mut self) -> BTreeMap<String, Record> {
+        let mut records = BTreeMap::new();
+        for (path, (type_name, bytes)) in mem::take(&mut self.states) {
+            let version = self.versions.get(&path).copied().unwrap_or(FIRST_VERSION);
+            let encoded = match self.chain.paths.contains(&path) {
+                true => Encoded::Patches(self.patches.remove(&path).unwrap_or_default()),
+                false => Encoded::Whole(bytes),
+            };
+            records.insert(path, Record { type_name, version, encoded });
         }
-        let mut states = system.initial_states();
-        for position in positions {
-            let state = &system.schema().states[position];
-            if let Some((_, bytes)) = self.states.get(&state.path).filter(|(name, _)| *name == state.type_name) {
-                let read = (system.0.code.codecs.states[&position].read)(bytes);
-                states[position] =
-                    read.map_err(|problem| format!("can't decode the state {}: {problem}", state.path))?;
-                self.states.remove(&state.path);
-            }
-        }
-        for (state, (type_name, _)) in &self.states {
-            warn!(state, type_name, "a state is dropped, because this build has none of its path and type");
-        }
-        Ok(states)
+        records
     }
 
     pub(super) fn states_bytes(&self) -> usize {
@@ -106,11 +125,16 @@ impl Image {
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let image: Self = from_message_pack(bytes)?;
-        if image.format != FORMAT {
-            return Err(format!("it has format {}.{}; this release reads {FORMAT}", image.format, image.minor));
+        if !(FIRST_FORMAT..=FORMAT).contains(&image.format) {
+            return Err(format!("it has format {}.{}; this release reads up to {FORMAT}", image.format, image.minor));
         }
         let is_sound = once(&image.upstream).chain(image.downstream.values()).all(Ledger::is_sound);
         if is_sound { Ok(image) } else { Err("its calls and answers are damaged".into()) }
+    }
+
+    pub(super) fn from_stored(Stored { image, layers }: Stored) -> Result<Self, String> {
+        let whole = image.and_then(|image| Ok(Self { patches: layers::patches(layers)?, ..image }));
+        whole.map_err(|problem| format!("can't read its snapshot: {problem}"))
     }
 
     /// The image that a start goes on from. That of a move is the newer, unless a later start has stored a snapshot.

@@ -64,6 +64,7 @@
 //! | a host dies or is evicted while a subsystem moves from it or to it | the same outputs | as if it had died with that subsystem |
 //! | hosts leave, and return with a new build | Each signal is run once in each subsystem, by one of the two builds | the same |
 //! | a host dies during such a change | The same: a host of its build repeats the signals since the last snapshot. If none is left and the other build differs, the subsystem is stuck until you start one | as any death |
+//! | a build can't read a state, or lacks it | Its subsystem does not start, and [the state stays](crate::guide::states), unless the descriptor discards it | The move fails |
 //! | a link panics | The outputs before that signal come. Then the subsystem is stuck, or [sets the signal aside](OnPoison) | the same |
 //! | a [feeder](Host::feeder) dies, with any hosts | the same outputs, each kept until it is acknowledged | feeders need snapshots |
 //! | the process that has opened the deployment dies | Its last inputs may or may not have been run, and their outputs are lost. If a host dies too, some subsystems may have run one that others have not | the same |
@@ -81,6 +82,7 @@
 mod callee;
 mod caller;
 mod channel;
+mod check_stored;
 mod control;
 mod demand;
 mod digest;
@@ -96,11 +98,13 @@ mod image;
 mod items;
 #[cfg(feature = "consul")]
 mod kv;
+mod layers;
 mod messages;
 mod orders;
 mod part;
 mod post;
 mod readings;
+mod restore;
 mod retry;
 #[cfg(feature = "sabotage")]
 mod sabotage;
@@ -109,10 +113,12 @@ mod transfer;
 mod troubles;
 mod worker;
 
+pub use self::check_stored::{CheckError, StoredStates, check_stored};
 pub use self::feeders::{Deliveries, Delivery, Feeder};
 #[doc(hidden)]
 pub use self::fuzzing::check_bytes;
 pub use self::host::{Host, HostBuilder, HostError};
+pub use self::restore::Outcome;
 #[cfg(feature = "sabotage")]
 #[doc(hidden)]
 pub use self::sabotage::Sabotage;

@@ -29,6 +29,13 @@ impl<'a> KeyGroup<'a> {
         (number < count && count <= GROUPS_MAX).then_some(Self { whole, number, count })
     }
 
+    /// The innermost key group that a path is, or lies in.
+    #[cfg(feature = "hosts")]
+    pub(crate) fn around(path: &'a str) -> Option<Self> {
+        let at = path.rfind('@')?;
+        Self::at(&path[..path[at..].find('/').map_or(path.len(), |len| at + len)])
+    }
+
     /// Which of so many hosts runs it. Their shares differ by one group at most, and a host that is added at the end
     /// gets its share without any move between the others.
     #[cfg(feature = "deployment")]

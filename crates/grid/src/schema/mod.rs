@@ -129,7 +129,8 @@ pub struct State {
     pub path: String,
     /// The system that it belongs to.
     pub system: usize,
-    /// Its Rust type, without module paths.
+    /// Its Rust type without module paths, and its version unless that is 1: `Balance v2`. It describes the state, and
+    /// does not decide whether a stored one is restored.
     pub type_name: String,
     /// The paths of the inner systems that may use it too.
     pub shared_with: Vec<String>,

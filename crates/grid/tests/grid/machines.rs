@@ -29,7 +29,7 @@ pub(crate) struct Machines {
     rng: Rng,
     wires: Arc<Wires>,
     provider: Test,
-    journal: Arc<MemoryJournal>,
+    pub(crate) journal: Arc<MemoryJournal>,
     processes: BTreeMap<&'static str, Process>,
 }
 

@@ -129,7 +129,7 @@ fn a_plan_shows_the_groups_that_move_and_refuses_what_cannot_work() {
     let regrouped = plan(&four, over(2, &["a"]).allow_builds([&three, &four].map(|it| BuildId::of(it.schema()))));
     let Plan { rollout, obstacles, states, .. } = regrouped.unwrap();
     assert_eq!((rollout, obstacles), (Rollout::Restart, vec!["/count: its key groups change from 3 to 4".into()]));
-    assert!(matches!(states["/count@0of3/counts"], StateChange::Lost(_)));
+    assert!(matches!(states["/count@0of3/counts"], StateChange::Unclaimed(_)));
 }
 
 #[tokio::test(start_paused = true)]

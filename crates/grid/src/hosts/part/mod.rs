@@ -22,18 +22,20 @@ use std::time::Duration;
 use self::poison::Poison;
 use self::recovery::Recovery;
 use self::saves::Saves;
+pub(super) use self::saves::Snapshot;
 use super::callee::Callee;
 use super::caller::Caller;
 use super::channel::{Channel, Ledger, Outbox};
-use super::image::Image;
+use super::image::{Image, States};
 use super::items::Items;
+use super::layers::Baseline;
 use super::messages::{FEEDERS, FEEDERS_SERIES, GATEWAY, Generation, Open, Route, SessionId};
 use super::readings::Reading;
+use super::restore::{accept, restore};
 #[cfg(feature = "sabotage")]
 use super::sabotage::Sabotage;
-use crate::deployment::{BuildId, Layout, shape};
+use crate::deployment::{BuildId, Discards, Layout, shape};
 use crate::engine::{Machine, Stage};
-use crate::link::AnyState;
 use crate::system::StaticSystem;
 
 pub(super) struct Part {
@@ -43,7 +45,8 @@ pub(super) struct Part {
     /// The [`shape`] of the subsystem in the build that has made its last calls, and in this build.
     shape: u64,
     own_shape: u64,
-    states: Vec<AnyState>,
+    states: States,
+    baseline: Baseline,
     stage: Stage,
     items: Items,
     upstream: Channel,
@@ -75,18 +78,19 @@ pub(super) struct Part {
 }
 
 impl Part {
-    /// The error is for a state that can't be read.
+    /// The error is for a stored state that would be lost.
     pub(super) fn new(
         (system, layout): (&StaticSystem, Arc<Layout>),
         (subsystem, instance): (usize, &str),
         generation: Generation,
         image: Option<Image>,
+        discards: &Discards,
     ) -> Result<Self, String> {
         let (schema, own_shape) = (layout.schema(), shape(&layout, subsystem));
         let mut image = image.unwrap_or_else(|| Image::new(generation, own_shape));
-        moves::check_key_groups(&image, &layout, subsystem)?;
-        let states = image.restore(system, layout.states(subsystem))?;
-        let machine = Machine::new(system, &states);
+        let (states, baseline, outcomes) = restore(&mut image, (system, &layout), subsystem, discards);
+        accept(&outcomes)?;
+        let machine = Machine::new(system, &states.values);
         let callee = |callee: usize| {
             let theirs = layout.path(callee);
             let ledger = image.downstream.remove(theirs).unwrap_or_else(|| Ledger::new((generation, 0)));
@@ -112,6 +116,7 @@ impl Part {
             shape: image.shape,
             own_shape,
             states,
+            baseline,
             callees,
             newest_session: SessionId::default(),
             opening: None,

@@ -1,32 +1,13 @@
 //! Following the descriptor, and making an image to move or to store.
 
 use super::Part;
-use crate::deployment::{Layout, Place, Spread};
+use crate::codec::states::StateCodec;
+use crate::deployment::{Place, Spread};
 use crate::hosts::image::Image;
 use crate::hosts::messages::Routers;
-use crate::schema::KeyGroup;
 
 /// For how many ticks no image is taken after a state could not be encoded. Signals may repair the state meanwhile.
-const ENCODING_PAUSE_TICKS: u32 = 10;
-
-/// A different number of groups would find no states, and each key would silently begin again.
-pub(super) fn check_key_groups(image: &Image, layout: &Layout, subsystem: usize) -> Result<(), String> {
-    /// The partitioned system that a callee is in, or is a group of.
-    fn group_of(path: &str) -> Option<KeyGroup<'_>> {
-        let at = path.rfind('@')?;
-        KeyGroup::at(&path[..path[at..].find('/').map_or(path.len(), |len| at + len)])
-    }
-    let before = Vec::from_iter(image.downstream.keys().filter_map(|path| group_of(path)));
-    for KeyGroup { whole, count, .. } in layout.callees(subsystem).filter_map(|it| group_of(layout.path(it))) {
-        if let Some(KeyGroup { count: old, .. }) = before.iter().find(|it| it.whole == whole && it.count != count) {
-            return Err(format!(
-                "{whole} has its states in {old} key groups, but this build has {count}; keep the number, or rename \
-                 it to begin with initial states"
-            ));
-        }
-    }
-    Ok(())
-}
+pub(super) const ENCODING_PAUSE_TICKS: u32 = 10;
 
 impl Part {
     pub(in crate::hosts) fn configure<'a>(
@@ -58,17 +39,23 @@ impl Part {
         self.is_cut_short |= std::mem::take(&mut self.is_leaving);
     }
 
-    /// Its [image](Self::capture) as bytes.
-    pub(in crate::hosts) fn image(&mut self) -> Result<Vec<u8>, String> {
-        self.capture()?.encode()
+    /// Its image with all states in it. It must be [idle](Self::is_idle).
+    pub(in crate::hosts) fn capture(&mut self) -> Result<Image, String> {
+        self.capture_without(|_| false)
     }
 
-    /// It must be [idle](Self::is_idle).
-    pub(in crate::hosts) fn capture(&mut self) -> Result<Image, String> {
+    /// Its image without the bytes of the states that go into a layer.
+    pub(super) fn capture_without(&mut self, is_layered: impl Fn(&StateCodec) -> bool) -> Result<Image, String> {
         let mut image = self.positions();
         // The pause also follows a panic.
         self.pause_ticks = ENCODING_PAUSE_TICKS;
-        image.keep(self.stage.machine.system(), self.layout.states(self.subsystem), &self.states)?;
+        for position in self.layout.states(self.subsystem) {
+            let state = &self.layout.schema().states[position];
+            let codec = &self.stage.machine.system().0.code.codecs.states[&position];
+            let bytes = (!is_layered(codec)).then(|| (codec.write)(&self.states.values[position])).transpose();
+            let bytes = bytes.map_err(|problem| format!("can't encode the state {}: {problem}", state.path))?;
+            image.keep(state, codec, &self.states, bytes);
+        }
         self.pause_ticks = 0;
         Ok(image)
     }
@@ -80,6 +67,8 @@ impl Part {
         image.author = self.recovery.author.or((self.shape == self.own_shape).then_some(self.recovery.own_build));
         image.is_recovering = self.recovery.is_recovering;
         image.caller = self.last_caller;
+        let stateless = self.layout.callees(self.subsystem).filter(|callee| !self.layout.has_states_within(*callee));
+        image.stateless_callees = stateless.map(|callee| self.layout.path(callee).to_owned()).collect();
         image.upstream = self.upstream.sealed();
         image.downstream = self.channels().skip(1).map(|channel| (channel.theirs.clone(), channel.sealed())).collect();
         image

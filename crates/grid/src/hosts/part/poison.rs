@@ -38,7 +38,7 @@ impl Part {
     pub(super) fn set_poison_policy(&mut self, policy: OnPoison) {
         self.poison.policy = policy;
         match policy {
-            OnPoison::SetAside => self.stage.guard(&self.states),
+            OnPoison::SetAside => self.stage.guard(&self.states.values),
             OnPoison::Stop => self.stage.unguard(),
         }
     }
@@ -50,7 +50,7 @@ impl Part {
     /// A [`turn`](Self::turn) that does not unwind.
     pub(super) fn careful_turn(&mut self, is_late: impl Fn() -> bool) {
         if self.sets_poison_aside() {
-            self.stage.guard(&self.states);
+            self.stage.guard(&self.states.values);
         }
         let outcome = catch_unwind(AssertUnwindSafe(|| self.turn(is_late)));
         if let Some(overflow) = self.stage.machine.overflow.take() {

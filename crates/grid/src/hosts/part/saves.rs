@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::mem;
 
 use super::Part;
+use super::moves::ENCODING_PAUSE_TICKS;
 use crate::hosts::channel::Ledger;
+use crate::hosts::image::Image;
+use crate::hosts::layers::{Baseline, Chain, Draft};
 use crate::hosts::messages::Lineage;
 
 /// After so many bytes of calls and answers a snapshot is due. At twice as many, no runs are admitted until it is
@@ -25,6 +28,13 @@ pub(super) struct Saves {
     pub(super) is_uncovered: bool,
     /// None has been stored since. No caller is let in meanwhile.
     pub(super) is_required: bool,
+}
+
+/// What has to be stored. Nothing in it is shared with the running subsystem.
+pub(in crate::hosts) struct Snapshot {
+    /// Its chain still lacks the layer.
+    pub(in crate::hosts) image: Image,
+    pub(in crate::hosts) layer: Option<Draft>,
 }
 
 impl Saves {
@@ -56,20 +66,46 @@ impl Part {
     }
 
     /// The snapshot to store, if it is time for one.
-    pub(in crate::hosts) fn take_snapshot(&mut self) -> Result<Option<Vec<u8>>, String> {
+    pub(in crate::hosts) fn take_snapshot(&mut self) -> Result<Option<Snapshot>, String> {
         if self.is_leaving || !self.is_idle() || !self.is_snapshot_due() {
             return Ok(None);
         }
-        let image = self.image()?;
+        let mut image = self.capture_without(|codec| codec.as_map.is_some())?;
+        let layer = self.draft_layer();
+        if layer.is_some() {
+            image.chain = self.baseline.chain.clone();
+        }
         let positions = self.channels().map(|it| (it.theirs.clone(), (it.ledger.lineage, it.ledger.read))).collect();
         let saves = &mut self.saves;
         (saves.under_way, saves.ticks, saves.is_uncovered) = (Some(positions), 0, false);
         saves.bytes_under_way = mem::take(&mut saves.bytes);
-        Ok(Some(image))
+        Ok(Some(Snapshot { image, layer }))
+    }
+
+    /// `None` if it has no incremental states.
+    fn draft_layer(&mut self) -> Option<Draft> {
+        let codecs = &self.stage.machine.system().0.code.codecs.states;
+        let maps = Vec::from_iter(self.layout.states(self.subsystem).filter_map(|position| {
+            Some((
+                &self.layout.schema().states[position].path,
+                codecs[&position].as_map?(&self.states.values[position]),
+            ))
+        }));
+        (!maps.is_empty()).then(|| self.baseline.draft(&maps))
+    }
+
+    /// That snapshot could not be encoded. It is taken again after a pause.
+    pub(in crate::hosts) fn not_saved(&mut self) {
+        self.baseline = Baseline::default();
+        self.pause_ticks = ENCODING_PAUSE_TICKS;
+        self.saves.under_way = None;
+        self.saves.is_uncovered = true;
+        self.saves.bytes += mem::take(&mut self.saves.bytes_under_way);
     }
 
     /// That snapshot is stored, so the neighbours may drop what it covers.
-    pub(in crate::hosts) fn saved(&mut self) {
+    pub(in crate::hosts) fn saved(&mut self, chain: Chain) {
+        self.baseline.chain = chain;
         let positions = self.saves.under_way.take().unwrap_or_default();
         (self.saves.is_required, self.saves.bytes_under_way) = (self.saves.is_uncovered, 0);
         for channel in self.channels() {

@@ -13,7 +13,7 @@ fn start(image: Option<Vec<u8>>) -> Part {
     input.update(sum, |sum, it| *sum += it);
     let system = system.build().unwrap();
     let (layout, image) = (Arc::new(Layout::new(system.schema())), image.map(|it| Image::decode(&it).unwrap()));
-    Part::new((&system, layout), (0, "/"), OLD, image).unwrap()
+    Part::new((&system, layout), (0, "/"), OLD, image, &Discards::default()).unwrap()
 }
 
 fn send(part: &mut Part, caller: Generation, body: Body) -> Outbox {
@@ -36,7 +36,7 @@ fn after_a_move(lineage: Generation) -> Part {
     send(&mut part, NEW, Body::Data(Data { bytes, ..Data::default() }));
     send(&mut part, NEW, Body::Data(Data { number: 1, released: 11, ..Data::default() }));
     assert_eq!(part.upstream.ledger.read, 11);
-    start(Some(part.image().unwrap()))
+    start(Some(part.capture().unwrap().encode().unwrap()))
 }
 
 #[test]

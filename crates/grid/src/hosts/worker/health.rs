@@ -47,13 +47,4 @@ impl Worker {
             troubles.escalate(name, problem.kind, Duration::ZERO);
         }
     }
-
-    /// Reports whether the states could be encoded.
-    pub(super) fn encoded<T>(&self, outcome: Result<T, String>) -> Option<T> {
-        match &outcome {
-            Ok(_) => self.post.troubles.clear(&self.name, State),
-            Err(problem) => self.post.troubles.note(&self.name, &Problem::new(State, problem)),
-        }
-        outcome.ok()
-    }
 }

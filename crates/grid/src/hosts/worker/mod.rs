@@ -3,6 +3,7 @@
 mod blocking;
 mod handover;
 mod health;
+mod saving;
 mod takeover;
 
 use std::future::ready;
@@ -10,18 +11,19 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, OnceLock};
 
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, OptionFuture};
+use futures_util::future::OptionFuture;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 use tracing::{error, info};
 
-use self::blocking::guarded;
+pub(super) use self::blocking::guarded;
 use self::handover::Handover;
+use self::saving::Saving;
 use super::demand::Demand;
 use super::messages::{Order, Response};
 use super::part::Part;
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
-use super::retry::{FAILURE_PAUSE, Retry};
+use super::retry::FAILURE_PAUSE;
 use super::snapshots::Snapshots;
 use super::troubles::Problem;
 use crate::deployment::TroubleKind;
@@ -30,8 +32,6 @@ use crate::flow::panic_text;
 
 /// How often a start tries to read its snapshot. The coordinator can't reassign its subsystem until it gives up.
 const LOAD_TRIES_MAX: usize = 5;
-
-type Saving = BoxFuture<'static, Result<(), Problem>>;
 
 pub(super) struct Worker {
     post: Arc<Post>,
@@ -60,8 +60,8 @@ pub(super) struct Fate {
 
 impl Worker {
     pub(super) fn new(post: &Arc<Post>, subsystem: usize, name: &str, order: Order, source_wire: u32) -> Self {
-        let (stream, generation) = (format!("$grid/{}{name}", post.layout.schema().name), order.to.generation);
-        let snapshots = post.journal.clone().map(|journal| Snapshots::new(journal, stream, generation));
+        let (system, generation) = (&post.layout.schema().name, order.to.generation);
+        let snapshots = post.journal.as_ref().map(|journal| Snapshots::new(journal, system, name, generation));
         Self {
             post: post.clone(),
             subsystem,
@@ -126,7 +126,11 @@ impl Worker {
                 }
                 Some(outcome) = OptionFuture::from(saving.as_mut()) => {
                     saving = None;
-                    outcome.map(|()| part.saved())?;
+                    match outcome {
+                        Ok(chain) => part.saved(chain),
+                        Err(problem) if problem.kind == TroubleKind::State => self.give_up_snapshot(&mut part, &problem),
+                        Err(problem) => return Err(problem),
+                    }
                 }
                 _ = ticks.tick() => {
                     part.tick();
@@ -143,9 +147,11 @@ impl Worker {
                 }
             }
             self.work(&mut part).await;
-            // If this fails, the part is the only copy of its states, and so it must not end.
-            if let Some(image) = guarded(|| part.take_snapshot()).transpose() {
-                saving = self.encoded(image.and_then(|image| self.store(image)));
+            if let Some(snapshot) = guarded(|| part.take_snapshot()).transpose() {
+                match snapshot {
+                    Ok(snapshot) => saving = Some(self.store(snapshot)),
+                    Err(problem) => self.give_up_snapshot(&mut part, &problem.into()),
+                }
                 self.work(&mut part).await;
             }
             if part.is_beyond_repair() {
@@ -175,11 +181,9 @@ impl Worker {
         }
     }
 
-    fn store(&self, image: Vec<u8>) -> Result<Saving, String> {
-        let (snapshots, post, name) = (self.snapshots()?, self.post.clone(), self.name.clone());
-        Ok(Box::pin(async move {
-            let retry = Retry { troubles: &post.troubles, name: &name, tries_max: usize::MAX, holds_up: false };
-            retry.call(|| snapshots.save(&image)).await
-        }))
+    /// The part is the only copy of its states, and so it must not end.
+    fn give_up_snapshot(&self, part: &mut Part, problem: &Problem) {
+        self.post.troubles.note(&self.name, problem);
+        part.not_saved();
     }
 }

@@ -12,6 +12,7 @@ use tracing::info;
 use super::blocking::unblock;
 use super::{LOAD_TRIES_MAX, Worker};
 use crate::codec::from_message_pack;
+use crate::deployment::Descriptor;
 use crate::hosts::demand::Demand;
 use crate::hosts::image::Image;
 use crate::hosts::messages::{Content, Page, Request, Response, Route, ToHost, Want};
@@ -38,10 +39,8 @@ impl Worker {
             let (snapshots, known) = (self.snapshots()?, moved.as_ref().map(|image| image.generation));
             stored = self.retry().call(|| snapshots.load_after(known)).await?;
         }
-        let stored = stored.as_deref().map(Image::decode).transpose();
-        let image = Image::newest(moved, stored.map_err(|problem| format!("can't read its snapshot: {problem}"))?);
-        info!(has_image = image.is_some(), "the subsystem starts");
-        Ok(self.part(|| Ok(image)).await?)
+        info!(has_image = moved.is_some() || stored.is_some(), "the subsystem starts");
+        Ok(self.part(|| Ok(Image::newest(moved, stored.map(Image::from_stored).transpose()?))).await?)
     }
 
     fn retry(&self) -> Retry<'_> {
@@ -78,7 +77,11 @@ impl Worker {
     ) -> Result<Part, String> {
         let (post, name) = (self.post.clone(), self.name.clone());
         let (subsystem, generation) = (self.subsystem, self.order.to.generation);
-        unblock(move || Part::new((&post.system, post.layout.clone()), (subsystem, &name), generation, image()?)).await
+        let discards = post.guidance.borrow().descriptor.as_ref().map(Descriptor::discards).unwrap_or_default();
+        unblock(move || {
+            Part::new((&post.system, post.layout.clone()), (subsystem, &name), generation, image()?, &discards)
+        })
+        .await
     }
 
     /// `None` if the old start has ended. If its host is evicted instead, this task is ended.
