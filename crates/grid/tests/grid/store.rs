@@ -4,6 +4,7 @@
 use std::convert::identity;
 use std::fs::File;
 use std::io::Read as _;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,9 +18,11 @@ use quorate_actor::remote::Remote;
 use quorate_grid::deployment::{Descriptor, Keys, OnDeath, Overview, Phase, Refusal, Status};
 use quorate_grid::hosts::Host;
 use quorate_grid::picture::{ContactCounters, Counters};
-use quorate_grid::{Builder, Signals, StaticSystem};
+use quorate_grid::{Builder, Signals, StateMap, StaticSystem};
 use quorate_transcript::{fixtures, frozen};
 use serde_json::json;
+
+use crate::hosts::around;
 
 fn sums() -> StaticSystem {
     let system = Builder::new("sums");
@@ -119,12 +122,16 @@ fn a_large_status_keeps_what_matters_most() {
 }
 
 /// Starts a host on the journal in this file.
-async fn start_on(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> (Host, Arc<RedbJournal>) {
-    let (system, long) = (sums(), Duration::from_secs(600));
+async fn start_on(
+    system: &StaticSystem,
+    path: &str,
+    provider: impl FnOnce(SupportNode) -> SupportNode,
+) -> (Host, Arc<RedbJournal>) {
+    let long = Duration::from_secs(600);
     let settings = Settings { lease: long, suspect_after: long, change_timeout: long, ..Settings::default() };
     let journal = Arc::new(RedbJournal::at(path).await.unwrap());
     let remote = Remote::builder(&System::new()).listen("127.0.0.1:0").start().await.unwrap();
-    let builder = Host::builder("a", &system).settings(settings).journal(journal.clone());
+    let builder = Host::builder("a", system).settings(settings).journal(journal.clone());
     // It is its own support node. That takes its epochs from the clock, so the journal accepts the next start.
     let host = builder.start(&remote, provider(SupportNode::new([remote.node().to_string()]))).await.unwrap();
     (host, journal)
@@ -132,7 +139,7 @@ async fn start_on(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode)
 
 /// Like [`add_five`] through a feeder, which dies before any acknowledgement or snapshot. Returns all sums.
 async fn feed_five(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> Vec<u64> {
-    let (system, (host, journal), mut all) = (sums(), start_on(path, provider).await, Vec::new());
+    let (system, (host, journal), mut all) = (sums(), start_on(&sums(), path, provider).await, Vec::new());
     host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_secs(3_600))).await.unwrap();
     let (mut feeder, mut deliveries) = host.feeder("fives").await.unwrap();
     let count = feeder.position().map_or(1, |position| position[0] + 1);
@@ -146,8 +153,8 @@ async fn feed_five(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode
 }
 
 /// Adds 5 to the sum in this file, and returns the sum. Only the file outlives a call.
-async fn add_five(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> u64 {
-    let (system, (host, journal)) = (sums(), start_on(path, provider).await);
+async fn add_five(system: &StaticSystem, path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> u64 {
+    let (host, journal) = start_on(system, path, provider).await;
     host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_millis(1))).await.unwrap();
     let (inlet, outlet) = host.open();
     inlet.send(system.port("/in").unwrap(), 5_u64).await.unwrap();
@@ -165,10 +172,20 @@ fn new_path(name: &str) -> String {
     path
 }
 
+fn freeze(path: &str, fixture: &Path) {
+    let mut packed = Vec::new();
+    GzEncoder::new(File::open(path).unwrap(), Compression::best()).read_to_end(&mut packed).unwrap();
+    frozen(fixture, &packed);
+}
+
+fn thaw(fixture: &Path, path: &str) {
+    std::io::copy(&mut GzDecoder::new(File::open(fixture).unwrap()), &mut File::create(path).unwrap()).unwrap();
+}
+
 #[tokio::test]
 async fn a_single_host_restarts_from_a_file() {
     let path = new_path("restart");
-    assert_eq!([add_five(&path, identity).await, add_five(&path, identity).await], [5, 10]);
+    assert_eq!([add_five(&sums(), &path, identity).await, add_five(&sums(), &path, identity).await], [5, 10]);
     std::fs::remove_file(path).unwrap();
 }
 
@@ -178,13 +195,11 @@ async fn a_host_restarts_from_a_file_of_the_first_format() {
     let (path, fixture) = (new_path("frozen"), fixtures(env!("CARGO_MANIFEST_DIR"), 1).join("sums.redb.gz"));
     if !fixture.exists() {
         // Its epochs must be older than any clock.
-        add_five(&path, |provider| provider.first_epoch(1)).await;
-        let mut packed = Vec::new();
-        GzEncoder::new(File::open(&path).unwrap(), Compression::best()).read_to_end(&mut packed).unwrap();
-        frozen(&fixture, &packed);
+        add_five(&sums(), &path, |provider| provider.first_epoch(1)).await;
+        freeze(&path, &fixture);
     }
-    std::io::copy(&mut GzDecoder::new(File::open(fixture).unwrap()), &mut File::create(&path).unwrap()).unwrap();
-    assert_eq!(add_five(&path, identity).await, 10);
+    thaw(&fixture, &path);
+    assert_eq!(add_five(&sums(), &path, identity).await, 10);
     std::fs::remove_file(path).unwrap();
 }
 
@@ -194,11 +209,33 @@ async fn a_feeder_resumes_from_a_file_of_the_second_format() {
     let (path, fixture) = (new_path("fed"), fixtures(env!("CARGO_MANIFEST_DIR"), 2).join("fed.redb.gz"));
     if !fixture.exists() {
         feed_five(&path, |provider| provider.first_epoch(1)).await;
-        let mut packed = Vec::new();
-        GzEncoder::new(File::open(&path).unwrap(), Compression::best()).read_to_end(&mut packed).unwrap();
-        frozen(&fixture, &packed);
+        freeze(&path, &fixture);
     }
-    std::io::copy(&mut GzDecoder::new(File::open(fixture).unwrap()), &mut File::create(&path).unwrap()).unwrap();
+    thaw(&fixture, &path);
     assert_eq!(feed_five(&path, identity).await, [5, 10]);
+    std::fs::remove_file(path).unwrap();
+}
+
+/// The fixture has a state with a version, in three layers.
+#[tokio::test]
+async fn a_host_restarts_from_a_file_with_layers() {
+    let system = around(|input| {
+        let map = input.builder().state("map", StateMap::from_iter((0..500).map(|key| (key, 0))));
+        input.map_with(map.incremental().version(3), |map: &mut StateMap<u64, u64>, number: u64| {
+            let sum = map.values().sum::<u64>() + number;
+            map.insert(20 * sum, number);
+            map.remove(&(sum + 1));
+            sum * 1_000 + map.len() as u64
+        })
+    });
+    let (path, fixture) = (new_path("layers"), fixtures(env!("CARGO_MANIFEST_DIR"), 3).join("layers.redb.gz"));
+    if !fixture.exists() {
+        for epoch in [1, 100, 200] {
+            add_five(&system, &path, |provider| provider.first_epoch(epoch)).await;
+        }
+        freeze(&path, &fixture);
+    }
+    thaw(&fixture, &path);
+    assert_eq!(add_five(&system, &path, identity).await, 20_496);
     std::fs::remove_file(path).unwrap();
 }
