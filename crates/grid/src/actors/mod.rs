@@ -38,7 +38,7 @@
 //!
 //! # Failures
 //!
-//! A panic in a link ends the flow with an [error](crate::flow::Failed) that has the path of the system whose actor ran
+//! A panic in a link ends the flow with an [error](crate::flow::FlowError) that has the path of the system whose actor ran
 //! the link, and [names the signal](Actors::quote_signals) that entered that system.
 //! Nothing is restarted, since results would be wrong without the lost states. The same happens if an actor
 //! is stopped from outside, as by `System::shutdown`. To lose nothing, drop the inlets and read the outlet to its end
@@ -53,7 +53,7 @@ use quorate_actor::{Address, Reason, SpawnError, System};
 
 pub use self::monitor::{Load, Monitor};
 use self::worker::{Caller, Message, Setup};
-use crate::flow::{self, Failed, Feed, Inlet, Outlet};
+use crate::flow::{self, ErrorKind, Feed, FlowError, Inlet, Outlet};
 use crate::schema::{ROOT, Schema};
 use crate::system::StaticSystem;
 
@@ -208,7 +208,7 @@ impl Crew {
                     Reason::Failed(failure) => failure.to_string(),
                     _ => "its actor was stopped".to_owned(),
                 };
-                self.feed.fail(Failed { path: self.members[position].path.clone(), message });
+                self.feed.fail(FlowError::new(ErrorKind::Failed, &self.members[position].path, message));
             }
             () = self.pump() => {}
         }
@@ -233,6 +233,6 @@ impl Drop for Crew {
             return self.feed.end();
         }
         self.members.iter().for_each(|member| member.address.pid().kill());
-        self.feed.fail(Failed { path: "/".into(), message: "its runtime has shut down".into() });
+        self.feed.fail(FlowError::new(ErrorKind::Failed, "/", "its runtime has shut down"));
     }
 }

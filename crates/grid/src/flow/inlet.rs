@@ -1,6 +1,7 @@
 //! Where signals enter a running system, and the sources that feed it.
 
 use std::fmt;
+use std::marker::PhantomData;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -10,7 +11,7 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
-use super::failed::Failed;
+use super::error::{Failed, FlowError};
 use super::sampler::Sampler;
 use super::shared::Shared;
 use super::weights::BATCH_BYTES;
@@ -22,23 +23,30 @@ use crate::value::Value;
 /// The signals of one sender are run in the order in which they were sent. Senders that wait for room take turns.
 ///
 /// # Errors
-/// Each method returns [`Failed`] once the flow has failed, even if it is waiting at that time. It also does if it would
+/// Each method returns an error once the flow has failed, even if it is waiting at that time. It also does if it would
 /// have to wait for a flow that is [stuck](super#stalls); then it has sent as much as if it had been cancelled.
 ///
 /// # Panics
 /// Each method panics if its port is not an input of this system.
-pub struct Inlet(pub(super) Arc<Shared>);
+pub struct Inlet<E = Failed>(pub(super) Arc<Shared>, PhantomData<fn() -> E>);
 
-impl Inlet {
+impl<E> Inlet<E> {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
         shared.change(|queues| queues.inlets += 1);
-        Self(shared)
+        Self(shared, PhantomData)
     }
 
+    /// The same inlet with a different type of errors, such as [`FlowError`].
+    pub fn with_error<F: From<FlowError>>(self) -> Inlet<F> {
+        Inlet::new(self.0.clone())
+    }
+}
+
+impl<E: From<FlowError>> Inlet<E> {
     /// Sends one signal. It waits while the system is full, and not for the signal to be run.
     ///
     /// If it is cancelled, the signal has not been sent.
-    pub async fn send<T: Value>(&self, input: Port<T>, value: T) -> Result<(), Failed> {
+    pub async fn send<T: Value>(&self, input: Port<T>, value: T) -> Result<(), E> {
         self.send_all(Signals::of(input, [value])).await
     }
 
@@ -46,7 +54,7 @@ impl Inlet {
     ///
     /// A long list goes in parts, and signals of other senders can come between them. If it is cancelled, the first
     /// parts may have been sent.
-    pub async fn send_all(&self, signals: Signals) -> Result<(), Failed> {
+    pub async fn send_all(&self, signals: Signals) -> Result<(), E> {
         assert!(self.0.system.takes(&signals), "{FOREIGN_PORT}");
         for part in signals.into_parts(self.0.batch_max) {
             match self.0.scale.weigh(&part) {
@@ -63,19 +71,19 @@ impl Inlet {
         Ok(())
     }
 
-    async fn send_batch(&self, mut batch: Signals, bytes: usize) -> Result<(), Failed> {
+    async fn send_batch(&self, mut batch: Signals, bytes: usize) -> Result<(), FlowError> {
         let _turn = self.0.turn.lock().await;
         self.0.unless_stuck(|queues| queues.may_send().then(|| queues.send(std::mem::take(&mut batch), bytes))).await
     }
 
     /// Sends each value of a stream, until that ends. Values that are ready together are sent together.
-    pub async fn send_stream<T: Value>(&self, input: Port<T>, values: impl Stream<Item = T>) -> Result<(), Failed> {
+    pub async fn send_stream<T: Value>(&self, input: Port<T>, values: impl Stream<Item = T>) -> Result<(), E> {
         let mut values = pin!(values.fuse());
         let mut sampler = Sampler::default();
         loop {
             let mut next = tokio::select! {
                 biased;
-                failed = self.0.failure() => return Err(failed),
+                failed = self.0.failure() => return Err(failed.into()),
                 next = values.next() => next,
             };
             let (mut batch, mut bytes) = (Vec::new(), 0);
@@ -96,7 +104,7 @@ impl Inlet {
     }
 
     /// Sends each value that a channel receives, until all its senders are dropped.
-    pub async fn send_from<T: Value>(&self, input: Port<T>, mut channel: mpsc::Receiver<T>) -> Result<(), Failed> {
+    pub async fn send_from<T: Value>(&self, input: Port<T>, mut channel: mpsc::Receiver<T>) -> Result<(), E> {
         self.send_stream(input, stream::poll_fn(|task| channel.poll_recv(task))).await
     }
 
@@ -112,7 +120,7 @@ impl Inlet {
         input: Port<T>,
         period: Duration,
         values: impl IntoIterator<Item = T>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), E> {
         let mut timer = interval_at(Instant::now() + period, period);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut values = values.into_iter();
@@ -128,25 +136,25 @@ impl Inlet {
     ///
     /// It does not wait for what is sent later. If the outputs are more than a window, they must be read
     /// meanwhile.
-    pub async fn quiescent(&self) -> Result<(), Failed> {
+    pub async fn quiescent(&self) -> Result<(), E> {
         let epoch = self.0.change(|queues| queues.close_epoch());
-        self.0.unless_stuck(|queues| queues.has_finished(epoch).then_some(())).await
+        Ok(self.0.unless_stuck(|queues| queues.has_finished(epoch).then_some(())).await?)
     }
 }
 
-impl Clone for Inlet {
+impl<E> Clone for Inlet<E> {
     fn clone(&self) -> Self {
         Self::new(self.0.clone())
     }
 }
 
-impl Drop for Inlet {
+impl<E> Drop for Inlet<E> {
     fn drop(&mut self) {
         self.0.change(|queues| queues.inlets -= 1);
     }
 }
 
-impl fmt::Debug for Inlet {
+impl<E> fmt::Debug for Inlet<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Inlet").field(&self.0.system).finish()
     }

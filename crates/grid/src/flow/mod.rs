@@ -22,16 +22,16 @@
 //!
 //! # Stalls
 //!
-//! When a deployment on hosts is stuck, each reader gets one [error](Failed) that says why, and so does each sender that
+//! When a deployment on hosts is stuck, each reader gets one [error](FlowError) that says why, and so does each sender that
 //! would have to wait. The flow stays open and keeps its signals: receive again to wait for the fix.
-//! [`Failed::is_stuck`] distinguishes a stall from a failure.
+//! The [kind](ErrorKind) of the error distinguishes a stall from a failure.
 //!
 //! # The end
 //!
-//! A flow ends when all its inlets are dropped and all that they have sent has been run. If it [fails](Failed) before
+//! A flow ends when all its inlets are dropped and all that they have sent has been run. If it [fails](ErrorKind::Failed) before
 //! that, each sender and each reader gets the error.
 
-mod failed;
+mod error;
 mod inlet;
 mod link;
 mod outlet;
@@ -45,7 +45,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-pub use self::failed::Failed;
+pub use self::error::{ErrorKind, Failed, FlowError};
 pub use self::inlet::Inlet;
 pub use self::link::{AsyncLink, CallError, LinkOptions};
 pub use self::outlet::{Outlet, Output};
@@ -107,7 +107,7 @@ impl Feed {
 
     /// Says why the runner is stuck, or that it no longer is.
     #[cfg(feature = "hosts")]
-    pub(crate) fn set_stall(&self, stall: Option<Failed>) {
+    pub(crate) fn set_stall(&self, stall: Option<FlowError>) {
         self.0.change(|queues| {
             if queues.stall != stall {
                 queues.lanes.iter_mut().for_each(|lane| lane.knows_stall = false);
@@ -122,7 +122,7 @@ impl Feed {
     }
 
     /// Ends the flow with an error, unless it has failed before.
-    pub(crate) fn fail(&self, failed: Failed) {
+    pub(crate) fn fail(&self, failed: FlowError) {
         self.0.change(|queues| queues.fail(failed));
     }
 

@@ -1,6 +1,7 @@
 //! Where signals leave a running system.
 
 use std::fmt;
+use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -9,7 +10,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use tokio::sync::mpsc;
 
-use super::failed::Failed;
+use super::error::{ErrorKind, Failed, FlowError};
 use super::queues::{OUTLET, Queue, Taker};
 use super::shared::Shared;
 use crate::signals::{Port, Signals};
@@ -19,7 +20,7 @@ use crate::value::Value;
 ///
 /// While it is not read, the system fills up and its senders wait. If it is dropped, the system goes on, and what would
 /// have come out here is dropped too, even [errors](Signals::errors).
-pub struct Outlet(pub(super) Reader);
+pub struct Outlet<E = Failed>(pub(super) Reader, PhantomData<fn() -> E>);
 
 /// Reads one lane.
 pub(super) struct Reader {
@@ -28,7 +29,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    async fn recv(&self) -> Result<Option<Signals>, Failed> {
+    async fn recv(&self) -> Result<Option<Signals>, FlowError> {
         let next = self.shared.until(|queues| match (queues.lanes[self.lane].queue.pop(), &queues.failed) {
             (Some(batch), _) => Some(Ok(Some(batch.signals))),
             (None, Some(failed)) => Some(Err(failed.clone())),
@@ -52,9 +53,14 @@ impl Drop for Reader {
     }
 }
 
-impl Outlet {
+impl<E: From<FlowError>> Outlet<E> {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self(Reader { shared, lane: OUTLET })
+        Self(Reader { shared, lane: OUTLET }, PhantomData)
+    }
+
+    /// The same outlet with a different type of errors, such as [`FlowError`]. Its streams have that type too.
+    pub fn with_error<F: From<FlowError>>(self) -> Outlet<F> {
+        Outlet(self.0, PhantomData)
     }
 
     /// The next outputs; at least one. How they are divided into lists depends on timing. If it is cancelled, none is
@@ -64,8 +70,8 @@ impl Outlet {
     ///
     /// # Errors
     /// The flow has failed, or is [stuck](super#stalls). The outputs that had arrived before that come first.
-    pub async fn recv(&mut self) -> Result<Option<Signals>, Failed> {
-        self.0.recv().await
+    pub async fn recv(&mut self) -> Result<Option<Signals>, E> {
+        Ok(self.0.recv().await?)
     }
 
     /// Whether the flow is [stuck](super#stalls) now, and has not failed.
@@ -82,9 +88,9 @@ impl Outlet {
     ///
     /// # Errors
     /// The flow has failed or is stuck. That drops the outputs; to wait for a fix, use [`recv`](Self::recv).
-    pub async fn collect(mut self) -> Result<Signals, Failed> {
+    pub async fn collect(self) -> Result<Signals, E> {
         let mut all = Signals::new();
-        while let Some(outputs) = self.recv().await? {
+        while let Some(outputs) = self.0.recv().await? {
             all.append(outputs);
         }
         Ok(all)
@@ -116,7 +122,7 @@ impl Outlet {
     ///
     /// # Panics
     /// If the port is not an output of this system, or has been taken before.
-    pub fn stream<T: Value>(&mut self, output: Port<T>) -> Output<T> {
+    pub fn stream<T: Value>(&mut self, output: Port<T>) -> Output<T, E> {
         let shared = self.0.shared.clone();
         Output::new(Reader { lane: shared.tap(output, Taker::Reader), shared }, output)
     }
@@ -127,9 +133,9 @@ impl Outlet {
 ///
 /// Like the outlet, it holds the system up while it is not read, and no longer once it is dropped.
 #[must_use = "if it is dropped, so are its values"]
-pub struct Output<T>(BoxStream<'static, Result<T, Failed>>);
+pub struct Output<T, E = Failed>(BoxStream<'static, Result<T, FlowError>>, PhantomData<fn() -> E>);
 
-impl<T: Value> Output<T> {
+impl<T: Value, E: From<FlowError>> Output<T, E> {
     pub(super) fn new(reader: Reader, port: Port<T>) -> Self {
         let batches = stream::unfold(Some(reader), move |reader| async move {
             let next = reader.as_ref()?.recv().await.transpose()?;
@@ -137,7 +143,7 @@ impl<T: Value> Output<T> {
             let reader = reader.filter(|it| !next.as_ref().is_err_and(|error| is_last(it, error)));
             Some((next.map(|mut signals| stream::iter(signals.take(port)).map(Ok)), reader))
         });
-        Self(batches.try_flatten().fuse().boxed())
+        Self(batches.try_flatten().fuse().boxed(), PhantomData)
     }
 
     /// Passes each value to a channel, until the flow ends or a value finds the channel closed. It waits
@@ -145,9 +151,10 @@ impl<T: Value> Output<T> {
     ///
     /// # Errors
     /// The flow has failed.
-    pub async fn send_to(mut self, channel: mpsc::Sender<T>) -> Result<(), Failed> {
-        while let Some(value) = self.next().await {
-            if !value.as_ref().is_err_and(Failed::is_stuck) && channel.send(value?).await.is_err() {
+    pub async fn send_to(mut self, channel: mpsc::Sender<T>) -> Result<(), E> {
+        while let Some(value) = self.0.next().await {
+            let is_stall = value.as_ref().is_err_and(|error| error.kind == ErrorKind::Stuck);
+            if !is_stall && channel.send(value?).await.is_err() {
                 break;
             }
         }
@@ -155,21 +162,21 @@ impl<T: Value> Output<T> {
     }
 }
 
-impl<T> Stream for Output<T> {
-    type Item = Result<T, Failed>;
+impl<T, E: From<FlowError>> Stream for Output<T, E> {
+    type Item = Result<T, E>;
 
     fn poll_next(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.0.poll_next_unpin(task)
+        self.0.poll_next_unpin(task).map_err(E::from)
     }
 }
 
-impl fmt::Debug for Outlet {
+impl<E> fmt::Debug for Outlet<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Outlet").field(&self.0.shared.system).finish()
     }
 }
 
-impl<T> fmt::Debug for Output<T> {
+impl<T, E> fmt::Debug for Output<T, E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Output<{}>", std::any::type_name::<T>())
     }

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::failed::Failed;
+use super::error::{ErrorKind, FlowError};
 use super::weights::{BATCH_BYTES, Scale, WINDOW_BYTES};
 use crate::signals::Signals;
 use crate::system::StaticSystem;
@@ -134,9 +134,9 @@ pub(super) struct Queues {
     unfinished: BTreeMap<u64, usize>,
     pub(super) inlets: usize,
     pub(super) has_ended: bool,
-    pub(super) failed: Option<Failed>,
+    pub(super) failed: Option<FlowError>,
     /// Why the runner is stuck at present.
-    pub(super) stall: Option<Failed>,
+    pub(super) stall: Option<FlowError>,
 }
 
 impl Queues {
@@ -236,7 +236,7 @@ impl Queues {
             Taker::Link { path, backlog_max } if queue.len + len > *backlog_max => {
                 let message = format!("more than {backlog_max} signals wait for its async link");
                 let path = path.clone();
-                self.fail(Failed { path, message });
+                self.fail(FlowError::new(ErrorKind::Failed, path, message));
             }
             Taker::Link { .. } => {
                 queue.push(Batch::new(&self.scale, epoch, signals), self.window);
@@ -292,7 +292,7 @@ impl Queues {
         self.inlets == 0 && self.unfinished.is_empty()
     }
 
-    pub(super) fn fail(&mut self, failed: Failed) {
+    pub(super) fn fail(&mut self, failed: FlowError) {
         self.failed.get_or_insert(failed);
     }
 

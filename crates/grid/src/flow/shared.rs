@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use futures_util::future::BoxFuture;
 use tokio::sync::Notify;
 
-use super::failed::Failed;
+use super::error::FlowError;
 use super::queues::{Queues, Taker, Tap, batch_max};
 use super::weights::Scale;
 use crate::lock;
@@ -58,16 +58,19 @@ impl Shared {
     }
 
     /// Like [`until`](Self::until), but gives up when the flow has failed.
-    pub(super) async fn when<R>(&self, mut attempt: impl FnMut(&mut Queues) -> Option<R>) -> Result<R, Failed> {
+    pub(super) async fn when<R>(&self, mut attempt: impl FnMut(&mut Queues) -> Option<R>) -> Result<R, FlowError> {
         self.until(|queues| queues.failed.clone().map(Err).or_else(|| attempt(queues).map(Ok))).await
     }
 
-    pub(super) async fn failure(&self) -> Failed {
+    pub(super) async fn failure(&self) -> FlowError {
         self.until(|queues| queues.failed.clone()).await
     }
 
     /// Like [`when`](Self::when), but does not wait for a runner that is stuck.
-    pub(super) async fn unless_stuck(&self, mut attempt: impl FnMut(&mut Queues) -> Option<()>) -> Result<(), Failed> {
+    pub(super) async fn unless_stuck(
+        &self,
+        mut attempt: impl FnMut(&mut Queues) -> Option<()>,
+    ) -> Result<(), FlowError> {
         self.when(|queues| attempt(queues).map(Ok).or_else(|| queues.stall.clone().map(Err))).await?
     }
 

@@ -11,7 +11,7 @@ use super::messages::{FEEDERS, GATEWAY, Generation};
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
 use super::troubles::stall;
 use crate::engine::{BATCH_LEN_MIN, List, Machine};
-use crate::flow::{Failed, Feed, Inlet, Outlet, boundary};
+use crate::flow::{ErrorKind, Feed, FlowError, Inlet, Outlet, boundary};
 use crate::schema::ROOT;
 use crate::signals::Signals;
 
@@ -54,13 +54,13 @@ impl Gateway {
                 _ = guidance.changed() => {
                     let guidance = guidance.borrow();
                     if guidance.has_stopped {
-                        return self.fail("its host has stopped");
+                        return self.fail(ErrorKind::HostStopped, "its host has stopped");
                     }
                     if guidance.routers.get(GATEWAY).is_some_and(|newest| newest.generation > self.generation) {
-                        return self.fail("the deployment was opened again");
+                        return self.fail(ErrorKind::Replaced, "the deployment was opened again");
                     }
                     if guidance.routers.contains_key(FEEDERS) {
-                        return self.fail("the deployment has feeders, so it takes signals only through `Host::feeder`");
+                        return self.fail(ErrorKind::Replaced, "the deployment has feeders, so it takes signals only through `Host::feeder`");
                     }
                     self.caller.route(guidance.routers.get(self.post.layout.path(ROOT)));
                 }
@@ -125,7 +125,7 @@ impl Gateway {
         channel.ledger.released = channel.ledger.read;
     }
 
-    fn fail(&self, message: &str) {
-        self.feed.fail(Failed { path: self.post.layout.path(ROOT).to_owned(), message: message.to_owned() });
+    fn fail(&self, kind: ErrorKind, message: &str) {
+        self.feed.fail(FlowError::new(kind, self.post.layout.path(ROOT), message));
     }
 }

@@ -19,7 +19,7 @@ use super::messages::{FEEDERS, Frame, GATEWAY, Generation, Registration, Route};
 use super::post::{FRAMES, Guidance, HOST, Post};
 use super::{gateway, readings};
 use crate::deployment::{Descriptor, OnPoison, Plan, Trouble, check, check_marks};
-use crate::flow::{Failed, Inlet, Outlet};
+use crate::flow::{Failed, FlowError, Inlet, Outlet};
 use crate::picture::Counters;
 use crate::system::StaticSystem;
 
@@ -266,7 +266,12 @@ impl Host {
     /// If the name does not have 1 to 256 bytes. Like all methods of a feeder, it also fails if the descriptor has no
     /// snapshots, this host has stopped, or it has to wait while a subsystem is [stuck](Self::troubles).
     pub async fn feeder(&self, name: &str) -> Result<(Feeder, Deliveries), Failed> {
-        Feeder::open(&self.post, &self.membership, name).await
+        self.feeder_with_error(name).await
+    }
+
+    /// Like [`feeder`](Self::feeder), with a different type of errors, such as [`FlowError`].
+    pub async fn feeder_with_error<E: From<FlowError>>(&self, name: &str) -> Result<(Feeder<E>, Deliveries<E>), E> {
+        Ok(Feeder::open(&self.post, &self.membership, name).await?)
     }
 
     /// Moves its subsystems to other hosts of the descriptor, whatever their [`OnDeath`](super::OnDeath), and leaves.

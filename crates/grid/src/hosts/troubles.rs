@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use tracing::error;
 
 use crate::deployment::{Trouble, TroubleKind};
-use crate::flow::Failed;
+use crate::flow::FlowError;
 use crate::lock;
 
 /// What a [`Trouble`] promises.
@@ -113,6 +113,6 @@ impl Troubles {
 }
 
 /// The error for outlets and feeders, if a subsystem is stuck.
-pub(super) fn stall(troubles: &[Trouble]) -> Option<Failed> {
-    troubles.iter().find(|it| it.is_stuck).map(|it| Failed { path: it.subsystem.clone(), message: it.to_string() })
+pub(super) fn stall(troubles: &[Trouble]) -> Option<FlowError> {
+    troubles.iter().find(|it| it.is_stuck).map(FlowError::stuck)
 }

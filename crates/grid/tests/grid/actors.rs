@@ -293,6 +293,6 @@ async fn a_panic_names_its_signal_by_number_or_by_value() {
     let runner = Actors::new(&system.build().unwrap());
     for (runner, name) in [(runner.clone(), "number 70 on /words"), (runner.quote_signals(), "/words = \"w70\"")] {
         let failed = run(runner, vec![signals.clone()]).await.unwrap_err();
-        assert!(failed.message.contains(name) && !failed.is_stuck(), "{failed}");
+        assert!(failed.message.contains(name) && failed.to_string().starts_with("the flow has failed"), "{failed}");
     }
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use futures_util::FutureExt as _;
 use quorate_actor::Epoch;
 use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, MemoryJournal, Opened};
+use quorate_grid::flow::{ErrorKind, FlowError};
 use quorate_grid::hosts::{Deliveries, Descriptor, Feeder, OnDeath, OnPoison};
 use quorate_grid::{Builder, Signals, StaticSystem, Value};
 
@@ -115,7 +116,27 @@ async fn a_feeder_hears_of_a_poison_signal() {
     let machines = start(around(|it| it.map(|n: u64| 100 / n))).await;
     let mut ends = Ends::open(&machines, "a", "one").await;
     ends.send(0_u64, "").await.unwrap();
-    assert!(in_time(ends.1.recv()).await.unwrap_err().message.ends_with("/inner/in = 0"));
+    let failed = in_time(ends.1.recv()).await.unwrap_err();
+    assert!(failed.message.ends_with("/inner/in = 0"));
+    #[expect(deprecated, reason = "programs still call it")]
+    let is_stuck = failed.is_stuck();
+    assert!(is_stuck);
+    assert_eq!(in_time(ends.1.with_error::<FlowError>().recv()).await.unwrap_err().kind, ErrorKind::Stuck);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_error_says_what_a_feeder_can_do_next() {
+    let mut machines = start(around(add)).await;
+    let open = async || machines.host("a").feeder_with_error::<FlowError>("one").await.unwrap().0;
+    let (mut old, mut new) = (open().await, open().await);
+    let kind = async |feeder: &mut Feeder<FlowError>, position_len| {
+        feeder.send(Signals::new(), vec![0; position_len]).await.unwrap_err().kind
+    };
+    assert_eq!(kind(&mut old, 0).await, ErrorKind::Replaced);
+    assert_eq!(kind(&mut old, 0).await, ErrorKind::InDoubt);
+    assert_eq!(kind(&mut new, 1 << 20).await, ErrorKind::Refused);
+    machines.stop("a").await;
+    assert_eq!(kind(&mut new, 0).await, ErrorKind::HostStopped);
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_grid::actors::Actors;
 use quorate_grid::deployment::{Overview, Phase, Stall, Status};
-use quorate_grid::flow::{Failed, Inlet, Outlet};
+use quorate_grid::flow::{ErrorKind, FlowError, Inlet, Outlet};
 use quorate_grid::hosts::{BuildId, Descriptor, OnDeath, OnDivergence, OnPoison, TroubleKind};
 use quorate_grid::{Builder, Contact, Signals, StaticSystem, Value};
 use serde::de::DeserializeOwned;
@@ -43,7 +43,7 @@ struct Flow {
     system: StaticSystem,
     machines: Machines,
     inlet: Inlet,
-    outlet: Outlet,
+    outlet: Outlet<FlowError>,
 }
 
 impl Flow {
@@ -51,7 +51,7 @@ impl Flow {
         let machines = Machines::start(&system, 0, &["a", "b"]).await;
         machines.apply(descriptor).await;
         let (inlet, outlet) = machines.host("a").open();
-        Self { system, machines, inlet, outlet }
+        Self { system, machines, inlet, outlet: outlet.with_error() }
     }
 
     async fn send(&self, numbers: impl IntoIterator<Item = u64>) {
@@ -71,7 +71,9 @@ impl Flow {
     }
 
     async fn expect_stall(&mut self, words: &[&str]) {
-        let Failed { path, message } = in_time(self.outlet.recv()).await.map(|it| it.unwrap().len()).unwrap_err();
+        let FlowError { kind, path, message, trouble, .. } =
+            in_time(self.outlet.recv()).await.map(|it| it.unwrap().len()).unwrap_err();
+        assert_eq!((kind, trouble.unwrap().to_string()), (ErrorKind::Stuck, message.clone()));
         assert!(path == "/inner" && words.iter().all(|it| message.contains(it)), "{path}: {message}");
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::iter::once;
+use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -15,7 +16,7 @@ use super::session::Session;
 use crate::Error;
 use crate::codec::from_message_pack;
 use crate::engine::Machine;
-use crate::flow::Failed;
+use crate::flow::{ErrorKind, Failed, FlowError};
 use crate::hosts::items::Items;
 use crate::hosts::post::Post;
 use crate::schema::{ROOT, UNHANDLED};
@@ -29,22 +30,24 @@ static OPENED: AtomicU64 = AtomicU64::new(0);
 
 /// Sends batches of signals, each with the position that its source has reached. See
 /// [`Host::feeder`](crate::hosts::Host::feeder).
-pub struct Feeder {
+pub struct Feeder<E = Failed> {
     end: End,
     /// The number of the last batch that is stored.
     batches: watch::Sender<u64>,
     position: Option<Bytes>,
     /// Whether the next batch may or may not be stored.
     is_in_doubt: bool,
+    error: PhantomData<fn() -> E>,
 }
 
 /// Receives the outputs that the signals of one [`Feeder`] have caused, in order.
-pub struct Deliveries {
+pub struct Deliveries<E = Failed> {
     end: End,
     batches: watch::Receiver<u64>,
     next: u64,
     /// No earlier holder of the name has received a later delivery.
     pub(crate) last_at_opening: u64,
+    error: PhantomData<fn() -> E>,
 }
 
 /// Some outputs. Until they are [acknowledged](Deliveries::acknowledge), the next feeder of that name gets them again,
@@ -65,16 +68,16 @@ struct End {
     items: Items,
 }
 
-impl Feeder {
+impl<E: From<FlowError>> Feeder<E> {
     pub(in crate::hosts) async fn open(
         post: &Arc<Post>,
         membership: &Membership,
         name: &str,
-    ) -> Result<(Self, Deliveries), Failed> {
+    ) -> Result<(Self, Deliveries<E>), FlowError> {
         let holder = Holder { term: 1, id: format!("{}/{}", membership.me().id, OPENED.fetch_add(1, Relaxed)) };
         let mut session = Session { post: post.clone(), name: name.to_owned(), holder };
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
-            return Err(session.failed(&format!("a name must have 1 to {NAME_BYTES_MAX} bytes")));
+            return Err(session.refused(&format!("a name must have 1 to {NAME_BYTES_MAX} bytes")));
         }
         let (batches, last_at_opening, position) = loop {
             match session.ask(Action::Join).await? {
@@ -85,9 +88,20 @@ impl Feeder {
                 other => return Err(session.refusal(other)),
             }
         };
-        let deliveries =
-            Deliveries { end: End::new(session.clone()), batches: batches.subscribe(), next: 1, last_at_opening };
-        Ok((Self { end: End::new(session), batches, position, is_in_doubt: false }, deliveries))
+        let deliveries = Deliveries {
+            end: End::new(session.clone()),
+            batches: batches.subscribe(),
+            next: 1,
+            last_at_opening,
+            error: PhantomData,
+        };
+        Ok((Self { end: End::new(session), batches, position, is_in_doubt: false, error: PhantomData }, deliveries))
+    }
+
+    /// The same feeder with a different type of errors, such as [`FlowError`].
+    pub fn with_error<F: From<FlowError>>(self) -> Feeder<F> {
+        let Self { end, batches, position, is_in_doubt, .. } = self;
+        Feeder { end, batches, position, is_in_doubt, error: PhantomData }
     }
 
     /// The position of the last batch that is stored under this name. Resume the source there.
@@ -107,16 +121,20 @@ impl Feeder {
     ///
     /// # Panics
     /// If a port is not an input of this system.
-    pub async fn send(&mut self, signals: Signals, position: impl Into<Vec<u8>>) -> Result<(), Failed> {
+    pub async fn send(&mut self, signals: Signals, position: impl Into<Vec<u8>>) -> Result<(), E> {
         let (calls, position, session) = (self.end.encode(signals), Bytes::from(position.into()), &self.end.session);
         if self.is_in_doubt {
-            return Err(session.failed("its last batch may or may not be stored; open it again"));
+            return Err(session
+                .error(ErrorKind::InDoubt, "its last batch may or may not be stored; open it again")
+                .into());
         }
         for (what, bytes, max) in
             [("batch", &calls.bytes, BATCH_BYTES_MAX), ("position", &position, POSITION_BYTES_MAX)]
         {
             if bytes.len() > max {
-                return Err(session.failed(&format!("the {what} has {} bytes, and the limit is {max}", bytes.len())));
+                return Err(session
+                    .refused(&format!("the {what} has {} bytes, and the limit is {max}", bytes.len()))
+                    .into());
             }
         }
         self.end.check_encoded(&calls)?;
@@ -129,7 +147,7 @@ impl Feeder {
                 Response::Done if offset == calls.bytes.len() => break,
                 Response::Done => {}
                 Response::StartOver => offset = 0,
-                other => return Err(session.refusal(other)),
+                other => return Err(session.refusal(other).into()),
             }
         }
         self.batches.send_replace(number);
@@ -138,14 +156,20 @@ impl Feeder {
     }
 }
 
-impl Deliveries {
+impl<E: From<FlowError>> Deliveries<E> {
+    /// The same deliveries with a different type of errors, such as [`FlowError`].
+    pub fn with_error<F: From<FlowError>>(self) -> Deliveries<F> {
+        let Self { end, batches, next, last_at_opening, .. } = self;
+        Deliveries { end, batches, next, last_at_opening, error: PhantomData }
+    }
+
     /// The next outputs. `None` once the [`Feeder`] is dropped and all have come. If it is cancelled, none is lost.
     ///
     /// # Errors
     /// If the name was opened again, if this build lacks one of the outputs, and as for
     /// [`Host::feeder`](crate::hosts::Host::feeder).
-    /// If the error [is a stall](Failed::is_stuck), call it again to keep waiting.
-    pub async fn recv(&mut self) -> Result<Option<Delivery>, Failed> {
+    /// If the error [is a stall](ErrorKind::Stuck), call it again to keep waiting.
+    pub async fn recv(&mut self) -> Result<Option<Delivery>, E> {
         let mut bytes = Vec::new();
         loop {
             let last_batch = self.batches.has_changed().is_err().then(|| *self.batches.borrow());
@@ -169,7 +193,7 @@ impl Deliveries {
                     }
                 }
                 Response::Drained => return Ok(None),
-                other => return Err(self.end.session.refusal(other)),
+                other => return Err(self.end.session.refusal(other).into()),
             }
         }
     }
@@ -178,10 +202,10 @@ impl Deliveries {
     ///
     /// # Errors
     /// If there has been no such delivery yet, and as for [`recv`](Self::recv).
-    pub async fn acknowledge(&mut self, number: u64) -> Result<(), Failed> {
+    pub async fn acknowledge(&mut self, number: u64) -> Result<(), E> {
         match self.end.session.ask(Action::Acknowledge(number)).await? {
             Response::Done => self.next = self.next.max(number + 1),
-            other => return Err(self.end.session.refusal(other)),
+            other => return Err(self.end.session.refusal(other).into()),
         }
         Ok(())
     }
@@ -211,17 +235,19 @@ impl End {
     }
 
     /// A value that can't be encoded was written as an error.
-    fn check_encoded(&self, calls: &Parcel) -> Result<(), Failed> {
+    fn check_encoded(&self, calls: &Parcel) -> Result<(), FlowError> {
         let errors = &self.session.post.layout.schema().contacts[UNHANDLED].path;
         let Some((_, error)) = calls.calls().find(|(path, _)| path == errors) else { return Ok(()) };
-        Err(self.session.failed(&from_message_pack::<Error>(error).map_or_else(|it| it, |it| it.to_string())))
+        Err(self.session.refused(&from_message_pack::<Error>(error).map_or_else(|it| it, |it| it.to_string())))
     }
 
     /// A delivery that left signals out would be acknowledged with them.
-    fn check_outputs(&self, parcel: &Parcel, bytes: &[u8]) -> Result<(), Failed> {
+    fn check_outputs(&self, parcel: &Parcel, bytes: &[u8]) -> Result<(), FlowError> {
         let mut unknown = parcel.unknown_paths(self.session.post.layout.schema());
         match unknown.find(|path| parcel.signals_in(bytes).any(|it| it.0 == *path)) {
-            Some(path) => Err(self.session.failed(&format!("this build lacks the output {path} of its next delivery"))),
+            Some(path) => {
+                Err(self.session.refused(&format!("this build lacks the output {path} of its next delivery")))
+            }
             None => Ok(()),
         }
     }
@@ -235,13 +261,13 @@ impl End {
     }
 }
 
-impl fmt::Debug for Feeder {
+impl<E> fmt::Debug for Feeder<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Feeder").field(&self.end.session.name).finish()
     }
 }
 
-impl fmt::Debug for Deliveries {
+impl<E> fmt::Debug for Deliveries<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Deliveries").field(&self.end.session.name).finish()
     }

@@ -7,7 +7,7 @@ use quorate_actor::remote::Name;
 use tokio::time::sleep;
 
 use super::requests::{Action, Holder, INTAKE, Request, Response, ToIntake};
-use crate::flow::Failed;
+use crate::flow::{ErrorKind, FlowError};
 use crate::hosts::post::{Guidance, Post, TICK};
 use crate::hosts::troubles::stall;
 
@@ -23,7 +23,7 @@ pub(super) struct Session {
 
 impl Session {
     /// Asks until there is a response, or a subsystem is stuck.
-    pub(super) async fn ask(&self, action: Action) -> Result<Response, Failed> {
+    pub(super) async fn ask(&self, action: Action) -> Result<Response, FlowError> {
         let stuck = async {
             loop {
                 sleep(STUCK_TIMEOUT).await;
@@ -39,7 +39,7 @@ impl Session {
         }
     }
 
-    async fn repeat(&self, request: Request) -> Result<Response, Failed> {
+    async fn repeat(&self, request: Request) -> Result<Response, FlowError> {
         let mut guidance = self.post.guidance.subscribe();
         loop {
             let place = self.place(&guidance.borrow());
@@ -59,32 +59,36 @@ impl Session {
     }
 
     /// The node of the intake, once the outermost system has been started.
-    fn place(&self, guidance: &Guidance) -> Result<Option<String>, Failed> {
+    fn place(&self, guidance: &Guidance) -> Result<Option<String>, FlowError> {
         if guidance.has_stopped {
-            return Err(self.failed("its host has stopped"));
+            return Err(self.error(ErrorKind::HostStopped, "its host has stopped"));
         }
         if guidance.descriptor.is_some() && guidance.snapshot_every_ticks().is_none() {
-            return Err(self.failed("it needs a descriptor with snapshots"));
+            return Err(self.refused("it needs a descriptor with snapshots"));
         }
         match guidance.routers.get("/").map(|route| route.node.clone()) {
             Some(node) if guidance.outdated.contains(&node) => {
                 Err(self
-                    .failed(&format!("subsystem / runs on {node}, whose release has no feeders; upgrade that host")))
+                    .refused(&format!("subsystem / runs on {node}, whose release has no feeders; upgrade that host")))
             }
             node => Ok(node),
         }
     }
 
     /// The error for a response other than the one that was hoped for.
-    pub(super) fn refusal(&self, response: Response) -> Failed {
+    pub(super) fn refusal(&self, response: Response) -> FlowError {
         match response {
-            Response::Replaced(_) => self.failed("it was opened again"),
-            Response::Refused(reason) => self.failed(&reason),
-            _ => self.failed("the response does not fit the request"),
+            Response::Replaced(_) => self.error(ErrorKind::Replaced, "it was opened again"),
+            Response::Refused(reason) => self.refused(&reason),
+            _ => self.refused("the response does not fit the request"),
         }
     }
 
-    pub(super) fn failed(&self, problem: &str) -> Failed {
-        Failed { path: "/".into(), message: format!("feeder {:?}: {problem}", self.name) }
+    pub(super) fn refused(&self, problem: &str) -> FlowError {
+        self.error(ErrorKind::Refused, problem)
+    }
+
+    pub(super) fn error(&self, kind: ErrorKind, problem: &str) -> FlowError {
+        FlowError::new(kind, "/", format!("feeder {:?}: {problem}", self.name))
     }
 }
