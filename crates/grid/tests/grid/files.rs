@@ -41,7 +41,16 @@ impl Directory {
         FileSink::new(self.path(name), |line| line)
     }
 
-    fn rename(&self, from: &str, to: &str) {
+    /// Waits until the coarse clock of files has advanced.
+    pub(crate) fn await_next_tick(&self) {
+        let now = || File::create(self.path("clock")).and_then(|it| it.metadata()?.modified()).unwrap();
+        let start = now();
+        while now() == start {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+
+    pub(crate) fn rename(&self, from: &str, to: &str) {
         fs::rename(self.path(from), self.path(to)).unwrap();
     }
 

@@ -1,78 +1,19 @@
-//! Reads the lines of one open file, and notices when it is no longer the file that it was.
+//! Reads the lines of one file, and keeps the samples by which that file and its copies are recognised.
 //!
-//! A file is known by checksums of its first bytes and of those before the offset. An inode is not enough: it stays when
-//! the file is truncated, is reused when it is deleted, and changes when it is copied.
+//! An inode is not enough: it stays when the file is truncated, and changes when it is copied or compressed.
 
-use std::fs::{File, Metadata};
-use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::MetadataExt as _;
+use std::io;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
+use super::contents::{GZIP_MAGIC, SAMPLE_BYTES, Sample, Summary, Text};
 use super::endings::Endings;
 use crate::records::lines::{BadLine, Line, LineProblem};
 
 /// The longest line with its ending, and the most that is read at once.
-const BYTES_MAX: u64 = 1 << 20;
+pub(super) const BYTES_MAX: u64 = 1 << 20;
 /// Keeps a batch of very short lines small, because each has its overhead.
-const LINES_MAX: usize = 16_384;
-/// How many bytes each checksum covers: several lines of a log, and so several timestamps.
-const SAMPLE_BYTES: u64 = 1_024;
-/// How many rotated files are remembered. Each adds about 200 bytes to every position.
-const FINISHED_MAX: usize = 16;
-
-/// How far a [`FileSource`](super::FileSource) has read, and in which file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FilePosition {
-    pub(super) inode: u64,
-    pub(super) modified: Modified,
-    /// Each file that has yet to be begun was modified after this. A late write moves `modified` past such files.
-    #[serde(default)]
-    pub(super) unread_after: Option<Modified>,
-    pub(super) offset: u64,
-    pub(super) lines: u64,
-    is_in_long_line: bool,
-    #[serde(default)]
-    endings: Endings,
-    head: Sample,
-    tail: Sample,
-    /// Where the last files were left, newest first.
-    #[serde(default)]
-    pub(super) finished: Vec<FilePosition>,
-}
-
-/// Seconds and nanoseconds.
-pub(super) type Modified = (i64, i64);
-
-pub(super) fn modified(metadata: &Metadata) -> Modified {
-    (metadata.mtime(), metadata.mtime_nsec())
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Sample {
-    start: u64,
-    len: u64,
-    crc: u32,
-}
-
-impl Sample {
-    fn new(start: u64, bytes: &[u8]) -> Self {
-        Self { start, len: bytes.len() as u64, crc: crc32fast::hash(bytes) }
-    }
-
-    fn is_in(self, file: &File) -> io::Result<bool> {
-        Ok(Self::new(self.start, &read_at(file, self.start, self.len)?) == self)
-    }
-}
-
-/// Reads `len` bytes, or up to the end.
-pub(super) fn read_at(mut file: &File, start: u64, len: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    file.seek(SeekFrom::Start(start))?;
-    file.take(len).read_to_end(&mut bytes)?;
-    Ok(bytes)
-}
+pub(super) const LINES_MAX: usize = 16_384;
 
 /// Whether a file can still grow. If so, its last line is read only once that has its ending.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -81,87 +22,81 @@ pub(super) enum Growth {
     Complete,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Cursor {
-    pub(super) file: File,
-    pub(super) position: FilePosition,
+    pub(super) offset: u64,
+    /// How many lines come before the offset. `None` until they have been counted.
+    pub(super) lines: Option<u64>,
+    pub(super) is_in_long_line: bool,
+    pub(super) endings: Endings,
+    /// The first bytes of the file.
+    pub(super) head: Sample,
+    /// The bytes before the offset.
+    pub(super) tail: Sample,
 }
 
 impl Cursor {
-    pub(super) fn at_start(file: File) -> io::Result<Self> {
-        let (metadata, head) = (file.metadata()?, Sample::new(0, &read_at(&file, 0, SAMPLE_BYTES)?));
-        let (inode, modified) = (metadata.ino(), modified(&metadata));
-        let position = FilePosition { inode, modified, unread_after: Some(modified), head, ..Default::default() };
-        Ok(Self { file, position })
+    pub(super) fn at_start(Summary { head, .. }: Summary) -> Self {
+        Self { head, lines: Some(0), ..Self::default() }
     }
 
-    /// Continues in this file, if it has the contents that the position was taken in.
-    pub(super) fn resume(file: File, position: &FilePosition) -> io::Result<Option<Self>> {
-        let cursor = Self { position: FilePosition { inode: file.metadata()?.ino(), ..position.clone() }, file };
-        Ok(cursor.is_intact()?.then_some(cursor))
+    pub(super) fn at_end(Summary { len, head, tail }: Summary) -> Self {
+        Self { offset: len, head, tail, ..Self::default() }
     }
 
-    /// Takes over what an earlier position knows of the other files.
-    pub(super) fn after(mut self, earlier: &FilePosition) -> Self {
-        let others = earlier.finished.iter().filter(|it| it.inode != self.position.inode);
-        (self.position.finished, self.position.unread_after) = (others.cloned().collect(), earlier.unread_after);
-        self
+    pub(super) fn lines(&self) -> u64 {
+        self.lines.unwrap_or_default()
     }
 
-    /// Goes on in a different file, and remembers this one.
-    pub(super) fn switch_to(&mut self, next: Self) {
-        let left = std::mem::replace(self, next).position;
-        self.position.remember(left);
+    pub(super) fn is_in(&self, text: &mut impl Text) -> io::Result<bool> {
+        Ok(self.head.is_in(text)? && self.tail.is_in(text)?)
     }
 
-    /// The next lines. `None` if the file has been truncated or overwritten.
-    pub(super) fn read(&mut self, growth: Growth) -> io::Result<Option<Vec<Line>>> {
-        let (metadata, before) = (self.file.metadata()?, self.position.tail);
-        let bytes = read_at(&self.file, before.start, before.len + BYTES_MAX)?;
-        // After reading, so that a truncation in between can't go unnoticed.
-        let (true, Some(unread)) = (self.is_intact()?, bytes.get(before.len as usize..)) else { return Ok(None) };
-        let position = &mut self.position;
-        if before.start == 0 {
-            check_encoding(&bytes)?;
-            position.head = Sample::new(0, &bytes[..bytes.len().min(SAMPLE_BYTES as usize)]);
+    /// The bytes from the start of the tail sample on, for [`take`](Self::take). They stop at `end`.
+    pub(super) fn fetch(&mut self, text: &mut impl Text, end: u64) -> io::Result<Vec<u8>> {
+        if self.lines.is_none() {
+            let mut lines = 0;
+            for start in (0..self.tail.start()).step_by(BYTES_MAX as usize) {
+                lines += count_endings(&text.read_at(start, BYTES_MAX.min(self.tail.start() - start))?);
+            }
+            self.lines = Some(lines + count_endings(&text.read_at(self.tail.start(), self.tail.len())?));
         }
-        let lines = position.split(unread, growth);
-        let start = position.offset.saturating_sub(SAMPLE_BYTES);
-        let tail = &bytes[(start - before.start) as usize..(position.offset - before.start) as usize];
-        (position.tail, position.modified) = (Sample::new(start, tail), modified(&metadata));
-        Ok(Some(lines))
+        text.read_at(self.tail.start(), self.tail.len() + BYTES_MAX.min(end.saturating_sub(self.offset)))
     }
 
-    fn is_intact(&self) -> io::Result<bool> {
-        Ok(self.position.head.is_in(&self.file)? && self.position.tail.is_in(&self.file)?)
-    }
-}
-
-impl FilePosition {
-    /// Notes where a different file was left.
-    pub(super) fn remember(&mut self, left: Self) {
-        self.finished.retain(|it| it.inode != left.inode);
-        self.finished.insert(0, Self { finished: Vec::new(), ..left });
-        self.finished.truncate(FINISHED_MAX);
-    }
-
-    /// Notes that no unread file is older than this. One can be as old, because the clock of files is coarse.
-    pub(super) fn reach(&mut self, (seconds, nanos): Modified) {
-        self.unread_after = self.unread_after.max(Some((seconds, nanos - 1)));
+    /// Moves past zeros at the start of the file. A truncation leaves them if the writer does not append, but goes on
+    /// at its old offset.
+    pub(super) fn skip_hole(&mut self, fetched: &[u8]) -> bool {
+        let unread = fetched.get(self.tail.len() as usize..).unwrap_or_default();
+        let is_utf16 = self.offset == 0 && check_encoding(unread).is_err();
+        if self.lines() > 0 || self.is_in_long_line || is_utf16 || unread.first() != Some(&0) {
+            return false;
+        }
+        self.offset += unread.iter().take_while(|byte| **byte == 0).count() as u64;
+        self.sample_tail(fetched);
+        true
     }
 
-    /// Whether this file or a finished one was last modified then. Compression keeps that time, or its seconds.
-    pub(super) fn has_read_one_from(&self, time: Modified) -> bool {
-        self.finished.iter().chain([self]).any(|it| time == it.modified || time == (it.modified.0, 0))
+    /// Moves past the lines in the fetched bytes, and returns them.
+    pub(super) fn take(&mut self, fetched: &[u8], growth: Growth) -> io::Result<Vec<Line>> {
+        if self.tail.start() == 0 {
+            check_encoding(fetched)?;
+        }
+        let unread = fetched.get(self.tail.len() as usize..).ok_or(io::ErrorKind::UnexpectedEof)?;
+        let lines = self.split(unread, growth);
+        self.sample_tail(fetched);
+        Ok(lines)
     }
 
-    pub(super) fn began_like(&self, file: &File) -> io::Result<bool> {
-        self.head.is_in(file)
+    fn sample_tail(&mut self, fetched: &[u8]) {
+        let (before, start) = (self.tail.start(), self.offset.saturating_sub(SAMPLE_BYTES));
+        self.tail = Sample::new(start, &fetched[(start - before) as usize..(self.offset - before) as usize]);
     }
 
     /// Takes lines from the bytes at the offset, and moves past them.
     fn split(&mut self, mut unread: &[u8], growth: Growth) -> Vec<Line> {
-        let (is_final, mut lines) = (growth == Growth::Complete && (unread.len() as u64) < BYTES_MAX, Vec::new());
+        let is_final = growth == Growth::Complete && (unread.len() as u64) < BYTES_MAX;
+        let mut lines = Vec::new();
         while !unread.is_empty() && lines.len() < LINES_MAX {
             let bytes = self.endings.skip_rest(unread);
             let (text, rest, is_whole) = match self.endings.split(bytes, is_final) {
@@ -175,7 +110,7 @@ impl FilePosition {
             if !bytes.is_empty() {
                 self.is_in_long_line |= !is_whole;
                 lines.push(self.decode(text));
-                self.lines += u64::from(is_whole);
+                self.lines = Some(self.lines() + u64::from(is_whole));
                 self.is_in_long_line = !is_whole;
             }
             self.offset += (unread.len() - rest.len()) as u64;
@@ -191,7 +126,7 @@ impl FilePosition {
             Ok(text) => return Ok(text.to_owned()),
             Err(_) => LineProblem::NotUtf8,
         };
-        Err(BadLine { number: self.lines + 1, problem, bytes: Bytes::copy_from_slice(bytes) })
+        Err(BadLine { number: self.lines() + 1, problem, bytes: Bytes::copy_from_slice(bytes) })
     }
 }
 
@@ -201,7 +136,11 @@ fn check_encoding(head: &[u8]) -> io::Result<()> {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..=0xff, 0, 1..=0xff, 0, ..] | [0, 1..=0xff, 0, 1..=0xff, ..] => {
             Err(io::Error::other("the file is UTF-16; convert it to UTF-8"))
         }
-        [0x1f, 0x8b, ..] => Err(io::Error::other("the file is compressed; unpack it")),
+        _ if head.starts_with(&GZIP_MAGIC) => Err(io::Error::other("the file is compressed; unpack it")),
         _ => Ok(()),
     }
+}
+
+fn count_endings(bytes: &[u8]) -> u64 {
+    bytes.iter().filter(|byte| **byte == b'\n').count() as u64
 }

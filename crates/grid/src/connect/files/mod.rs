@@ -1,12 +1,22 @@
 //! Reads and writes files of lines. Needs the feature `files`.
 
+mod clock;
+mod contents;
 mod cursor;
 mod endings;
-mod rotation;
+mod entry;
+mod listing;
+mod log;
+mod logs;
+mod names;
+mod pattern;
+mod places;
+mod position;
+mod scan;
 mod sink;
 mod source;
 
-pub use self::cursor::FilePosition;
+pub use self::position::FilePosition;
 pub use self::sink::FileSink;
 pub use self::source::FileSource;
 pub use crate::records::lines::{BadLine, Line, LineProblem};

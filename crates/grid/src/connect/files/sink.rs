@@ -15,8 +15,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::cursor::read_at;
-use super::rotation::directory_of;
+use super::contents::read_at;
+use super::listing::directory_of;
 use crate::Value;
 use crate::connect::{Checkpoint, ConnectError, Sink};
 

@@ -1,0 +1,98 @@
+//! One known file of a log: its mark, and the ways to reach it.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::clock::{self, Nanos};
+use super::contents::{SAMPLE_BYTES, Sample, read_at};
+use super::cursor::Cursor;
+use super::listing::{self, FileId, Found, Kind, existing};
+use super::position::{Mark, State};
+
+#[derive(Clone, Debug)]
+pub(super) struct Entry {
+    pub(super) mark: Mark,
+    /// `None` before the first scan, and when it is gone.
+    pub(super) path: Option<PathBuf>,
+    /// Keeps a plain file readable when it is deleted.
+    pub(super) file: Option<Arc<File>>,
+    /// When it entered its state.
+    pub(super) since: Nanos,
+    /// The length at which the rest had no line ending.
+    pub(super) stalled_at: Option<u64>,
+}
+
+impl Entry {
+    pub(super) fn stored(mark: Mark) -> Self {
+        Self { mark, path: None, file: None, since: clock::now(), stalled_at: None }
+    }
+
+    pub(super) fn new(found: &Found, len: u64, cursor: Cursor) -> Self {
+        let mark = Mark { id: found.id, state: state_of(found), modified: found.modified, len, cursor };
+        Self { path: Some(found.path.clone()), ..Self::stored(mark) }
+    }
+
+    /// Notes where it is now.
+    pub(super) fn moved_to(&mut self, found: &Found) {
+        if self.mark.state != State::Unreadable {
+            self.enter(state_of(found));
+        }
+        (self.mark.id, self.path) = (found.id, Some(found.path.clone()));
+    }
+
+    pub(super) fn enter(&mut self, state: State) {
+        if self.mark.state != state {
+            (self.mark.state, self.since) = (state, clock::now());
+        }
+    }
+
+    pub(super) fn is_compressed(&self) -> bool {
+        matches!(self.mark.state, State::Archived | State::Unreadable)
+    }
+
+    pub(super) fn open(&self) -> io::Result<Arc<File>> {
+        match (&self.file, &self.path) {
+            (Some(file), _) => Ok(file.clone()),
+            (None, Some(path)) => listing::open(path, self.mark.id).map(Arc::new),
+            (None, None) => Err(io::ErrorKind::NotFound.into()),
+        }
+    }
+
+    /// Notes how much a plain file has grown. Returns false if it has been truncated or overwritten.
+    pub(super) fn update(&mut self) -> io::Result<bool> {
+        let (file, mark) = (self.open()?, &mut self.mark);
+        let metadata = file.metadata()?;
+        let head = read_at(&file, 0, metadata.len().min(SAMPLE_BYTES))?;
+        let known = head.get(..mark.cursor.head.len() as usize).map(|it| Sample::new(0, it));
+        if metadata.len() < mark.len || known != Some(mark.cursor.head) || !mark.cursor.tail.is_in(&mut &*file)? {
+            return Ok(false);
+        }
+        (mark.len, mark.modified) = (metadata.len(), clock::modified(&metadata));
+        mark.cursor.head = Sample::new(0, &head);
+        Ok(true)
+    }
+
+    /// Like [`update`](Self::update), but cheap if nothing has changed. It also returns false if the file has moved.
+    pub(super) fn poll(&mut self) -> io::Result<bool> {
+        let metadata = match (&self.path, &self.file) {
+            (Some(path), _) => existing(fs::metadata(path))?,
+            (None, Some(file)) => Some(file.metadata()?),
+            (None, None) => return Ok(true),
+        };
+        let Some(metadata) = metadata.filter(|it| FileId::of(it).matches(self.mark.id)) else { return Ok(false) };
+        if self.is_compressed() || (metadata.len(), clock::modified(&metadata)) == (self.mark.len, self.mark.modified) {
+            return Ok(true);
+        }
+        Ok(existing(self.update())? == Some(true))
+    }
+}
+
+fn state_of(found: &Found) -> State {
+    match found.kind {
+        Kind::Live => State::Live,
+        Kind::Rotated => State::Rotated,
+        Kind::Gzip | Kind::Opaque => State::Archived,
+    }
+}

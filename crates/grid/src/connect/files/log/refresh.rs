@@ -1,0 +1,180 @@
+//! Keeps what a log knows of its files up to date, and bounded.
+//!
+//! A scan changes nothing unless the listing after it equals the one before. So a rotation is seen whole or not at all.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use super::{Log, Rules, UNBEGUN_MAX};
+use crate::connect::files::clock::{self, Nanos, SECOND};
+use crate::connect::files::cursor::Growth;
+use crate::connect::files::entry::Entry;
+use crate::connect::files::listing::{Found, Watch, existing};
+use crate::connect::files::places::Places;
+use crate::connect::files::position::{Forgotten, State};
+use crate::connect::files::scan::{Outcome, Scan, is_copy_elsewhere};
+
+/// A rotation is a few renames, so it hardly disturbs so many scans in a row. After them, the next read tries again.
+const ATTEMPTS_MAX: usize = 3;
+/// How long a deleted file is kept open after its last line, for a writer that has not noticed.
+const LINGER: Nanos = 60 * SECOND;
+/// How many deleted files linger. They still take up their space.
+const LINGERING_MAX: usize = 2;
+/// How many of the newest empty files are polled. The others are seen by the next scan.
+const POLLED_MAX: usize = 16;
+
+impl Log {
+    /// Notes what has changed. Returns false if a rotation is under way.
+    pub(in crate::connect::files) fn refresh(&mut self, rules: Rules<'_>) -> io::Result<bool> {
+        if self.is_current(rules)? {
+            return Ok(true);
+        }
+        self.outdate();
+        for _ in 0..ATTEMPTS_MAX {
+            if existing(self.scan(rules))? == Some(true) {
+                // The scan has measured the old files before the new ones.
+                return self.poll();
+            }
+        }
+        Ok(false)
+    }
+
+    /// Makes the next refresh scan.
+    pub(super) fn outdate(&mut self) {
+        self.watch = Watch::default();
+    }
+
+    fn is_current(&mut self, rules: Rules<'_>) -> io::Result<bool> {
+        if rules.growth == Growth::Complete && self.entries.iter().all(|it| it.file.is_some()) {
+            // It does not matter what the file is called by now.
+            let are_intact = self.entries.iter_mut().map(Entry::update).collect::<io::Result<Vec<_>>>()?;
+            return Ok(!are_intact.is_empty() && !are_intact.contains(&false));
+        }
+        Ok(self.watch.is_current() && self.ignored.iter().take(POLLED_MAX).all(Found::is_unchanged) && self.poll()?)
+    }
+
+    /// Measures the files from new to old. So when a writer moves on, its last old lines are seen before any new one.
+    fn poll(&mut self) -> io::Result<bool> {
+        let now = clock::now();
+        for index in (0..self.entries.len()).rev() {
+            if !self.entries[index].poll()? {
+                self.outdate();
+                return Ok(false);
+            }
+        }
+        self.last_seen = Some(now);
+        Ok(true)
+    }
+
+    /// Returns false if a rotation is under way.
+    fn scan(&mut self, rules: Rules<'_>) -> io::Result<bool> {
+        let (mut places, started) = (self.places.clone(), clock::now());
+        let familiar = places.list(&mut Watch::start())?;
+        let earlier_target = places.follow_link();
+        let mut listing = if earlier_target.is_some() { places.list(&mut Watch::start())? } else { familiar.clone() };
+        let mut outcome = self.compare(&listing, &familiar, rules)?;
+        if let Some(missing) = outcome.missing.take() {
+            let (contents, target) = (&mut self.contents, places.target.clone());
+            let is_copy = |file: &Found| is_copy_elsewhere(&missing.mark, &target, file, contents);
+            if places.search(&missing, earlier_target.as_deref(), is_copy)? {
+                listing = places.list(&mut Watch::start())?;
+                outcome = self.compare(&listing, &familiar, rules)?;
+            }
+        }
+        let mut watch = Watch::start();
+        let names = |files: &[Found]| BTreeSet::from_iter(files.iter().map(|it| (it.id, it.path.clone())));
+        if outcome.is_unsettled || names(&listing) != names(&places.list(&mut watch)?) {
+            return Ok(false);
+        }
+        if self.forgotten.is_some_and(|it| outcome.forgotten > it.count) && listing.len() == familiar.len() {
+            outcome.losses.push("a new file is dated before the oldest ones that were read".into());
+        }
+        std::mem::take(&mut outcome.losses).into_iter().try_for_each(|it| self.lose(it, rules))?;
+        (self.watch, self.last_seen) = (watch, Some(started));
+        self.accept(places, &listing, outcome, rules);
+        Ok(true)
+    }
+
+    /// `familiar` are the files in the places that were known before. Old files in new places are from before the start.
+    fn compare(&mut self, listing: &[Found], familiar: &[Found], rules: Rules<'_>) -> io::Result<Outcome> {
+        let familiar = BTreeSet::from_iter(familiar.iter().map(|it| it.id));
+        let newest = self.entries.iter().rfind(|it| it.mark.state != State::Gone).map(|it| it.mark.modified);
+        // The files that a glob matches at the first start are all wanted.
+        let wanted = self.places.scope.pattern.as_ref().filter(|_| self.entries.is_empty());
+        let is_history = |file: &Found| {
+            let start = if familiar.contains(&file.id) { self.start } else { self.start.max(newest) };
+            start.is_some_and(|it| file.modified < it) && !wanted.is_some_and(|it| it.matches(&file.path))
+        };
+        let mut scan = Scan {
+            contents: &mut self.contents,
+            is_history: &is_history,
+            is_taken: rules.is_taken,
+            forgotten: self.forgotten,
+            last_seen: self.last_seen,
+            follows: rules.growth == Growth::Growing,
+        };
+        scan.run(&self.entries, listing)
+    }
+
+    fn accept(&mut self, places: Places, listing: &[Found], outcome: Outcome, rules: Rules<'_>) {
+        (self.places, self.entries, self.ignored) = (places, outcome.entries, outcome.ignored);
+        self.listed = listing.iter().map(|it| it.id).collect();
+        self.contents.retain(listing);
+        self.forgotten = self.forgotten.map(|it| Forgotten { count: outcome.forgotten, ..it });
+        // A source that does not follow has left the rotated files out, so they must stay history for one that does.
+        let oldest = self.entries.first().map(|it| it.mark.modified);
+        self.start = self.start.min(oldest).filter(|_| rules.growth == Growth::Complete);
+        self.drop_lingering();
+        self.forget(rules.finished_max);
+        self.hold_files();
+    }
+
+    fn drop_lingering(&mut self) {
+        // The writer of a deleted log is waited for until it has a new one. A glob would collect such logs without end.
+        let is_awaited = self.places.scope.pattern.is_none()
+            && self.entries.iter().all(|it| it.mark.state == State::Gone || it.mark.len == 0);
+        let is_lingering = |entry: &Entry| entry.mark.state == State::Gone && entry.mark.is_finished();
+        let mut left = self.entries.iter().filter(|it| is_lingering(it)).count();
+        self.entries.retain(|entry| {
+            let keeps = !is_lingering(entry) || left <= LINGERING_MAX && (is_awaited || !has_expired(entry));
+            left -= usize::from(is_lingering(entry));
+            keeps
+        });
+    }
+
+    /// Replaces the oldest finished files with a time. That must be earlier than the time of any file with unread lines.
+    fn forget(&mut self, finished_max: usize) {
+        let is_done =
+            |entry: &Entry| matches!(entry.mark.state, State::Rotated | State::Archived) && entry.mark.is_finished();
+        let mut times = Vec::from_iter(self.entries.iter().filter(|it| is_done(it)).map(|it| it.mark.modified));
+        times.sort_unstable();
+        let Some(oldest_kept) = times.len().checked_sub(finished_max).filter(|it| *it > 0) else { return };
+        let needed = self.entries.iter().filter(|it| !it.mark.is_finished()).chain(self.entries.last());
+        let limit = needed.map(|it| it.mark.modified).fold(times[oldest_kept], Nanos::min);
+        let Some(newest) = times.iter().rfind(|it| **it < limit) else { return };
+
+        let earlier = self.forgotten.unwrap_or(Forgotten { before: Nanos::MIN, count: 0 });
+        let (before, known) = (earlier.before.max(newest + 1), self.entries.len() + self.ignored.len());
+        self.entries.retain(|it| !is_done(it) || it.mark.modified > *newest);
+        self.ignored.retain(|it| it.modified >= before);
+        let count = earlier.count + known - self.entries.len() - self.ignored.len();
+        self.forgotten = Some(Forgotten { before, count });
+    }
+
+    /// Keeps the newest two files and the next unread ones open, so that deleting them loses nothing.
+    fn hold_files(&mut self) {
+        let newest = self.entries.iter().filter(|it| it.mark.state != State::Gone).count().saturating_sub(2);
+        let mut unread = 0;
+        for (index, entry) in self.entries.iter_mut().filter(|it| it.mark.state != State::Gone).enumerate() {
+            unread += usize::from(!entry.mark.is_finished());
+            let is_needed = index >= newest || !entry.mark.is_finished() && unread <= UNBEGUN_MAX;
+            // An error shows when the file is read.
+            entry.file = if is_needed && !entry.is_compressed() { entry.open().ok() } else { None };
+        }
+    }
+}
+
+/// Whether a deleted file has waited long enough for more lines.
+pub(super) fn has_expired(entry: &Entry) -> bool {
+    entry.mark.state == State::Gone && !clock::is_within(LINGER, entry.since.max(entry.mark.modified))
+}

@@ -1,0 +1,218 @@
+//! Where the files of one log are.
+//!
+//! Some names are [known](super::names) to be rotations. Any other scheme is learned from the one example that is
+//! certain: when the file that was being read turns up under a new name, names that differ from that only in their
+//! numbers belong to the log too.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::DirEntryExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::entry::Entry;
+use super::listing::{self, Found, Watch, children, directory_of, name_of};
+use super::names::{self, is_rotation, replace_numbers, unpacked};
+use super::pattern::Pattern;
+
+/// How many schemes are remembered. A log has one, unless its settings change.
+const LEARNED_MAX: usize = 4;
+/// How deep a missing file is searched for: `archive/2025-01/`.
+const DEPTH_MAX: usize = 2;
+/// Keeps that search short in a large tree.
+const DIRECTORIES_MAX: usize = 1_000;
+/// As in Linux.
+const LINKS_MAX: usize = 40;
+
+/// A glob for rotated files, and the name that it was made of.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Learned(String, PathBuf);
+
+/// What the user has said about the files of all logs of a source.
+#[derive(Debug, Default)]
+pub(super) struct Scope {
+    pub(super) pattern: Option<Pattern>,
+    pub(super) rotated_to: Vec<Pattern>,
+}
+
+impl Scope {
+    pub(super) fn matches(&self, path: &Path) -> bool {
+        self.pattern.as_ref().is_some_and(|it| it.covers(path))
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Places {
+    /// The log's name, which is absolute. A series of dated files has no file with that name.
+    pub(super) path: PathBuf,
+    /// Where that leads.
+    pub(super) target: PathBuf,
+    pub(super) learned: Vec<Learned>,
+    pub(super) scope: Arc<Scope>,
+}
+
+impl Places {
+    /// The log's files from old to new, each once.
+    pub(super) fn list(&self, watch: &mut Watch) -> io::Result<Vec<Found>> {
+        let mut paths = self.beside(&self.path, watch)?;
+        if self.target != self.path {
+            paths.extend(self.beside(&self.target, watch)?);
+        }
+        for pattern in &self.scope.rotated_to {
+            paths.extend(pattern.expand_with_archives(watch)?);
+        }
+        for Learned(glob, example) in &self.learned {
+            let shape = |path: &Path| replace_numbers(unpacked(&name_of(path)), "0");
+            let similar = Pattern::parse(glob, example)?.expand_with_archives(watch)?;
+            paths.extend(similar.into_iter().filter(|it| shape(it) == shape(example)));
+        }
+        let mut files = Vec::from_iter(if self.is_named() { Found::live(&self.path)? } else { None });
+        let mut ids = BTreeSet::from_iter(files.iter().map(|it| it.id));
+        for path in paths {
+            // While a file is being compressed, it is there twice.
+            let is_twice = |file: &Found| unpacked(&name_of(&file.path)) != name_of(&file.path) && has_original(file);
+            files.extend(Found::rotated(&path)?.filter(|it| !is_twice(it) && ids.insert(it.id)));
+        }
+        listing::sort(&mut files);
+        Ok(files)
+    }
+
+    /// Whether the user has asked for the log's own name, and not only for some dated files.
+    fn is_named(&self) -> bool {
+        self.scope.pattern.as_ref().is_none_or(|it| it.matches(&self.path))
+    }
+
+    /// The rotations of a file in its directory.
+    fn beside(&self, log: &Path, watch: &mut Watch) -> io::Result<Vec<PathBuf>> {
+        watch.add(directory_of(log));
+        // A link to a dated file stands for the whole series.
+        let name = name_of(log);
+        let series = if name == name_of(&self.path) { name.to_string() } else { names::origin(&name) };
+        let is_matched = |path: &Path| self.scope.matches(path);
+        let is_member = |path: &PathBuf| {
+            let found = name_of(path);
+            let is_numbered = || {
+                let origin = names::origin(&found);
+                names::without_count(&origin).is_some_and(|it| it == name) && is_matched(&path.with_file_name(origin))
+            };
+            let is_rotated = is_rotation(&name, &found) || series != name && is_rotation(&series, &found);
+            is_rotated && (self.is_named() || is_matched(path)) || self.scope.pattern.is_some() && is_numbered()
+        };
+        Ok(children(directory_of(log))?.iter().map(|it| it.path()).filter(is_member).collect())
+    }
+
+    /// Notes where the log's name leads now. Returns the earlier target, if that was a different one.
+    pub(super) fn follow_link(&mut self) -> Option<PathBuf> {
+        let target = resolve(&self.path);
+        if target == self.target {
+            return None;
+        }
+        let earlier = std::mem::replace(&mut self.target, target);
+        self.learn(&earlier);
+        Some(earlier)
+    }
+
+    /// Looks for a file that no listing shows, or for its copy, and learns its new name. Returns whether there is one.
+    pub(super) fn search(
+        &mut self,
+        missing: &Entry,
+        earlier_target: Option<&Path>,
+        mut is_copy: impl FnMut(&Found) -> io::Result<bool>,
+    ) -> io::Result<bool> {
+        if missing.file.as_deref().and_then(last_name).is_some_and(|it| self.learn(&it)) {
+            return Ok(true);
+        }
+        let name = name_of(&self.target).into_owned();
+        let stem = name.rsplit_once('.').map_or(&*name, |(stem, _)| stem);
+        let roots = BTreeSet::from_iter([&*self.target].into_iter().chain(earlier_target).map(directory_of));
+        let mut directories = Vec::from_iter(roots.into_iter().map(|it| (it.to_owned(), 0)));
+        for index in 0..DIRECTORIES_MAX {
+            let Some((directory, depth)) = directories.get(index).cloned() else { break };
+            // Similar files there are those of a different process.
+            let has_own_log = depth > 0 && directory.join(&name).exists();
+            for child in children(&directory)? {
+                let path = child.path();
+                if child.file_type().is_ok_and(|it| it.is_dir()) {
+                    directories.extend((depth < DEPTH_MAX).then_some((path, depth + 1)));
+                } else if child.ino() == missing.mark.id.0 || !has_own_log && name_of(&path).contains(stem) {
+                    let Ok(Some(found)) = Found::rotated(&path) else { continue };
+                    let is_it = found.id.matches(missing.mark.id) || is_copy(&found).unwrap_or(false);
+                    if is_it && self.learn(&path) {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns false if the name is nothing new.
+    fn learn(&mut self, example: &Path) -> bool {
+        let is_beside = directory_of(example) == directory_of(&self.target);
+        if example == self.target || is_beside && is_rotation(&name_of(&self.target), &name_of(example)) {
+            return false;
+        }
+        let Some(glob) = generalize(example, &self.target) else { return false };
+        if self.learned.iter().any(|it| it.0 == glob) {
+            return false;
+        }
+        self.learned.insert(0, Learned(glob, example.to_owned()));
+        self.learned.truncate(LEARNED_MAX);
+        true
+    }
+}
+
+/// Follows symbolic links, also to a file that does not exist.
+pub(super) fn resolve(path: &Path) -> PathBuf {
+    let mut path = path.to_owned();
+    for _ in 0..LINKS_MAX {
+        let Ok(target) = fs::read_link(&path) else { break };
+        path = directory_of(&path).join(target);
+    }
+    match (fs::canonicalize(directory_of(&path)), path.file_name()) {
+        (Ok(directory), Some(name)) => directory.join(name),
+        _ => path,
+    }
+}
+
+fn has_original(archive: &Found) -> bool {
+    archive.path.with_extension("").exists()
+}
+
+/// The name that an open file has, or had when it was deleted. Only Linux has it.
+fn last_name(file: &File) -> Option<PathBuf> {
+    let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
+    Some(path.to_str()?.trim_end_matches(" (deleted)").into())
+}
+
+/// A glob for `example` with any numbers, except those that it shares with the log: `app2.log` is not part of `app1.log`.
+fn generalize(example: &Path, log: &Path) -> Option<String> {
+    // Escaping adds no digits.
+    let any_numbers = |text: &str| replace_numbers(&glob::Pattern::escape(text), "[0-9]*");
+    let mut glob = String::new();
+    for part in directory_of(example).iter().skip(1) {
+        let text = part.to_str()?;
+        let varies = names::is_stamp(text) && !log.iter().any(|it| it == part);
+        glob.extend(["/", &if varies { any_numbers(text) } else { glob::Pattern::escape(text) }]);
+    }
+    let (name, log) = (unpacked(example.file_name()?.to_str()?), name_of(log));
+    let (name, log) = (Vec::from_iter(pieces(name)), Vec::from_iter(pieces(&log)));
+    let start = name.iter().zip(&log).take_while(|(a, b)| a == b).count();
+    let end = name.len() - name[start..].iter().rev().zip(log.iter().rev()).take_while(|(a, b)| a == b).count();
+    let [before, after] = [&name[..start], &name[end..]].map(|it| glob::Pattern::escape(&it.concat()));
+    Some(format!("{glob}/{before}{}{after}", any_numbers(&name[start..end].concat())))
+}
+
+/// Each number of a text, and each other character.
+fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+        let (piece, rest) = text.split_at(digits.max(text.chars().next()?.len_utf8()));
+        text = rest;
+        Some(piece)
+    })
+}

@@ -1,0 +1,183 @@
+//! What is stored of a source: for each log, how far each of its files has been read.
+//!
+//! ```text
+//! {"version":2,"pattern":null,"partitions":1,"logs":[{"path":"/var/log/app.log","partition":0,"files":[FILE, …]}]}
+//! FILE    [[inode,created],"Live",modified,length,offset,lines,in a long line,"LineFeed",HEAD,TAIL]
+//! ```
+//!
+//! Version 1 has no number. It has the current file, the last 16 finished ones, and a time before which all are read.
+
+use serde::{Deserialize, Serialize};
+
+use super::clock::{Nanos, nanos};
+use super::contents::Sample;
+use super::cursor::Cursor;
+use super::endings::Endings;
+use super::listing::FileId;
+use super::places::Learned;
+
+const VERSION: u32 = 2;
+
+/// How far a [`FileSource`](super::FileSource) has read, and in which files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "AnyVersion")]
+pub struct FilePosition {
+    version: u32,
+    /// The glob, if the source has one.
+    pub(super) pattern: Option<String>,
+    pub(super) partitions: u16,
+    pub(super) logs: Vec<LogPosition>,
+}
+
+impl FilePosition {
+    pub(super) fn new(pattern: Option<String>, partitions: u16, logs: Vec<LogPosition>) -> Self {
+        Self { version: VERSION, pattern, partitions, logs }
+    }
+}
+
+impl Default for FilePosition {
+    fn default() -> Self {
+        Self::new(None, 1, Vec::new())
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct LogPosition {
+    /// Empty in version 1.
+    pub(super) path: String,
+    pub(super) partition: u16,
+    /// Where the path led, if it has symbolic links.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) target: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) learned: Vec<Learned>,
+    /// Rotated files that were modified before this are not read. The next scan adds them to the files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) start: Option<Nanos>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) forgotten: Option<Forgotten>,
+    /// From old to new.
+    pub(super) files: Vec<Mark>,
+}
+
+/// Stands for the oldest files of a log, which have been read and are too many to name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Forgotten {
+    /// They were all modified before this.
+    pub(super) before: Nanos,
+    /// How many still exist. If that grows, one of them is new.
+    pub(super) count: usize,
+}
+
+/// One file as it was last seen, and how far it has been read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Row", into = "Row")]
+pub(super) struct Mark {
+    pub(super) id: FileId,
+    pub(super) state: State,
+    pub(super) modified: Nanos,
+    /// Of its text.
+    pub(super) len: u64,
+    pub(super) cursor: Cursor,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum State {
+    /// It has the log's name.
+    Live,
+    Rotated,
+    /// It is compressed, and so complete.
+    Archived,
+    /// It is compressed, has unread lines, and can't be unpacked.
+    Unreadable,
+    /// It was deleted or moved away while it was open.
+    Gone,
+}
+
+impl Mark {
+    pub(super) fn is_finished(&self) -> bool {
+        self.cursor.offset >= self.len && self.state != State::Unreadable
+    }
+}
+
+/// A mark without the names of its fields, because a position has many and is stored with each batch.
+#[derive(Serialize, Deserialize)]
+struct Row(FileId, State, Nanos, u64, u64, Option<u64>, bool, Endings, Sample, Sample);
+
+impl From<Mark> for Row {
+    fn from(Mark { id, state, modified, len, cursor }: Mark) -> Self {
+        let Cursor { offset, lines, is_in_long_line, endings, head, tail } = cursor;
+        Self(id, state, modified, len, offset, lines, is_in_long_line, endings, head, tail)
+    }
+}
+
+impl From<Row> for Mark {
+    fn from(Row(id, state, modified, len, offset, lines, is_in_long_line, endings, head, tail): Row) -> Self {
+        Self { id, state, modified, len, cursor: Cursor { offset, lines, is_in_long_line, endings, head, tail } }
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "it is not the position of a file source")]
+enum AnyVersion {
+    Numbered { version: u32, pattern: Option<String>, partitions: u16, logs: Vec<LogPosition> },
+    First(First),
+}
+
+impl TryFrom<AnyVersion> for FilePosition {
+    type Error = String;
+
+    fn try_from(stored: AnyVersion) -> Result<Self, String> {
+        match stored {
+            AnyVersion::Numbered { version: VERSION, pattern, partitions, logs } => {
+                Ok(Self::new(pattern, partitions, logs))
+            }
+            AnyVersion::Numbered { version, .. } => Err(format!("it has version {version}, from a later release")),
+            AnyVersion::First(first) => Ok(Self::new(None, 1, vec![first.migrate()])),
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct First {
+    inode: u64,
+    modified: (i64, i64),
+    /// Each file that has yet to be begun was modified after this.
+    #[serde(default)]
+    unread_after: Option<(i64, i64)>,
+    offset: u64,
+    lines: u64,
+    is_in_long_line: bool,
+    #[serde(default)]
+    endings: Endings,
+    head: FirstSample,
+    tail: FirstSample,
+    /// Newest first.
+    #[serde(default)]
+    finished: Vec<First>,
+}
+
+#[derive(Deserialize)]
+struct FirstSample {
+    start: u64,
+    len: u64,
+    crc: u32,
+}
+
+impl First {
+    fn migrate(&self) -> LogPosition {
+        let finished = self.finished.iter().rev().map(|it| it.mark(State::Rotated));
+        let files = finished.chain([self.mark(State::Live)]).collect();
+        let (seconds, fraction) = self.unread_after.unwrap_or(self.modified);
+        LogPosition { start: Some(nanos(seconds, fraction).saturating_add(1)), files, ..LogPosition::default() }
+    }
+
+    fn mark(&self, state: State) -> Mark {
+        let [head, tail] = [&self.head, &self.tail].map(|it| Sample(it.start, it.len, it.crc));
+        let Self { offset, is_in_long_line, endings, .. } = *self;
+        let cursor = Cursor { offset, lines: Some(self.lines), is_in_long_line, endings, head, tail };
+        let modified = nanos(self.modified.0, self.modified.1);
+        Mark { id: FileId(self.inode, None), state, modified, len: offset.max(head.len()), cursor }
+    }
+}

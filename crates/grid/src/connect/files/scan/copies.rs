@@ -1,0 +1,181 @@
+//! Finds the copies and archives of files that were truncated or deleted.
+
+use std::cmp::Reverse;
+use std::io;
+use std::path::Path;
+
+use super::{Fate, Outcome, Scan};
+use crate::connect::files::clock::{self, Nanos, SECOND};
+use crate::connect::files::contents::{Contents, Sample, Summary, has_samples};
+use crate::connect::files::cursor::Cursor;
+use crate::connect::files::entry::Entry;
+use crate::connect::files::listing::{Found, Kind, directory_of, name_of};
+use crate::connect::files::names;
+use crate::connect::files::position::{Mark, State};
+
+/// How long before its original's last line a copy can have been made.
+const COPY_MAX: Nanos = 60 * SECOND;
+
+/// A file that takes the place of a known one.
+pub(super) struct Successor {
+    file: Found,
+    /// `None` if it is recognised by its time, and has nothing to read.
+    summary: Option<Summary>,
+    is_certain: bool,
+}
+
+impl Successor {
+    /// Whether it shows that no newer file has been deleted.
+    pub(super) fn is_evidence(&self) -> bool {
+        self.is_certain && !self.file.is_live()
+    }
+
+    /// Hands the cursor over. An original that is still open stays known, because its writer may not have noticed.
+    pub(super) fn replace(self, mut original: Entry, outcome: &mut Outcome) {
+        let (Mark { cursor, len: seen, .. }, file) = (original.mark, &self.file);
+        let Some(summary) = self.summary else {
+            let is_open = original.file.is_some();
+            let mut entry = Entry::new(file, 0, Cursor { head: cursor.head, ..Cursor::default() });
+            if original.mark.state == State::Unreadable {
+                entry.enter(State::Unreadable);
+            }
+            if is_open {
+                outcome.leave(original, false);
+            }
+            outcome.entries.push(entry);
+            return;
+        };
+        let continues = cursor.offset <= summary.len;
+        let next = if continues { Cursor { head: summary.head, ..cursor } } else { Cursor::at_end(summary) };
+        outcome.entries.push(Entry { since: original.since, ..Entry::new(file, summary.len, next) });
+        if original.file.is_some() && !file.is_live() {
+            if continues {
+                original.mark.cursor = Cursor { head: cursor.head, ..Cursor::at_end(summary) };
+            }
+            outcome.leave(original, false);
+        } else if seen > summary.len.max(cursor.offset) {
+            outcome.losses.push(format!("{} lacks lines that were written while it was made", file.path.display()));
+        }
+    }
+}
+
+impl Scan<'_> {
+    /// For each entry its successor, which is taken out of the listing.
+    pub(super) fn find_copies(
+        &mut self,
+        entries: &[Entry],
+        fates: &[Fate],
+        free: &mut Vec<Found>,
+    ) -> io::Result<Vec<Option<Successor>>> {
+        let is_archived = |entry: &Entry| {
+            let mut others = entries.iter().filter(|it| it.mark.state != State::Gone);
+            entry.mark.state == State::Gone && others.any(|it| it.mark.cursor.head == entry.mark.cursor.head)
+        };
+        let is_orphan = |it: &usize| matches!(fates[*it], Fate::Gone | Fate::Truncated) && !is_archived(&entries[*it]);
+        let mut orphans = Vec::from_iter((0..entries.len()).filter(is_orphan));
+        // A file that has only a header fits any other, so it chooses last.
+        orphans.sort_by_key(|it| Reverse((entries[*it].mark.cursor.offset, *it)));
+
+        let mut successors = Vec::from_iter(entries.iter().map(|_| None));
+        for &orphan in &orphans {
+            for index in 0..free.len() {
+                if let Some(successor) = whole_copy(&entries[orphan].mark, &free[index], self.contents)? {
+                    successors[orphan] = Some(successor);
+                    free.remove(index);
+                    break;
+                }
+            }
+        }
+        orphans.retain(|it| successors[*it].is_none());
+        for orphan in orphans {
+            for index in (0..free.len()).rev() {
+                if let Some(successor) = self.likely_copy(&entries[orphan], fates[orphan], &free[index])? {
+                    successors[orphan] = Some(successor);
+                    free.remove(index);
+                    break;
+                }
+            }
+        }
+        Ok(successors)
+    }
+
+    /// A copy that lacks the last lines, or an archive that can't be read.
+    fn likely_copy(&mut self, original: &Entry, fate: Fate, file: &Found) -> io::Result<Option<Successor>> {
+        let mark = &original.mark;
+        let is_old = (self.is_history)(file) || self.forgotten.is_some_and(|it| file.modified < it.before);
+        if file.is_live() || file.size == 0 {
+            return Ok(None);
+        }
+        if file.kind == Kind::Opaque {
+            let is_certain = clock::is_preserved(mark.modified, file.modified) && !original.is_compressed();
+            let is_open = original.file.is_some() && mark.state != State::Gone;
+            let fits = is_certain && mark.is_finished() || is_open && (is_certain || file.modified >= mark.modified);
+            return Ok(fits.then(|| Successor { file: file.clone(), summary: None, is_certain }));
+        }
+        // A short copy is made while its original is still written.
+        if fate != Fate::Truncated && original.file.is_none() || is_old && file.modified < mark.modified - COPY_MAX {
+            return Ok(None);
+        }
+        let Some(summary) = self.contents.summary(file)?.filter(|it| (1..mark.len).contains(&it.len)) else {
+            return Ok(None);
+        };
+        let fits = match &original.file {
+            Some(open) => summary.is_start_of(&mut &**open)?,
+            None if summary.len >= mark.cursor.head.len() => is_short_copy(mark, file, summary)?,
+            None => !is_old && file.modified <= mark.modified,
+        };
+        Ok(fits.then(|| Successor { file: file.clone(), summary: Some(summary), is_certain: true }))
+    }
+}
+
+/// A copy that has all that was seen of the original.
+fn whole_copy(mark: &Mark, file: &Found, contents: &mut Contents) -> io::Result<Option<Successor>> {
+    let Cursor { head, tail, .. } = mark.cursor;
+    let has_same_time = clock::is_preserved(mark.modified, file.modified);
+    if matches!(mark.state, State::Archived | State::Unreadable) && mark.len == 0 {
+        // It has not been unpacked, so its length is not known.
+        let fits = has_same_time && file.is_compressed() && (head.len() == 0 || has_samples(file, [head, tail])?);
+        return Ok(fits.then(|| Successor { file: file.clone(), summary: None, is_certain: true }));
+    }
+    // One line could be the header of each file. Without a time of creation, the contents are all that is known.
+    let is_distinctive = mark.cursor.lines() > 1 || mark.id.created().is_none();
+    let may_be_live = mark.state == State::Live && (is_distinctive || has_same_time && file.size == mark.len);
+    let is_possible = file.modified >= mark.modified - mark.modified % SECOND && (!file.is_live() || may_be_live);
+    if head.len() == 0 || !is_possible || !has_samples(file, [head, tail])? {
+        return Ok(None);
+    }
+    let is_final = matches!(mark.state, State::Archived | State::Gone);
+    let summary = contents.summary(file)?.filter(|it| it.len == mark.len || it.len > mark.len && !is_final);
+    Ok(summary.map(|it| Successor { file: file.clone(), summary: Some(it), is_certain: true }))
+}
+
+fn is_short_copy(mark: &Mark, file: &Found, summary: Summary) -> io::Result<bool> {
+    let tail = if summary.len >= mark.cursor.offset { mark.cursor.tail } else { Sample::default() };
+    Ok(summary.len < mark.len && has_samples(file, [mark.cursor.head, tail])?)
+}
+
+/// Whether a file that is not known to belong to the log is a copy of its anchor. It could be a neighbour's log.
+pub(in crate::connect::files) fn is_copy_elsewhere(
+    mark: &Mark,
+    log: &Path,
+    file: &Found,
+    contents: &mut Contents,
+) -> io::Result<bool> {
+    let is_new = file.id.created().is_none_or(|it| it >= mark.modified);
+    if mark.len == 0 {
+        // Nothing is known of the contents, so only the names of logrotate's `olddir` and `extension` count.
+        let (name, log_name) = (name_of(&file.path), name_of(log));
+        let is_first =
+            name.contains(".1.") && names::without_count(names::unpacked(&name)).is_some_and(|it| it == log_name);
+        let is_moved = directory_of(&file.path) != directory_of(log) && names::is_rotation(&log_name, &name);
+        return Ok(is_new && file.modified > mark.modified && (is_first || is_moved));
+    }
+    if (is_new || mark.cursor.lines() > 1) && whole_copy(mark, file, contents)?.is_some() {
+        return Ok(true);
+    }
+    let is_recent = (mark.modified - COPY_MAX..=mark.modified).contains(&file.modified);
+    match if is_recent { contents.summary(file)? } else { None } {
+        Some(summary) if summary.len >= mark.cursor.head.len() => is_short_copy(mark, file, summary),
+        _ => Ok(false),
+    }
+}

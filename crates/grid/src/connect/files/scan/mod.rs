@@ -1,0 +1,272 @@
+//! Compares the known files of a log with a listing: which have moved, which are new, and whether any can be missing.
+//!
+//! Each listed file is exactly one of: a known file, the copy of a known file, from before the start, or unread. It is
+//! recognised by its inode and its contents. Times and names only decide the order and settle doubts.
+//!
+//! Going on to a new file needs evidence that none came between. Loggers delete their oldest files first, so the
+//! evidence is that the newest known file, the *anchor*, is still there.
+
+mod copies;
+
+use std::io;
+
+pub(super) use self::copies::is_copy_elsewhere;
+use super::clock::{self, Nanos, SECOND};
+use super::contents::{Contents, Summary, head_of_archive};
+use super::cursor::Cursor;
+use super::entry::Entry;
+use super::listing::{FileId, Found, Kind, name_of};
+use super::position::{Forgotten, State};
+
+/// How long a file must be unchanged before it counts as complete. A writer can pause in the middle of a line.
+pub(super) const GRACE: Nanos = 5 * SECOND;
+/// No logger creates a file, rotates it and deletes it within this time.
+const LIFETIME_MIN: Nanos = SECOND / 4;
+
+pub(super) struct Scan<'a> {
+    pub(super) contents: &'a mut Contents,
+    /// Whether a rotated file is from before the start.
+    pub(super) is_history: &'a dyn Fn(&Found) -> bool,
+    /// Whether a different log of the source has this file.
+    pub(super) is_taken: &'a dyn Fn(FileId) -> bool,
+    pub(super) forgotten: Option<Forgotten>,
+    /// When the known files were last seen in their places. `None` after a restart.
+    pub(super) last_seen: Option<Nanos>,
+    /// False if only the known files are read.
+    pub(super) follows: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Outcome {
+    /// From old to new.
+    pub(super) entries: Vec<Entry>,
+    /// Empty files, and copies whose originals are still read.
+    pub(super) ignored: Vec<Found>,
+    /// How many files are older than those that were forgotten.
+    pub(super) forgotten: usize,
+    pub(super) losses: Vec<String>,
+    /// The anchor, if it or its copy may be in a place that was not listed.
+    pub(super) missing: Option<Entry>,
+    /// A rotation is under way, so the scan must be repeated.
+    pub(super) is_unsettled: bool,
+}
+
+/// What has become of a known file.
+#[derive(Clone, Copy, PartialEq)]
+enum Fate {
+    /// It has the log's name.
+    Live,
+    /// It or its copy is among the rotated files.
+    Rotated,
+    Truncated,
+    /// It is not listed.
+    Gone,
+}
+
+impl Scan<'_> {
+    /// `listing` is sorted from old to new.
+    pub(super) fn run(&mut self, known: &[Entry], listing: &[Found]) -> io::Result<Outcome> {
+        let (mut outcome, mut free) = (Outcome::default(), listing.to_vec());
+        let mut entries = known.to_vec();
+        let mut fates = entries.iter_mut().map(|it| locate(it, &mut free)).collect::<io::Result<Vec<_>>>()?;
+        free.retain(|it| !(self.is_taken)(it.id));
+        let copies = self.find_copies(&entries, &fates, &mut free)?;
+
+        let anchor = known.iter().rposition(|it| it.mark.state != State::Gone);
+        let mut lost_anchor = None;
+        for (index, (entry, copy)) in entries.into_iter().zip(copies).enumerate() {
+            let is_anchor = Some(index) == anchor;
+            let was_empty = known[index].mark.len == 0 && known[index].mark.modified != entry.mark.modified;
+            match (fates[index], copy) {
+                (Fate::Live | Fate::Rotated, _) => {
+                    // An empty file has no samples that would show a truncation.
+                    if is_anchor && was_empty && fates[index] == Fate::Live {
+                        outcome.missing = Some(Entry { file: None, ..known[index].clone() });
+                    }
+                    outcome.entries.push(entry);
+                }
+                (_, Some(copy)) => {
+                    if is_anchor && !copy.is_evidence() {
+                        outcome.missing = Some(entry.clone());
+                        lost_anchor = Some(entry.clone()).filter(|it| it.file.is_some());
+                    }
+                    fates[index] = if copy.is_evidence() { Fate::Rotated } else { Fate::Gone };
+                    copy.replace(entry, &mut outcome);
+                }
+                (_, None) => {
+                    if is_anchor {
+                        (outcome.missing, lost_anchor) = (Some(entry.clone()), Some(entry.clone()));
+                    }
+                    outcome.leave(entry, is_anchor);
+                }
+            }
+        }
+
+        let new = self.admit(free, &mut outcome)?;
+        let has_older = fates.contains(&Fate::Rotated) || outcome.forgotten > 0;
+        let had_older = known.iter().any(|it| !matches!(it.mark.state, State::Live | State::Gone));
+        let is_replaced = had_older && !has_older && anchor.is_some_and(|it| fates[it] == Fate::Live);
+        let gap = match lost_anchor {
+            Some(anchor) => self.gap_after(&anchor, &new, has_older, &outcome)?,
+            None if is_replaced && !self.was_watched() => first_rotated(&new, &outcome).map(may_be_preceded),
+            None => None,
+        };
+        outcome.losses.extend(gap);
+        outcome.entries.extend(new);
+        outcome.entries.sort_by_key(|it| it.mark.state == State::Live);
+        // A truncation during the scan makes its copy look new.
+        if let Some(live) = outcome.entries.last_mut().filter(|it| it.mark.state == State::Live) {
+            outcome.is_unsettled |= !live.update()?;
+        }
+        Ok(outcome)
+    }
+
+    /// Sorts out the files that are no known ones, and returns those that must be read.
+    fn admit(&mut self, mut free: Vec<Found>, outcome: &mut Outcome) -> io::Result<Vec<Entry>> {
+        if !self.follows {
+            free.retain(|it| it.is_live() && outcome.entries.is_empty());
+        }
+        let (mut new, mut history) = (Vec::new(), Vec::new());
+        // The live file comes first, because copies are compared with it.
+        for file in free.into_iter().rev() {
+            let forgotten_before = self.forgotten.map_or(Nanos::MIN, |it| it.before);
+            if file.is_live() {
+                let summary = self.contents.summary(&file)?.unwrap_or_default();
+                let entry = Entry::new(&file, summary.len, Cursor::at_start(summary));
+                new.push(Entry { file: Some(entry.open()?), ..entry });
+            } else if file.modified < forgotten_before {
+                outcome.forgotten += 1;
+            } else if file.size == 0 || self.is_duplicate(&file, outcome.entries.iter().chain(&new))? {
+                outcome.ignored.push(file);
+            } else if (self.is_history)(&file) {
+                history.push(self.pass(&file)?);
+            } else if file.kind == Kind::Rotated && file.id.created().is_some_and(|it| it < forgotten_before) {
+                outcome.losses.push(format!("{} has changed, and is too old to be continued", file.path.display()));
+                history.push(self.pass(&file)?);
+            } else if let Some(summary) = self.contents.summary(&file)? {
+                new.push(Entry::new(&file, summary.len, Cursor::at_start(summary)));
+            } else {
+                let mut entry = Entry::new(&file, 0, Cursor::default());
+                entry.enter(State::Unreadable);
+                new.push(entry);
+                outcome.is_unsettled |= file.kind == Kind::Gzip && clock::is_within(GRACE, file.modified);
+            }
+        }
+        outcome.entries.splice(..0, history.into_iter().rev());
+        new.reverse();
+        Ok(new)
+    }
+
+    /// An entry for a file whose present lines are not read.
+    fn pass(&mut self, file: &Found) -> io::Result<Entry> {
+        let summary = match file.kind {
+            Kind::Gzip | Kind::Opaque => Summary { head: head_of_archive(file), ..Summary::default() },
+            Kind::Live | Kind::Rotated => match self.contents.summary(file) {
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                    Summary { len: file.size, ..Summary::default() }
+                }
+                summary => summary?.unwrap_or_default(),
+            },
+        };
+        Ok(Entry::new(file, summary.len, Cursor::at_end(summary)))
+    }
+
+    /// Whether it has only what a known file has: it is a copy before the truncation, or an archive before the deletion.
+    fn is_duplicate<'a>(&mut self, file: &Found, known: impl Iterator<Item = &'a Entry>) -> io::Result<bool> {
+        let is_history = (self.is_history)(file);
+        for original in known.filter(|it| !it.is_compressed()) {
+            let Some(path) = &original.path else { continue };
+            let is_source = original.mark.state == State::Live || name_of(&file.path).starts_with(&*name_of(path));
+            let is_younger = file.id.created().zip(original.mark.id.created()).is_none_or(|(it, other)| it >= other);
+            if !is_younger || is_history && file.is_compressed() || !is_source && !file.is_compressed() {
+                continue;
+            }
+            let summary = match self.contents.summary(file) {
+                Err(error) if is_history && error.kind() == io::ErrorKind::PermissionDenied => None,
+                summary => summary?,
+            };
+            let Some(summary) = summary.filter(|it| it.len > 0) else { return Ok(false) };
+            if (is_source || summary.len == original.mark.len) && summary.is_start_of(&mut &*original.open()?)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// What may be missing between an anchor that is gone and the new files.
+    fn gap_after(&self, anchor: &Entry, new: &[Entry], has_older: bool, all: &Outcome) -> io::Result<Option<String>> {
+        let is_among_new = anchor.mark.len == 0 && has_older && new.iter().any(|it| it.mark.state != State::Live);
+        if is_among_new {
+            return Ok(None);
+        }
+        let Some(file) = &anchor.file else { return Ok(Some(replaced(anchor))) };
+        if !self.follows {
+            return Ok(None);
+        }
+        if let Some(first) = first_rotated(new, all) {
+            return Ok(Some(may_be_preceded(first)));
+        }
+        let vacated = clock::changed(&file.metadata()?).max(self.last_seen.unwrap_or_default());
+        let is_late = |next: &&Entry| next.mark.id.created().unwrap_or_else(clock::now) - vacated > LIFETIME_MIN;
+        Ok(new.last().filter(is_late).map(may_be_preceded))
+    }
+
+    fn was_watched(&self) -> bool {
+        self.last_seen.is_some_and(|it| clock::is_within(LIFETIME_MIN, it))
+    }
+}
+
+impl Outcome {
+    /// Deals with a file that is gone and has no copy. The loss of an anchor is reported with the gap after it.
+    fn leave(&mut self, mut entry: Entry, is_anchor: bool) {
+        if entry.file.is_some() || entry.mark.state == State::Gone && entry.mark.is_finished() {
+            entry.enter(State::Gone);
+            self.entries.push(Entry { path: None, ..entry });
+        } else if !is_anchor && !entry.mark.is_finished() {
+            let line = entry.mark.cursor.lines();
+            self.losses.push(format!("a rotated file was deleted when it had been read up to line {line}"));
+        }
+    }
+}
+
+/// Finds a known file by its inode, and takes it out of the listing.
+fn locate(entry: &mut Entry, free: &mut Vec<Found>) -> io::Result<Fate> {
+    let mark = entry.mark;
+    let is_it = |file: &Found| {
+        let is_unchanged = !file.is_compressed() || mark.id.created().is_some() || file.modified == mark.modified;
+        file.id.matches(mark.id) && file.is_compressed() == entry.is_compressed() && is_unchanged
+    };
+    let Some(index) = free.iter().position(is_it) else {
+        if entry.file.is_some() && !entry.update()? {
+            entry.file = None;
+        }
+        return Ok(Fate::Gone);
+    };
+    let (file, mut moved) = (&free[index], entry.clone());
+    moved.moved_to(file);
+    let has_changed =
+        file.is_live() || !file.is_compressed() && (file.size, file.modified) != (mark.len, mark.modified);
+    if has_changed && !moved.update()? {
+        entry.file = None;
+        return Ok(Fate::Truncated);
+    }
+    *entry = moved;
+    Ok(if free.remove(index).is_live() { Fate::Live } else { Fate::Rotated })
+}
+
+/// The oldest new file with lines that is not the one being written.
+fn first_rotated<'a>(new: &'a [Entry], all: &Outcome) -> Option<&'a Entry> {
+    let has_live = all.entries.iter().any(|it| it.mark.state == State::Live);
+    let rotated = if has_live { new } else { new.split_last()?.1 };
+    rotated.iter().find(|it| !it.mark.is_finished())
+}
+
+fn may_be_preceded(entry: &Entry) -> String {
+    let path = entry.path.clone().unwrap_or_default();
+    format!("files before {} may have been deleted unread", path.display())
+}
+
+fn replaced(entry: &Entry) -> String {
+    let line = entry.mark.cursor.lines();
+    format!("the file was truncated or replaced after line {line}, and no rotated file that can be read continues it")
+}

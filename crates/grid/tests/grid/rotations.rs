@@ -1,0 +1,559 @@
+//! Logs as loggers and container runtimes rotate them.
+
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::unix::fs::{MetadataExt as _, symlink};
+use std::process::Command;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use quorate_grid::connect::files::{FilePosition, FileSource};
+use quorate_grid::connect::{ConnectError, Lag, Source as _};
+
+use crate::files::Directory;
+
+/// A source whose position passes through JSON, as in a feeder.
+pub(crate) struct Follower {
+    make: Box<dyn Fn() -> FileSource>,
+    source: Option<FileSource>,
+    pub(crate) position: Option<String>,
+    pub(crate) lines: Vec<String>,
+}
+
+impl Follower {
+    pub(crate) fn new(directory: &Directory, name: &str) -> Self {
+        let path = directory.path(name);
+        Self::of(move || FileSource::follow(&path))
+    }
+
+    pub(crate) fn of(make: impl Fn() -> FileSource + 'static) -> Self {
+        Self { make: Box::new(make), source: None, position: None, lines: Vec::new() }
+    }
+
+    pub(crate) fn stop(&mut self) {
+        self.source = None;
+    }
+
+    /// Reads one batch, and returns whether that was all.
+    pub(crate) fn step(&mut self) -> Result<bool, ConnectError> {
+        if self.source.is_none() {
+            let position = self.position.as_ref().map(|it| quorate_json::from_str::<FilePosition>(it).unwrap());
+            self.source.insert((self.make)()).open(position)?;
+        }
+        let (batch, position) = self.source.as_mut().unwrap().read()?;
+        self.position = Some(serde_json::to_string(&position).unwrap());
+        self.lines.extend(batch.items.into_iter().map(|it| it.1.unwrap()));
+        Ok(batch.caught_up.iter().all(|it| *it))
+    }
+
+    pub(crate) fn drain(&mut self) -> Result<&[String], ConnectError> {
+        while !self.step()? {}
+        Ok(&self.lines)
+    }
+
+    #[track_caller]
+    pub(crate) fn expect_loss(&mut self) {
+        let outcome = self.drain();
+        assert!(matches!(outcome, Err(ConnectError::Lost { .. })), "{outcome:?}");
+    }
+}
+
+impl Directory {
+    pub(crate) fn write(&self, name: &str, text: impl AsRef<[u8]>) {
+        fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
+        File::options().append(true).create(true).open(self.path(name)).unwrap().write_all(text.as_ref()).unwrap();
+    }
+
+    pub(crate) fn remove(&self, name: &str) {
+        fs::remove_file(self.path(name)).unwrap();
+    }
+
+    /// Like Go's and Java's loggers, it gives the archive the current time.
+    pub(crate) fn compress(&self, name: &str, archive: &str) {
+        self.write(archive, gzip(&self.text(name)));
+        self.remove(name);
+    }
+
+    pub(crate) fn link(&self, name: &str, target: &str) {
+        symlink(self.path(target), self.path("new-link")).unwrap();
+        self.rename("new-link", name);
+    }
+
+    /// Moves `NAME(1)` to `NAME(2)`, and so on.
+    fn shift(&self, name: impl Fn(u32) -> String) {
+        (1..20).rev().filter(|it| self.path(&name(*it)).exists()).for_each(|it| self.rename(&name(it), &name(it + 1)));
+    }
+
+    fn run(&self, program: &str, arguments: &[&str]) {
+        let output = Command::new(program).args(arguments).current_dir(self.path("")).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+}
+
+fn gzip(text: &str) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(text.as_bytes()).unwrap();
+    encoder.finish().unwrap()
+}
+
+/// Runs six rotations, with a reader that keeps up, one that stalls and one that is down for several of them. It starts
+/// after the first. `rotate` gets the number of the rotation.
+fn check(log: &str, prepare: impl Fn(&Directory), rotate: impl Fn(&Directory, u32)) {
+    for (every, restarts) in [(1, false), (3, false), (1, true), (3, true)] {
+        let directory = Directory::new();
+        prepare(&directory);
+        directory.write(log, "before the start\n");
+        rotate(&directory, 1);
+        let (mut follower, mut written) = (Follower::new(&directory, log), Vec::new());
+        for round in 0..=6 {
+            let mut write = |line: String| {
+                directory.write(log, format!("{line}\n"));
+                written.push(line);
+            };
+            write(format!("{round} early"));
+            if round % every == 0 {
+                follower.drain().unwrap_or_else(|error| panic!("every {every}, restarts {restarts}: {error}"));
+                if restarts {
+                    follower.stop();
+                }
+            }
+            if round < 6 {
+                write(format!("{round} late"));
+                // Files of the same tick have no order.
+                directory.await_next_tick();
+                rotate(&directory, round + 2);
+            }
+        }
+        assert_eq!(follower.lines, written, "every {every}, restarts {restarts}");
+    }
+}
+
+fn check_renames(log: &str, name: impl Fn(u32) -> String) {
+    check(log, |_| (), |directory, number| directory.rename(log, &name(number)));
+}
+
+#[test]
+fn lumberjack() {
+    let name = |number| format!("app-2025-01-31T10-00-0{number}.000.log");
+    check_renames("app.log", name);
+    let rotate = |directory: &Directory, number| {
+        directory.rename("app.log", &name(number));
+        directory.compress(&name(number), &format!("{}.gz", name(number)));
+    };
+    check("app.log", |_| (), rotate);
+}
+
+#[test]
+fn log4j2_and_logback() {
+    check_renames("app.log", |number| format!("app.2025-01-31.{}.log", number + 5));
+    check_renames("app.log", |number| format!("app-01-3{}-2025-{number}.log", number / 4));
+    check_renames("app.log", |number| format!("app-{number}.log"));
+    let monthly = |number| format!("2025-0{}/app-2025-0{0}-01-{number}.log.gz", number / 2 + 1);
+    check("app.log", |_| (), |directory, number| directory.compress("app.log", &monthly(number)));
+    let fixed_window = |directory: &Directory, _| {
+        directory.shift(|number| format!("app.{number}.log.gz"));
+        directory.compress("app.log", "app.1.log.gz");
+    };
+    check("app.log", |_| (), fixed_window);
+}
+
+#[test]
+fn names_that_nobody_has_thought_of() {
+    check_renames("app.log", |number| format!("app.log.old{number}"));
+    check_renames("app.log", |number| format!("2025013{number}_app.log"));
+    check_renames("app1.log", |number| format!("saved-{number}.txt"));
+}
+
+#[test]
+fn docker() {
+    let rotate = |directory: &Directory, _| {
+        directory.shift(|number| format!("3f2a-json.log.{number}.gz"));
+        directory.compress("3f2a-json.log", "3f2a-json.log.1.gz");
+    };
+    check("3f2a-json.log", |_| (), rotate);
+}
+
+#[test]
+fn kubelet() {
+    let name = |number| format!("pods/web/0.log.20250131-10000{number}");
+    let prepare = |directory: &Directory| {
+        directory.write("pods/web/0.log", "");
+        fs::create_dir(directory.path("containers")).unwrap();
+        directory.link("containers/web.log", "pods/web/0.log");
+    };
+    let rotate = |directory: &Directory, number| {
+        if number > 1 {
+            directory.compress(&name(number - 1), &format!("{}.gz", name(number - 1)));
+        }
+        directory.rename("pods/web/0.log", &name(number));
+    };
+    check("containers/web.log", prepare, rotate);
+}
+
+#[test]
+fn svlogd() {
+    check_renames("current", |number| format!("@40000000679ca{:03x}0badf00d.s", number * 3));
+}
+
+#[test]
+fn a_link_to_the_newest_file() {
+    let names: [fn(u32) -> String; 3] =
+        [|it| format!("days/access-2025010{it}.log"), |it| format!("runs/{it}.log"), |it| format!("2025/0{it}/log")];
+    for name in names {
+        let rotate = |directory: &Directory, number| {
+            directory.write(&name(number), "");
+            directory.link("app.log", &name(number));
+        };
+        check("app.log", |directory| rotate(directory, 0), rotate);
+    }
+}
+
+#[test]
+fn logrotate() {
+    if !quorate_prerequisites::has_program("logrotate") {
+        return;
+    }
+    let settings = [
+        "create",
+        "nocreate,compress",
+        "create,compress,delaycompress",
+        "copytruncate",
+        "copytruncate,compress",
+        "create,extension .log",
+        "copytruncate,extension .log,compress,delaycompress",
+        "create,olddir old,createolddir",
+        "copytruncate,olddir old,createolddir,compress",
+        "create,dateext,dateformat -%Y%m%d-NUMBER",
+        "create,dateext,dateformat -%Y-%m-%d-NUMBER,extension .log,compress",
+    ];
+    for setting in settings {
+        println!("{setting}");
+        let rotate = |directory: &Directory, number: u32| {
+            let setting = setting.replace(',', "\n").replace("NUMBER", &number.to_string());
+            let text = format!("{:?} {{\nrotate 4\n{setting}\n}}\n", directory.path("app.log"));
+            fs::write(directory.path("rules"), text).unwrap();
+            directory.run("chmod", &["go-w", ".", "rules"]);
+            directory.run("logrotate", &["--force", "--state", "state", "rules"]);
+        };
+        check("app.log", |_| (), rotate);
+    }
+}
+
+#[test]
+fn python_rotates_while_it_is_read() {
+    if !quorate_prerequisites::has_program("python3") {
+        return;
+    }
+    let program = "import logging.handlers as h, logging
+logging.root.addHandler(h.RotatingFileHandler('app.log', maxBytes=4000, backupCount=40))
+for number in range(3000): logging.error('%040d', number)";
+    let directory = Directory::new();
+    let mut follower = Follower::new(&directory, "app.log");
+    follower.drain().unwrap();
+    let mut python = Command::new("python3").args(["-c", program]).current_dir(directory.path("")).spawn().unwrap();
+    while python.try_wait().unwrap().is_none() {
+        follower.step().unwrap();
+        if fastrand::u8(..4) == 0 {
+            follower.stop();
+        }
+    }
+    assert_eq!(follower.drain().unwrap(), Vec::from_iter((0..3_000).map(|it| format!("{it:040}"))));
+}
+
+/// A follower that has read the line "a" of `app.log`.
+fn after_one_line() -> (Directory, Follower) {
+    let directory = Directory::new();
+    directory.write("app.log", "a\n");
+    let mut follower = Follower::new(&directory, "app.log");
+    assert_eq!(follower.drain().unwrap(), ["a"]);
+    (directory, follower)
+}
+
+#[test]
+fn the_logs_of_neighbours_are_not_read() {
+    let (directory, mut follower) = after_one_line();
+    for name in ["app-2.log", "app-error.log", "app-error-20250131.log", "app2.log.1", "app.log.lock", "b/app.log.1"] {
+        directory.write(name, "foreign\n");
+    }
+    directory.rename("app.log", "app-20250131.log");
+    directory.write("app.log", "b\n");
+    assert_eq!(follower.drain().unwrap(), ["a", "b"]);
+}
+
+#[test]
+fn a_file_that_does_not_exist_yet_is_awaited() {
+    let directory = Directory::new();
+    let mut follower = Follower::new(&directory, "later/app.log");
+    assert!(follower.drain().unwrap().is_empty());
+    follower.stop();
+    directory.write("later/app.log.1", "a\n");
+    directory.write("later/app.log", "b\n");
+    assert_eq!(follower.drain().unwrap(), ["a", "b"]);
+}
+
+#[test]
+fn a_writer_that_stays_with_the_renamed_file_holds_up_nobody() {
+    let (directory, mut follower) = after_one_line();
+    directory.rename("app.log", "app.log.1");
+    for (name, line) in [("app.log", "b"), ("app.log.1", "c"), ("app.log", "d"), ("app.log.1", "e")] {
+        directory.write(name, format!("{line}\n"));
+        follower.step().unwrap();
+    }
+    assert_eq!(follower.lines, ["a", "b", "c", "d", "e"]);
+}
+
+#[test]
+fn a_new_file_with_the_old_inode_is_a_loss() {
+    for first in ["a\n", ""] {
+        let directory = Directory::new();
+        directory.write("app.log", first);
+        let mut follower = Follower::new(&directory, "app.log");
+        follower.drain().unwrap();
+        follower.stop();
+        directory.await_next_tick();
+        directory.write("app.log", "unread\n");
+        // Most file systems hand the inode out again at once.
+        directory.remove("app.log");
+        directory.write("app.log", "b\n");
+        follower.expect_loss();
+    }
+}
+
+#[test]
+fn a_distant_directory_is_found_while_running_and_is_a_loss_otherwise() {
+    let rotate_twice = |directory: &Directory, distant: &Directory| {
+        for (number, line) in [(1, "b\n"), (2, "c\n")] {
+            fs::rename(directory.path("app.log"), distant.path(&format!("app.log-2025010{number}"))).unwrap();
+            directory.write("app.log", line);
+        }
+    };
+    let ((directory, mut follower), distant) = (after_one_line(), Directory::new());
+    rotate_twice(&directory, &distant);
+    if cfg!(target_os = "linux") {
+        assert_eq!(follower.drain().unwrap(), ["a", "b", "c"]);
+    }
+    let ((directory, mut follower), distant) = (after_one_line(), Directory::new());
+    follower.stop();
+    rotate_twice(&directory, &distant);
+    follower.expect_loss();
+    let (log, pattern) = (directory.path("app.log"), distant.path("app.log-*"));
+    follower.make = Box::new(move || FileSource::follow(&log).rotated_to(&pattern));
+    follower.stop();
+    assert_eq!(follower.drain().unwrap(), ["a", "b", "c"]);
+}
+
+#[test]
+fn a_file_that_came_and_went_during_a_stall_is_a_loss() {
+    let (directory, mut follower) = after_one_line();
+    directory.write("app.log", "b\n");
+    directory.remove("app.log");
+    directory.write("app.log", "never seen\n");
+    // The stall itself.
+    std::thread::sleep(std::time::Duration::from_millis(400));
+    directory.remove("app.log");
+    directory.write("app.log", "c\n");
+    follower.expect_loss();
+    assert_eq!(follower.lines, ["a", "b"]);
+}
+
+#[test]
+fn a_copy_is_not_read_while_it_is_made_and_may_lack_the_last_lines() {
+    let (directory, mut follower) = after_one_line();
+    for (name, text) in [("app.log", "b\n"), ("app.log.1", ""), ("app.log.1", "a"), ("app.log.1", "\nb\n")] {
+        directory.write(name, text);
+        follower.drain().unwrap();
+    }
+    directory.write("app.log", "c\n");
+    follower.drain().unwrap();
+    fs::write(directory.path("app.log"), "d\n").unwrap();
+    assert_eq!(follower.drain().unwrap(), ["a", "b", "c", "d"]);
+    follower.stop();
+    assert_eq!(follower.drain().unwrap(), ["a", "b", "c", "d"]);
+}
+
+#[test]
+fn the_hole_that_a_truncation_leaves_is_no_text() {
+    let directory = Directory::new();
+    let mut writer = File::create(directory.path("app.log")).unwrap();
+    let mut follower = Follower::new(&directory, "app.log");
+    for (number, line) in [(1, "a\n"), (2, "b\n"), (3, "c\n")] {
+        writer.write_all(line.as_bytes()).unwrap();
+        follower.drain().unwrap();
+        directory.write(&format!("app.log-2025010{number}"), directory.text("app.log"));
+        writer.set_len(0).unwrap();
+    }
+    assert_eq!(follower.lines, ["a", "b", "c"]);
+}
+
+#[test]
+fn an_archive_is_read_once_it_is_complete_and_from_where_it_was_left() {
+    let (directory, mut follower) = after_one_line();
+    follower.stop();
+    let lines = Vec::from_iter(["a".to_owned()].into_iter().chain((0..40_000).map(|it| it.to_string())));
+    let archive = gzip(&lines.join("\n"));
+    directory.remove("app.log");
+    directory.write("app.2025-01-31.log.gz", &archive[..100]);
+    assert!(!follower.step().unwrap());
+    directory.write("app.2025-01-31.log.gz", &archive[100..]);
+    while !follower.step().unwrap() {
+        follower.stop();
+    }
+    assert_eq!(follower.lines, lines);
+}
+
+#[test]
+fn other_compressions_are_a_loss_only_if_they_hide_lines() {
+    let (directory, mut follower) = after_one_line();
+    directory.write("app.log", "b\n");
+    directory.write("app.2025-01-01.log.zip", "PK");
+    directory.remove("app.log");
+    directory.write("app.log", "c\n");
+    assert_eq!(follower.drain().unwrap(), ["a", "b", "c"]);
+    follower.stop();
+    directory.rename("app.log", "app.2025-01-02.log");
+    directory.write("app.2025-01-03.log.zip", "PK");
+    directory.write("app.log", "e\n");
+    follower.expect_loss();
+}
+
+#[test]
+fn a_position_of_the_first_version_is_continued() {
+    let directory = Directory::new();
+    directory.append("log.3", 1, "before the start\n");
+    directory.append("log.2", 2, "a\n");
+    directory.append("log.1", 3, "b\nc");
+    let mut position: serde_json::Value =
+        quorate_json::from_str(include_str!("../../fixtures/positions/file-v1.json")).unwrap();
+    directory.append("log.1", 4, "d\n");
+    directory.append("log.2", 5, "late\n");
+    directory.append("log", 6, "e\n");
+    // First as if the files had been copied to a new disk.
+    for _ in 0..2 {
+        let mut follower = Follower::new(&directory, "log");
+        follower.position = Some(position.to_string());
+        assert_eq!(follower.drain().unwrap(), ["late", "cd", "e"]);
+        position["inode"] = fs::metadata(directory.path("log.1")).unwrap().ino().into();
+        position["finished"][0]["inode"] = fs::metadata(directory.path("log.2")).unwrap().ino().into();
+    }
+    let later = r#"{"version":3,"pattern":null,"partitions":1,"logs":[]}"#;
+    assert!(quorate_json::from_str::<FilePosition>(later).unwrap_err().to_string().contains("a later release"));
+}
+
+#[test]
+fn lines_for_a_file_that_was_compressed_under_its_writer_are_read() {
+    let (directory, mut follower) = after_one_line();
+    let mut writer = File::options().append(true).open(directory.path("app.log")).unwrap();
+    writer.write_all(b"b\n").unwrap();
+    directory.compress("app.log", "app.log.1.gz");
+    directory.write("app.log", "");
+    for line in ["c\n", "d\n"] {
+        writer.write_all(line.as_bytes()).unwrap();
+        follower.drain().unwrap();
+    }
+    follower.stop();
+    directory.write("app.log", "e\n");
+    assert_eq!(follower.drain().unwrap(), ["a", "b", "c", "d", "e"]);
+}
+
+#[test]
+fn an_empty_log_that_is_copied_elsewhere_and_truncated_loses_nothing() {
+    for copy in ["old/app.log.1", "app.1.log"] {
+        let directory = Directory::new();
+        directory.write("app.log", "");
+        let mut follower = Follower::new(&directory, "app.log");
+        follower.drain().unwrap();
+        follower.stop();
+        directory.await_next_tick();
+        directory.write(copy, "a\n");
+        directory.write("app.log", "b\n");
+        assert_eq!(follower.drain().unwrap(), ["a", "b"]);
+    }
+}
+
+#[test]
+fn retention_that_overtakes_a_stopped_reader_is_a_loss() {
+    for (first, truncates) in [("a\n", false), ("a\n", true), ("", false), ("", true)] {
+        let directory = Directory::new();
+        directory.write("app.log.1", "before the start\n");
+        directory.write("app.log", first);
+        let mut follower = Follower::new(&directory, "app.log");
+        follower.drain().unwrap();
+        follower.stop();
+        for line in ["b\n", "c\n"] {
+            directory.await_next_tick();
+            directory.write("app.log", line);
+            directory.remove("app.log.1");
+            if truncates {
+                directory.write("app.log.1", directory.text("app.log"));
+            } else {
+                directory.rename("app.log", "app.log.1");
+            }
+            File::create(directory.path("app.log")).unwrap();
+        }
+        follower.expect_loss();
+    }
+}
+
+#[test]
+fn the_lag_is_the_unread_text_of_all_files() {
+    let (directory, follower) = after_one_line();
+    directory.write("app.log", "b\n");
+    directory.compress("app.log", "app.log.1.gz");
+    directory.write("app.log", "cd\ne");
+    let mut source = FileSource::follow(directory.path("app.log"));
+    source.open(Some(quorate_json::from_str(&follower.position.unwrap()).unwrap())).unwrap();
+    for bytes in [6, 4, 1] {
+        assert_eq!(source.lag(), Some(Lag::bytes(bytes)));
+        source.read().unwrap();
+    }
+}
+
+/// Each seed has one scheme, and keeps some files. The reader stalls and restarts at random.
+#[test]
+fn random_rotations_give_each_line_once_or_a_loss() {
+    let seeds = if std::env::var_os("LONG").is_some() { 1_000 } else { 60 };
+    for seed in 0..seeds {
+        let (directory, mut rng) = (Directory::new(), fastrand::Rng::with_seed(seed));
+        let (copies, kept, compressed_from) = (rng.bool(), rng.usize(2..12), rng.usize(..3) * rng.usize(..6));
+        let (before, after) =
+            rng.choice([("app.log-2025010", ""), ("app-2025-01-", ".log"), ("old/app.log-2025010", "")]).unwrap();
+        fs::create_dir(directory.path("old")).unwrap();
+        directory.write("app.log", "0\n");
+        let (mut follower, mut rotated) = (Follower::new(&directory, "app.log"), Vec::new());
+        let (mut written, mut outcome, mut has_deleted) = (vec!["0".to_owned()], follower.step(), false);
+        for step in 10..70 {
+            match rng.u8(..7) {
+                0 => {
+                    let name = format!("{before}{step}{after}");
+                    directory.await_next_tick();
+                    if copies {
+                        directory.write(&name, directory.text("app.log"));
+                    } else {
+                        directory.rename("app.log", &name);
+                    }
+                    File::create(directory.path("app.log")).unwrap();
+                    rotated.insert(0, name);
+                    if let Some(name) = rotated.get_mut(compressed_from) {
+                        directory.compress(name, &format!("{name}.gz"));
+                        *name += ".gz";
+                    }
+                    has_deleted |= rotated.len() > kept;
+                    rotated.drain(kept.min(rotated.len())..).for_each(|it| directory.remove(&it));
+                }
+                1 => follower.stop(),
+                2 | 3 => outcome = outcome.and_then(|_| follower.step()),
+                _ => {
+                    directory.write("app.log", format!("{step}\n"));
+                    written.push(step.to_string());
+                }
+            }
+        }
+        match outcome.and_then(|_| follower.drain().map(drop)) {
+            Ok(()) => assert_eq!(follower.lines, written, "seed {seed}"),
+            Err(ConnectError::Lost { .. }) if has_deleted => {
+                assert!(follower.lines.is_sorted_by(|a, b| a < b), "seed {seed}: {:?}", follower.lines);
+            }
+            Err(error) => panic!("seed {seed}: {error}"),
+        }
+    }
+}
