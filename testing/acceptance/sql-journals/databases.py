@@ -1,7 +1,8 @@
 """Real servers on loopback, with defaults that would hurt a careless journal.
 
 Each has the database `shop` with the tables of v1.sql, and four users: `shop` may do anything there, `secure` needs a
-client certificate, `limited` gets four connections, and `clerk` may not create tables.
+client certificate, `limited` gets four connections, and `clerk` may not create tables. PostgreSQL also has
+`tls` and `plain`, who may only connect in that way.
 """
 
 import abc
@@ -15,6 +16,7 @@ from server import ACCEPTANCE, DIE_WITH_PARENT, ServerError, free_port
 
 TABLES = (pathlib.Path(__file__).parent / "v1.sql").read_text()
 START_SECONDS_MAX = 100
+AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", *DIE_WITH_PARENT]
 
 
 class Database(abc.ABC):
@@ -25,8 +27,8 @@ class Database(abc.ABC):
     server: list[str]
     client: list[str]
 
-    def __init__(self, home: pathlib.Path) -> None:
-        self.home, self.port = home, free_port()
+    def __init__(self, home: pathlib.Path, *options: str) -> None:
+        self.home, self.port, self.options = home, free_port(), options
         self.process: subprocess.Popen[bytes] | None = None
         self.certify("ca")
         self.certify("other")
@@ -37,10 +39,18 @@ class Database(abc.ABC):
     def set_up(self) -> None:
         """Creates the data, and starts the server."""
 
-    def run(self, *command: str, text: str = "") -> None:
+    def run(self, *command: str, text: str = "") -> str:
         done = subprocess.run(command, cwd=self.home, input=text, text=True, capture_output=True, check=False)
         if done.returncode:
             raise ServerError(f"{command}: {done.stdout}{done.stderr}")
+        return done.stdout.strip()
+
+    def sql(self, script: str) -> str:
+        """Runs statements as the administrator, and returns the bare rows."""
+        return self.run(*self.client, text=script)
+
+    def url(self, user: str = "shop") -> str:
+        return f"{self.scheme}://{user}:p%40ss@127.0.0.1:{self.port}/shop"
 
     def certify(self, name: str, *options: str) -> None:
         key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{name}.key"]
@@ -49,7 +59,7 @@ class Database(abc.ABC):
     def start(self) -> None:
         """Returns when it answers."""
         with (self.home / "log").open("ab") as log:
-            self.process = subprocess.Popen(self.server, cwd=self.home, stdout=log, stderr=log)
+            self.process = subprocess.Popen([*self.server, *self.options], cwd=self.home, stdout=log, stderr=log)
         give_up = time.monotonic() + START_SECONDS_MAX
         while subprocess.run(self.client, input=b"SELECT 1", capture_output=True, check=False).returncode:
             if self.process.poll() is not None or time.monotonic() > give_up:
@@ -70,28 +80,31 @@ class Postgres(Database):
 
     def set_up(self) -> None:
         programs, home = os.environ["POSTGRES_BIN_DIR"], self.home
-        user = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", *DIE_WITH_PARENT]
+        user = AS_POSTGRES
         self.run("chown", "-R", "postgres", ".")
         self.run(*user, f"{programs}/initdb", "--no-sync", "--no-locale", "data")
         (home / "data/pg_hba.conf").write_text(
-            "local all postgres trust\nhost shop shop,clerk 127.0.0.1/32 scram-sha-256\n"
+            "local all,replication postgres trust\nlocal shop shop password\n"
+            "host shop shop,clerk 127.0.0.1/32 scram-sha-256\n"
             "hostssl shop secure 127.0.0.1/32 scram-sha-256 clientcert=verify-ca\n"
             # It logs in often, and SCRAM is slow in a debug build.
             "host shop limited 127.0.0.1/32 password\n"
+            "hostssl shop tls 127.0.0.1/32 password\nhostnossl shop plain 127.0.0.1/32 password\n"
         )
         self.server = [
             *user, f"{programs}/postgres", "-D", "data", "-h", "127.0.0.1", "-p", str(self.port), "-k", str(home),
             "--fsync=off", "--synchronous_commit=off", "--default_transaction_isolation=serializable", "--ssl=on",
             f"--ssl_ca_file={home}/ca.pem", f"--ssl_cert_file={home}/node.pem", f"--ssl_key_file={home}/node.key",
         ]  # fmt: skip
-        self.client = [f"{programs}/psql", "-X", "-h", str(home), "-p", str(self.port), "-Upostgres", "-vON_ERROR_STOP=1"]
+        self.client = [f"{programs}/psql", "-XAtq", "-h", str(home), "-p", str(self.port), "-Upostgres", "-vON_ERROR_STOP=1"]
         self.start()
         script = [f"CREATE USER {name} PASSWORD 'p@ss';" for name in ("shop", "secure", "limited", "clerk")]
         script += ["ALTER USER limited CONNECTION LIMIT 4;"]
+        script += [f"CREATE USER {name} PASSWORD 'p@ss' IN ROLE shop;" for name in ("tls", "plain")]
         script += ["CREATE DATABASE shop;", r"\connect shop", TABLES.format(name="BYTEA", data="BYTEA")]
         script += ["REVOKE CREATE ON SCHEMA public FROM PUBLIC; GRANT CREATE ON SCHEMA public TO shop, secure, limited;"]
         script += ["GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO clerk;"]
-        self.run(*self.client, text="\n".join(script))
+        self.sql("\n".join(script))
 
 
 class MariaDb(Database):
@@ -114,14 +127,14 @@ class MariaDb(Database):
             "--default-storage-engine=MyISAM", "--autocommit=0", "--sql-mode=",
             f"--ssl-ca={home}/ca.pem", f"--ssl-cert={home}/node.pem", f"--ssl-key={home}/node.key",
         ]  # fmt: skip
-        self.client = ["mariadb", "--no-defaults", "--skip-ssl", f"--socket={home}/socket", "--user=root"]
+        self.client = ["mariadb", "--no-defaults", "--skip-ssl", "-N", f"--socket={home}/socket", "--user=root"]
         self.start()
         script = [f"CREATE USER {name} IDENTIFIED BY 'p@ss';" for name in ("shop", "secure", "limited", "clerk")]
         script += ["ALTER USER limited WITH MAX_USER_CONNECTIONS 4;"]
         script += ["CREATE DATABASE shop; USE shop; SET default_storage_engine = InnoDB;"]
         script += [TABLES.format(name="VARBINARY(512)", data="MEDIUMBLOB"), "COMMIT; ALTER USER secure REQUIRE X509;"]
         script += ["GRANT ALL ON shop.* TO shop, secure, limited; GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO clerk;"]
-        self.run(*self.client, text="\n".join(script))
+        self.sql("\n".join(script))
 
 
 class MySql(MariaDb):

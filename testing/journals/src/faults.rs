@@ -13,7 +13,7 @@ use crate::{Database, LONG};
 
 pub(crate) async fn lost_commits(database: Database<'_>) {
     let (proxy, other) = (Proxy::to(database.port).await, database.journal().await);
-    let journal = Database { port: proxy.port, ..database }.builder().connections_max(1).connect().await.unwrap();
+    let journal = database.through(proxy.port).connections_max(1).connect().await.unwrap();
     let append = |stream| journal.write(stream, EARLIER, 0, Change::Append(events([1])));
     let stored = Ok(Head { fence: EARLIER, last: 1, ..Head::default() });
 
@@ -49,7 +49,7 @@ pub(crate) async fn lost_commits(database: Database<'_>) {
 /// A writer falls silent while it holds a stream's lock, and its connection stays open.
 pub(crate) async fn frozen_writer(database: Database<'_>) {
     let (proxy, successor) = (Proxy::to(database.port).await, database.journal().await);
-    let journal = Database { port: proxy.port, ..database }.builder().timeout(Duration::from_secs(10));
+    let journal = database.through(proxy.port).timeout(Duration::from_secs(10));
     let journal = journal.connect().await.unwrap();
     let mut write = journal.write("stream", EARLIER, 0, Change::Append(events([1])));
     let _held = proxy.catch(&mut write).await;

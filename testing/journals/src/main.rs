@@ -1,6 +1,7 @@
 //! Checks the SQL journal against a server that `testing/acceptance/sql-journals/run` has set up.
 //!
 //! `quorate-journals CHECK SCHEME PORT` runs one check, in the directory that has the certificates. A failure is a panic.
+//! `quorate-journals URL PREFIX TIMEOUT_SECONDS DURABILITY` is the [`shell`].
 
 mod cluster;
 #[path = "../../../crates/actor/tests/persistence/conformance.rs"]
@@ -8,6 +9,7 @@ mod conformance;
 mod faults;
 mod proxy;
 mod setup;
+mod shell;
 mod storage;
 
 use std::sync::Arc;
@@ -17,6 +19,8 @@ use quorate_actor::persistence::{SqlJournal, SqlJournalBuilder};
 
 /// Longer than any stall of a busy machine.
 const LONG: Duration = Duration::from_secs(120);
+
+const SHOP: &str = "shop:p%40ss@127.0.0.1";
 
 /// The tables of one check, on a server on loopback.
 #[derive(Clone, Copy)]
@@ -29,12 +33,21 @@ struct Database<'a> {
 impl Database<'_> {
     /// `login` is `USER:PASSWORD@HOST`.
     fn at(self, login: &str) -> SqlJournalBuilder {
+        self.with_query(login, "")
+    }
+
+    /// Without TLS, so that a proxy can read the statements.
+    fn through(self, port: u16) -> SqlJournalBuilder {
+        Self { port, ..self }.with_query(SHOP, if self.scheme == "postgres" { "?sslmode=disable" } else { "" })
+    }
+
+    fn with_query(self, login: &str, query: &str) -> SqlJournalBuilder {
         let Self { check, scheme, port } = self;
-        SqlJournal::builder(format!("{scheme}://{login}:{port}/shop")).table_prefix(check).timeout(LONG)
+        SqlJournal::builder(format!("{scheme}://{login}:{port}/shop{query}")).table_prefix(check).timeout(LONG)
     }
 
     fn builder(self) -> SqlJournalBuilder {
-        self.at("shop:p%40ss@127.0.0.1")
+        self.at(SHOP)
     }
 
     async fn journal(self) -> Arc<SqlJournal> {
@@ -45,6 +58,9 @@ impl Database<'_> {
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     let arguments = Vec::from_iter(std::env::args().skip(1));
+    if let [url, prefix, seconds, durability] = &arguments[..] {
+        return shell::run(url, prefix, seconds, durability).await;
+    }
     let [check, scheme, port] = &arguments[..] else { panic!("usage: quorate-journals CHECK SCHEME PORT") };
     let database = Database { check, scheme, port: port.parse().unwrap() };
     match database.check {

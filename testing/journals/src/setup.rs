@@ -23,6 +23,7 @@ pub(crate) async fn settings(database: Database<'_>) {
         (database.builder().tls("ca.pem"), "no certificate in PEM format"),
         (database.builder().client_certificate("", ""), "needs `tls`"),
         (database.at("shop:guess@127.0.0.1"), "for user"),
+        (database.at("shop:a/guess@127.0.0.1"), "port"),
         (database.at("clerk:p%40ss@127.0.0.1"), "denied"),
     ] {
         assert_refused(builder, reason).await;
@@ -40,6 +41,6 @@ pub(crate) async fn tls(database: Database<'_>) {
 
     assert!(secure.clone().connect().await.is_err());
     assert!(secure.tls(&*ca).connect().await.is_err());
-    assert_refused(database.builder().tls(other_ca), "UnknownIssuer").await;
-    assert_refused(database.at("shop:p%40ss@localhost").tls(ca), "not valid for name").await;
+    assert_refused(database.builder().tls(other_ca), "unknown authority").await;
+    assert_refused(database.at("shop:p%40ss@localhost").tls(ca), "not localhost").await;
 }

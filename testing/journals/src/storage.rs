@@ -1,5 +1,7 @@
 //! What the tables hold, without faults.
 
+use std::hash::{BuildHasher as _, RandomState};
+
 use futures_util::future::join_all;
 use quorate_actor::Epoch;
 use quorate_actor::persistence::PersistenceError::{Conflict, Fenced, Storage};
@@ -34,6 +36,13 @@ pub(crate) async fn large_values(database: Database<'_>) {
         journal.write("image", ZERO, last, Change::Append(vec![piece.to_vec()])).await.unwrap();
     }
     assert!(read_all(&*journal, "image", 0).await.concat() == image);
+
+    if database.scheme == "mysql" {
+        let compressed = database.with_query(crate::SHOP, "?compression=fast").connect().await.unwrap();
+        let noise = Vec::from_iter((0..300_000).map(|at: u32| RandomState::new().hash_one(at) as u8));
+        compressed.write("noise", ZERO, 0, Change::Snapshot(noise.clone())).await.unwrap();
+        assert!(compressed.open("noise", ZERO).await.unwrap().snapshot == Some(noise));
+    }
 
     fill(&*journal, "long", 2_100).await;
     for change in [Change::Snapshot(Vec::new()), Change::DeleteUpTo(2_099)] {

@@ -4,9 +4,12 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::check::{self, Source, StoredCheck};
 use super::error::PersistenceError;
-use super::journal::{Change, Journal};
-use super::stored::{Stored, encode};
+use super::journal::{Change, Journal, Opened};
+use super::replay;
+use super::stored::Stored;
+use super::versions::{UnknownFields, Versions};
 use super::writer::Writer;
 use crate::Epoch;
 
@@ -28,12 +31,27 @@ use crate::Epoch;
 pub struct Durable<S> {
     state: S,
     writer: Writer,
+    versions: Versions<S>,
 }
 
 impl<S: Stored + Default> Durable<S> {
     /// A holder that is not [open](Self::open) yet.
     pub fn new(journal: Arc<dyn Journal>) -> Self {
-        Self { state: S::default(), writer: Writer::new(journal) }
+        Self { state: S::default(), writer: Writer::new(journal), versions: Versions::new() }
+    }
+
+    /// Declares the [version](super#changing-what-is-stored) of the state. Without this, it is 1.
+    #[must_use]
+    pub fn version(mut self, version: u32) -> Self {
+        self.versions.declare(version);
+        self
+    }
+
+    /// Reads a state of the version `from` as `Old`, and converts it. The stored one stays until the next change.
+    #[must_use]
+    pub fn migrate<Old: Stored>(mut self, from: u32, migrate: impl Fn(Old) -> S + Send + Sync + 'static) -> Self {
+        self.versions.add(from, migrate);
+        self
     }
 
     /// Sets for how long a write is [repeated](super#when-a-write-fails) while the journal fails. The default is an hour
@@ -48,14 +66,25 @@ impl<S: Stored + Default> Durable<S> {
     ///
     /// Call it in [`started`](crate::Actor::started) with [`cx.epoch()`](crate::Context::epoch).
     pub async fn open(&mut self, stream: impl Into<String>, epoch: Epoch) -> Result<(), PersistenceError> {
-        self.state = self.writer.open(stream.into(), epoch).await?;
-        let head = self.writer.head();
-        if head.snapshot < head.last {
-            let problem = "it is an event, and only `Persistent` replays events".to_owned();
-            return Err(PersistenceError::Decode { number: head.snapshot + 1, problem });
-        }
+        self.versions.check()?;
+        let opened = self.writer.open(stream.into(), epoch).await?;
+        self.state = read(&self.versions, self.writer.stream(), opened, UnknownFields::Log)?;
         self.writer.confirm();
         Ok(())
+    }
+
+    /// Reads the state of each stream whose name starts with `prefix`, as [`open`](Self::open) would, and reports those
+    /// that fail or that would lose a field.
+    ///
+    /// Run it from a new build before you deploy that. It changes no data and fences nobody off, so the old build can
+    /// go on running. It fails only if the journal does, or if a migration is needless.
+    pub async fn check_stored(&self, prefix: &str) -> Result<StoredCheck, PersistenceError> {
+        let versions = &self.versions;
+        versions.check()?;
+        check::each_stream(self.writer.journal(), prefix, |stream, opened| async move {
+            read(versions, &stream, opened, UnknownFields::Refuse).map(|_| Source::Snapshot)
+        })
+        .await
     }
 
     /// The state. Fails if the holder is not open, since the journal may then have a different one.
@@ -67,7 +96,7 @@ impl<S: Stored + Default> Durable<S> {
     ///
     /// An error closes the holder, unless the state was too large or could not be encoded.
     pub async fn save(&mut self, state: S) -> Result<&S, PersistenceError> {
-        let (bytes, state) = encode(&state)?;
+        let (bytes, state) = self.versions.encode(&state)?;
         self.writer.change(Change::Replace(bytes)).await?;
         self.state = state;
         self.writer.confirm();
@@ -83,6 +112,19 @@ impl<S: Stored + Default> Durable<S> {
         change(&mut state);
         self.save(state).await
     }
+}
+
+fn read<S: Stored + Default>(
+    versions: &Versions<S>,
+    stream: &str,
+    opened: Opened,
+    unknown: UnknownFields,
+) -> Result<S, PersistenceError> {
+    if opened.head.snapshot < opened.head.last {
+        let problem = "it is an event, and only `Persistent` replays events".to_owned();
+        return Err(PersistenceError::Decode { number: opened.head.snapshot + 1, problem });
+    }
+    replay::snapshot(versions, stream, &opened, unknown)
 }
 
 impl<S> fmt::Debug for Durable<S> {

@@ -46,7 +46,7 @@ pub enum PersistenceError {
     /// A value can't be turned into bytes that can be read back.
     #[error("the value can't be stored: {0}")]
     Encode(String),
-    /// What is stored is not of the type that was asked for.
+    /// What is stored is not of the type or the version that was asked for. It stays as it is.
     #[error("what is stored at number {number} can't be read: {problem}")]
     Decode {
         /// The number of the event, or of the last event in the snapshot.
@@ -71,6 +71,9 @@ pub enum PersistenceError {
         /// What the panic said.
         problem: String,
     },
+    /// A migration starts from the current version, so it would never run.
+    #[error("there is a migration from version {0}, which is the current one; declare the new version")]
+    NeedlessMigration(u32),
 }
 
 impl PersistenceError {

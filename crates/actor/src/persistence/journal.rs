@@ -28,6 +28,9 @@ pub const SNAPSHOT_BYTES_MAX: usize = 64 << 20;
 /// The most events that one [`Journal::read`] returns, so that a replay needs little memory.
 pub const PAGE_EVENTS_MAX: usize = 100;
 
+/// The most names in one answer of [`Journal::streams`], where a journal can choose.
+pub(super) const PAGE_STREAMS_MAX: usize = 1_000;
+
 /// The most bytes in the name of a stream. It is a part of each event's key.
 pub const STREAM_NAME_BYTES_MAX: usize = 512;
 
@@ -51,6 +54,13 @@ pub trait Journal: Send + Sync + 'static {
     /// The events that follow number `after`, in order and without gaps: at least one and at most
     /// [`PAGE_EVENTS_MAX`]. None if the next event does not exist, or was deleted.
     fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>>;
+
+    /// The next names of streams that are not less than `from`, in the order of their bytes and without gaps. None if
+    /// there are no more. Only [`check_stored`](super::Persistent::check_stored) needs this.
+    fn streams<'a>(&'a self, from: &'a str) -> JournalFuture<'a, Vec<String>> {
+        let problem = format!("can't list the streams from {from:?}: this journal doesn't implement `streams`");
+        Box::pin(std::future::ready(Err(PersistenceError::Storage(problem))))
+    }
 }
 
 /// A stream at the moment when it was opened.

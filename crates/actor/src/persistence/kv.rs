@@ -192,12 +192,37 @@ impl Journal for KvJournal {
     fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
         Box::pin(self.read_page(stream, after))
     }
+
+    /// The store has no pages, so this returns all.
+    fn streams<'a>(&'a self, from: &'a str) -> JournalFuture<'a, Vec<String>> {
+        Box::pin(async move {
+            let query = Query { consistency: Consistency::Consistent, ..Query::default() };
+            let folders = in_time(self.client.kv_keys(&self.prefix, "/", &query)).await?.value;
+            let names = folders.iter().filter_map(|folder| stream_of(folder.strip_prefix(&self.prefix)?));
+            let mut names = Vec::from_iter(names.filter(|name| **name >= *from));
+            names.sort_unstable();
+            Ok(names)
+        })
+    }
 }
 
 impl fmt::Debug for KvJournal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("KvJournal").field("address", self.client.address()).field("prefix", &self.prefix).finish()
     }
+}
+
+/// The inverse of [`KvJournal::folder`], for what follows the prefix.
+fn stream_of(folder: &str) -> Option<String> {
+    let mut parts = folder.strip_suffix('/')?.split('~');
+    let mut name = parts.next()?.as_bytes().to_vec();
+    // The empty name is a lone `~`.
+    for part in parts.filter(|part| !part.is_empty()) {
+        let (digits, rest) = part.split_at_checked(2)?;
+        name.push(u8::from_str_radix(digits, 16).ok()?);
+        name.extend(rest.bytes());
+    }
+    String::from_utf8(name).ok()
 }
 
 /// What a change does besides replacing the head.

@@ -73,6 +73,55 @@
 //!
 //! For another store, implement [`Journal`]. [`Head`] has the rules, so that a journal only has to keep bytes.
 //!
+//! # Changing what is stored
+//!
+//! State is known by the name of its stream, so you can rename and move its types. For a change that serde's
+//! `default` and `alias` can't cover, declare a new version, and a migration from each version that is still stored.
+//! What was stored without a version has version 1.
+//!
+//! ```
+//! # use std::sync::Arc;
+//! # use quorate_actor::Epoch;
+//! # use quorate_actor::persistence::{Durable, MemoryJournal, PersistenceError};
+//! #[derive(Default, serde::Serialize, serde::Deserialize)]
+//! struct Balance {
+//!     cents: u64,
+//! }
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), PersistenceError> {
+//! # let journal = Arc::new(MemoryJournal::new());
+//! # let mut old = Durable::<u64>::new(journal.clone());
+//! # old.open("account/ada", Epoch::default()).await?;
+//! # old.save(5).await?;
+//! // Version 1 stored whole euros.
+//! let mut balance = Durable::new(journal).version(2).migrate(1, |euros: u64| Balance { cents: 100 * euros });
+//!
+//! // Before the deployment, while the old build still runs:
+//! let check = balance.check_stored("account/").await?;
+//! assert!(check.is_ok(), "{check}");
+//!
+//! balance.open("account/ada", Epoch::default()).await?;
+//! assert_eq!(balance.state()?.cents, 500);
+//! # Ok(()) }
+//! ```
+//!
+//! Events have a version of their own: see [`event_version`](Persistent::event_version) and
+//! [`migrate_event`](Persistent::migrate_event).
+//!
+//! | what can't be read | `open` |
+//! |---|---|
+//! | a snapshot, and all events are kept | logs a warning, and replays the events |
+//! | a snapshot whose events were deleted, or the state of a [`Durable`] | fails, and leaves the data alone |
+//! | an event | fails, and leaves the data alone, unless you [skip it](Persistent::skip_event) |
+//!
+//! A newer version can't be read either. To be able to roll back, first deploy a build that has a migration *from* it.
+//!
+//! Declare a version from the start, even if it is 1. A value then counts as unreadable if it has a field that its type
+//! would drop, for example after you rename one that has a default. Without a version, `open` replays the events if it
+//! can. Otherwise it drops the field with a warning, and only `check_stored` fails. Such fields are not seen inside
+//! internally tagged, untagged or flattened types, or in a value that has a map with compound keys.
+//!
 //! # One writer
 //!
 //! The events of one actor form a *stream*, and are numbered from 1. Two checks keep two writers from mixing theirs:
@@ -106,6 +155,7 @@
 //! A stored event can still panic, for example after you change `apply`. Then `open` fails, and names the stream and
 //! the event. Fix `apply`, or leave the event out with [`skip_event`](Persistent::skip_event).
 
+mod check;
 mod durable;
 mod error;
 mod journal;
@@ -115,12 +165,15 @@ mod memory;
 mod persistent;
 #[cfg(feature = "redb")]
 mod redb;
+mod replay;
 mod retry;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 mod sql;
 mod stored;
+mod versions;
 mod writer;
 
+pub use check::StoredCheck;
 pub use durable::Durable;
 pub use error::PersistenceError;
 pub use journal::{
@@ -132,7 +185,7 @@ pub use kv::KvJournal;
 pub use memory::MemoryJournal;
 pub use persistent::{EventSourced, Persistent};
 #[cfg(any(feature = "mysql", feature = "postgres"))]
-pub use sql::{SqlJournal, SqlJournalBuilder, SqlSetupError};
+pub use sql::{Durability, SqlJournal, SqlJournalBuilder, SqlSetupError};
 pub use stored::Stored;
 
 #[cfg(feature = "redb")]

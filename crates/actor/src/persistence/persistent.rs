@@ -9,12 +9,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::check::{self, Source, StoredCheck};
 use super::error::PersistenceError;
 use super::journal::{Change, Head, Journal};
-use super::stored::{Stored, decode, encode};
+use super::replay::{Replay, apply};
+use super::stored::Stored;
 use super::writer::Writer;
 use crate::Epoch;
-use crate::failure::caught;
 
 /// State that is the sum of its events. The default is the state before the first one.
 pub trait EventSourced: Stored + Default {
@@ -38,8 +39,7 @@ pub struct Persistent<S: EventSourced> {
     snapshot_after: Duration,
     snapshot_when: fn(&S::Event) -> bool,
     events_kept: u64,
-    /// Events that a replay leaves out, by stream and number.
-    skipped: Vec<(String, u64)>,
+    replay: Replay<S>,
     /// The number and the time of the last attempt at a snapshot. One that fails is not tried again at each event.
     last_snapshot: (u64, Instant),
 }
@@ -54,7 +54,7 @@ impl<S: EventSourced> Persistent<S> {
             snapshot_after: Duration::MAX,
             snapshot_when: |_| false,
             events_kept: u64::MAX,
-            skipped: Vec::new(),
+            replay: Replay::new(),
             last_snapshot: (0, Instant::now()),
         }
     }
@@ -83,13 +83,48 @@ impl<S: EventSourced> Persistent<S> {
         Self { events_kept: count, ..self }
     }
 
+    /// Declares the [version](super#changing-what-is-stored) of the state in snapshots. Without this, it is 1.
+    ///
+    /// A snapshot of a different version is [migrated](Self::migrate), or else rebuilt from the events.
+    #[must_use]
+    pub fn version(mut self, version: u32) -> Self {
+        self.replay.states.declare(version);
+        self
+    }
+
+    /// Reads snapshots of the version `from` as `Old`, and converts them to the current state.
+    #[must_use]
+    pub fn migrate<Old: Stored>(mut self, from: u32, migrate: impl Fn(Old) -> S + Send + Sync + 'static) -> Self {
+        self.replay.states.add(from, migrate);
+        self
+    }
+
+    /// Declares the [version](super#changing-what-is-stored) of new events. Without this, it is 1.
+    #[must_use]
+    pub fn event_version(mut self, version: u32) -> Self {
+        self.replay.events.declare(version);
+        self
+    }
+
+    /// Reads events of the version `from` as `Old`, and converts them at each replay. The stored events stay as they are.
+    #[must_use]
+    pub fn migrate_event<Old: Stored>(
+        mut self,
+        from: u32,
+        migrate: impl Fn(Old) -> S::Event + Send + Sync + 'static,
+    ) -> Self {
+        self.replay.events.add(from, migrate);
+        self
+    }
+
     /// Leaves out one stored event when that stream is replayed. Use it for an event that [`open`](Self::open) can't
     /// read or apply, if you can't fix the code instead. The error has the event's number.
     ///
-    /// `open` then logs a warning and takes a snapshot. Once it has succeeded, the stream opens without this setting.
+    /// `open` then logs a warning and takes a snapshot. Once it has succeeded, the stream opens without this setting,
+    /// for as long as that snapshot or a later one can be read.
     #[must_use]
     pub fn skip_event(mut self, stream: impl Into<String>, number: u64) -> Self {
-        self.skipped.push((stream.into(), number));
+        self.replay.skipped.push((stream.into(), number));
         self
     }
 
@@ -103,34 +138,33 @@ impl<S: EventSourced> Persistent<S> {
 
     /// Fences off earlier activations, reads the stream's snapshot, and replays the events after it.
     ///
+    /// If the snapshot can't be read, it replays all events. If some were deleted, it fails and changes no data.
+    ///
     /// Call it in [`started`](crate::Actor::started) with [`cx.epoch()`](crate::Context::epoch).
     pub async fn open(&mut self, stream: impl Into<String>, epoch: Epoch) -> Result<(), PersistenceError> {
-        self.state = self.writer.open(stream.into(), epoch).await?;
-        let Head { snapshot, last, .. } = self.writer.head();
-        let (mut applied, mut has_skipped) = (snapshot, false);
-        while applied < last {
-            for (number, bytes) in (applied + 1..=last).zip(self.writer.read(applied).await?) {
-                let stream = self.writer.stream();
-                if self.skipped.iter().any(|skipped| (&*skipped.0, skipped.1) == (stream, number)) {
-                    tracing::warn!(stream, number, "skipping a stored event");
-                    has_skipped = true;
-                } else {
-                    self.apply(number, &decode(number, &bytes)?)?;
-                }
-                applied = number;
-            }
-        }
-        self.last_snapshot = (snapshot, Instant::now());
+        self.replay.check()?;
+        let opened = self.writer.open(stream.into(), epoch).await?;
+        let (journal, stream) = (self.writer.journal(), self.writer.stream());
+        // On the heap, or it would be part of each idle actor's task.
+        let replayed = Box::pin(self.replay.open(&mut self.state, journal, stream, &opened)).await?;
+        self.last_snapshot = (replayed.snapshot, Instant::now());
         self.writer.confirm();
-        if has_skipped { Box::pin(self.snapshot()).await } else { Ok(()) }
+        if replayed.has_skipped { Box::pin(self.snapshot()).await } else { Ok(()) }
     }
 
-    fn apply(&mut self, number: u64, event: &S::Event) -> Result<(), PersistenceError> {
-        caught(|| self.state.apply(event)).map_err(|panic| PersistenceError::Apply {
-            stream: self.writer.stream().to_owned(),
-            number,
-            problem: panic.to_string(),
+    /// Rebuilds the state of each stream whose name starts with `prefix`, as [`open`](Self::open) would, and reports
+    /// those that fail or that would lose a field.
+    ///
+    /// Run it from a new build before you deploy that. It changes no data and fences nobody off, so the old build can
+    /// go on running. It fails only if the journal does, or if a migration is needless.
+    pub async fn check_stored(&self, prefix: &str) -> Result<StoredCheck, PersistenceError> {
+        let (replay, journal) = (&self.replay, self.writer.journal());
+        replay.check()?;
+        check::each_stream(journal, prefix, |stream, opened| async move {
+            let replayed = replay.try_out(journal, &stream, &opened).await?;
+            Ok(if replayed.snapshot == opened.head.snapshot { Source::Snapshot } else { Source::AllEvents })
         })
+        .await
     }
 
     /// The state. Fails if the holder is not open, since the journal may then have a different one.
@@ -155,11 +189,12 @@ impl<S: EventSourced> Persistent<S> {
     /// [`APPEND_EVENTS_MAX`](super::APPEND_EVENTS_MAX) and [`APPEND_BYTES_MAX`](super::APPEND_BYTES_MAX).
     pub async fn persist_all(&mut self, events: impl IntoIterator<Item = S::Event>) -> Result<&S, PersistenceError> {
         let (bytes, events): (Vec<_>, Vec<_>) =
-            events.into_iter().map(|event| encode(&event)).collect::<Result<_, _>>()?;
+            events.into_iter().map(|event| self.replay.events.encode(&event)).collect::<Result<_, _>>()?;
         let change = Change::Append(bytes);
         self.writer.begin(&change)?;
-        let mut outcome =
-            (self.head().last + 1..).zip(&events).try_for_each(|(number, event)| self.apply(number, event));
+        let mut outcome = (self.head().last + 1..)
+            .zip(&events)
+            .try_for_each(|(number, event)| apply(&mut self.state, self.writer.stream(), number, event));
         if outcome.is_ok() {
             outcome = self.writer.write(change).await;
         }
@@ -190,7 +225,7 @@ impl<S: EventSourced> Persistent<S> {
     /// Takes a snapshot now, and deletes the events that are not [kept](Self::keep_events).
     pub async fn snapshot(&mut self) -> Result<(), PersistenceError> {
         self.last_snapshot = (self.head().last, Instant::now());
-        let (bytes, _) = encode(self.state()?)?;
+        let (bytes, _) = self.replay.states.encode(self.state()?)?;
         self.writer.compact(Change::Snapshot(bytes)).await?;
         self.delete_up_to(self.head().last.saturating_sub(self.events_kept)).await
     }

@@ -17,7 +17,7 @@ use redb::{Database, ReadableTable as _, Table, TableDefinition};
 use tokio::sync::{mpsc, oneshot};
 
 use super::error::PersistenceError;
-use super::journal::{Change, Head, Journal, JournalFuture, Opened, PAGE_EVENTS_MAX};
+use super::journal::{Change, Head, Journal, JournalFuture, Opened, PAGE_EVENTS_MAX, PAGE_STREAMS_MAX};
 use crate::Epoch;
 
 /// The most calls that wait for the thread, and so the most in one transaction. Further callers wait for room.
@@ -108,6 +108,11 @@ impl Journal for RedbJournal {
     fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
         let stream = stream.to_owned();
         Box::pin(self.call(move |tables| tables.read(&stream, after).map(Ok)))
+    }
+
+    fn streams<'a>(&'a self, from: &'a str) -> JournalFuture<'a, Vec<String>> {
+        let from = from.to_owned();
+        Box::pin(self.call(move |tables| tables.names(&from).map(Ok)))
     }
 }
 
@@ -205,6 +210,10 @@ impl Tables<'_> {
         }
         let events = self.events.range((stream, after + 1)..=(stream, head.last))?;
         events.take(PAGE_EVENTS_MAX).map(|entry| Ok(entry?.1.value().to_vec())).collect()
+    }
+
+    fn names(&self, from: &str) -> Result<Vec<String>, redb::Error> {
+        self.heads.range(from..)?.take(PAGE_STREAMS_MAX).map(|entry| Ok(entry?.0.value().to_owned())).collect()
     }
 
     fn head(&self, stream: &str) -> Result<Head, redb::Error> {

@@ -1,18 +1,18 @@
 //! How events and states become bytes.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::error::PersistenceError;
 use crate::encoding::{self, json};
 
 /// A value that a journal can keep.
 ///
 /// Each type with serde's traits is one. It is stored as JSON, or in the [extended form](encoding) if JSON would change
 /// it. Stored values outlive the program that wrote them, so give a new field `#[serde(default)]` and a renamed one
-/// `#[serde(alias = "..")]`. For another format, implement this trait in place of serde's.
+/// `#[serde(alias = "..")]`, or declare a new [version](super#changing-what-is-stored). For another format, implement this trait in place of serde's.
 pub trait Stored: Sized {
     /// The bytes to store.
     fn to_bytes(&self) -> Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
@@ -25,6 +25,12 @@ pub trait Stored: Sized {
     fn to_bytes_and_back(&self) -> Result<(Vec<u8>, Self), Box<dyn Error + Send + Sync>> {
         let bytes = self.to_bytes()?;
         Self::from_bytes(&bytes).map(|copy| (bytes, copy))
+    }
+
+    /// The value, and the names of the stored fields that it has no place for.
+    #[doc(hidden)]
+    fn from_bytes_with_unknown_fields(bytes: &[u8]) -> Result<(Self, BTreeSet<String>), Box<dyn Error + Send + Sync>> {
+        Ok((Self::from_bytes(bytes)?, BTreeSet::new()))
     }
 }
 
@@ -43,16 +49,34 @@ impl<T: Serialize + DeserializeOwned> Stored for T {
             json::Encoded::Extended(bytes) => Self::from_bytes(&bytes).map(|copy| (bytes, copy)),
         }
     }
+
+    fn from_bytes_with_unknown_fields(bytes: &[u8]) -> Result<(Self, BTreeSet<String>), Box<dyn Error + Send + Sync>> {
+        match WithUnknownFields::from_bytes(bytes) {
+            Ok(WithUnknownFields(value, fields)) => Ok((value, fields)),
+            // serde_ignored also fails on a map whose keys are not scalars.
+            Err(_) => Ok((Self::from_bytes(bytes)?, BTreeSet::new())),
+        }
+    }
 }
 
-/// The bytes of a value, and the value as a replay will see it.
-///
-/// A value that can be written but not read would block its stream for ever.
-pub(super) fn encode<T: Stored>(value: &T) -> Result<(Vec<u8>, T), PersistenceError> {
-    value.to_bytes_and_back().map_err(|error| PersistenceError::Encode(error.to_string()))
+/// A value, and the names of the fields that it has skipped.
+struct WithUnknownFields<T>(T, BTreeSet<String>);
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for WithUnknownFields<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut fields = BTreeSet::new();
+        let value = serde_ignored::deserialize(deserializer, |path| {
+            if let serde_ignored::Path::Map { key, .. } = path {
+                fields.insert(key);
+            }
+        })?;
+        Ok(Self(value, fields))
+    }
 }
 
-/// Reads what is stored at a number.
-pub(super) fn decode<T: Stored>(number: u64, bytes: &[u8]) -> Result<T, PersistenceError> {
-    T::from_bytes(bytes).map_err(|error| PersistenceError::Decode { number, problem: error.to_string() })
+/// The reader of the extended form asks for it.
+impl<T: Serialize> Serialize for WithUnknownFields<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.0.serialize(serializer)
+    }
 }

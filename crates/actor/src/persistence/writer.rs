@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::error::PersistenceError;
-use super::journal::{Change, Head, Journal};
+use super::journal::{Change, Head, Journal, Opened};
 use super::retry::Write;
-use super::stored::{Stored, decode};
 use crate::Epoch;
 use crate::observer::{Progress, is_observed, note_in_task};
 
@@ -30,12 +29,8 @@ impl Writer {
         Self { journal, stream: String::new(), head: Head::default(), is_current: false, retry_time: None }
     }
 
-    /// Opens a stream and returns its snapshot. The caller brings that up to date, and then calls [`Self::confirm`].
-    pub(super) async fn open<S: Stored + Default>(
-        &mut self,
-        stream: String,
-        epoch: Epoch,
-    ) -> Result<S, PersistenceError> {
+    /// Opens a stream. The caller rebuilds the state, and then calls [`Self::confirm`].
+    pub(super) async fn open(&mut self, stream: String, epoch: Epoch) -> Result<Opened, PersistenceError> {
         self.is_current = false;
         self.stream = stream;
         let opened = self.journal.open(&self.stream, epoch).await.inspect_err(|error| {
@@ -44,14 +39,7 @@ impl Writer {
             }
         })?;
         self.head = opened.head;
-        opened.snapshot.map_or_else(|| Ok(S::default()), |bytes| decode(self.head.snapshot, &bytes))
-    }
-
-    /// The next page of events, of which there must be one.
-    pub(super) async fn read(&self, after: u64) -> Result<Vec<Vec<u8>>, PersistenceError> {
-        let page = self.journal.read(&self.stream, after).await?;
-        note_in_task(Progress::Replayed);
-        if page.is_empty() { Err(PersistenceError::Missing(after + 1)) } else { Ok(page) }
+        Ok(opened)
     }
 
     /// Writes a change of state. The caller makes it in memory too, and then calls [`Self::confirm`]. So the holder
@@ -99,6 +87,10 @@ impl Writer {
     /// Fails unless memory agrees with the journal.
     pub(super) fn check(&self) -> Result<(), PersistenceError> {
         if self.is_current { Ok(()) } else { Err(PersistenceError::NotOpen) }
+    }
+
+    pub(super) fn journal(&self) -> &dyn Journal {
+        &*self.journal
     }
 
     pub(super) fn stream(&self) -> &str {

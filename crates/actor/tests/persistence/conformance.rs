@@ -23,6 +23,20 @@ pub(crate) async fn check(journal: Arc<dyn Journal>) {
     the_largest_write_fits_and_a_larger_one_is_refused(&*journal).await;
     any_bytes_come_back_unchanged(&*journal).await;
     one_of_many_writers_wins(&journal).await;
+    streams_are_listed_in_the_order_of_their_bytes(&*journal).await;
+}
+
+async fn streams_are_listed_in_the_order_of_their_bytes(journal: &dyn Journal) {
+    let names = ["zz", "zz\0", "zz/", "zz/B", "zz/a", "zz~41", "zzé"];
+    for name in names.iter().rev() {
+        journal.open(name, EARLIER).await.unwrap();
+    }
+    let listed = async |from| {
+        Vec::from_iter(journal.streams(from).await.unwrap().into_iter().take_while(|it| it.starts_with("zz")))
+    };
+    assert_eq!(listed("zz").await, names);
+    assert_eq!(listed("zz/\0").await, names[3..]);
+    assert_eq!(journal.streams("\u{10ffff}").await, Ok(Vec::new()));
 }
 
 /// The events with these numbers.

@@ -5,3 +5,5 @@ mod conformance;
 pub(crate) mod holders;
 mod journals;
 mod panics;
+mod unreadable;
+mod versions;

@@ -30,6 +30,11 @@ mod tests;
 mod verifiers;
 mod words;
 
+/// Whether the other side has the key of its certificate, for a verifier that judges certificates by rules of its own.
+pub mod handshake {
+    pub use crate::verifiers::{schemes, verify_tls12, verify_tls13};
+}
+
 pub use self::certificate::{Validity, expires_at, is_self_issued, is_service_identity};
 pub use self::chain::Roots;
 pub use self::names::ip_address;

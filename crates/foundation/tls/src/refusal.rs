@@ -130,7 +130,7 @@ impl Refusal {
     }
 
     /// For rustls, whose own errors choose the alert that tells the other side.
-    pub(crate) fn into_rustls(self, time: UnixTime) -> rustls::Error {
+    pub fn into_rustls(self, time: UnixTime) -> rustls::Error {
         let unix = |seconds: i64| UnixTime::since_unix_epoch(Duration::from_secs(seconds.try_into().unwrap_or(0)));
         rustls::Error::InvalidCertificate(match self {
             Self::Malformed => CertificateError::BadEncoding,

@@ -15,7 +15,8 @@ use crate::refusal::Purpose;
 
 type Signed = Result<HandshakeSignatureValid, Error>;
 
-fn schemes() -> Vec<SignatureScheme> {
+/// The schemes that can be verified.
+pub fn schemes() -> Vec<SignatureScheme> {
     SCHEMES.iter().map(|(scheme, _)| *scheme).collect()
 }
 
@@ -24,7 +25,7 @@ fn key_of(certificate: &[u8]) -> Result<PublicKey<'_>, Error> {
 }
 
 /// In TLS 1.2 a scheme for ECDSA names only the hash, and goes with any curve.
-fn verify_tls12(message: &[u8], certificate: &[u8], signed: &DigitallySignedStruct) -> Signed {
+pub fn verify_tls12(message: &[u8], certificate: &[u8], signed: &DigitallySignedStruct) -> Signed {
     let algorithm =
         Algorithm::of_scheme(signed.scheme).ok_or(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme)?;
     match key_of(certificate)?.has_signed(algorithm, message, signed.signature()) {
@@ -34,7 +35,7 @@ fn verify_tls12(message: &[u8], certificate: &[u8], signed: &DigitallySignedStru
 }
 
 /// TLS 1.3 has one scheme for each curve, and only PSS for RSA.
-fn verify_tls13(message: &[u8], certificate: &[u8], signed: &DigitallySignedStruct) -> Signed {
+pub fn verify_tls13(message: &[u8], certificate: &[u8], signed: &DigitallySignedStruct) -> Signed {
     let is_allowed = match key_of(certificate)? {
         PublicKey::Rsa(_) => matches!(Algorithm::of_scheme(signed.scheme), Some(Algorithm::RsaPss(_))),
         PublicKey::Ecdsa(curve, _) => signed.scheme == curve.scheme(),

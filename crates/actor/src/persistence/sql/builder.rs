@@ -6,7 +6,9 @@ use std::time::Duration;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
+use super::confirmed::Confirmed;
 use super::driver::{Driver, SqlError};
+use super::durability::Durability;
 use super::pool::Pool;
 use super::settings::{Limits, Settings};
 use super::{SqlJournal, tables};
@@ -20,6 +22,7 @@ const PREFIX_BYTES_MAX: usize = 40;
 pub struct SqlJournalBuilder {
     settings: Settings,
     table_prefix: String,
+    durability: Durability,
 }
 
 /// Why a [`SqlJournal`] can't be used: a wrong setting, or a database that refuses or doesn't answer.
@@ -30,14 +33,14 @@ pub struct SqlSetupError(String);
 impl SqlJournalBuilder {
     pub(super) fn new(url: String) -> Self {
         let limits = Limits { connections: 8, call: Duration::from_secs(10) };
-        Self { settings: Settings { url, ca: None, identity: None, limits }, table_prefix: "quorate".into() }
+        let settings = Settings { url, ca: None, identity: None, limits };
+        Self { settings, table_prefix: "quorate".into(), durability: Durability::default() }
     }
 
     /// Requires TLS. The server's certificate must come from one of these CAs, in PEM format, and be for the host in
-    /// the URL. Without this, connections are not encrypted.
+    /// the URL. Only `sslmode=verify-ca` in the URL turns off the check of the host.
     ///
-    /// MySQL's driver uses the default provider of rustls. If your program installs one, do that first. Otherwise,
-    /// [`connect`](Self::connect) installs ring.
+    /// Without this, the [URL](SqlJournal::builder) decides. The process's default provider of rustls is never used.
     pub fn tls(mut self, ca: impl Into<Vec<u8>>) -> Self {
         self.settings.ca = Some(ca.into());
         self
@@ -71,13 +74,19 @@ impl SqlJournalBuilder {
         self
     }
 
-    /// Connects, and creates the tables that are missing. It tries once, so that wrong settings show immediately.
+    /// What an acknowledged write must survive. The default is [`Durability::Crash`].
+    pub fn durability(self, durability: Durability) -> Self {
+        Self { durability, ..self }
+    }
+
+    /// Connects, creates the tables that are missing, and tries a write that it rolls back. It tries once, so that a
+    /// wrong setting of ours or of the server shows immediately.
     pub async fn connect(self) -> Result<SqlJournal, SqlSetupError> {
         self.check().map_err(SqlSetupError)?;
         let failed = |error: SqlError| SqlSetupError(error.message);
-        let pool = Pool::new(self.driver().map_err(failed)?, self.settings.limits);
-        tables::create(&pool, &self.table_prefix).await.map_err(failed)?;
-        Ok(SqlJournal { pool, table_prefix: self.table_prefix })
+        let pool = Pool::new(self.driver().map_err(failed)?, self.settings.limits, self.durability);
+        tables::set_up(&pool, &self.table_prefix).await.map_err(failed)?;
+        Ok(SqlJournal { pool, table_prefix: self.table_prefix, confirmed: Confirmed::new() })
     }
 
     fn check(&self) -> Result<(), String> {
@@ -107,11 +116,15 @@ impl SqlJournalBuilder {
     }
 
     fn driver(&self) -> Result<Box<dyn Driver>, SqlError> {
-        match self.settings.url.split_once("://") {
+        let url = &self.settings.url;
+        // A string of `keyword=value` has no scheme.
+        match url.find([':', '=']).map(|end| url.split_at(end)) {
             #[cfg(feature = "postgres")]
-            Some(("postgres" | "postgresql", _)) => Ok(Box::new(super::postgres::Postgres::new(&self.settings)?)),
+            Some((start, rest)) if matches!(start, "postgres" | "postgresql") || rest.starts_with('=') => {
+                Ok(Box::new(super::postgres::Postgres::new(&self.settings)?))
+            }
             #[cfg(feature = "mysql")]
-            Some(("mysql", _)) => Ok(Box::new(super::mysql::MySql::new(&self.settings)?)),
+            Some(("mysql", rest)) if rest.starts_with("://") => Ok(Box::new(super::mysql::MySql::new(&self.settings)?)),
             _ => Err(SqlError::permanent(
                 "the URL must start with postgres:// (needs the feature `postgres`) or mysql:// (needs `mysql`)",
             )),

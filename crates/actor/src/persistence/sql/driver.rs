@@ -1,14 +1,20 @@
 //! What the journal needs of a database and its driver.
 
 use std::error::Error;
-use std::fmt;
+use std::time::Duration;
+use std::{fmt, io};
 
 use futures_util::future::BoxFuture;
+use tokio::io::{AsyncRead, AsyncWrite};
+
+use super::durability::Risk;
 
 pub(super) type Pending<'a, T> = BoxFuture<'a, Result<T, SqlError>>;
 
 pub(super) trait Driver: Send + Sync {
     fn dialect(&self) -> Dialect;
+
+    /// Limits its own time, since it may have several hosts to try.
     fn connect(&self) -> Pending<'_, Box<dyn Connection>>;
 }
 
@@ -19,6 +25,12 @@ pub(super) trait Connection: Send {
 
     /// Runs a statement with a `?` for each parameter.
     fn query<'a>(&'a mut self, statement: &'a str, parameters: &'a [Parameter<'a>]) -> Pending<'a, Vec<Row>>;
+
+    /// Commits, and returns what could still lose the transaction. Fails if the wait for a replica was cut short.
+    fn commit(&mut self) -> Pending<'_, Vec<Risk>>;
+
+    /// What could lose a commit to these tables.
+    fn review<'a>(&'a mut self, tables: &'a [String]) -> Pending<'a, Vec<Risk>>;
 }
 
 /// The SQL that differs between databases.
@@ -30,7 +42,6 @@ pub(super) struct Dialect {
     pub(super) unless_present: &'static str,
     /// Starts a transaction that the server ends if we fall silent, so that a frozen process can't keep its lock.
     pub(super) begin: String,
-    pub(super) commit: &'static str,
     pub(super) roll_back: &'static str,
 }
 
@@ -63,10 +74,57 @@ impl SqlError {
     }
 
     /// `state` is the server's SQLSTATE, or empty.
-    pub(super) fn of_driver(error: &dyn Error, state: &str) -> Self {
+    pub(super) fn of_server(message: String, state: &str) -> Self {
         // Bad data, a violated constraint, a failed login, no such database, and no such table or no permission.
         let is_permanent = ["22", "23", "28", "3D", "42"].iter().any(|class| state.starts_with(class));
-        let cause = std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error);
-        Self { message: cause.to_string(), is_permanent }
+        Self { message, is_permanent }
     }
+
+    /// Says where it happened.
+    #[cfg(feature = "postgres")]
+    pub(super) fn at(self, place: impl fmt::Display) -> Self {
+        Self { message: format!("{place}: {}", self.message), ..self }
+    }
+
+    /// The failure of two ways to do one thing.
+    #[cfg(feature = "postgres")]
+    pub(super) fn and(self, other: Self) -> Self {
+        let is_same = self.message == other.message;
+        let message = if is_same { self.message } else { format!("{}; {}", self.message, other.message) };
+        Self { message, is_permanent: self.is_permanent && other.is_permanent }
+    }
+}
+
+impl From<io::Error> for SqlError {
+    fn from(error: io::Error) -> Self {
+        Self::transient(root_cause(&error))
+    }
+}
+
+pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
+    let cause = std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error);
+    cause.downcast_ref().and_then(quorate_tls::tls_error).map_or_else(|| cause.to_string(), quorate_tls::describe)
+}
+
+pub(super) async fn in_time<T>(
+    limit: Duration,
+    step: impl Future<Output = Result<T, SqlError>>,
+) -> Result<T, SqlError> {
+    let late = |_| SqlError::transient(format_args!("the database did not answer within {limit:?}"));
+    tokio::time::timeout(limit, step).await.map_err(late)?
+}
+
+pub(super) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Socket for T {}
+
+/// A path that starts with `@` is in Linux's abstract namespace.
+pub(super) async fn unix_socket(path: &str) -> Result<Box<dyn Socket>, SqlError> {
+    #[cfg(unix)]
+    {
+        let path = path.strip_prefix('@').map_or_else(|| path.to_owned(), |name| format!("\0{name}"));
+        Ok(Box::new(tokio::net::UnixStream::connect(path).await?))
+    }
+    #[cfg(not(unix))]
+    Err(SqlError::permanent(format_args!("can't connect to {path}: this system has no Unix sockets")))
 }

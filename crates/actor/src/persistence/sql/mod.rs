@@ -5,9 +5,15 @@
 //! of one whose sender has given up.
 //!
 //! A write leaves a random id in the head. If its commit gets no answer, the next attempt looks for that id.
+//!
+//! **Invariant:** nothing is returned as stored unless a commit of ours has succeeded since it was written. Seeing a row
+//! proves nothing: after a restart or a cancelled wait, a primary shows commits that no replica has. Logs are replicated
+//! in order, so a later commit that waits for a replica also covers those.
 
 mod builder;
+mod confirmed;
 mod driver;
+mod durability;
 #[cfg(feature = "mysql")]
 mod mysql;
 mod pool;
@@ -15,12 +21,15 @@ mod pool;
 mod postgres;
 mod settings;
 mod tables;
+mod tls;
 
 use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};
 
 pub use self::builder::{SqlJournalBuilder, SqlSetupError};
+use self::confirmed::Confirmed;
 use self::driver::SqlError;
+pub use self::durability::Durability;
 use self::pool::Pool;
 use self::tables::Tables;
 use super::error::PersistenceError;
@@ -34,8 +43,8 @@ use crate::Epoch;
 /// # use std::sync::Arc;
 /// # use quorate_actor::persistence::{Durable, SqlJournal};
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-/// let database = SqlJournal::builder("postgres://shop:secret@db.example.com/shop").tls(std::fs::read("ca.pem")?);
-/// let journal = Arc::new(database.connect().await?);
+/// let url = "postgres://shop:secret@db.example.com/shop?sslmode=verify-full&sslrootcert=ca.pem";
+/// let journal = Arc::new(SqlJournal::builder(url).connect().await?);
 /// let visits = Durable::<u64>::new(journal.clone());
 /// # Ok(()) }
 /// ```
@@ -52,12 +61,19 @@ use crate::Epoch;
 /// out whether an unanswered commit took effect, so nothing is stored twice. If it can't, it fails with
 /// [`Storage`](PersistenceError::Storage).
 ///
-/// A write is as durable as a commit. With MySQL, keep `innodb_flush_log_at_trx_commit = 1`. Always connect to the
-/// primary. If a replica can take over, replicate synchronously, or a failover can lose acknowledged events. Also
-/// limit the user's connections: the server keeps one whose commit waits for a replica, even after we have closed it.
+/// # Durability
+///
+/// Connect to the primary. If a replica can take over, replicate synchronously or semi-synchronously, or a failover can
+/// lose acknowledged events. No call then returns what only the primary has, even after a restart or a cancelled commit.
+/// The journal's transactions raise `synchronous_commit` to `on`. [`Durability`] lists the settings that it refuses.
+///
+/// Also limit the user's connections: the server keeps one whose commit waits for a replica, even after we have closed it.
+///
+/// PgBouncer works in session mode and in transaction mode.
 pub struct SqlJournal {
     pool: Pool,
     table_prefix: String,
+    confirmed: Confirmed,
 }
 
 /// The outer error fails one attempt. The inner one is the answer to the call.
@@ -76,8 +92,33 @@ struct Write {
 impl SqlJournal {
     /// Starts with a URL: `postgres://USER:PASSWORD@HOST:PORT/DATABASE`, or the same with `mysql://`.
     ///
-    /// Percent-encode special characters in the password. Parameters go to the driver, which is tokio-postgres or
-    /// mysql_async. With PostgreSQL, the URL may list several hosts, and the primary among them is used.
+    /// Percent-encode special characters in the password.
+    ///
+    /// # PostgreSQL
+    ///
+    /// The string means what it means to `psql`, as a URL or as `host=... dbname=...`. That includes each `sslmode`,
+    /// client certificates, Unix sockets, the `PG*` variables, `~/.pgpass`, `~/.postgresql/` and service files. Among
+    /// several hosts the primary is used, and the last one that worked is tried first. Without a `connect_timeout`, each
+    /// address gets half of the [timeout](SqlJournalBuilder::timeout).
+    ///
+    /// These are refused by name: revocation lists (`sslcrl`, `sslcrldir`), `sslpassword`, `sslcertmode=require`,
+    /// `sslkeylogfile`, `gssencmode=require`, `require_auth`, `requirepeer`, OAuth, SCRAM keys, `replication`, TLS before
+    /// 1.2, protocol 3.2 as the minimum, and a `target_session_attrs` that asks for a standby.
+    ///
+    /// # MySQL and MariaDB
+    ///
+    /// An account can use `mysql_native_password`, `caching_sha2_password`, `sha256_password` or `ed25519`.
+    ///
+    /// | parameter | meaning |
+    /// |---|---|
+    /// | `socket=PATH` | connect to a Unix socket |
+    /// | `require_ssl=true` | TLS with the public CAs; for your own, use [`tls`](SqlJournalBuilder::tls) |
+    /// | `verify_ca=false`, `verify_identity=false` | with `require_ssl`: accept any certificate, or any name in it |
+    /// | `enable_cleartext_plugin=true` | send the plain password if the server asks for it |
+    /// | `compression=on`, `fast`, `best` or a digit | compress the traffic |
+    /// | `tcp_keepalive=MILLISECONDS`, `tcp_nodelay=false` | options of the socket |
+    /// | `stmt_cache_size=64` | how many statements a connection keeps prepared |
+    /// | `max_allowed_packet=BYTES` | the largest packet that is sent or read; 16 MiB by default |
     pub fn builder(url: impl Into<String>) -> SqlJournalBuilder {
         SqlJournalBuilder::new(url.into())
     }
@@ -90,11 +131,14 @@ impl SqlJournal {
             Ok(head) => head,
             Err(refusal) => return session.roll_back().await.and(Ok(Err(refusal))),
         };
-        if head != before {
+        if head == before {
+            tables.rewrite_head(head, write_id).await?;
+        } else {
             tables.set_head(head, write_id).await?;
         }
         let snapshot = tables.snapshot(head).await?;
         session.commit().await?;
+        self.confirmed.set(stream, head.last);
         Ok(Ok(Opened { head, snapshot }))
     }
 
@@ -102,27 +146,65 @@ impl SqlJournal {
         let mut session = self.pool.session().await?;
         let mut tables = Tables::new(&mut session, &self.table_prefix, stream);
         let (before, write_id) = tables.lock_head().await?;
-        let answer = match (write.in_doubt, before.changed(stream, write.epoch, write.expected, &write.change)) {
-            // Not `before`, whose fence may be that of a later activation by now.
-            (Some(head), _) if write_id == write.id => Ok(head),
-            // A refusal would claim that nothing was stored.
-            (Some(_), Err(refusal)) => Err(PersistenceError::Storage(format!("a commit got no answer, and {refusal}"))),
-            (None, Err(refusal)) => Err(refusal),
+        let head = match (write.in_doubt, before.changed(stream, write.epoch, write.expected, &write.change)) {
+            (Some(head), _) if write_id == write.id => {
+                tables.rewrite_head(before, write_id).await?;
+                // Not `before`, whose fence may be that of a later activation by now.
+                head
+            }
+            (Some(_), Err(refusal)) => {
+                // The refusal alone would claim that nothing was stored.
+                let error = PersistenceError::Storage(format!("a commit got no answer, and {refusal}"));
+                return session.roll_back().await.and(Ok(Err(error)));
+            }
+            (None, Err(refusal)) => return session.roll_back().await.and(Ok(Err(refusal))),
             (_, Ok(head)) => {
                 tables.change(before, head, &write.change).await?;
                 tables.set_head(head, write.id).await?;
-                write.in_doubt = Some(head);
-                return session.commit().await.and(Ok(Ok(head)));
+                *write.in_doubt.insert(head)
             }
         };
-        session.roll_back().await.and(Ok(answer))
+        session.commit().await?;
+        self.confirmed.set(stream, head.last);
+        Ok(Ok(head))
     }
 
     async fn try_read(&self, stream: &str, after: u64) -> Result<Vec<Vec<u8>>, SqlError> {
+        // Before the read. A failover in between could confirm different events under the same numbers.
+        let confirmed = self.confirmed.get(stream);
         let mut session = self.pool.session().await?;
-        let events = Tables::new(&mut session, &self.table_prefix, stream).events(after).await?;
-        session.release();
+        let mut tables = Tables::new(&mut session, &self.table_prefix, stream);
+        let events = tables.events(after).await?;
+        if events.is_empty() || after + events.len() as u64 <= confirmed {
+            session.release();
+            return Ok(events);
+        }
+        let (head, write_id) = tables.lock_head().await?;
+        let events = tables.events(after).await?;
+        tables.rewrite_head(head, write_id).await?;
+        session.commit().await?;
+        self.confirmed.set(stream, head.last);
         Ok(events)
+    }
+
+    async fn try_list(&self, from: &str) -> Result<Vec<String>, SqlError> {
+        let mut session = self.pool.session().await?;
+        let names = Tables::new(&mut session, &self.table_prefix, from).names().await?;
+        session.release();
+        Ok(names)
+    }
+
+    async fn retry<T, F>(&self, attempt: impl Fn() -> F) -> Result<T, PersistenceError>
+    where
+        F: Future<Output = Result<T, SqlError>>,
+    {
+        let mut retries = self.pool.retries();
+        loop {
+            match attempt().await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => retries.back_off(error).await?,
+            }
+        }
     }
 }
 
@@ -130,13 +212,7 @@ impl Journal for SqlJournal {
     fn open<'a>(&'a self, stream: &'a str, epoch: Epoch) -> JournalFuture<'a, Opened> {
         Box::pin(async move {
             Head::check_name(stream)?;
-            let mut retries = self.pool.retries();
-            loop {
-                match self.try_open(stream, epoch).await {
-                    Ok(answer) => return answer,
-                    Err(error) => retries.back_off(error).await?,
-                }
-            }
+            self.retry(|| self.try_open(stream, epoch)).await?
         })
     }
 
@@ -156,15 +232,11 @@ impl Journal for SqlJournal {
     }
 
     fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
-        Box::pin(async move {
-            let mut retries = self.pool.retries();
-            loop {
-                match self.try_read(stream, after).await {
-                    Ok(events) => return Ok(events),
-                    Err(error) => retries.back_off(error).await?,
-                }
-            }
-        })
+        Box::pin(self.retry(move || self.try_read(stream, after)))
+    }
+
+    fn streams<'a>(&'a self, from: &'a str) -> JournalFuture<'a, Vec<String>> {
+        Box::pin(self.retry(move || self.try_list(from)))
     }
 }
 

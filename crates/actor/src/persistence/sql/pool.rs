@@ -9,7 +9,8 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError};
+use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError, in_time};
+use super::durability::Durability;
 use super::settings::Limits;
 use crate::lock;
 use crate::persistence::PersistenceError;
@@ -24,14 +25,15 @@ pub(super) struct Pool {
     driver: Box<dyn Driver>,
     dialect: Dialect,
     limits: Limits,
+    durability: Durability,
     permits: Semaphore,
     idle: Mutex<Vec<Box<dyn Connection>>>,
 }
 
 impl Pool {
-    pub(super) fn new(driver: Box<dyn Driver>, limits: Limits) -> Self {
+    pub(super) fn new(driver: Box<dyn Driver>, limits: Limits, durability: Durability) -> Self {
         let (dialect, permits) = (driver.dialect(), Semaphore::new(limits.connections));
-        Self { driver, dialect, limits, permits, idle: Mutex::default() }
+        Self { driver, dialect, limits, durability, permits, idle: Mutex::default() }
     }
 
     pub(super) async fn session(&self) -> Result<Session<'_>, SqlError> {
@@ -42,7 +44,7 @@ impl Pool {
         let idle = lock(&self.idle).pop();
         let connection = match idle {
             Some(connection) => connection,
-            None => self.in_time(self.driver.connect()).await?,
+            None => self.driver.connect().await?,
         };
         Ok(Session { pool: self, connection, _permit })
     }
@@ -53,13 +55,7 @@ impl Pool {
 
     async fn statement<T>(&self, step: Pending<'_, T>) -> Result<T, SqlError> {
         // After a restart or a failover the other connections are stale too, and each would cost an attempt.
-        self.in_time(step).await.inspect_err(|_| lock(&self.idle).clear())
-    }
-
-    async fn in_time<T>(&self, step: Pending<'_, T>) -> Result<T, SqlError> {
-        let limit = self.limits.step();
-        let late = |_| SqlError::transient(format_args!("the database did not answer within {limit:?}"));
-        timeout(limit, step).await.map_err(late)?
+        in_time(self.limits.step(), step).await.inspect_err(|_| lock(&self.idle).clear())
     }
 }
 
@@ -83,8 +79,25 @@ impl<'p> Session<'p> {
         self.pool.statement(self.connection.query(statement, parameters)).await
     }
 
+    /// Succeeds only if the transaction is durable. If it has changed a row, so is all that it has read.
     pub(super) async fn commit(mut self) -> Result<(), SqlError> {
-        self.run(self.dialect().commit).await.map(|()| self.release())
+        let pool = self.pool;
+        let risks = pool.statement(self.connection.commit()).await?;
+        self.release();
+        pool.durability.check(&risks)
+    }
+
+    /// Fails if commits to these tables would not be durable.
+    pub(super) async fn review(&mut self, tables: &[String]) -> Result<(), SqlError> {
+        let risks = self.pool.statement(self.connection.review(tables)).await?;
+        for risk in &risks {
+            tracing::warn!("{risk}");
+        }
+        match self.pool.durability.check(&risks) {
+            // A replica is away. Each commit checks that again.
+            Err(error) if !error.is_permanent => Ok(()),
+            outcome => outcome,
+        }
     }
 
     pub(super) async fn roll_back(mut self) -> Result<(), SqlError> {

@@ -8,9 +8,12 @@
 //!
 //! A `BIGINT` holds the bits of a `u64`, so a very high one looks negative. Epochs are only compared in Rust.
 
+use std::hash::{BuildHasher as _, RandomState};
+
 use super::driver::{Dialect, Parameter, Row, SqlError};
 use super::pool::{Pool, Session};
 use crate::Epoch;
+use crate::persistence::journal::PAGE_STREAMS_MAX;
 use crate::persistence::{Change, Head, PAGE_EVENTS_MAX};
 
 /// The size of a snapshot's pieces, which is part of the format. It is that of the largest append.
@@ -22,9 +25,18 @@ const DELETE_EVENTS_MAX: u64 = 1_000;
 const HEAD_COLUMNS: [&str; 6] =
     ["fence_view", "fence_serial", "last_event", "last_in_snapshot", "last_deleted", "write_id"];
 
-/// Creates the tables that are missing.
-pub(super) async fn create(pool: &Pool, prefix: &str) -> Result<(), SqlError> {
+/// Creates the tables that are missing, and makes sure that the journal can work with them and with the server.
+pub(super) async fn set_up(pool: &Pool, prefix: &str) -> Result<(), SqlError> {
     let mut session = pool.session().await?;
+    create(&mut session, prefix).await?;
+    session.review(&["heads", "events", "snapshots"].map(|table| format!("{prefix}_{table}_v1"))).await?;
+    // It is not UTF-8, so no stream has this name. It is random, so members don't wait for each other.
+    let name = [&[0xff][..], &RandomState::new().hash_one(prefix).to_le_bytes()].concat();
+    Tables { session: &mut session, prefix, stream: Parameter::Bytes(&name) }.rehearse().await?;
+    session.roll_back().await
+}
+
+async fn create(session: &mut Session<'_>, prefix: &str) -> Result<(), SqlError> {
     let Dialect { name_type, data_type, table_options, .. } = session.dialect();
     let head = HEAD_COLUMNS.map(|name| format!("{name} BIGINT NOT NULL DEFAULT 0, ")).concat() + "PRIMARY KEY (stream)";
     let numbered = format!("number BIGINT NOT NULL, data {data_type} NOT NULL, PRIMARY KEY (stream, number)");
@@ -32,14 +44,13 @@ pub(super) async fn create(pool: &Pool, prefix: &str) -> Result<(), SqlError> {
         let table = format!("{prefix}_{table}_v1");
         let create = format!("CREATE TABLE {table} (stream {name_type} NOT NULL, {columns}){table_options}");
         // `IF NOT EXISTS` needs the permission to create, and in PostgreSQL it still fails when two members race.
-        if !exists(&mut session, &table).await?
+        if !exists(session, &table).await?
             && let Err(error) = session.run(&create).await
-            && !(error.is_permanent && exists(&mut session, &table).await?)
+            && !(error.is_permanent && exists(session, &table).await?)
         {
             return Err(error);
         }
     }
-    session.release();
     Ok(())
 }
 
@@ -71,14 +82,29 @@ impl<'a, 'p> Tables<'a, 'p> {
         self.session.query(statement, &parameters).await
     }
 
+    /// Runs each kind of statement, so that the server can object to it now.
+    async fn rehearse(&mut self) -> Result<(), SqlError> {
+        let (before, write_id) = self.lock_head().await?;
+        let head = Head { last: 1, snapshot: 1, deleted: 1, ..before };
+        self.insert("events", 1, &[b"event"]).await?;
+        self.events(0).await?;
+        self.change(Head { last: 1, ..before }, head, &Change::Snapshot(Vec::new())).await?;
+        self.snapshot(head).await?;
+        self.set_head(head, write_id).await
+    }
+
     /// Begins a transaction. Returns the head and the id of the last write.
     pub(super) async fn lock_head(&mut self) -> Result<(Head, u64), SqlError> {
         let (prefix, Dialect { begin, unless_present, .. }) = (self.prefix, self.session.dialect());
         self.session.run(begin).await?;
-        let select = format!("SELECT {} FROM {prefix}_heads_v1 WHERE stream = ? FOR UPDATE", HEAD_COLUMNS.join(", "));
+        let columns = HEAD_COLUMNS.join(", ");
+        let select = format!("SELECT {columns} FROM {prefix}_heads_v1 WHERE stream = ? FOR UPDATE");
         let mut rows = self.query(&select, &[]).await?;
         if rows.is_empty() {
-            self.query(&format!("INSERT INTO {prefix}_heads_v1 (stream) VALUES (?) {unless_present}"), &[]).await?;
+            let insert = format!(
+                "INSERT INTO {prefix}_heads_v1 ({columns}, stream) VALUES (0, 0, 0, 0, 0, 0, ?) {unless_present}"
+            );
+            self.query(&insert, &[]).await?;
             rows = self.query(&select, &[]).await?;
         }
         let numbers = rows.pop().and_then(|row| <[i64; 6]>::try_from(row.numbers).ok());
@@ -92,6 +118,13 @@ impl<'a, 'p> Tables<'a, 'p> {
             format!("UPDATE {}_heads_v1 SET {} = ? WHERE stream = ?", self.prefix, HEAD_COLUMNS.join(" = ?, "));
         let Head { fence, last, snapshot, deleted } = head;
         self.query(&update, &[fence.view, fence.serial, last, snapshot, deleted, write_id]).await.map(drop)
+    }
+
+    /// Writes the head again as it is, so that the commit has to wait for the disk and the replicas.
+    pub(super) async fn rewrite_head(&mut self, head: Head, write_id: u64) -> Result<(), SqlError> {
+        // MySQL doesn't log an update that changes nothing.
+        self.set_head(head, !write_id).await?;
+        self.set_head(head, write_id).await
     }
 
     pub(super) async fn change(&mut self, before: Head, after: Head, change: &Change) -> Result<(), SqlError> {
@@ -144,6 +177,16 @@ impl<'a, 'p> Tables<'a, 'p> {
             return Ok(None);
         }
         Err(SqlError::permanent(format_args!("rows of the snapshot are missing from {}_snapshots_v1", self.prefix)))
+    }
+
+    /// A page of the names of streams, from this stream's on.
+    pub(super) async fn names(&mut self) -> Result<Vec<String>, SqlError> {
+        let select = format!(
+            "SELECT stream FROM {}_heads_v1 WHERE stream >= ? ORDER BY stream LIMIT {PAGE_STREAMS_MAX}",
+            self.prefix
+        );
+        let names = self.query(&select, &[]).await?.into_iter().map(|row| String::from_utf8(row.data));
+        names.collect::<Result<_, _>>().map_err(|_| SqlError::permanent("the name of a stream is not UTF-8"))
     }
 
     /// A page of events. It ends before a gap.

@@ -1,0 +1,144 @@
+//! Rebuilds event-sourced state from a stream: from its snapshot if that can be read, and otherwise from the start.
+
+use super::error::PersistenceError;
+use super::journal::{Journal, Opened};
+use super::persistent::EventSourced;
+use super::stored::Stored;
+use super::versions::{UnknownFields, Versions};
+use crate::failure::caught;
+use crate::observer::{Progress, note_in_task};
+
+/// How this build reads its streams.
+pub(super) struct Replay<S: EventSourced> {
+    pub(super) states: Versions<S>,
+    pub(super) events: Versions<S::Event>,
+    /// Events that are left out, by stream and number.
+    pub(super) skipped: Vec<(String, u64)>,
+}
+
+/// How a state was rebuilt.
+pub(super) struct Replayed {
+    /// The number of the last event in the snapshot that it started from.
+    pub(super) snapshot: u64,
+    pub(super) has_skipped: bool,
+}
+
+impl<S: EventSourced> Replay<S> {
+    pub(super) fn new() -> Self {
+        Self { states: Versions::new(), events: Versions::new(), skipped: Vec::new() }
+    }
+
+    pub(super) fn check(&self) -> Result<(), PersistenceError> {
+        self.states.check().and(self.events.check())
+    }
+
+    /// Rebuilds the state of an actor.
+    pub(super) async fn open(
+        &self,
+        state: &mut S,
+        journal: &dyn Journal,
+        stream: &str,
+        opened: &Opened,
+    ) -> Result<Replayed, PersistenceError> {
+        // A field that the snapshot would lose may have been renamed, and the events then know better.
+        if opened.head.deleted == 0 && opened.head.snapshot > 0 && !self.states.is_declared() {
+            match self.run(state, journal, stream, opened, (UnknownFields::Refuse, UnknownFields::Ignore)).await {
+                Err(PersistenceError::Decode { .. } | PersistenceError::Apply { .. }) => {}
+                outcome => return outcome,
+            }
+        }
+        self.run(state, journal, stream, opened, (UnknownFields::Log, UnknownFields::Ignore)).await
+    }
+
+    /// Rebuilds a state only to see whether all of it can be read.
+    pub(super) async fn try_out(
+        &self,
+        journal: &dyn Journal,
+        stream: &str,
+        opened: &Opened,
+    ) -> Result<Replayed, PersistenceError> {
+        self.run(&mut S::default(), journal, stream, opened, (UnknownFields::Refuse, UnknownFields::Refuse)).await
+    }
+
+    async fn run(
+        &self,
+        state: &mut S,
+        journal: &dyn Journal,
+        stream: &str,
+        opened: &Opened,
+        (in_snapshot, in_events): (UnknownFields, UnknownFields),
+    ) -> Result<Replayed, PersistenceError> {
+        let last = opened.head.last;
+        let mut replayed = Replayed { snapshot: self.start(state, stream, opened, in_snapshot)?, has_skipped: false };
+        let mut applied = replayed.snapshot;
+        while applied < last {
+            let page = journal.read(stream, applied).await?;
+            note_in_task(Progress::Replayed);
+            if page.is_empty() {
+                return Err(PersistenceError::Missing(applied + 1));
+            }
+            for (number, bytes) in (applied + 1..=last).zip(page) {
+                if self.skipped.iter().any(|skipped| (&*skipped.0, skipped.1) == (stream, number)) {
+                    tracing::warn!(stream, number, "skipping a stored event");
+                    replayed.has_skipped = true;
+                } else {
+                    apply(state, stream, number, &self.events.decode(stream, number, &bytes, in_events)?)?;
+                }
+                applied = number;
+            }
+        }
+        Ok(replayed)
+    }
+
+    /// Sets the state to start from, and returns the number of its last event.
+    fn start(
+        &self,
+        state: &mut S,
+        stream: &str,
+        opened: &Opened,
+        unknown: UnknownFields,
+    ) -> Result<u64, PersistenceError> {
+        let head = opened.head;
+        match snapshot(&self.states, stream, opened, unknown) {
+            Ok(found) => *state = found,
+            Err(PersistenceError::Decode { number, problem }) if head.deleted > 0 => {
+                let problem =
+                    format!("{problem}; the events up to {} were deleted, so they can't replace it", head.deleted);
+                return Err(PersistenceError::Decode { number, problem });
+            }
+            Err(error) => {
+                tracing::warn!(stream, %error, "can't read the snapshot; replaying all events");
+                *state = S::default();
+                return Ok(0);
+            }
+        }
+        Ok(head.snapshot)
+    }
+}
+
+/// The state in a stream's snapshot, or the default if it never had one. The only error is `Decode`.
+pub(super) fn snapshot<S: Stored + Default>(
+    versions: &Versions<S>,
+    stream: &str,
+    opened: &Opened,
+    unknown: UnknownFields,
+) -> Result<S, PersistenceError> {
+    match (&opened.snapshot, opened.head.snapshot) {
+        (Some(bytes), number) => versions.decode(stream, number, bytes, unknown),
+        (None, 0) => Ok(S::default()),
+        (None, number) => Err(PersistenceError::Decode { number, problem: "the snapshot is missing".to_owned() }),
+    }
+}
+
+pub(super) fn apply<S: EventSourced>(
+    state: &mut S,
+    stream: &str,
+    number: u64,
+    event: &S::Event,
+) -> Result<(), PersistenceError> {
+    caught(|| state.apply(event)).map_err(|panic| PersistenceError::Apply {
+        stream: stream.to_owned(),
+        number,
+        problem: panic.to_string(),
+    })
+}

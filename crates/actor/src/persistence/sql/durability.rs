@@ -1,0 +1,66 @@
+//! Which settings of a server can lose an acknowledged write, and which of those are accepted.
+
+use super::driver::SqlError;
+
+/// What an acknowledged write of a [`SqlJournal`](super::SqlJournal) must survive.
+///
+/// [`connect`](super::SqlJournalBuilder::connect) refuses a server whose settings promise less, and logs a warning for
+/// each risk that is accepted. With MySQL and MariaDB, each commit is checked again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Durability {
+    /// All that [`Crash`](Self::Crash) does, and a loss of power. That also needs `fsync = on`, or
+    /// `innodb_flush_log_at_trx_commit = 1` and, with a binary log, `sync_binlog = 1`.
+    PowerLoss,
+    /// A crash of the database's process, and a failover to a synchronous replica. This refuses unlogged tables and
+    /// `innodb_flush_log_at_trx_commit = 0`. Writes fail while semi-synchronous replication is enabled but has fallen
+    /// back to asynchronous.
+    #[default]
+    Crash,
+    /// Whatever the server's settings give.
+    Any,
+}
+
+/// A setting that can lose a commit.
+#[derive(Clone)]
+pub(super) struct Risk {
+    /// A clause, such as "the server has fsync = off".
+    pub(super) cause: String,
+    pub(super) lost_in: Incident,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Incident {
+    PowerLoss,
+    Crash,
+    #[cfg_attr(not(feature = "mysql"), expect(dead_code, reason = "PostgreSQL never stops waiting by itself"))]
+    Failover,
+}
+
+impl Durability {
+    pub(super) fn check(self, risks: &[Risk]) -> Result<(), SqlError> {
+        let Some(risk) = risks.iter().find(|risk| !self.accepts(risk.lost_in)) else { return Ok(()) };
+        let message = format!("{risk}; change that, or accept the risk with `durability`");
+        // A replica may be back soon.
+        Err(SqlError { message, is_permanent: risk.lost_in != Incident::Failover })
+    }
+
+    fn accepts(self, incident: Incident) -> bool {
+        match self {
+            Self::PowerLoss => false,
+            Self::Crash => incident == Incident::PowerLoss,
+            Self::Any => true,
+        }
+    }
+}
+
+impl std::fmt::Display for Risk {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let incident = match self.lost_in {
+            Incident::PowerLoss => "a loss of power",
+            Incident::Crash => "a crash",
+            Incident::Failover => "a failover",
+        };
+        write!(f, "{}, so {incident} can lose committed writes", self.cause)
+    }
+}

@@ -1,0 +1,198 @@
+//! MySQL and MariaDB.
+//!
+//! The packets and the passwords' proofs are those of mysql_common. Its drivers are not used, because their TLS installs
+//! a provider of rustls for the whole process, or panics if it can't choose one.
+
+mod login;
+mod options;
+mod wire;
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use mysql_common::Value;
+
+use self::options::Options;
+use self::wire::Wire;
+use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError, in_time};
+use super::durability::{Incident, Risk};
+use super::settings::Settings;
+
+/// The largest append, with the longest name of a stream beside each event.
+const PACKET_BYTES_MIN: usize = 300 << 10;
+
+pub(super) struct MySql {
+    options: Options,
+    step: Duration,
+}
+
+impl MySql {
+    pub(super) fn new(settings: &Settings) -> Result<Self, SqlError> {
+        Ok(Self { options: Options::new(settings)?, step: settings.limits.step() })
+    }
+
+    async fn open(&self) -> Result<Box<dyn Connection>, SqlError> {
+        let mut wire = login::connect(&self.options).await?;
+        let seconds = self.step.as_secs();
+        // At the default level, locks on gaps would make neighbouring streams deadlock.
+        let setup = format!(
+            "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; \
+             SET SESSION autocommit = 1, completion_type = 0, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', \
+             sql_select_limit = 18446744073709551615, innodb_lock_wait_timeout = {seconds}, \
+             net_read_timeout = {seconds}, net_write_timeout = {seconds}; \
+             SHOW GLOBAL VARIABLES WHERE Variable_name IN \
+             ('read_only', 'max_allowed_packet', 'rpl_semi_sync_master_enabled', 'rpl_semi_sync_source_enabled')"
+        );
+        let mut semi_sync = None;
+        for [name, value] in wire.texts(&setup).await? {
+            match &*name {
+                "read_only" if value != "OFF" => {
+                    return Err(SqlError::transient("the server has read_only set; connect to the primary"));
+                }
+                "max_allowed_packet" if value.parse().is_ok_and(|bytes: usize| bytes < PACKET_BYTES_MIN) => {
+                    return Err(SqlError::permanent(format_args!(
+                        "the server's max_allowed_packet is {value}, but must be at least {PACKET_BYTES_MIN}"
+                    )));
+                }
+                "rpl_semi_sync_master_enabled" | "rpl_semi_sync_source_enabled" => {
+                    let prefix = name.trim_end_matches("_enabled").to_owned();
+                    semi_sync = Some(SemiSync { prefix, was_enabled: value != "OFF" });
+                }
+                _ => {}
+            }
+        }
+        let prepared_max = self.options.prepared_max;
+        Ok(Box::new(Connected { wire, prepared: HashMap::new(), prepared_max, semi_sync }))
+    }
+}
+
+impl Driver for MySql {
+    fn dialect(&self) -> Dialect {
+        Dialect {
+            name_type: "VARBINARY(512)",
+            data_type: "MEDIUMBLOB",
+            table_options: " ENGINE = InnoDB",
+            unless_present: "ON DUPLICATE KEY UPDATE write_id = write_id",
+            // MySQL has no timeout for idle transactions, only this one for idle connections.
+            begin: format!("SET SESSION wait_timeout = {}; START TRANSACTION", self.step.as_secs()),
+            roll_back: "ROLLBACK; SET SESSION wait_timeout = DEFAULT",
+        }
+    }
+
+    fn connect(&self) -> Pending<'_, Box<dyn Connection>> {
+        Box::pin(in_time(self.step, self.open()))
+    }
+}
+
+struct Connected {
+    wire: Wire,
+    /// The server's ids of statements.
+    prepared: HashMap<String, u32>,
+    prepared_max: usize,
+    /// `None` if the server lacks the plugin.
+    semi_sync: Option<SemiSync>,
+}
+
+struct SemiSync {
+    /// What the names of its variables start with.
+    prefix: String,
+    was_enabled: bool,
+}
+
+impl Connected {
+    /// Runs statements, and then finds the risks that the server's settings have at that moment.
+    async fn risks_after(&mut self, statements: &str) -> Result<Vec<Risk>, SqlError> {
+        let enabled = self.semi_sync.as_ref().map_or("0".to_owned(), |it| format!("@@{}_enabled + 0", it.prefix));
+        let select = format!("SELECT @@innodb_flush_log_at_trx_commit, IF(@@log_bin, @@sync_binlog, 1), {enabled}");
+        // A session that is killed while it waits for a replica reports success, but skips the remaining statements.
+        let Some([flush, sync_binlog, enabled]) = self.wire.texts(&format!("{statements}{select}")).await?.pop() else {
+            return Err(SqlError::transient("the commit was interrupted, and may not have reached a replica"));
+        };
+        let mut risks = Vec::new();
+        if !matches!(&*flush, "1" | "3") {
+            let lost_in = if flush == "0" { Incident::Crash } else { Incident::PowerLoss };
+            risks.push(Risk { cause: format!("the server has innodb_flush_log_at_trx_commit = {flush}"), lost_in });
+        }
+        if sync_binlog != "1" {
+            let cause = format!("the server has sync_binlog = {sync_binlog}");
+            risks.push(Risk { cause, lost_in: Incident::PowerLoss });
+        }
+        if let Some(cause) = self.semi_sync_failure(enabled != "0").await? {
+            risks.push(Risk { cause: format!("semi-synchronous replication {cause}"), lost_in: Incident::Failover });
+        }
+        Ok(risks)
+    }
+
+    /// Why the last commit may have ended without a replica's acknowledgement.
+    async fn semi_sync_failure(&mut self, is_enabled: bool) -> Result<Option<&'static str>, SqlError> {
+        let Some(SemiSync { prefix, was_enabled }) = &mut self.semi_sync else { return Ok(None) };
+        let was_enabled = std::mem::replace(was_enabled, is_enabled);
+        if !is_enabled {
+            return Ok(was_enabled.then_some("has just been disabled"));
+        }
+        // After a fallback, the status is only on again once a replica has caught up.
+        let show = format!("SHOW GLOBAL STATUS WHERE Variable_name IN ('{prefix}_status', '{prefix}_clients')");
+        let is_off = self.wire.texts(&show).await?.iter().any(|[_, value]| value == "OFF" || value == "0");
+        Ok(is_off.then_some("is enabled, but no replica acknowledges commits"))
+    }
+}
+
+impl Connection for Connected {
+    fn run<'a>(&'a mut self, script: &'a str) -> Pending<'a, ()> {
+        Box::pin(async { self.wire.run(script).await.map(drop) })
+    }
+
+    fn query<'a>(&'a mut self, statement: &'a str, parameters: &'a [Parameter<'a>]) -> Pending<'a, Vec<Row>> {
+        let parameters = Vec::from_iter(parameters.iter().map(|parameter| match *parameter {
+            Parameter::Number(number) => Value::Int(number),
+            Parameter::Bytes(bytes) => Value::Bytes(bytes.to_vec()),
+        }));
+        Box::pin(async move {
+            let known = self.prepared.get(statement).copied();
+            let id = match known {
+                Some(id) => id,
+                None => self.wire.prepare(statement).await?,
+            };
+            let rows = self.wire.execute(id, &parameters).await?;
+            match known {
+                Some(_) => {}
+                None if self.prepared.len() < self.prepared_max => _ = self.prepared.insert(statement.to_owned(), id),
+                None => self.wire.close_statement(id).await?,
+            }
+            rows.into_iter().map(row).collect()
+        })
+    }
+
+    fn commit(&mut self) -> Pending<'_, Vec<Risk>> {
+        Box::pin(self.risks_after("COMMIT; SET SESSION wait_timeout = DEFAULT; "))
+    }
+
+    fn review<'a>(&'a mut self, tables: &'a [String]) -> Pending<'a, Vec<Risk>> {
+        Box::pin(async move {
+            let select = format!(
+                "SELECT table_name, engine FROM information_schema.tables \
+                 WHERE table_schema = DATABASE() AND table_name IN ('{}') \
+                 AND engine NOT IN (SELECT engine FROM information_schema.engines WHERE transactions = 'YES')",
+                tables.join("', '")
+            );
+            if let Some([table, engine]) = self.wire.texts(&select).await?.pop() {
+                return Err(SqlError::permanent(format_args!(
+                    "{table} uses the engine {engine}, which has no transactions; convert it to InnoDB"
+                )));
+            }
+            self.risks_after("").await
+        })
+    }
+}
+
+fn row(values: Vec<Value>) -> Result<Row, SqlError> {
+    let mut row = Row::default();
+    for value in values {
+        match value {
+            Value::Int(number) => row.numbers.push(number),
+            Value::Bytes(data) => row.data = data,
+            _ => return Err(SqlError::permanent("a column of the journal has an unexpected type")),
+        }
+    }
+    Ok(row)
+}

@@ -1,0 +1,166 @@
+//! The `ssl` keywords of libpq. Their files are read for each connection, so they can be replaced while the program runs.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use quorate_tls::{OwnCertificate, files};
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, SupportedProtocolVersion};
+
+use super::conninfo::Conninfo;
+use super::defaults;
+use crate::persistence::sql::driver::SqlError;
+use crate::persistence::sql::settings::Settings;
+use crate::persistence::sql::tls::{Issuers, Verifier};
+
+/// The values of `sslmode`, from the weakest to the strongest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Mode {
+    Disable,
+    Allow,
+    Prefer,
+    Require,
+    VerifyCa,
+    VerifyFull,
+}
+
+pub(super) struct Ssl {
+    pub(super) mode: Mode,
+    /// Whether TLS starts without asking the server.
+    pub(super) is_direct: bool,
+    /// Whether the program itself has required TLS, which a Unix socket doesn't have.
+    pub(super) is_forced: bool,
+    has_sni: bool,
+    versions: Vec<&'static SupportedProtocolVersion>,
+    /// If this is set, `root_file` is not used.
+    issuers: Option<Issuers>,
+    root_file: Option<PathBuf>,
+    /// If this is set, `own_files` are not used.
+    own: Option<OwnCertificate>,
+    /// The certificate and its key.
+    own_files: Option<(PathBuf, PathBuf)>,
+}
+
+impl Ssl {
+    pub(super) fn new(conninfo: &Conninfo, settings: &Settings) -> Result<Self, SqlError> {
+        let mode = mode(conninfo, settings)?;
+        let is_direct = conninfo.choice("sslnegotiation", &["postgres", "direct"])? == Some("direct");
+        if is_direct && mode < Mode::Require {
+            return Err(conninfo.refuse("sslnegotiation", "can only be direct with sslmode=require or stronger"));
+        }
+        if settings.identity.is_some() && conninfo.explicit("sslcert").is_some() {
+            return Err(conninfo.refuse("sslcert", "conflicts with `client_certificate`"));
+        }
+        let file = |keyword, name| defaults::file(conninfo, keyword, &format!(".postgresql/{name}"));
+        if mode != Mode::Disable {
+            refuse_revocation_lists(conninfo, settings)?;
+        }
+        let sends_own = conninfo.choice("sslcertmode", &["allow", "disable"])? != Some("disable");
+        let system_roots = || Issuers::Roots(Arc::new(files::machine_roots().0));
+        Ok(Self {
+            mode,
+            is_direct,
+            is_forced: settings.ca.is_some(),
+            has_sni: conninfo.get("sslsni").is_none_or(|value| value.starts_with('1')),
+            versions: versions(conninfo)?,
+            issuers: settings.issuers()?.or_else(|| (conninfo.get("sslrootcert") == Some("system")).then(system_roots)),
+            root_file: file("sslrootcert", "root.crt"),
+            own: settings.own_certificate()?.filter(|_| sends_own),
+            own_files: file("sslcert", "postgresql.crt").zip(file("sslkey", "postgresql.key")).filter(|_| sends_own),
+        })
+    }
+
+    /// `host` is empty if only `hostaddr` was given.
+    pub(super) fn config(&self, host: &str) -> Result<ClientConfig, SqlError> {
+        let host = (self.mode == Mode::VerifyFull).then(|| host.to_owned());
+        if host.as_deref() == Some("") {
+            return Err(SqlError::permanent("sslmode=verify-full needs a host beside hostaddr"));
+        }
+        let verifier = Verifier { issuers: self.issuers()?, host };
+        let mut config = verifier.into_config(&self.versions, self.own_certificate()?.as_ref())?;
+        config.enable_sni = self.has_sni;
+        config.alpn_protocols = vec![b"postgresql".to_vec()];
+        Ok(config)
+    }
+
+    /// If the file of roots exists, it is used in every mode.
+    fn issuers(&self) -> Result<Issuers, SqlError> {
+        match (&self.issuers, self.root_file.as_deref()) {
+            (Some(issuers), _) => Ok(issuers.clone()),
+            (None, Some(path)) if path.exists() => {
+                Ok(Issuers::Roots(Arc::new(files::roots(Some(path), None).map_err(SqlError::permanent)?)))
+            }
+            (None, _) if self.mode < Mode::VerifyCa => Ok(Issuers::Anybody),
+            (None, path) => Err(SqlError::permanent(format_args!(
+                "the file of root certificates {} does not exist; set sslrootcert to a file or to `system`",
+                path.unwrap_or(Path::new("~/.postgresql/root.crt")).display()
+            ))),
+        }
+    }
+
+    fn own_certificate(&self) -> Result<Option<OwnCertificate>, SqlError> {
+        let files = self.own_files.as_ref().filter(|(certificate, _)| self.own.is_none() && certificate.exists());
+        let Some((certificate, key)) = files else { return Ok(self.own.clone()) };
+        #[cfg(unix)]
+        check_permissions(key)?;
+        files::own_certificate(certificate, key).map(Some).map_err(SqlError::permanent)
+    }
+}
+
+fn mode(conninfo: &Conninfo, settings: &Settings) -> Result<Mode, SqlError> {
+    const NAMES: [&str; 6] = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
+    const MODES: [Mode; 6] =
+        [Mode::Disable, Mode::Allow, Mode::Prefer, Mode::Require, Mode::VerifyCa, Mode::VerifyFull];
+    let name = conninfo.choice("sslmode", &NAMES)?;
+    let mode = NAMES.into_iter().zip(MODES).find(|(known, _)| name == Some(known)).map(|(_, mode)| mode);
+    if settings.ca.is_some() {
+        if conninfo.explicit("sslrootcert").is_some() {
+            return Err(conninfo.refuse("sslrootcert", "conflicts with `tls`"));
+        }
+        // The program's own setting goes before the environment.
+        return match mode.filter(|_| conninfo.explicit("sslmode").is_some()) {
+            Some(Mode::Disable) => Err(SqlError::permanent("`tls` conflicts with sslmode=disable")),
+            Some(Mode::VerifyCa) => Ok(Mode::VerifyCa),
+            _ => Ok(Mode::VerifyFull),
+        };
+    }
+    match (conninfo.get("sslrootcert"), mode) {
+        (Some("system"), None | Some(Mode::VerifyFull)) => Ok(Mode::VerifyFull),
+        (Some("system"), _) => Err(conninfo.refuse("sslmode", "must be verify-full with sslrootcert=system")),
+        _ => Ok(mode.unwrap_or(Mode::Prefer)),
+    }
+}
+
+/// Ignoring them would accept a server that psql turns away. It reads them whenever it has a file of roots.
+fn refuse_revocation_lists(conninfo: &Conninfo, settings: &Settings) -> Result<(), SqlError> {
+    if let Some(keyword) = ["sslcrl", "sslcrldir"].into_iter().find(|keyword| conninfo.get(keyword).is_some()) {
+        return Err(conninfo.refuse(keyword, "is not supported"));
+    }
+    let existing = |keyword, in_home| defaults::file(conninfo, keyword, in_home).filter(|path| path.exists());
+    let has_root_file = settings.ca.is_none() && existing("sslrootcert", ".postgresql/root.crt").is_some();
+    match existing("sslcrl", ".postgresql/root.crl").filter(|_| has_root_file) {
+        Some(path) => Err(conninfo.refuse("sslcrl", format_args!("is not supported, but {} exists", path.display()))),
+        None => Ok(()),
+    }
+}
+
+fn versions(conninfo: &Conninfo) -> Result<Vec<&'static SupportedProtocolVersion>, SqlError> {
+    let min = conninfo.choice("ssl_min_protocol_version", &["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"])?;
+    match (min, conninfo.choice("ssl_max_protocol_version", &["TLSv1.2", "TLSv1.3"])?) {
+        (Some("TLSv1.3"), Some("TLSv1.2")) => Err(conninfo.refuse("ssl_max_protocol_version", "is below the minimum")),
+        (Some("TLSv1.3"), _) => Ok(vec![&TLS13]),
+        (_, Some("TLSv1.2")) => Ok(vec![&TLS12]),
+        _ => Ok(vec![&TLS13, &TLS12]),
+    }
+}
+
+/// Only its owner may have access to a key. If that is root, its group may also read it.
+#[cfg(unix)]
+fn check_permissions(key: &Path) -> Result<(), SqlError> {
+    use std::os::unix::fs::MetadataExt as _;
+    let is_open = key.metadata().is_ok_and(|file| file.mode() & if file.uid() == 0 { 0o037 } else { 0o077 } != 0);
+    if is_open {
+        return Err(SqlError::permanent(format_args!("others can access {}; run chmod 0600 on it", key.display())));
+    }
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! The version of a stored value, and the migrations from other versions.
+//!
+//! ```text
+//! version 1     the value's bytes
+//! any other     c1 'v' 'e' 'r' 's' 'i' 'o' 'n'    the version, u32 big-endian    the value's bytes
+//! ```
+//!
+//! A release without versions finds neither JSON nor an extended form that it knows, so it fails instead of misreading.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+
+use super::error::PersistenceError;
+use super::stored::Stored;
+use crate::failure::caught;
+
+const MARK: &[u8; 8] = b"\xc1version";
+
+/// The version of values that were stored without one.
+const FIRST: u32 = 1;
+
+type Problem = Box<dyn Error + Send + Sync>;
+type Migration<T> = Box<dyn Fn(&[u8]) -> Result<T, Problem> + Send + Sync>;
+
+/// What happens to stored fields that the type doesn't have, and that the next write would drop.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum UnknownFields {
+    Ignore,
+    Log,
+    Refuse,
+}
+
+pub(super) struct Versions<T> {
+    /// `None` until the program declares one.
+    current: Option<u32>,
+    migrations: BTreeMap<u32, Migration<T>>,
+}
+
+impl<T: Stored> Versions<T> {
+    pub(super) fn new() -> Self {
+        Self { current: None, migrations: BTreeMap::new() }
+    }
+
+    pub(super) fn declare(&mut self, version: u32) {
+        self.current = Some(version);
+    }
+
+    pub(super) fn add<Old: Stored>(&mut self, from: u32, migrate: impl Fn(Old) -> T + Send + Sync + 'static) {
+        self.migrations.insert(from, Box::new(move |bytes| Old::from_bytes(bytes).map(&migrate)));
+    }
+
+    pub(super) fn is_declared(&self) -> bool {
+        self.current.is_some()
+    }
+
+    fn current(&self) -> u32 {
+        self.current.unwrap_or(FIRST)
+    }
+
+    /// Fails if a migration could never run.
+    pub(super) fn check(&self) -> Result<(), PersistenceError> {
+        let current = self.current();
+        if self.migrations.contains_key(&current) { Err(PersistenceError::NeedlessMigration(current)) } else { Ok(()) }
+    }
+
+    /// The bytes of a value, and the value as a replay will see it.
+    ///
+    /// A value that can be written but not read would block its stream for ever.
+    pub(super) fn encode(&self, value: &T) -> Result<(Vec<u8>, T), PersistenceError> {
+        let (bytes, copy) = value.to_bytes_and_back().map_err(|error| PersistenceError::Encode(error.to_string()))?;
+        // A format of the user's own may start with the mark.
+        if self.current() == FIRST && !bytes.starts_with(MARK) {
+            return Ok((bytes, copy));
+        }
+        Ok(([MARK, &self.current().to_be_bytes()[..], &bytes].concat(), copy))
+    }
+
+    /// Reads what is stored at a number. With a declared version, unknown fields are always refused.
+    pub(super) fn decode(
+        &self,
+        stream: &str,
+        number: u64,
+        bytes: &[u8],
+        unknown: UnknownFields,
+    ) -> Result<T, PersistenceError> {
+        let marked = bytes.strip_prefix(MARK).and_then(<[u8]>::split_first_chunk);
+        let (version, bytes) = marked.map_or((FIRST, bytes), |(version, rest)| (u32::from_be_bytes(*version), rest));
+        let current = self.current();
+        let decoded = caught(|| match self.migrations.get(&version) {
+            Some(migrate) => migrate(bytes),
+            None if version != current => {
+                Err(format!("it has version {version}, and this build has {current} and no migration from {version}")
+                    .into())
+            }
+            None => read(stream, bytes, if self.current.is_some() { UnknownFields::Refuse } else { unknown }),
+        });
+        let decoded = decoded.unwrap_or_else(|panic| Err(panic.to_string().into()));
+        decoded.map_err(|problem| PersistenceError::Decode { number, problem: problem.to_string() })
+    }
+}
+
+fn read<T: Stored>(stream: &str, bytes: &[u8], unknown: UnknownFields) -> Result<T, Problem> {
+    if unknown == UnknownFields::Ignore {
+        return T::from_bytes(bytes);
+    }
+    let (value, mut fields) = T::from_bytes_with_unknown_fields(bytes)?;
+    if !fields.is_empty() {
+        // A type may write fields that it doesn't read, such as a tag.
+        let (_, written_only) = T::from_bytes_with_unknown_fields(&value.to_bytes()?)?;
+        fields = BTreeSet::difference(&fields, &written_only).cloned().collect();
+    }
+    match unknown {
+        _ if fields.is_empty() => {}
+        UnknownFields::Refuse => {
+            return Err(format!("its fields {fields:?} would be lost; give them an alias, or add a migration").into());
+        }
+        _ => tracing::warn!(stream, ?fields, "the stored state has fields that this build drops"),
+    }
+    Ok(value)
+}

@@ -1,0 +1,118 @@
+"""Servers as people set them up: their settings, their logins, and a connection pooler."""
+
+import contextlib
+import subprocess
+
+from databases import AS_POSTGRES, Database, MySql
+from server import ACCEPTANCE, free_port
+from shell import Findings, Journal, wait_for
+
+
+def outcome(program: str, url: str, prefix: str, durability: str = "default") -> str:
+    """That of connecting, and then of a write."""
+    with Journal(program, url, prefix, durability=durability) as journal:
+        if journal.connected != "ok":
+            return journal.connected
+        last = journal.call("open stream").removeprefix("ok ")
+        written = journal.call(f"append stream {last}") if last.isdigit() else last
+        return "ok" if written.startswith("ok") else f"connected, and then {written}"
+
+
+def postgres_settings(program: str, database: Database) -> None:
+    url = database.url()
+    with Findings() as findings:
+        findings.expect("fsync", outcome(program, url, "risky"), "ok")
+        findings.expect("fsync", outcome(program, url, "risky", "power-loss"), "error fsync = off")
+        for change, undo, wanted in [
+            ("ALTER TABLE risky_events_v1 SET UNLOGGED", "ALTER TABLE risky_events_v1 SET LOGGED", "risky_events_v1 is unlogged"),
+            ("ALTER USER shop SET default_transaction_read_only = on", "ALTER USER shop RESET ALL", "read-only"),
+            ("REVOKE DELETE ON risky_events_v1 FROM shop", "GRANT DELETE ON risky_events_v1 TO shop", "permission denied"),
+        ]:
+            database.sql(f"\\connect shop\n{change}")
+            findings.expect(change, outcome(program, url, "risky"), f"error {wanted}")
+            database.sql(f"\\connect shop\n{undo}")
+
+
+def mysql_settings(program: str, database: Database) -> None:
+    url, flush = database.url(), "innodb_flush_log_at_trx_commit"
+    database.options += ("--log-bin=log", "--sync-binlog=1", "--server-id=1")
+    database.kill()
+    database.start()
+    with Findings() as findings:
+        for name, value, durability, wanted in [
+            (flush, "1", "power-loss", "ok"),
+            (flush, "0", "default", f"error {flush} = 0"),
+            (flush, "0", "any", "ok"),
+            (flush, "2", "default", "ok"),
+            (flush, "2", "power-loss", f"error {flush} = 2"),
+            ("sync_binlog", "0", "power-loss", "error sync_binlog = 0"),
+            ("binlog_format", "STATEMENT", "any", "error BINLOG_FORMAT = STATEMENT"),
+            ("max_allowed_packet", "65536", "any", "error max_allowed_packet"),
+            ("max_prepared_stmt_count", "0", "any", "error max_prepared_stmt_count"),
+            ("read_only", "1", "any", "error read_only"),
+        ]:
+            before = database.sql(f"SELECT @@global.{name}")
+            database.sql(f"SET GLOBAL {name} = {value}")
+            findings.expect(f"{name} = {value}", outcome(program, url, "risky", durability), wanted)
+            database.sql(f"SET GLOBAL {name} = {before}")
+
+        with Journal(program, url, "risky") as journal:
+            database.sql(f"SET GLOBAL {flush} = 0")
+            findings.expect("a later change", journal.call("append later 0"), f"error {flush} = 0")
+            database.sql(f"SET GLOBAL {flush} = 1")
+        database.sql("ALTER TABLE shop.risky_snapshots_v1 ENGINE = MyISAM")
+        findings.expect("MyISAM", outcome(program, url, "risky", "any"), "error risky_snapshots_v1 uses the engine MyISAM")
+
+
+def mysql_logins(program: str, database: Database) -> None:
+    if isinstance(database, MySql):
+        users = {name: f"WITH {name}_password BY 'p@ss'" for name in ("caching_sha2", "sha256")}
+    else:
+        database.sql("INSTALL SONAME 'auth_ed25519'")
+        users = {"ed25519": "VIA ed25519 USING PASSWORD('p@ss')"}
+        users["either"] = "VIA ed25519 USING PASSWORD('different') OR mysql_native_password USING PASSWORD('p@ss')"
+    with Findings() as findings:
+        for user, method in users.items():
+            database.sql(f"CREATE USER {user} IDENTIFIED {method}; GRANT ALL ON shop.* TO {user}")
+            for query in ("", "?require_ssl=true&verify_ca=false"):
+                url = database.url(user) + query
+                # This empties the cache of caching_sha2_password, which the second login uses.
+                database.sql("FLUSH PRIVILEGES")
+                findings.expect(url, outcome(program, url, "logins"), "ok")
+                findings.expect(url, outcome(program, url, "logins"), "ok")
+                findings.expect(url, outcome(program, url.replace("p%40ss", "guess"), "logins"), "error Access denied")
+        for query, wanted in [
+            (f"socket={database.home}/socket", "ok"),
+            ("compression=fast&stmt_cache_size=0&tcp_nodelay=true&tcp_keepalive=5000&wait_timeout=60", "ok"),
+            ("require_ssl=true", "error certificate"),
+            ("pool_max=20", "error connections_max"),
+            ("colour=red", "error colour"),
+        ]:
+            findings.expect(query, outcome(program, f"{database.url()}?{query}", "logins"), wanted)
+
+
+def pgbouncer(program: str, database: Database) -> None:
+    """Several processes share one connection to the server, a transaction at a time."""
+    database.run(str(ACCEPTANCE / "lib/install"), "pgbouncer")
+    port, server = free_port(), f"host=127.0.0.1 port={database.port} dbname=shop pool_size=1"
+    (database.home / "users").write_text('"shop" "p@ss"\n')
+    (database.home / "pgbouncer.ini").write_text(
+        f"[databases]\nshop = {server} pool_mode=transaction\nstatements = {server} pool_mode=statement\n"
+        f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = plain\nauth_file = users\n"
+    )
+    url = database.url().replace(str(database.port), str(port))
+    with contextlib.ExitStack() as stack, Findings() as findings:
+        command = [*AS_POSTGRES, "/usr/sbin/pgbouncer", "--quiet", "pgbouncer.ini"]
+        stack.callback(stack.enter_context(subprocess.Popen(command, cwd=database.home)).kill)
+        probe = [database.client[0], "-Xw", url, "-c", "SELECT"]
+        wait_for("PgBouncer", lambda: not subprocess.run(probe, capture_output=True, check=False).returncode)
+        journals = [stack.enter_context(Journal(program, url, "pooled")) for _ in range(3)]
+        for last in range(3):
+            for stream, journal in enumerate(journals):
+                journal.send(f"append {stream} {last}")
+            for journal in journals:
+                findings.expect("append", journal.answer(), f"ok {last + 1}")
+        for journal in journals:
+            findings.expect("read", journal.call("read 0"), "ok 3")
+        statements = url.removesuffix("shop") + "statements"
+        findings.expect("statement mode", outcome(program, statements, "pooled"), "error statement pooling")
