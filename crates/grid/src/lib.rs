@@ -14,7 +14,7 @@
 //! | use all cores | [`ParallelRunner`] | |
 //! | divide states by key | [`Contact::partition`] | |
 //! | run inner systems as actors, with streams and async links | `actors`, `flow` | `actors` |
-//! | work with event time, windows and timers | [`guide::streams`], [`time`] | |
+//! | work with event time, windows, joins and timers | [`guide::streams`], [`time`] | |
 //! | read and write files and Kafka | [`guide::connectors`], `connect` | `files`, `kafka` |
 //! | spread a system over hosts | `hosts` | `hosts` |
 //! | change stored states, or keep large ones | `guide::states`, [`StateMap`] | `hosts` |

@@ -1,6 +1,7 @@
 //! Links as they run. Each is compiled for its closure and its types, so a signal or a lane costs one indirect call.
 
 mod forks;
+pub(crate) mod parts;
 mod steps;
 mod writer;
 

@@ -6,6 +6,7 @@ use std::{fmt, mem, panic};
 
 use self::throttle::Throttle;
 use crate::engine::{Alone, BATCH_LEN_MIN, Batch, Machine, Pipeline, Run, Surroundings};
+use crate::picture::Gauges;
 use crate::schema::ROOT;
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::slots::Signal;
@@ -108,6 +109,11 @@ impl Runner {
     /// How many signals each contact has had, in the order of the [schema](crate::schema::Schema::contacts).
     pub fn counts(&self) -> &[u64] {
         self.machine.counts()
+    }
+
+    /// Its watermarks.
+    pub fn gauges(&self) -> Gauges {
+        Gauges { watermarks: self.machine.watermarks(|_| true).collect(), ..Gauges::default() }
     }
 
     /// How many of the [counted](Self::counts) signals went in batches, where each costs a fraction.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 pub(crate) use self::plan::Plan;
 use crate::codec::Codecs;
 use crate::link::{AnyState, Blueprint};
+use crate::picture::Watermark;
 use crate::schema::{LinkKind, Role, Schema, type_name};
 use crate::signals::{Port, Signals};
 use crate::slots::{AnySlots, Owner};
@@ -39,12 +40,16 @@ pub(crate) struct Code {
     pub(crate) links: Vec<Blueprint>,
     pub(crate) states: Vec<Box<dyn Fn() -> AnyState + Send + Sync>>,
     pub(crate) codecs: Codecs,
+    /// The positions of the states that have a watermark.
+    pub(crate) gauges: Vec<(usize, ReadWatermark)>,
     /// A lower limit for the results of one signal, in tests.
     #[cfg(feature = "hosts")]
     pub(crate) item_bytes_max: Option<usize>,
     /// The system of each `for_each` and `inspect`. Labels can be changed, so they don't show this.
     pub(crate) systems_with_effects: Vec<usize>,
 }
+
+type ReadWatermark = Box<dyn Fn(&AnyState) -> Watermark + Send + Sync>;
 
 type NewSlots = fn(&Owner, usize) -> Arc<dyn AnySlots>;
 

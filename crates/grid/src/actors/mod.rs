@@ -53,6 +53,7 @@ use quorate_actor::{Address, Reason, SpawnError, System};
 
 pub use self::monitor::{Load, Monitor};
 use self::worker::{Caller, Message, Setup};
+use crate::connect::Lags;
 use crate::flow::{self, ErrorKind, Feed, FlowError, Inlet, Outlet};
 use crate::schema::{ROOT, Schema};
 use crate::system::StaticSystem;
@@ -144,7 +145,7 @@ impl Actors {
         let (schema, spawner) = (self.system.schema(), actors.clone());
         let mut setup = Setup::new(&self.system, &self.name, self.tops()?, self.window);
         setup.quotes_signals = self.quotes_signals;
-        let (inlet, outlet, feed) = flow::boundary(&self.system, self.window, move |task| {
+        let (inlet, outlet, feed) = flow::boundary(&self.system, self.window, Lags::default(), move |task| {
             spawner.spawn_task(task);
         });
         let monitor = Monitor::new(&self.system, &setup.tops, feed.clone());

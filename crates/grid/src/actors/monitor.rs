@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use crate::flow::{Feed, Queued};
 use crate::lock;
-use crate::picture::Counters;
+use crate::picture::{Counters, Gauges, Watermark};
 use crate::schema::ROOT;
 use crate::system::StaticSystem;
 
@@ -43,6 +43,7 @@ pub(super) struct Report {
     pub(super) load: Load,
     /// For each system that it calls, the calls without an answer.
     pub(super) queues: Vec<(usize, usize)>,
+    pub(super) watermarks: Vec<(String, Watermark)>,
 }
 
 impl Monitor {
@@ -50,8 +51,8 @@ impl Monitor {
         let schema = system.schema();
         let gauge = |top: &usize| {
             let load = Load { path: schema.systems[*top].path.clone(), ..Load::default() };
-            let report =
-                Report { counts: vec![0; schema.contacts.len()], mean_tick_seconds: None, load, queues: Vec::new() };
+            let (counts, (queues, watermarks)) = (vec![0; schema.contacts.len()], Default::default());
+            let report = Report { counts, mean_tick_seconds: None, load, queues, watermarks };
             (*top, Arc::new(Mutex::new(report)))
         };
         Self { feed, system: system.clone(), gauges: tops.iter().map(gauge).collect() }
@@ -88,6 +89,12 @@ impl Monitor {
             counters.systems.entry(schema.systems[*top].path.clone()).or_default().queue_len = Some(len);
         }
         counters
+    }
+
+    /// The watermarks of the actors that have worked, and the lags of the pipelines that feed the flow.
+    pub fn gauges(&self) -> Gauges {
+        let watermarks = self.gauges.iter().flat_map(|(_, gauge)| lock(gauge).watermarks.clone()).collect();
+        Gauges { watermarks, sources: self.feed.lags().all() }
     }
 
     /// The load of each actor, the outermost first.

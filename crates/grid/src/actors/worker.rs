@@ -92,6 +92,7 @@ impl Setup {
             Worker {
                 stage: Stage::new(machine, top, &setup.tops),
                 top,
+                tops: setup.tops.clone(),
                 window: setup.window,
                 caller: None,
                 inputs: Inputs::new(is_copied),
@@ -108,6 +109,8 @@ impl Setup {
 struct Worker {
     stage: Stage,
     top: usize,
+    /// The systems that have an actor.
+    tops: Arc<[usize]>,
     window: usize,
     /// It is always the same one.
     caller: Option<Caller>,
@@ -246,6 +249,9 @@ impl Worker {
         report.load.calls_waiting = self.callees.iter().map(|callee| callee.waiting.len()).sum();
         report.queues.clear();
         report.queues.extend(self.callees.iter().map(|it| (it.system, it.sent.len() + it.waiting.len())));
+        let schema = self.stage.machine.system().schema();
+        let is_own = |system| schema.outwards(system).find(|it| self.tops.contains(it)) == Some(self.top);
+        report.watermarks = self.stage.machine.watermarks(is_own).collect();
     }
 }
 

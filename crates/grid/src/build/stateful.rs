@@ -1,9 +1,13 @@
 //! The usual ways to read and change a state. Each is one link.
 
 use std::mem;
+use std::sync::Mutex;
 
 use super::{Builder, Contact, State};
 use crate::check::{Fault, Problem};
+use crate::link::AnyState;
+use crate::lock;
+use crate::picture::Watermark;
 use crate::value::Value;
 
 impl<'b, T: Value> Contact<'b, T> {
@@ -67,6 +71,16 @@ impl<'b, T: Value> Contact<'b, T> {
             (new != *state).then(|| (mem::replace(state, new.clone()), new))
         };
         self.filter_map_with(state, step).labelled("transitions")
+    }
+}
+
+impl<S: 'static> State<'_, S> {
+    /// Makes its watermark part of the [gauges](crate::picture::Gauges).
+    pub(crate) fn gauged(self, gauge: fn(&S) -> Watermark) -> Self {
+        let read =
+            move |state: &AnyState| gauge(&lock(state.downcast_ref::<Mutex<S>>().expect("a state has one type")));
+        self.builder.0.borrow_mut().code.gauges.push((self.position, Box::new(read)));
+        self
     }
 }
 

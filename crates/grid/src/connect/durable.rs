@@ -41,6 +41,7 @@ impl<S: Source> Pipeline<S> {
         let newest = Checkpoint { pipeline, delivery: deliveries.last_at_opening };
         writer.call(move |writer| writer.open(Some(newest))).await?;
         let read = async move {
+            let lag = feeder.lag_entry();
             // The start is stored too, because it can depend on the time, like the end of a topic.
             let mut next = Some((Signals::new(), reader.open(stored.map(|stored| stored.source)).await?));
             while let Some((signals, position)) = next {
@@ -48,7 +49,7 @@ impl<S: Source> Pipeline<S> {
                 if !signals.is_empty() || feeder.position() != Some(&position[..]) {
                     feeder.send(signals, position).await?;
                 }
-                next = reader.next().await?;
+                next = reader.next(&lag).await?;
             }
             Ok(())
         };

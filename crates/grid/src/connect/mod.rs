@@ -19,6 +19,8 @@ mod durable;
 pub mod files;
 #[cfg(feature = "kafka")]
 pub mod kafka;
+mod lags;
+mod pauses;
 mod pipeline;
 mod reader;
 mod writer;
@@ -29,6 +31,7 @@ use std::sync::{Arc, Mutex};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::lags::{LagEntry, Lags};
 pub use self::pipeline::Pipeline;
 use crate::flow::Failed;
 pub use crate::picture::Lag;

@@ -34,6 +34,8 @@ impl<S: Source> Pipeline<S> {
 
     /// Declares a partition [idle](Progress::Idle) when it has had nothing to read for this long, typically a minute.
     /// Otherwise one empty partition keeps all windows open. It needs [`progress`](Self::progress).
+    ///
+    /// While all its partitions are idle, a pipeline repeats that twice in this time, and at most twice a second.
     pub fn idle_after(mut self, quiet: Duration) -> Self {
         self.reader.when_quiet = Some((quiet, Quiet::Idle));
         self
@@ -44,6 +46,17 @@ impl<S: Source> Pipeline<S> {
     /// reach the source within the clock's lag.
     pub fn heartbeat_after(mut self, quiet: Duration) -> Self {
         self.reader.when_quiet = Some((quiet, Quiet::Heartbeat));
+        self
+    }
+
+    /// How long the watermark waits for idle sources when this one resumes; the default is five minutes.
+    ///
+    /// A source resumes after a restart, after a stall, and when it stops being idle. The sources that it is
+    /// [merged](crate::Contact::merge_timed) with may then have a backlog too, so they must show that they are still idle.
+    /// A running pipeline does so within its [`idle_after`](Self::idle_after). The backlog of one that starts after this
+    /// timeout may be late.
+    pub fn resume_timeout(mut self, timeout: Duration) -> Self {
+        self.reader.pauses.resume_timeout = timeout;
         self
     }
 
@@ -71,7 +84,8 @@ impl<S: Source> Pipeline<S> {
         reader.open(None).await?;
         writer.call(|writer| writer.open(None)).await?;
         let read = async move {
-            while let Some((signals, _)) = reader.next().await? {
+            let lag = inlet.lag_entry(reader.input);
+            while let Some((signals, _)) = reader.next(&lag).await? {
                 inlet.send_all(signals).await?;
             }
             Ok(())

@@ -6,7 +6,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use tokio::time::{Instant, sleep};
 
-use super::{Batch, Blocking, ConnectError, Source};
+use super::pauses::Pauses;
+use super::{Batch, Blocking, ConnectError, LagEntry, Source};
 use crate::time::{Progress, Time};
 use crate::{Port, Signals};
 
@@ -22,9 +23,10 @@ pub(super) enum Quiet {
 
 pub(super) struct Reader<S: Source> {
     source: Blocking<S>,
-    input: Port<S::Item>,
+    pub(super) input: Port<S::Item>,
     pub(super) progress: Option<Port<Progress>>,
     pub(super) when_quiet: Option<(Duration, Quiet)>,
+    pub(super) pauses: Pauses,
     partitions: Vec<Activity>,
     was_empty: bool,
     has_ended: bool,
@@ -40,19 +42,28 @@ enum Activity {
 
 impl<S: Source> Reader<S> {
     pub(super) fn new(source: S, input: Port<S::Item>) -> Self {
-        let (source, partitions) = (Blocking::new(source), Vec::new());
-        Self { source, input, progress: None, when_quiet: None, partitions, was_empty: false, has_ended: false }
+        Self {
+            source: Blocking::new(source),
+            input,
+            progress: None,
+            when_quiet: None,
+            pauses: Pauses::new(),
+            partitions: Vec::new(),
+            was_empty: false,
+            has_ended: false,
+        }
     }
 
-    pub(super) async fn open(&self, position: Option<S::Position>) -> Result<S::Position, ConnectError> {
+    pub(super) async fn open(&mut self, position: Option<S::Position>) -> Result<S::Position, ConnectError> {
         if self.when_quiet.is_some() && self.progress.is_none() {
             return Err(ConnectError::Mismatch("`idle_after` and `heartbeat_after` need `progress`".into()));
         }
+        self.pauses.has_restarted = position.is_some();
         self.source.call(|source| source.open(position)).await
     }
 
     /// The next signals, perhaps none, and the position after them. `None` is the end.
-    pub(super) async fn next(&mut self) -> Result<Option<(Signals, S::Position)>, ConnectError> {
+    pub(super) async fn next(&mut self, lag: &LagEntry) -> Result<Option<(Signals, S::Position)>, ConnectError> {
         if self.has_ended {
             return Ok(None);
         }
@@ -61,7 +72,8 @@ impl<S: Source> Reader<S> {
         }
         // Before reading: if the process is frozen after it, what has arrived meanwhile must not become late.
         let now = (Instant::now(), UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as Time);
-        let (batch, position) = self.source.call(S::read).await?;
+        let ((batch, position), unread) = self.source.call(|source| Ok((source.read()?, source.lag()))).await?;
+        lag.set(unread);
         (self.was_empty, self.has_ended) = (batch.items.is_empty(), batch.is_last);
         let signals = match self.progress {
             Some(progress) => self.with_progress(batch, progress, now),
@@ -80,13 +92,18 @@ impl<S: Source> Reader<S> {
                 *is_quiet = false;
             }
         }
-        let mut after = Vec::new();
+        let (mut before, mut after) = (Vec::new(), Vec::new());
         for ((partition, activity), is_quiet) in (0..=u16::MAX).zip(&mut self.partitions).zip(is_quiet) {
             match activity.observe(partition, is_quiet, self.when_quiet, now) {
-                Some(awaited @ Progress::Partition(_)) => signals.push(progress, awaited),
+                Some(awaited @ Progress::Partition(_)) => before.push(awaited),
                 other => after.extend(other),
             }
         }
+        let is_idle = !self.partitions.is_empty() && self.partitions.iter().all(|it| matches!(it, Activity::Idle));
+        let idle_after = self.when_quiet.filter(|_| is_idle).map(|(period, _)| period);
+        let (resumed, reminder) = self.pauses.observe(Instant::now(), idle_after);
+        resumed.into_iter().chain(before).for_each(|it| signals.push(progress, it));
+        after.extend(reminder);
         for (partition, item) in batch.items {
             if current.replace(partition) != Some(partition) {
                 signals.push(progress, Progress::Partition(partition));

@@ -8,7 +8,7 @@ use super::fit::check;
 use super::layout::Layout;
 use super::status::{Phase, Report, Status};
 use super::trouble::{Trouble, TroubleKind};
-use crate::picture::Counters;
+use crate::picture::{Counters, Gauges};
 use crate::schema::Schema;
 
 /// A deployment as the key/value store shows it. This is what `quorate grid` prints.
@@ -36,6 +36,8 @@ pub struct Overview {
     pub unreadable: Vec<String>,
     /// What those hosts report about their subsystems. Those that are stuck come first.
     pub troubles: Vec<Trouble>,
+    /// The watermarks and the source lags that those hosts report.
+    pub gauges: Gauges,
 }
 
 impl Overview {
@@ -51,6 +53,8 @@ impl Overview {
         }
         let mut troubles = Vec::from_iter(by_node.values_mut().flat_map(|report| report.troubles.drain(..)));
         troubles.sort_by_key(|it| (!it.is_stuck, it.kind));
+        let mut gauges = Gauges::default();
+        by_node.values_mut().for_each(|report| gauges.join(std::mem::take(&mut report.gauges)));
         let mut hosts = Vec::from_iter(by_node.into_values().map(|report| report.status));
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
         let parse = |text| {
@@ -58,7 +62,7 @@ impl Overview {
             Descriptor::parse(text).map_err(|error| error.to_string())
         };
         let (index, text) = descriptor.unzip();
-        Self { index: index.unwrap_or(0), written: text.map(parse), hosts, unreadable, troubles }
+        Self { index: index.unwrap_or(0), written: text.map(parse), hosts, unreadable, troubles, gauges }
     }
 
     /// Whether the store has neither a descriptor nor a status.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::builds::BuildId;
 use super::trouble::Trouble;
-use crate::picture::Counters;
+use crate::picture::{Counters, Gauges};
 use crate::schema::{Role, Schema};
 
 /// The size from which a status leaves its counters out. A busy host sends one through Raft each second.
@@ -48,6 +48,8 @@ pub(super) struct Report<S> {
     pub(super) status: S,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) troubles: Vec<Trouble>,
+    #[serde(default, skip_serializing_if = "Gauges::is_empty")]
+    pub(super) gauges: Gauges,
 }
 
 /// Why a host has not applied the descriptor in the key.
@@ -129,18 +131,27 @@ impl Status {
     }
 
     /// Like [`into_json`](Self::into_json), with the [troubles](super::Overview::troubles) of its subsystems.
-    pub fn into_json_with(mut self, troubles: &[Trouble]) -> Vec<u8> {
-        let json = |status: &Self| {
-            serde_json::to_vec(&Report { status, troubles: troubles.to_vec() }).expect("a status is plain data")
-        };
-        let cuts: [fn(&mut Self); 3] =
-            [|it| it.counters.contacts.clear(), |it| it.counters.systems.clear(), |it| it.descriptor = None];
+    pub fn into_json_with(self, troubles: &[Trouble]) -> Vec<u8> {
+        self.into_report(troubles, Gauges::default())
+    }
+
+    /// Like [`into_json_with`](Self::into_json_with), with the host's [gauges](super::Overview::gauges) too. In a status
+    /// that is too large, they are left out after the counters.
+    pub fn into_report(self, troubles: &[Trouble], gauges: Gauges) -> Vec<u8> {
+        let mut report = Report { status: self, troubles: troubles.to_vec(), gauges };
+        let json = |report: &Report<Self>| serde_json::to_vec(report).expect("a status is plain data");
+        let cuts: [fn(&mut Report<Self>); 4] = [
+            |it| it.status.counters.contacts.clear(),
+            |it| it.status.counters.systems.clear(),
+            |it| it.gauges = Gauges::default(),
+            |it| it.status.descriptor = None,
+        ];
         for cut in cuts {
-            match json(&self) {
+            match json(&report) {
                 json if json.len() <= COUNTED_BYTES_MAX => return json,
-                _ => cut(&mut self),
+                _ => cut(&mut report),
             }
         }
-        json(&self)
+        json(&report)
     }
 }

@@ -27,6 +27,7 @@ pub(crate) use self::stage::Outgoing;
 pub(crate) use self::stage::{Call, Stage, TURN};
 use crate::lane::{IsLate, Lane};
 use crate::link::{AnyState, Link, Wiring};
+use crate::picture::Watermark;
 use crate::signals::Signals;
 use crate::slots::{AnySlots, Owner, Signal};
 use crate::system::StaticSystem;
@@ -36,6 +37,7 @@ pub(crate) struct Machine {
     pub(crate) owner: Owner,
     pub(crate) slots: Vec<Arc<dyn AnySlots>>,
     links: Vec<Box<dyn Link>>,
+    states: Vec<AnyState>,
     /// For each contact, how many signals it has had.
     counts: Vec<u64>,
     /// How many of those were in lanes.
@@ -68,6 +70,7 @@ impl Machine {
             is_late: None,
             #[cfg(feature = "hosts")]
             overflow: None,
+            states: states.to_vec(),
             slots,
             links,
         }
@@ -79,6 +82,14 @@ impl Machine {
 
     pub(crate) fn counts(&self) -> &[u64] {
         &self.counts
+    }
+
+    /// The watermarks in the systems that it runs, by the paths of their states.
+    pub(crate) fn watermarks(&self, runs: impl Fn(usize) -> bool) -> impl Iterator<Item = (String, Watermark)> {
+        self.system.0.code.gauges.iter().filter_map(move |(position, read)| {
+            let state = &self.system.schema().states[*position];
+            runs(state.system).then(|| (state.path.clone(), read(&self.states[*position])))
+        })
     }
 
     pub(crate) fn batched(&self) -> u64 {

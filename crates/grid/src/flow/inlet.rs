@@ -15,6 +15,7 @@ use super::error::{Failed, FlowError};
 use super::sampler::Sampler;
 use super::shared::Shared;
 use super::weights::BATCH_BYTES;
+use crate::connect::LagEntry;
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::value::Value;
 
@@ -69,6 +70,11 @@ impl<E: From<FlowError>> Inlet<E> {
             }
         }
         Ok(())
+    }
+
+    /// Where a pipeline that feeds this input reports its lag.
+    pub(crate) fn lag_entry<T>(&self, input: Port<T>) -> LagEntry {
+        self.0.lags.entry(&self.0.system.schema().contacts.get(input.contact as usize).expect(FOREIGN_PORT).path)
     }
 
     async fn send_batch(&self, mut batch: Signals, bytes: usize) -> Result<(), FlowError> {

@@ -55,6 +55,7 @@ use self::shared::Shared;
 pub(crate) use self::weights::weigh_as;
 #[cfg(feature = "hosts")]
 pub(crate) use self::weights::weigh_plain;
+use crate::connect::Lags;
 use crate::signals::Signals;
 use crate::system::StaticSystem;
 
@@ -62,9 +63,10 @@ use crate::system::StaticSystem;
 pub(crate) fn boundary(
     system: &StaticSystem,
     window: usize,
+    lags: Lags,
     spawn: impl Fn(BoxFuture<'static, ()>) + Send + Sync + 'static,
 ) -> (Inlet, Outlet, Feed) {
-    let shared = Arc::new(Shared::new(system, window, Box::new(spawn)));
+    let shared = Arc::new(Shared::new(system, window, lags, Box::new(spawn)));
     (Inlet::new(shared.clone()), Outlet::new(shared.clone()), Feed(shared))
 }
 
@@ -124,6 +126,10 @@ impl Feed {
     /// Ends the flow with an error, unless it has failed before.
     pub(crate) fn fail(&self, failed: FlowError) {
         self.0.change(|queues| queues.fail(failed));
+    }
+
+    pub(crate) fn lags(&self) -> &Lags {
+        &self.0.lags
     }
 
     pub(crate) fn queued(&self) -> Queued {

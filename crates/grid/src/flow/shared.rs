@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use super::error::FlowError;
 use super::queues::{Queues, Taker, Tap, batch_max};
 use super::weights::Scale;
+use crate::connect::Lags;
 use crate::lock;
 use crate::signals::{Port, Signals};
 use crate::system::StaticSystem;
@@ -24,15 +25,17 @@ pub(super) struct Shared {
     pub(super) scale: Scale,
     /// Senders line up here, so that a fast one can't keep the others out.
     pub(super) turn: tokio::sync::Mutex<()>,
+    /// Those of the pipelines that feed it.
+    pub(super) lags: Lags,
     queues: Mutex<Queues>,
     changed: Notify,
 }
 
 impl Shared {
-    pub(super) fn new(system: &StaticSystem, window: usize, spawn: Spawn) -> Self {
+    pub(super) fn new(system: &StaticSystem, window: usize, lags: Lags, spawn: Spawn) -> Self {
         let (queues, turn, changed) = (Mutex::new(Queues::new(system, window)), Default::default(), Notify::new());
         let scale = Scale::new(system);
-        Self { system: system.clone(), batch_max: batch_max(window), spawn, scale, turn, queues, changed }
+        Self { system: system.clone(), batch_max: batch_max(window), spawn, scale, turn, lags, queues, changed }
     }
 
     pub(super) fn change<R>(&self, change: impl FnOnce(&mut Queues) -> R) -> R {

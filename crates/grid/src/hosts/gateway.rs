@@ -20,7 +20,8 @@ const WINDOW: usize = 8_192;
 
 pub(super) fn open(post: &Arc<Post>, generation: Generation) -> (Inlet, Outlet) {
     let (layout, tasks) = (&post.layout, post.remote.system().clone());
-    let (inlet, outlet, feed) = boundary(&post.system, WINDOW, move |task| drop(tasks.spawn_task(task)));
+    let (inlet, outlet, feed) =
+        boundary(&post.system, WINDOW, post.lags.clone(), move |task| drop(tasks.spawn_task(task)));
     let (ledger, ends) = (Ledger::new((generation, 0)), [GATEWAY, layout.path(ROOT)]);
     let channel = Channel::new(layout.schema(), ledger, ends, &layout.inputs(ROOT), &layout.outputs(ROOT));
     // It runs no link, and only holds values.

@@ -20,7 +20,7 @@ use super::post::{FRAMES, Guidance, HOST, Post};
 use super::{gateway, readings};
 use crate::deployment::{Descriptor, OnPoison, Plan, Trouble, check, check_marks};
 use crate::flow::{Failed, FlowError, Inlet, Outlet};
-use crate::picture::Counters;
+use crate::picture::{Counters, Gauges};
 use crate::system::StaticSystem;
 
 /// How many messages may wait for the host. One that is dropped is repeated.
@@ -190,6 +190,12 @@ impl Host {
     pub fn counters(&self) -> Counters {
         let name = self.registration.borrow().name.clone();
         readings::counters(&self.post.layout, &name, &self.post.readings())
+    }
+
+    /// The watermarks of the subsystems on this host, and the lags of the pipelines that use its feeders or its inlet.
+    pub fn gauges(&self) -> Gauges {
+        let watermarks = self.post.readings().into_iter().flat_map(|reading| reading.watermarks).collect();
+        Gauges { watermarks, sources: self.post.lags.all() }
     }
 
     /// What is wrong with the subsystems of all hosts, as far as this one has heard. Only those that are

@@ -198,7 +198,7 @@ impl Link<'_> {
     async fn publish(&self, session: &mut Option<Session>, status: Status) -> Result<(), Error> {
         let session = self.renew(session).await?;
         let troubles = self.host.registration.borrow().troubles.clone();
-        let (key, value) = (self.keys.host(&status.name, &session), status.into_json_with(&troubles));
+        let (key, value) = (self.keys.host(&status.name, &session), status.into_report(&troubles, self.host.gauges()));
         let stored = self.client.kv_get(&key, &Query::default()).await?.value.filter(|it| it.session == session);
         // First, so that any client that sees the host can draw it.
         if stored.is_none() {

@@ -15,6 +15,7 @@ use super::demand::Demand;
 use super::messages::{Frame, Generation, Held, Route, Routers, ToHost};
 use super::readings::Reading;
 use super::troubles::Troubles;
+use crate::connect::Lags;
 use crate::deployment::{BuildId, Descriptor, Layout};
 use crate::lock;
 use crate::system::StaticSystem;
@@ -37,6 +38,8 @@ pub(super) struct Post {
     pub(super) journal: Option<Arc<dyn Journal>>,
     pub(super) guidance: watch::Sender<Guidance>,
     pub(super) troubles: Troubles,
+    /// Those of the pipelines in this process.
+    pub(super) lags: Lags,
     inboxes: Mutex<BTreeMap<(String, Generation), mpsc::Sender<Letter>>>,
     /// One for each inbox at most, with its time.
     readings: Mutex<BTreeMap<(String, Generation), (Reading, Instant)>>,
@@ -78,8 +81,8 @@ pub(super) struct Inbox {
 impl Post {
     pub(super) fn new(system: StaticSystem, remote: &Remote, journal: Option<Arc<dyn Journal>>) -> Arc<Self> {
         let (layout, build) = (Arc::new(Layout::new(system.schema())), BuildId::of(system.schema()));
-        let (guidance, troubles, inboxes, readings) = Default::default();
-        Arc::new(Self { system, layout, build, remote: remote.clone(), journal, guidance, troubles, inboxes, readings })
+        let (remote, (guidance, troubles, lags, inboxes, readings)) = (remote.clone(), Default::default());
+        Arc::new(Self { system, layout, build, remote, journal, guidance, troubles, lags, inboxes, readings })
     }
 
     pub(super) fn inbox(self: &Arc<Self>, path: &str, generation: Generation) -> Inbox {

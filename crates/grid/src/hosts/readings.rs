@@ -1,7 +1,7 @@
 //! The numbers that the subsystems of a host have reported, and the counters that they add up to. It is pure.
 
 use crate::deployment::{BuildId, Layout};
-use crate::picture::Counters;
+use crate::picture::{Counters, Watermark};
 use crate::schema::ROOT;
 
 /// What one start of a subsystem has reported at its last tick.
@@ -13,6 +13,8 @@ pub(super) struct Reading {
     /// The calls that it runs, and those that have arrived and wait.
     pub(super) queue_len: usize,
     pub(super) mean_tick_seconds: Option<f64>,
+    /// By the paths of their states.
+    pub(super) watermarks: Vec<(String, Watermark)>,
     /// While it is recovering, the build that has stored its snapshot.
     pub(super) needed_build: Option<BuildId>,
 }

@@ -25,6 +25,7 @@
 mod counters;
 mod dot;
 mod drawing;
+mod gauges;
 mod lag;
 mod layout;
 mod mermaid;
@@ -34,6 +35,7 @@ mod svg;
 
 pub use self::counters::{ContactCounters, Counters, SystemCounters};
 use self::drawing::Drawing;
+pub use self::gauges::{Gauges, Watermark};
 pub use self::lag::Lag;
 use crate::schema::{Invalid, Schema};
 

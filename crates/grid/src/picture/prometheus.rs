@@ -1,8 +1,10 @@
-//! Counters in Prometheus' text format.
+//! Counters and gauges in Prometheus' text format.
 
 use quorate_prometheus::Page;
 
 use super::counters::{Counters, SystemCounters};
+use super::gauges::{Gauges, Watermark};
+use super::lag::Lag;
 
 impl Counters {
     /// The reading in Prometheus' text format. Each sample has the label `grid` with this name.
@@ -32,6 +34,39 @@ impl Counters {
         metrics.add("queue_length", "gauge", "Signals that are waiting for a system.", queues);
         metrics.add("mean_tick_seconds", "gauge", "How long the ticks of a system take on average.", ticks);
         metrics.add("system_info", "gauge", "Where a system runs.", hosts);
+        metrics.page.finish()
+    }
+}
+
+impl Gauges {
+    /// The reading in Prometheus' text format, to append to that of the [counters](Counters::prometheus).
+    ///
+    /// | metric | labels |
+    /// |---|---|
+    /// | `quorate_grid_watermark_seconds`, `quorate_grid_watermark_idle` | `state` |
+    /// | `quorate_grid_open_items`, `quorate_grid_outliers_total` | `state` |
+    /// | `quorate_grid_source_lag_bytes`, `quorate_grid_source_lag_records` | `source` |
+    ///
+    /// A watermark is a timestamp, so `time() - quorate_grid_watermark_seconds` is how far it is behind.
+    pub fn prometheus(&self, grid: &str) -> String {
+        let states = |value: fn(&Watermark) -> Option<String>| {
+            self.watermarks.iter().filter_map(move |(path, it)| Some((vec![("state", path.as_str())], value(it)?)))
+        };
+        let sources = |value: fn(&Lag) -> Option<u64>| {
+            let sample = move |(name, it)| Some((vec![("source", String::as_str(name))], value(it)?.to_string()));
+            self.sources.iter().filter_map(sample)
+        };
+        let times = states(|it| Some((it.time? as f64 / 1e3).to_string()));
+        let idle = states(|it| (it.is_idle || it.waits_for.is_some()).then(|| u8::from(it.is_idle).to_string()));
+        let open = states(|it| Some(it.open?.to_string()));
+        let outliers = states(|it| Some(it.outliers?.to_string()));
+        let mut metrics = Metrics { page: Page::default(), grid };
+        metrics.add("watermark_seconds", "gauge", "The event time up to which results are complete.", times);
+        metrics.add("watermark_idle", "gauge", "Whether all inputs of a clock or a merge are idle.", idle);
+        metrics.add("open_items", "gauge", "Windows, timers or events of a join that are kept.", open);
+        metrics.add("outliers_total", "counter", "Events that were too far ahead to move a clock.", outliers);
+        metrics.add("source_lag_bytes", "gauge", "Bytes that a source has yet to read.", sources(|it| it.bytes));
+        metrics.add("source_lag_records", "gauge", "Records that a source has yet to read.", sources(|it| it.records));
         metrics.page.finish()
     }
 }

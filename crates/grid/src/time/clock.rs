@@ -1,13 +1,18 @@
-//! Makes watermarks from the times of events, and merges streams that have them.
+//! Makes watermarks from the times of events.
 
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::frontier::{Frontier, Marks};
-use super::{END, Time, Timed, millis, state};
+use super::frontier::Frontier;
+use super::outliers::{Outliers, Verdict};
+use super::{END, Gauged, RESUMED, REWIND, SETTLED, Time, Timed, millis, state};
+use crate::picture::Watermark;
 use crate::{Contact, Value};
+
+/// The default of [`Clock::jump_max`]. Few busy streams pause that long.
+const JUMP_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// What a source reports to its [`Clock`] besides events. A source has one or more *partitions*, each roughly in the order
 /// of time. The watermark follows the slowest.
@@ -19,10 +24,15 @@ pub enum Progress {
     Partition(u16),
     /// The watermark does not wait for this partition, until it has an event again.
     Idle(u16),
-    /// Moves the watermark as if this partition had an event at this time.
+    /// Moves the watermark as if this partition had an event at this time. It may [jump](Clock::jump_max) any distance,
+    /// but not from milliseconds to microseconds. [`RESUMED`] and [`SETTLED`] are passed on as they are.
     Heartbeat(u16, Time),
     /// The source has ended for good. All windows close, and further events are late.
     End,
+    /// Takes the clock back to this time, if it has believed a later one. All that follows it [goes back too](REWIND).
+    ///
+    /// Windows that have closed since that time can open again, and then have a second result with only the new events.
+    Rewind(Time),
 }
 
 /// Says when events happened, and how long to wait for those that are out of order. Each source needs its own.
@@ -30,12 +40,13 @@ pub struct Clock<T> {
     time: Box<dyn Fn(&T) -> Time + Send + Sync>,
     lag: Duration,
     resolution: Duration,
+    jump_max: Option<Duration>,
 }
 
 impl<T> Clock<T> {
     /// The watermark stays `lag` behind the latest event. More lag makes fewer events late, and delays all results.
     pub fn new(time: impl Fn(&T) -> Time + Send + Sync + 'static, lag: Duration) -> Self {
-        Self { time: Box::new(time), lag, resolution: Duration::from_millis(1) }
+        Self { time: Box::new(time), lag, resolution: Duration::from_millis(1), jump_max: Some(JUMP_MAX) }
     }
 
     /// Rounds watermarks down to a multiple of this; the default is 1 ms. Results then wait up to that much longer, but
@@ -44,6 +55,39 @@ impl<T> Clock<T> {
     pub fn resolution(self, resolution: Duration) -> Self {
         Self { resolution, ..self }
     }
+
+    /// How far one event may move the clock; the default is a day. An event that is further ahead is passed on, but the
+    /// watermark waits until [the next events confirm it](crate::guide::streams#wrong-timestamps).
+    ///
+    /// A wrong timestamp within this bound makes events late for as long as it is ahead. With a lower bound, results are
+    /// delayed after shorter pauses. A few minutes suit a stream that never pauses.
+    #[must_use]
+    pub fn jump_max(self, jump_max: Duration) -> Self {
+        Self { jump_max: Some(jump_max), ..self }
+    }
+
+    /// Lets each event move the watermark, however far. Use it for times that you have checked, or that are no dates.
+    #[must_use]
+    pub fn trust_all_times(self) -> Self {
+        Self { jump_max: None, ..self }
+    }
+}
+
+/// The valid settings of a [`Clock`].
+#[derive(Clone, Copy)]
+struct Settings {
+    lag: Time,
+    resolution: Time,
+    jump_max: Option<Time>,
+}
+
+impl Settings {
+    fn watermark(self, time: Time) -> Time {
+        // No event may pass for the end of the stream, or for a notice.
+        let exact = time.saturating_sub(self.lag).min(END - 1);
+        let rounded = exact.saturating_sub(exact.rem_euclid(self.resolution));
+        if rounded <= SETTLED { Time::MIN } else { rounded }
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -51,66 +95,124 @@ struct ClockState {
     frontier: Frontier,
     /// Where the next event is from.
     partition: u16,
+    /// Release 090f572 stores none, and needs none.
+    #[serde(default)]
+    outliers: Option<Outliers>,
+    /// The frontier would not change for an event before this time. That is true of most.
+    #[serde(skip)]
+    unchanged_before: Option<Time>,
+}
+
+impl ClockState {
+    #[inline]
+    fn outliers(&mut self, settings: Settings) -> &mut Outliers {
+        let latest = || self.frontier.greatest().map(|watermark| watermark.saturating_add(settings.lag));
+        self.outliers.get_or_insert_with(|| Outliers::after(latest()))
+    }
+
+    #[inline]
+    fn stamp<T>(&mut self, settings: Settings, time: Time, event: T) -> Stamped<T> {
+        let partition = self.partition;
+        let verdict = match settings.jump_max {
+            Some(jump_max) => self.outliers(settings).judge(partition, time, jump_max),
+            None => Verdict::Believe(time),
+        };
+        let (is_rewound, watermark) = match verdict {
+            Verdict::Believe(time) if Some(time) < self.unchanged_before => (false, None),
+            Verdict::Believe(time) => (false, self.advance(settings, time)),
+            Verdict::Doubt => (false, self.advance(settings, Time::MIN)),
+            Verdict::Rewind { limit } => {
+                (self.frontier.rewind(settings.watermark(limit), Time::MIN), self.advance(settings, time))
+            }
+        };
+        Stamped { is_rewound, event: Some((time, event)), watermark }
+    }
+
+    /// Moves the current partition. Returns the new watermark, if that has moved too.
+    fn advance(&mut self, settings: Settings, time: Time) -> Option<Time> {
+        let watermark = settings.watermark(time);
+        let [mark, _] = self.frontier.advance::<()>(self.partition, watermark);
+        let next = watermark.checked_add(settings.resolution).and_then(|next| next.checked_add(settings.lag));
+        self.unchanged_before = next.filter(|_| watermark != Time::MIN);
+        if let Some(Timed::Watermark(time)) = mark { Some(time) } else { None }
+    }
+
+    fn report<T>(&mut self, settings: Settings, progress: Progress) -> impl Iterator<Item = Timed<T>> + use<T> {
+        self.unchanged_before = None;
+        let mut notice = None;
+        let marks = match progress {
+            Progress::Partition(partition) => {
+                self.partition = partition;
+                self.frontier.activate(partition);
+                [None, None]
+            }
+            Progress::Idle(partition) => self.frontier.idle(partition),
+            Progress::Heartbeat(_, time @ (RESUMED | SETTLED)) => {
+                notice = Some(time).filter(|_| !self.frontier.has_ended());
+                [None, None]
+            }
+            Progress::Heartbeat(partition, time) => {
+                let outliers = self.outliers(settings);
+                // A heartbeat at the end of time can only be meant.
+                let is_believed = time == END || outliers.vouch(partition, time) || settings.jump_max.is_none();
+                self.frontier.advance(partition, settings.watermark(if is_believed { time } else { Time::MIN }))
+            }
+            Progress::End => self.frontier.end(),
+            Progress::Rewind(time) => {
+                self.outliers(settings).rewind(time);
+                let watermark = settings.watermark(time);
+                notice = self.frontier.rewind(watermark, watermark).then_some(REWIND);
+                self.frontier.combine()
+            }
+        };
+        notice.map(Timed::Watermark).into_iter().chain(marks.into_iter().flatten())
+    }
+}
+
+impl Gauged for ClockState {
+    fn gauge(&self) -> Watermark {
+        Watermark { outliers: Some(self.outliers.as_ref().map_or(0, |it| it.total)), ..self.frontier.gauge() }
+    }
+}
+
+/// An event between the watermarks that it causes.
+struct Stamped<T> {
+    is_rewound: bool,
+    event: Option<(Time, T)>,
+    watermark: Option<Time>,
+}
+
+impl<T> Iterator for Stamped<T> {
+    type Item = Timed<T>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Timed<T>> {
+        if std::mem::take(&mut self.is_rewound) {
+            return Some(Timed::Watermark(REWIND));
+        }
+        match self.event.take() {
+            Some((time, event)) => Some(Timed::Event(time, event)),
+            None => self.watermark.take().map(Timed::Watermark),
+        }
+    }
 }
 
 impl<'b, T: Value> Contact<'b, T> {
     /// Gives each signal its time, and adds watermarks. `name` is that of its state, and `progress` is usually an input.
     pub fn event_time(self, name: &str, clock: Clock<T>, progress: Contact<'b, Progress>) -> Contact<'b, Timed<T>> {
         let builder = self.builder();
-        let lag = builder.setting(name, millis("lag", clock.lag, 0)).unwrap_or(0);
-        let resolution = builder.setting(name, millis("resolution", clock.resolution, 1)).unwrap_or(1);
-        let watermark = move |time: Time| {
-            // No event may pass for the end of the stream.
-            let exact = time.saturating_sub(lag).min(END - 1);
-            exact.saturating_sub(exact.rem_euclid(resolution))
+        let setting = |setting, duration, min| builder.setting(name, millis(setting, duration, min)).unwrap_or(min);
+        let settings = Settings {
+            lag: setting("lag", clock.lag, 0),
+            resolution: setting("resolution", clock.resolution, 1),
+            jump_max: clock.jump_max.map(|jump_max| setting("longest jump", jump_max, 1)),
         };
-
-        let state = state(builder, name, ClockState { frontier: Frontier::new(0), partition: 0 });
-        let events = self.flat_map_with(state, move |state, event| {
-            let time = (clock.time)(&event);
-            let marks = state.frontier.advance(state.partition, watermark(time));
-            [Timed::Event(time, event)].into_iter().chain(signals(marks))
-        });
-        let marks = progress.flat_map_with(state, move |state, progress| {
-            signals(match progress {
-                Progress::Partition(partition) => {
-                    state.partition = partition;
-                    state.frontier.activate(partition);
-                    [None, None]
-                }
-                Progress::Idle(partition) => state.frontier.idle(partition),
-                Progress::Heartbeat(partition, time) => state.frontier.advance(partition, watermark(time)),
-                Progress::End => state.frontier.end(),
-            })
-        });
+        let initial = ClockState { frontier: Frontier::new(0), partition: 0, outliers: None, unchanged_before: None };
+        let state = state(builder, name, initial);
+        let events = self.flat_map_with(state, move |state, event| state.stamp(settings, (clock.time)(&event), event));
+        let marks = progress.flat_map_with(state, move |state, progress| state.report(settings, progress));
         events.labelled("event_time").merge(marks.labelled("progress"))
     }
-}
-
-impl<T: Value> Contact<'_, Timed<T>> {
-    /// Merges two streams. The watermark follows the slower one, unless that is idle. `name` is that of its state.
-    ///
-    /// With a plain [`merge`](Self::merge), the faster stream would make the events of the slower one late.
-    pub fn merge_timed(self, name: &str, other: Self) -> Self {
-        let frontier = state(self.builder(), name, Frontier::new(2));
-        let side = |side, stream: Self| {
-            stream.flat_map_with(frontier, move |frontier, signal| {
-                signals(match signal {
-                    Timed::Event(..) => {
-                        frontier.activate(side);
-                        [Some(signal), None]
-                    }
-                    Timed::Watermark(time) => frontier.advance(side, time),
-                    Timed::Idle => frontier.idle(side),
-                })
-            })
-        };
-        side(0, self).labelled("merge_timed").merge(side(1, other).labelled("merge_timed"))
-    }
-}
-
-fn signals<T>(marks: Marks<T>) -> impl Iterator<Item = Timed<T>> {
-    marks.into_iter().flatten()
 }
 
 impl<T> fmt::Debug for Clock<T> {

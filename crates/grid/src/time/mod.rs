@@ -1,20 +1,29 @@
-//! Event time: watermarks, windows and timers. [The guide](crate::guide::streams) introduces them.
+//! Event time: watermarks, windows, joins and timers. [The guide](crate::guide::streams) introduces them.
 //!
 //! | to | see |
 //! |---|---|
 //! | give events a time, and make watermarks | [`Contact::event_time`], [`Clock`], [`Progress`] |
-//! | join the streams of two sources | [`Contact::merge_timed`] |
+//! | merge the streams of two sources | [`Contact::merge_timed`], [`Contact::merge_sides`] |
+//! | pair their events by key and time | [`Contact::join`], [`Within`] |
 //! | aggregate by key and window | [`Contact::window`], [`Windows`] |
 //! | keep a state and timers for each key | [`Contact::timers`], [`Context`] |
 //! | spread the keys over cores or hosts | [`Contact::partition_timed`] |
 //! | put results into further windows | [`Contact::through_timed`] |
+//! | watch the watermarks | [`Gauges`](crate::picture::Gauges) |
 //!
 //! Watermarks are signals, and the verbs are ordinary links with portable states. None reads the wall clock. So all
 //! runners give the same results, also after a move or a recovery.
 
 mod clock;
 mod frontier;
+mod join;
+mod marks;
+mod merge;
 mod open;
+mod outliers;
+mod schedule;
+mod shape;
+mod sliding;
 mod timers;
 mod windows;
 
@@ -24,15 +33,16 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub use self::clock::{Clock, Progress};
+pub use self::join::{Join, Joined, Within};
+pub use self::marks::{END, RESUMED, REWIND, SETTLED};
+pub use self::merge::Side;
 pub use self::timers::{Context, Timers};
 pub use self::windows::{Windowed, Windows};
+use crate::picture::Watermark;
 pub use crate::value::Time;
 use crate::{Builder, Contact, KeyHash, State, Value};
 
-/// The last watermark of a stream. It closes all windows and fires all timers.
-pub const END: Time = Time::MAX;
-
-/// The default bound on windows, keys and timers. They are all in memory, and in each snapshot.
+/// The default bound on windows, keys, timers and the events in a join. They are all in memory, and in each snapshot.
 const OPEN_MAX: usize = 1_000_000;
 
 /// What windows and timers can keep. Every type with these traits is one.
@@ -65,7 +75,8 @@ impl<K, A> Window<K, A> {
 pub enum Timed<T> {
     /// An event, and when it happened.
     Event(Time, T),
-    /// No more events are expected that happened before this time.
+    /// No more events are expected that happened before this time. One that goes back is ignored, except for
+    /// [`REWIND`], [`RESUMED`] and [`SETTLED`].
     Watermark(Time),
     /// Until its next event or watermark, this stream does not hold back those that it is merged with.
     Idle,
@@ -75,6 +86,15 @@ impl<T> Timed<T> {
     /// The event, if this is one.
     pub fn event(&self) -> Option<&T> {
         if let Self::Event(_, event) = self { Some(event) } else { None }
+    }
+
+    /// Changes an event, and keeps its time. Other signals stay as they are.
+    pub fn map<U>(self, change: impl FnOnce(T) -> U) -> Timed<U> {
+        match self {
+            Self::Event(time, event) => Timed::Event(time, change(event)),
+            Self::Watermark(time) => Timed::Watermark(time),
+            Self::Idle => Timed::Idle,
+        }
     }
 
     /// Changes or drops an event, and keeps its time. Other signals stay as they are.
@@ -87,7 +107,7 @@ impl<T> Timed<T> {
     }
 }
 
-/// An event that has changed no window and no timer.
+/// An event that has changed no window, no join and no timer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejected<T> {
     /// The event.
@@ -108,10 +128,11 @@ pub enum Reason {
         /// The watermark when it arrived.
         watermark: Time,
     },
-    /// It would exceed [`Windowed::open_max`] or [`Timers::open_max`].
+    /// It would exceed [`Windowed::open_max`], [`Join::open_max`] or [`Timers::open_max`].
     #[error("too many windows, keys or timers are open")]
     Full,
-    /// The bounds of one of its windows don't fit into a [`Time`].
+    /// The bounds of one of its windows don't fit into a [`Time`], or its time is in microseconds or nanoseconds while the
+    /// watermark is a date in milliseconds.
     #[error("the time of the event is out of range")]
     OutOfRange,
 }
@@ -131,7 +152,7 @@ impl<'b, T: Value> Contact<'b, Timed<T>> {
 }
 
 impl<'b, T: Stored> Contact<'b, Timed<T>> {
-    /// [Partitions](Self::partition) windows or timers. Each event goes to the group of its key, and each watermark to
+    /// [Partitions](Self::partition) windows, joins or timers. Each event goes to the group of its key, and each watermark to
     /// all groups. The groups can run on different hosts. Events with one key in `wire` must have one `key` here too.
     ///
     /// The results of one watermark come group by group, and each group has its own `open_max`.
@@ -157,9 +178,14 @@ impl<'b, T: Stored> Contact<'b, Timed<T>> {
     }
 }
 
-/// A portable state. The names of its type and of its fields are stored in snapshots, and must not change.
-fn state<'b, S: Stored>(builder: &'b Builder, name: &str, initial: S) -> State<'b, S> {
-    let state = builder.state(name, initial);
+/// The state of a verb that has a watermark.
+trait Gauged {
+    fn gauge(&self) -> Watermark;
+}
+
+/// A portable state. The names of its fields are stored in snapshots, and that of its type is part of a build's id.
+fn state<'b, S: Stored + Gauged>(builder: &'b Builder, name: &str, initial: S) -> State<'b, S> {
+    let state = builder.state(name, initial).gauged(S::gauge);
     #[cfg(feature = "hosts")]
     let state = state.portable();
     state

@@ -1,118 +1,195 @@
-//! The windows that are open. Nothing remains of one that has closed, not even its key.
+//! The windows that are open, or that are kept for late events. Nothing remains of the others, not even their keys.
 //!
 //! Each window has its own bounds, so it still closes after a new build has changed the size or the gap.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Reason, Time, Window};
+use super::marks::{check_unit, follow};
+use super::shape::{Bounds, Ends, Fixed, Pane, Shape};
+use super::sliding::Sliding;
+use super::{END, Gauged, Reason, Time, Window};
+use crate::picture::Watermark;
 
-/// Valid [`Windows`](super::Windows): `0 <= offset < step <= size`, and `0 < gap`.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Shape {
-    Fixed { size: Time, step: Time, offset: Time },
-    Session { gap: Time },
+/// The valid settings of a [`Windowed`](super::Windowed).
+#[derive(Clone, Copy)]
+pub(super) struct Settings {
+    pub(super) shape: Shape,
+    pub(super) lateness: Time,
+    pub(super) open_max: usize,
 }
 
-/// They sort by their end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct Bounds {
-    end: Time,
-    start: Time,
-}
-
+/// Version 1 has neither `kept` nor `sliding`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct OpenWindows<K: Ord, A> {
+pub(super) struct OpenWindows<K: Ord + Clone, A> {
     watermark: Time,
+    /// All windows that are not in `sliding`.
     values: BTreeMap<(K, Bounds), A>,
-    /// The same windows in the order in which they close: by end, key and start.
+    /// Those of them that owe a result, in the order in which they close: by end, key and start.
     due: BTreeSet<(Time, K, Time)>,
+    /// The others, in the same order.
+    #[serde(default = "BTreeSet::new", skip_serializing_if = "BTreeSet::is_empty")]
+    kept: BTreeSet<(Time, K, Time)>,
+    #[serde(default = "Option::default", skip_serializing_if = "Option::is_none")]
+    sliding: Option<Sliding<K, A>>,
+    #[serde(skip)]
+    pane: Option<Pane>,
 }
 
 /// Where an event goes.
-pub(super) struct Admitted<K> {
-    key: K,
-    /// Its first window, or the session that it would be alone.
-    first: Bounds,
-    count: Time,
+#[derive(Clone, Copy)]
+pub(super) enum Admitted {
+    Windows(Fixed, Ends),
+    /// The session that it would be alone.
+    Session(Bounds),
 }
 
-impl Shape {
-    /// The first window of an event, and how many it has. `None` if the bounds of any overflow.
-    fn windows(self, time: Time) -> Option<(Bounds, Time)> {
-        match self {
-            Self::Session { gap } => Some((Bounds { start: time, end: time.checked_add(gap)? }, 1)),
-            Self::Fixed { size, step, offset } => {
-                let into_last = (time.rem_euclid(step) - offset).rem_euclid(step);
-                let (last, earlier) = (time.checked_sub(into_last)?, (size - into_last - 1) / step);
-                let shift = earlier * step;
-                let start = last.checked_sub(shift)?;
-                Some((Bounds { start, end: last.checked_add(size)? - shift }, earlier + 1))
-            }
-        }
+impl Settings {
+    /// Windows that end up to this time take no more events.
+    #[inline]
+    fn cutoff(self, watermark: Time) -> Time {
+        if watermark == END { END } else { watermark.saturating_sub(self.lateness) }
     }
 }
 
-impl Bounds {
-    fn repeat(self, step: Time, count: Time) -> impl Iterator<Item = Self> {
-        (0..count).map(move |steps| Self { start: self.start + steps * step, end: self.end + steps * step })
-    }
-
-    fn union(self, other: Self) -> Self {
-        Self { start: self.start.min(other.start), end: self.end.max(other.end) }
-    }
-}
-
-impl<K: Ord + Clone, A: Clone> OpenWindows<K, A> {
+impl<K: Ord + Clone + Serialize, A: Clone> OpenWindows<K, A> {
     pub(super) fn new() -> Self {
-        Self { watermark: Time::MIN, values: BTreeMap::new(), due: BTreeSet::new() }
+        let (values, due, kept) = Default::default();
+        Self { watermark: Time::MIN, values, due, kept, sliding: None, pane: None }
     }
 
-    pub(super) fn admit(&self, shape: Shape, key: K, time: Time, open_max: usize) -> Result<Admitted<K>, Reason> {
-        let (first, count) = shape.windows(time).ok_or(Reason::OutOfRange)?;
-        let is_late = match shape {
-            Shape::Fixed { .. } => first.end <= self.watermark,
-            Shape::Session { .. } => {
-                time < self.watermark && self.overlapping(&key, first).is_none_or(|session| time < session.start)
-            }
-        };
-        if is_late {
-            return Err(Reason::Late { watermark: self.watermark });
+    /// Arranges the windows of an earlier build for these settings.
+    #[inline]
+    pub(super) fn adapt(&mut self, settings: Settings) {
+        if self.sliding.as_ref().map(|it| it.shape) != settings.shape.sliding() {
+            self.reshape(settings.shape.sliding());
         }
-        let opened = || match shape {
-            Shape::Fixed { step, .. } => {
-                first.repeat(step, count).filter(|bounds| !self.values.contains_key(&(key.clone(), *bounds))).count()
-            }
-            Shape::Session { .. } => usize::from(self.overlapping(&key, first).is_none()),
-        };
-        let room = open_max.saturating_sub(self.values.len());
-        if count as usize > room && opened() > room { Err(Reason::Full) } else { Ok(Admitted { key, first, count }) }
-    }
-
-    pub(super) fn add(&mut self, shape: Shape, admitted: Admitted<K>, value: A, merge: impl Fn(&mut A, A)) {
-        let Admitted { key, first, count } = admitted;
-        let Shape::Fixed { step, .. } = shape else { return self.add_to_session(key, first, value, merge) };
-        let mut window = (key, first);
-        for (bounds, value) in first.repeat(step, count).zip(iter::repeat_n(value, count as usize)) {
-            window.1 = bounds;
-            match self.values.get_mut(&window) {
-                Some(aggregate) => merge(aggregate, value),
-                None => self.insert(window.0.clone(), bounds, value),
-            }
+        if settings.lateness == 0 && !self.kept.is_empty() {
+            self.expire(END);
         }
     }
 
-    /// Takes out the windows that this watermark closes.
-    pub(super) fn close(&mut self, watermark: Time) -> impl Iterator<Item = Window<K, A>> {
-        self.watermark = self.watermark.max(watermark);
-        iter::from_fn(move || {
-            self.due.first().filter(|(end, ..)| *end <= watermark)?;
-            let (end, key, start) = self.due.pop_first()?;
-            let ((key, _), value) = self.values.remove_entry(&(key, Bounds { start, end }))?;
-            Some(Window { key, start, end, value })
-        })
+    #[cold]
+    fn reshape(&mut self, shape: Option<Fixed>) {
+        for (key, bounds, value) in self.sliding.take().into_iter().flat_map(Sliding::into_windows) {
+            self.insert(key, bounds, value);
+        }
+        let Some(shape) = shape else { return };
+        let mut sliding = Sliding::new(shape);
+        for (end, key, start) in self.due.extract_if(.., |&(end, _, start)| shape.has(Bounds { start, end })) {
+            if let Some(((key, _), value)) = self.values.remove_entry(&(key, Bounds { start, end })) {
+                sliding.add(key, Ends { first: end, last: end }, value, |_, _| unreachable!("each comes once"));
+            }
+        }
+        self.sliding = Some(sliding);
+    }
+
+    #[inline]
+    pub(super) fn admit(&mut self, settings: Settings, key: &K, time: Time) -> Result<Admitted, Reason> {
+        check_unit(time, self.watermark)?;
+        let (cutoff, late) = (settings.cutoff(self.watermark), Reason::Late { watermark: self.watermark });
+        let room = settings.open_max.saturating_sub(self.len());
+        match settings.shape {
+            Shape::Fixed(shape) => {
+                let all = shape.windows(time, &mut self.pane).ok_or(Reason::OutOfRange)?;
+                let ends = shape.after(all, cutoff).ok_or(late)?;
+                let is_roomy = ((ends.last - ends.first) as u64) < (room as u64).saturating_mul(shape.step as u64);
+                let fits = is_roomy || self.missing(shape, key, ends) <= room;
+                if fits { Ok(Admitted::Windows(shape, ends)) } else { Err(Reason::Full) }
+            }
+            Shape::Session { gap } => {
+                let alone = Bounds { start: time, end: time.checked_add(gap).ok_or(Reason::OutOfRange)? };
+                if time < cutoff && self.overlapping(key, alone).is_none_or(|session| time < session.start) {
+                    return Err(late);
+                }
+                let fits = room > 0 || self.overlapping(key, alone).is_some();
+                if fits { Ok(Admitted::Session(alone)) } else { Err(Reason::Full) }
+            }
+        }
+    }
+
+    /// Returns whether the event is behind the watermark. Windows that have closed may then be [due](Self::close) again.
+    #[inline]
+    pub(super) fn add(&mut self, admitted: Admitted, key: K, value: A, merge: impl Fn(&mut A, A)) -> bool {
+        let watermark = self.watermark;
+        match (admitted, &mut self.sliding) {
+            (Admitted::Session(alone), _) => {
+                self.add_to_session(key, alone, value, merge);
+                alone.start < watermark
+            }
+            (Admitted::Windows(shape, ends), None) => {
+                self.add_to_window(key, shape.ending(ends.first), value, merge);
+                ends.first <= watermark
+            }
+            (Admitted::Windows(_, ends), Some(sliding)) if watermark < ends.first => {
+                sliding.add(key, ends, value, merge);
+                false
+            }
+            (Admitted::Windows(shape, ends), Some(sliding)) => {
+                if let Some(open) = shape.after(ends, watermark) {
+                    sliding.add(key.clone(), open, value.clone(), &merge);
+                }
+                for bounds in shape.each(ends).take_while(|it| it.end <= watermark) {
+                    self.add_to_window(key.clone(), bounds, value.clone(), &merge);
+                }
+                true
+            }
+        }
+    }
+
+    pub(super) fn follow(&mut self, watermark: Time) {
+        let before = self.watermark;
+        self.watermark = follow(before, watermark);
+        if self.watermark < before {
+            self.expire(END);
+        }
+    }
+
+    /// The results that are due, in the order of their ends, keys and starts.
+    pub(super) fn close(&mut self, settings: Settings) -> Vec<Window<K, A>> {
+        let (watermark, cutoff, mut closed) = (self.watermark, settings.cutoff(self.watermark), Vec::new());
+        self.expire(cutoff);
+        self.sliding.iter_mut().for_each(|sliding| sliding.close(watermark, &mut closed));
+        let sliding_len = closed.len();
+        while let Some((end, key, start)) = pop_until(&mut self.due, watermark) {
+            let window = self.values.remove_entry(&(key, Bounds { start, end }));
+            closed.extend(window.map(|((key, _), value)| Window { key, start, end, value }));
+        }
+        if (1..closed.len()).contains(&sliding_len) {
+            closed.sort_by(|one, other| (one.end, &one.key, one.start).cmp(&(other.end, &other.key, other.start)));
+        }
+        for Window { key, start, end, value } in &closed[closed.partition_point(|it| it.end <= cutoff)..] {
+            self.kept.insert((*end, key.clone(), *start));
+            self.values.insert((key.clone(), Bounds { start: *start, end: *end }), value.clone());
+        }
+        closed
+    }
+
+    fn expire(&mut self, cutoff: Time) {
+        while let Some((end, key, start)) = pop_until(&mut self.kept, cutoff) {
+            self.values.remove(&(key, Bounds { start, end }));
+        }
+    }
+
+    #[inline]
+    fn len(&self) -> usize {
+        self.values.len() + self.sliding.as_ref().map_or(0, |it| it.len)
+    }
+
+    /// How many of these windows the key does not have.
+    #[cold]
+    fn missing(&mut self, shape: Fixed, key: &K, ends: Ends) -> usize {
+        let present = shape.each(ends).filter(|bounds| self.values.contains_key(&(key.clone(), *bounds))).count();
+        self.sliding.as_mut().map_or(shape.count(ends), |it| it.missing(key, ends)).saturating_sub(present)
+    }
+
+    #[inline]
+    fn add_to_window(&mut self, key: K, bounds: Bounds, value: A, merge: impl Fn(&mut A, A)) {
+        let window = (key, bounds);
+        let Some(aggregate) = self.values.get_mut(&window) else { return self.insert(window.0, bounds, value) };
+        merge(aggregate, value);
+        self.reopen(window.0, bounds);
     }
 
     fn add_to_session(&mut self, key: K, alone: Bounds, value: A, merge: impl Fn(&mut A, A)) {
@@ -121,14 +198,15 @@ impl<K: Ord + Clone, A: Clone> OpenWindows<K, A> {
         let window = (key, first);
         merge(self.values.get_mut(&window).expect("it was just found"), value);
         let (key, mut joined) = (window.0, first.union(alone));
-        if joined != first {
-            let mut aggregate = self.remove(&key, first);
-            while let Some(next) = self.overlapping(&key, joined) {
-                merge(&mut aggregate, self.remove(&key, next));
-                joined = joined.union(next);
-            }
-            self.insert(key, joined, aggregate);
+        if joined == first {
+            return self.reopen(key, first);
         }
+        let mut aggregate = self.remove(&key, first);
+        while let Some(next) = self.overlapping(&key, joined) {
+            merge(&mut aggregate, self.remove(&key, next));
+            joined = joined.union(next);
+        }
+        self.insert(key, joined, aggregate);
     }
 
     /// The first session of this key that overlaps these bounds.
@@ -136,6 +214,14 @@ impl<K: Ord + Clone, A: Clone> OpenWindows<K, A> {
         let least = Bounds { start: Time::MIN, end: start + 1 };
         let ((found, bounds), _) = self.values.range((key.clone(), least)..).next()?;
         (found == key && bounds.start < end).then_some(*bounds)
+    }
+
+    /// Makes a window that has changed due again, if it had closed.
+    #[inline]
+    fn reopen(&mut self, key: K, Bounds { start, end }: Bounds) {
+        if end <= self.watermark {
+            self.due.extend(self.kept.take(&(end, key, start)));
+        }
     }
 
     fn insert(&mut self, key: K, bounds: Bounds, value: A) {
@@ -146,6 +232,19 @@ impl<K: Ord + Clone, A: Clone> OpenWindows<K, A> {
     fn remove(&mut self, key: &K, bounds: Bounds) -> A {
         let due = (bounds.end, key.clone(), bounds.start);
         self.due.remove(&due);
+        self.kept.remove(&due);
         self.values.remove(&(due.1, bounds)).expect("it was just found")
+    }
+}
+
+/// Takes the first window if it ends up to this time.
+fn pop_until<K: Ord>(windows: &mut BTreeSet<(Time, K, Time)>, time: Time) -> Option<(Time, K, Time)> {
+    windows.first().filter(|(end, ..)| *end <= time)?;
+    windows.pop_first()
+}
+
+impl<K: Ord + Clone + Serialize, A: Clone> Gauged for OpenWindows<K, A> {
+    fn gauge(&self) -> Watermark {
+        Watermark { open: Some(self.len() as u64), ..Watermark::at(self.watermark) }
     }
 }

@@ -2,10 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use serde::{Deserialize, Serialize};
 
-use super::{END, OPEN_MAX, Reason, Rejected, Stored, Time, Timed, state};
+use super::marks::{check_unit, follow};
+use super::{END, Gauged, OPEN_MAX, Reason, Rejected, Stored, Time, Timed, state};
+use crate::link::parts::{self, Part};
+use crate::picture::Watermark;
 use crate::{Contact, Value};
 
 /// A stream with [timers](Contact::timers) that still needs its handlers.
@@ -43,6 +47,9 @@ impl<'b, T: Value, K: Stored + Ord> Timers<'b, T, K> {
     /// Timers fire in the order of their times, and then of their keys. An event before the watermark is late.
     ///
     /// Returns what the handlers [emit](Context::emit), and the events that were not handled.
+    ///
+    /// On hosts that set signals aside, a timer whose handler panics is set aside alone. It is gone, its key's state and
+    /// other timers are as they were, and the rest fire.
     pub fn handle<S: Stored, U: Value>(
         self,
         on_event: impl Fn(&mut Context<'_, K, S, U>, T) + Send + Sync + 'static,
@@ -55,15 +62,16 @@ impl<'b, T: Value, K: Stored + Ord> Timers<'b, T, K> {
             let (mut outputs, mut rejected) = (Vec::new(), None);
             match signal {
                 Timed::Event(time, event) => match all.admit(key(&event), time, open_max) {
-                    Ok(key) => on_event(&mut Context { key, time, all, outputs: &mut outputs }, event),
+                    Ok(key) => on_event(&mut Context { key, time, all, outputs: &mut outputs, changes: None }, event),
                     Err(reason) => rejected = Some(Rejected { event, time, reason }),
                 },
-                Timed::Watermark(time) => all.watermark = all.watermark.max(time),
+                Timed::Watermark(time) => all.watermark = follow(all.watermark, time),
                 Timed::Idle => {}
             }
             for _ in 0..all.timers.len().saturating_add(open_max) {
                 let Some((time, key)) = all.pop_due() else { break };
-                on_timer(&mut Context { key, time, all, outputs: &mut outputs });
+                let mut context = Context { key, time, all, outputs: &mut outputs, changes: None };
+                if parts::is_guarded() { context.call_guarded(&on_timer) } else { on_timer(&mut context) }
             }
             let endless =
                 all.is_due().then(|| format!("the timers of {name} have set more than {open_max} that were due"));
@@ -82,6 +90,7 @@ struct TimerState<K: Ord, S> {
 
 impl<K: Ord, S> TimerState<K, S> {
     fn admit(&self, key: K, time: Time, open_max: usize) -> Result<K, Reason> {
+        check_unit(time, self.watermark)?;
         if time < self.watermark || self.watermark == END {
             return Err(Reason::Late { watermark: self.watermark });
         }
@@ -98,12 +107,41 @@ impl<K: Ord, S> TimerState<K, S> {
     }
 }
 
+impl<K: Ord, S> Gauged for TimerState<K, S> {
+    fn gauge(&self) -> Watermark {
+        Watermark { open: Some(self.timers.len() as u64), ..Watermark::at(self.watermark) }
+    }
+}
+
 /// What a [handler](Timers::handle) can do for one key `K`, with its state `S` and the outputs `U`.
 pub struct Context<'a, K: Ord, S, U> {
     key: K,
     time: Time,
     all: &'a mut TimerState<K, S>,
     outputs: &'a mut Vec<U>,
+    /// If the handler may have to be undone, the times of the timers that it has set or cancelled.
+    changes: Option<Vec<Time>>,
+}
+
+impl<K: Ord + Clone + fmt::Debug, S: Clone, U> Context<'_, K, S, U> {
+    /// Calls the handler of a timer. If that panics, all that it has done is undone, and the timer is set aside.
+    fn call_guarded(mut self, on_timer: impl FnOnce(&mut Self)) {
+        let (state, outputs_len) = (self.state().cloned(), self.outputs.len());
+        self.changes = Some(Vec::new());
+        let Err(panic) = catch_unwind(AssertUnwindSafe(|| on_timer(&mut self))) else { return };
+        self.outputs.truncate(outputs_len);
+        match state {
+            Some(state) => self.set_state(state),
+            None => self.take_state(),
+        };
+        // Each change has toggled a timer, so their order does not matter.
+        for timer in self.changes.into_iter().flatten().map(|time| (time, self.key.clone())) {
+            if !self.all.timers.remove(&timer) {
+                self.all.timers.insert(timer);
+            }
+        }
+        parts::set_aside(Part { name: format!("the timer of the key {:?} at {}", self.key, self.time), panic });
+    }
 }
 
 impl<K: Ord + Clone, S, U> Context<'_, K, S, U> {
@@ -139,17 +177,25 @@ impl<K: Ord + Clone, S, U> Context<'_, K, S, U> {
 
     /// Sets a timer, unless the key has one at this time. One that is due already fires after this handler.
     pub fn set_timer(&mut self, time: Time) {
-        self.all.timers.insert((time, self.key.clone()));
+        if self.all.timers.insert((time, self.key.clone())) {
+            self.note_change(time);
+        }
     }
 
     /// Cancels the key's timer at this time, if it has one.
     pub fn cancel_timer(&mut self, time: Time) {
-        self.all.timers.remove(&(time, self.key.clone()));
+        if self.all.timers.remove(&(time, self.key.clone())) {
+            self.note_change(time);
+        }
     }
 
     /// Makes a signal.
     pub fn emit(&mut self, output: U) {
         self.outputs.push(output);
+    }
+
+    fn note_change(&mut self, time: Time) {
+        self.changes.iter_mut().for_each(|changes| changes.push(time));
     }
 }
 

@@ -3,12 +3,16 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::open::{OpenWindows, Shape};
+use super::open::{OpenWindows, Settings};
+use super::shape::{Fixed, Shape};
 use super::{OPEN_MAX, Rejected, Stored, Time, Timed, Window, millis, state};
 use crate::{Contact, Value};
 
 /// How many sliding windows an event may be in. It is added to each, so more is almost surely a wrong unit.
 const OVERLAP_MAX: Time = 10_000;
+
+/// The default bound on sliding windows grows with their overlap, up to this factor. Their results must fit into memory.
+const OVERLAP_ROOM_MAX: usize = 32;
 
 /// How time is divided. Durations are whole milliseconds; [`build`](crate::Builder::build) reports those that are not.
 #[derive(Clone, Debug)]
@@ -22,11 +26,11 @@ impl Windows {
 
     /// Overlapping windows, one starting at each multiple of `step`. The size is from 1 to 10,000 steps.
     ///
-    /// An event is in all of its windows or in none: it is late if the first of them has closed.
+    /// An event enters those of its windows that are still open. It is late if all have closed.
     pub fn sliding(size: Duration, step: Duration) -> Self {
         Self(millis("size", size, 1).and_then(|size| match millis("step", step, 1)? {
             step if (step..=step.saturating_mul(OVERLAP_MAX)).contains(&size) => {
-                Ok(Shape::Fixed { size, step, offset: 0 })
+                Ok(Shape::Fixed(Fixed { size, step, offset: 0 }))
             }
             step => Err(format!("the size is {size} ms, but must be from 1 to {OVERLAP_MAX} steps of {step} ms")),
         }))
@@ -44,8 +48,8 @@ impl Windows {
     #[must_use]
     pub fn offset(self, offset: Duration) -> Self {
         Self(self.0.and_then(|shape| match shape {
-            Shape::Fixed { size, step, .. } => {
-                Ok(Shape::Fixed { size, step, offset: millis("offset", offset, 0)? % step })
+            Shape::Fixed(fixed) => {
+                Ok(Shape::Fixed(Fixed { offset: millis("offset", offset, 0)? % fixed.step, ..fixed }))
             }
             Shape::Session { .. } => Err("sessions can't have an offset".into()),
         }))
@@ -59,13 +63,14 @@ pub struct Windowed<'b, T, K> {
     name: String,
     windows: Windows,
     key: Box<dyn Fn(&T) -> K + Send + Sync>,
-    open_max: usize,
+    open_max: Option<usize>,
+    lateness: Duration,
 }
 
 impl<'b, T: Value> Contact<'b, Timed<T>> {
     /// Groups events by key and window. `name` is that of its state.
     ///
-    /// A window closes once, when the watermark reaches its end. Those that close together are in the order of their
+    /// A window closes when the watermark reaches its end. Those that close together are in the order of their
     /// ends, and then of their keys.
     pub fn window<K: Stored + Ord>(
         self,
@@ -73,15 +78,27 @@ impl<'b, T: Value> Contact<'b, Timed<T>> {
         windows: Windows,
         key: impl Fn(&T) -> K + Send + Sync + 'static,
     ) -> Windowed<'b, T, K> {
-        Windowed { stream: self, name: name.to_owned(), windows, key: Box::new(key), open_max: OPEN_MAX }
+        let (name, key) = (name.to_owned(), Box::new(key));
+        Windowed { stream: self, name, windows, key, open_max: None, lateness: Duration::ZERO }
     }
 }
 
 impl<'b, T: Value, K: Stored + Ord> Windowed<'b, T, K> {
-    /// How many windows may be open, over all keys; the default is 1,000,000. An event that would open more is rejected.
+    /// How many windows may be open, over all keys. An event that would open more is rejected. The default is 1,000,000
+    /// for each window that an event is in, and 32,000,000 at most: room for 530,000 keys in "the last hour, once a minute".
+    ///
     /// They may all close in one tick, so the system's [limit](crate::Limits::signals_max) grows with this.
     pub fn open_max(self, open_max: usize) -> Self {
-        Self { open_max, ..self }
+        Self { open_max: Some(open_max), ..self }
+    }
+
+    /// Keeps each window for this long after it has closed, in event time. An event that arrives meanwhile is not
+    /// rejected: it is added, and its window has a further result at once. Kept windows count as [open](Self::open_max).
+    ///
+    /// A further result has the whole aggregate. It **replaces** the earlier ones of its key within its bounds, which
+    /// can be several if it has joined sessions. So store results by key and start, and don't add them up.
+    pub fn allowed_lateness(self, lateness: Duration) -> Self {
+        Self { lateness, ..self }
     }
 
     /// Counts the events of each window. Returns the results, and the events that are in none.
@@ -98,23 +115,54 @@ impl<'b, T: Value, K: Stored + Ord> Windowed<'b, T, K> {
         value: impl Fn(T) -> A + Send + Sync + 'static,
         merge: impl Fn(&mut A, A) + Send + Sync + 'static,
     ) -> (Contact<'b, Window<K, A>>, Contact<'b, Rejected<T>>) {
-        let Self { stream, name, windows, key, open_max } = self;
-        stream.builder().reserve_results(open_max);
-        // After a fault, any shape will do: the system never runs.
-        let shape = stream.builder().setting(&name, windows.0).unwrap_or(Shape::Session { gap: 1 });
-        let step = move |open: &mut OpenWindows<K, A>, signal| match signal {
-            Timed::Event(time, event) => match open.admit(shape, key(&event), time, open_max) {
-                Ok(admitted) => {
-                    open.add(shape, admitted, value(event), &merge);
-                    Vec::new()
+        let Self { stream, name, windows, key, open_max, lateness } = self;
+        let builder = stream.builder();
+        // After a fault, any settings will do: the system never runs.
+        let shape = builder.setting(&name, windows.0).unwrap_or(Shape::Session { gap: 1 });
+        let lateness = builder.setting(&name, millis("allowed lateness", lateness, 0)).unwrap_or(0);
+        let settings = Settings { shape, lateness, open_max: open_max.unwrap_or_else(|| default_open_max(shape)) };
+        builder.reserve_results(settings.open_max);
+        let step = move |open: &mut OpenWindows<K, A>, signal| {
+            open.adapt(settings);
+            let may_close = match signal {
+                Timed::Event(time, event) => {
+                    let key = key(&event);
+                    match open.admit(settings, &key, time) {
+                        Ok(admitted) => open.add(admitted, key, value(event), &merge),
+                        Err(reason) => return vec![Err(Rejected { event, time, reason })],
+                    }
                 }
-                Err(reason) => vec![Err(Rejected { event, time, reason })],
-            },
-            Timed::Watermark(time) => open.close(time).map(Ok).collect(),
-            Timed::Idle => Vec::new(),
+                Timed::Watermark(time) => {
+                    open.follow(time);
+                    true
+                }
+                Timed::Idle => false,
+            };
+            if may_close { open.close(settings).into_iter().map(Ok).collect() } else { Vec::new() }
         };
-        stream.flat_map_with(state(stream.builder(), &name, OpenWindows::new()), step).labelled("window").split()
+        let open = state(builder, &name, OpenWindows::new());
+        #[cfg(feature = "hosts")]
+        let open = with_version(open, settings);
+        stream.flat_map_with(open, step).labelled("window").split()
     }
+}
+
+/// Windows that fit into version 1 keep it. They are then the same build as with release 090f572, and can go back to it.
+#[cfg(feature = "hosts")]
+fn with_version<K: Stored + Ord, A: Stored>(
+    state: crate::State<'_, OpenWindows<K, A>>,
+    settings: Settings,
+) -> crate::State<'_, OpenWindows<K, A>> {
+    let (own, other) = if settings.shape.sliding().is_some() || settings.lateness > 0 { (2, 1) } else { (1, 2) };
+    state.version(own).migrate(other, move |mut open: OpenWindows<K, A>| {
+        open.adapt(settings);
+        open
+    })
+}
+
+fn default_open_max(shape: Shape) -> usize {
+    let overlap = shape.sliding().map_or(1, |it| (it.size as u64).div_ceil(it.step as u64) as usize);
+    OPEN_MAX * overlap.min(OVERLAP_ROOM_MAX)
 }
 
 impl<T, K> fmt::Debug for Windowed<'_, T, K> {

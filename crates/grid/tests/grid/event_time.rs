@@ -94,7 +94,7 @@ fn windows_agree_with_a_model_that_keeps_all_events() {
                 events.push((time, click));
                 let is_late = match is_session {
                     true => time < watermark && !before.iter().any(|it| it.key == click.0 && it.start <= time),
-                    false => bounds(&events, (time, click))[0].1 <= watermark,
+                    false => bounds(&events, (time, click)).iter().all(|it| it.1 <= watermark),
                 };
                 if is_late || open(&events, watermark).len() > open_max {
                     events.pop();
@@ -168,7 +168,8 @@ fn the_watermark_follows_the_slowest_partition_that_is_not_idle() {
         (Progress::Idle(1), None, &[Watermark(100), Idle]),
         (Progress::Partition(1), Some(50), &[]),
         (Progress::Partition(0), Some(END), &[]),
-        (Progress::Heartbeat(1, 205), None, &[Watermark(200)]),
+        (Progress::Heartbeat(1, 205), None, &[]),
+        (Progress::Heartbeat(0, END), None, &[Watermark(200)]),
         (Progress::End, None, &[Watermark(END)]),
         (Progress::End, Some(300), &[]),
     ] {

@@ -28,6 +28,7 @@ mod rotations;
 mod stalls;
 mod store;
 mod stored_states;
+mod time;
 mod values;
 mod waves;
 mod weights;

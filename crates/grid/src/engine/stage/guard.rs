@@ -2,8 +2,10 @@
 //!
 //! Copying a state for each signal would be too slow. So there is an older copy, and a log of the signals since then.
 //! After a panic the state is set to the copy, and the log is run again. A clone of a `HashMap` keeps its order.
+//!
+//! A link that does many things for one signal can also set [one of them](parts) aside.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::resume_unwind;
 use std::sync::{Arc, Mutex};
 
 use tokio::time::Instant;
@@ -12,7 +14,7 @@ use super::Stage;
 use crate::engine::Machine;
 use crate::flow::panic_text;
 use crate::lane::{Lane, Quota};
-use crate::link::{AnyState, Link, Turn};
+use crate::link::{AnyState, Link, Turn, parts};
 use crate::lock;
 use crate::schema::UNHANDLED;
 use crate::slots::{AnySlots, Owner, Signal, Slots};
@@ -69,15 +71,20 @@ impl Guard {
         }
         let (kept, before) =
             (self.system.0.code.codecs.signal_cloners[from](&self.slots[from], owner, slot), next.len());
-        match (catch_unwind(AssertUnwindSafe(|| self.links[link].fire(owner, slot, turn, next))), state) {
-            (Ok(()), Some(state)) => return self.undos[state].log.push((link, kept)),
-            (Ok(()), None) => {}
-            (Err(panic), _) => {
+        match parts::guarded(|| self.links[link].fire(owner, slot, turn, next)) {
+            Ok(parts) => {
+                next.extend(parts.iter().map(|it| self.set_aside(owner, from, &it.name, panic_text(&*it.panic))));
+                if let Some(state) = state {
+                    return self.undos[state].log.push((link, kept));
+                }
+            }
+            Err(panic) => {
                 discard(&self.slots, owner, next.drain(before..));
                 if let Some(state) = state {
                     self.undo(state, owner);
                 }
-                next.push(self.set_aside(owner, kept, panic_text(&*panic)));
+                let value = self.slots[from].show(owner, kept.slot);
+                next.push(self.set_aside(owner, from, &value, panic_text(&*panic)));
             }
         }
         discard(&self.slots, owner, [kept]);
@@ -100,15 +107,17 @@ impl Guard {
         built.code.codecs.state_copiers[state](undo.copy.as_ref().expect("it was prepared"), &undo.state);
         for (link, signal) in undo.log.drain(..) {
             // What it makes can't borrow the state, so that need not be taken.
-            self.links[link].fire(owner, signal.slot, Turn { is_last: true, signals_max: 0 }, &mut made);
+            let turn = Turn { is_last: true, signals_max: 0 };
+            // The same parts panic again, and have been reported.
+            parts::guarded(|| self.links[link].fire(owner, signal.slot, turn, &mut made))
+                .unwrap_or_else(|panic| resume_unwind(panic));
             discard(&self.slots, owner, made.drain(..));
         }
     }
 
-    fn set_aside(&mut self, owner: &mut Owner, Signal { contact, slot }: Signal, panic: &str) -> Signal {
-        let value = self.slots[contact as usize].show(owner, slot);
+    fn set_aside(&mut self, owner: &mut Owner, contact: usize, value: &str, panic: &str) -> Signal {
         let value = &value[..value.floor_char_boundary(QUOTE_BYTES_MAX)];
-        let path = self.system.schema().contacts[contact as usize].path.clone();
+        let path = self.system.schema().contacts[contact].path.clone();
         let error = Error { path, message: format!("set aside after a panic: {panic}; the signal is {value}") };
         (self.count, self.last) = (self.count + 1, Some(error.clone()));
         Slots::of(&self.slots[UNHANDLED]).put(owner, error)

@@ -15,6 +15,7 @@ use super::requests::{Action, BATCH_BYTES_MAX, Holder, POSITION_BYTES_MAX, Parce
 use super::session::Session;
 use crate::Error;
 use crate::codec::from_message_pack;
+use crate::connect::LagEntry;
 use crate::engine::Machine;
 use crate::flow::{ErrorKind, Failed, FlowError};
 use crate::hosts::items::Items;
@@ -107,6 +108,11 @@ impl<E: From<FlowError>> Feeder<E> {
     /// The position of the last batch that is stored under this name. Resume the source there.
     pub fn position(&self) -> Option<&[u8]> {
         self.position.as_deref()
+    }
+
+    /// Where a pipeline that uses it reports its lag.
+    pub(crate) fn lag_entry(&self) -> LagEntry {
+        self.end.session.post.lags.entry(&self.end.session.name)
     }
 
     /// Stores a batch and the position after it in the journal: both or neither. The batch may be empty.

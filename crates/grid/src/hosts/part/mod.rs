@@ -154,6 +154,7 @@ impl Part {
             counts,
             queue_len: self.stage.len() + self.upstream.items_len(),
             mean_tick_seconds,
+            watermarks: self.stage.machine.watermarks(|it| self.layout.around(it) == self.subsystem).collect(),
             needed_build: self.needed_build(),
         }
     }

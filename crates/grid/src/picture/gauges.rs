@@ -1,0 +1,70 @@
+//! How far a running system has come in event time, and how far its sources are behind.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::lag::Lag;
+use crate::time::{END, Time};
+
+/// One reading of the watermarks and the sources of a running system. Unlike [`Counters`](super::Counters), these
+/// outlast a move or a restart.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Gauges {
+    /// For each clock, merge, window, join and set of timers, by the path of its state.
+    pub watermarks: BTreeMap<String, Watermark>,
+    /// For each running pipeline whose source knows its lag: by the name of its feeder, or else by the path of its input.
+    pub sources: BTreeMap<String, Lag>,
+}
+
+/// Where one verb is in [event time](crate::time).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Watermark {
+    /// `None` before the first watermark, and after the stream has ended.
+    pub time: Option<Time>,
+    /// Whether the stream has ended.
+    pub has_ended: bool,
+    /// Whether all partitions of a clock, or both sides of a merge, are idle.
+    pub is_idle: bool,
+    /// The slowest partition of a clock, or the slower side of a merge: 0 for the first, and 1 for the second.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<u16>,
+    /// How many windows, timers or events of a join it keeps.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open: Option<u64>,
+    /// How many events a clock has doubted, because they were [too far ahead](crate::time::Clock::jump_max).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outliers: Option<u64>,
+}
+
+impl Watermark {
+    pub(crate) fn at(time: Time) -> Self {
+        Self { time: Some(time).filter(|it| ![Time::MIN, END].contains(it)), has_ended: time == END, ..Self::default() }
+    }
+
+    /// `ended`, `idle` or `active`.
+    pub fn word(&self) -> &'static str {
+        match (self.has_ended, self.is_idle) {
+            (true, _) => "ended",
+            (false, true) => "idle",
+            (false, false) => "active",
+        }
+    }
+}
+
+impl Gauges {
+    /// Whether the system has no event time, and no source reports a lag.
+    pub fn is_empty(&self) -> bool {
+        self.watermarks.is_empty() && self.sources.is_empty()
+    }
+
+    /// Adds the reading of a different host. Two have the same item only while it moves, and then this one's stays.
+    pub fn join(&mut self, other: Self) {
+        other.watermarks.into_iter().for_each(|(path, it)| _ = self.watermarks.entry(path).or_insert(it));
+        other.sources.into_iter().for_each(|(name, it)| _ = self.sources.entry(name).or_insert(it));
+    }
+}

@@ -1,0 +1,128 @@
+//! A value for each key, and a time at which that key is due.
+//!
+//! Each key has a *slot*. Slots differ after a restore, so only the order of times and keys may show in results.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::Time;
+use crate::KeyHash;
+
+/// How many keys are found without a search, if they were used recently. The table fits into the first-level cache.
+const RECENT_LEN: usize = 4_096;
+
+#[derive(Clone, Debug)]
+pub(super) struct Schedule<K, V> {
+    slots: BTreeMap<K, usize>,
+    entries: Vec<Option<Entry<K, V>>>,
+    free: Vec<usize>,
+    /// It also lists slots that have got an earlier time, or a different key.
+    due: BTreeMap<Time, Vec<usize>>,
+    /// By the hash of a key, a guess at its slot. Keys need not be `Hash`, so this can't replace the search.
+    recent: Vec<u32>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Entry<K, V>(K, Option<Time>, V);
+
+impl<K: Ord + Clone, V> Schedule<K, V> {
+    pub(super) fn new() -> Self {
+        Self { slots: BTreeMap::new(), entries: Vec::new(), free: Vec::new(), due: BTreeMap::new(), recent: Vec::new() }
+    }
+
+    #[inline]
+    pub(super) fn find(&mut self, key: &K) -> Option<usize>
+    where
+        K: Serialize,
+    {
+        if self.recent.is_empty() {
+            self.recent = vec![0; RECENT_LEN];
+        }
+        let guess = &mut self.recent[KeyHash::of(key).group(RECENT_LEN)];
+        if let Some(Some(Entry(found, ..))) = self.entries.get(*guess as usize)
+            && found.cmp(key).is_eq()
+        {
+            return Some(*guess as usize);
+        }
+        self.slots.get(key).copied().inspect(|slot| *guess = *slot as u32)
+    }
+
+    /// Adds a key that it does not have. That is not due until it is [woken](Self::wake).
+    pub(super) fn insert(&mut self, key: K, value: V) -> usize {
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.entries.push(None);
+            self.entries.len() - 1
+        });
+        self.slots.insert(key.clone(), slot);
+        self.entries[slot] = Some(Entry(key, None, value));
+        slot
+    }
+
+    #[inline]
+    pub(super) fn get(&mut self, slot: usize) -> (&K, &mut V) {
+        let Entry(key, _, value) = self.entry(slot);
+        (key, value)
+    }
+
+    /// Makes a key due at this time, unless it is due earlier.
+    #[inline]
+    pub(super) fn wake(&mut self, slot: usize, time: Time) {
+        let Entry(_, due, _) = self.entry(slot);
+        if due.is_none_or(|due| time < due) {
+            *due = Some(time);
+            self.due.entry(time).or_default().push(slot);
+        }
+    }
+
+    pub(super) fn remove(&mut self, slot: usize) {
+        if let Some(Entry(key, ..)) = self.entries[slot].take() {
+            self.slots.remove(&key);
+            self.free.push(slot);
+        }
+        if self.slots.is_empty() {
+            *self = Self { recent: std::mem::take(&mut self.recent), ..Self::new() };
+        }
+    }
+
+    /// Takes the first time up to this watermark, with its slots in the order of their keys. Each must then be woken
+    /// again or removed.
+    #[inline]
+    pub(super) fn pop_due(&mut self, watermark: Time) -> Option<(Time, Vec<usize>)> {
+        let (time, mut slots) = self.due.first_entry().filter(|it| *it.key() <= watermark)?.remove_entry();
+        slots.retain(|slot| self.entries[*slot].as_mut().and_then(|it| it.1.take_if(|due| *due == time)).is_some());
+        slots.sort_by_key(|slot| self.entries[*slot].as_ref().map(|it| &it.0));
+        Some((time, slots))
+    }
+
+    pub(super) fn into_entries(self) -> impl Iterator<Item = (K, V)> {
+        self.entries.into_iter().flatten().map(|Entry(key, _, value)| (key, value))
+    }
+
+    #[inline]
+    fn entry(&mut self, slot: usize) -> &mut Entry<K, V> {
+        self.entries[slot].as_mut().expect("a slot is not used after it was removed")
+    }
+}
+
+/// It is stored as a list of keys in their order, each with its time and its value.
+impl<K: Serialize, V: Serialize> Serialize for Schedule<K, V> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer
+            .collect_seq(self.slots.values().map(|slot| self.entries[*slot].as_ref().expect("a key has an entry")))
+    }
+}
+
+impl<'de, K: Deserialize<'de> + Ord + Clone, V: Deserialize<'de>> Deserialize<'de> for Schedule<K, V> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut schedule = Self::new();
+        for Entry(key, due, value) in Vec::deserialize(deserializer)? {
+            if schedule.slots.contains_key(&key) {
+                return Err(serde::de::Error::custom("two of its keys are equal"));
+            }
+            let slot = schedule.insert(key, value);
+            due.into_iter().for_each(|due| schedule.wake(slot, due));
+        }
+        Ok(schedule)
+    }
+}
