@@ -64,6 +64,7 @@ mod epoch;
 mod events;
 mod explained;
 mod failure;
+mod gate;
 pub mod guide;
 mod mailbox;
 mod observer;

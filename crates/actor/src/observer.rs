@@ -3,13 +3,14 @@
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::Waker;
+use std::task::{Waker, ready};
 
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc::WeakSender;
 
 use crate::epoch::Epoch;
 use crate::failure::Failure;
+use crate::gate::Gate;
 use crate::pid::Pid;
 
 tokio::task_local! {
@@ -22,6 +23,8 @@ pub(crate) trait Observer: Send + Sync {
     fn note(&self, progress: Progress<'_>);
     /// Its task is about to run.
     fn note_poll(&self);
+    /// What suspends the actor.
+    fn gate(&self) -> &Arc<Gate>;
 }
 
 #[cfg_attr(not(feature = "cluster"), expect(dead_code, reason = "only a cluster has keepers"))]
@@ -53,6 +56,7 @@ pub(crate) enum Progress<'a> {
 pub(crate) fn observed(observer: Arc<dyn Observer>, mut actor: BoxFuture<'static, ()>) -> impl Future<Output = ()> {
     let scoped = observer.clone();
     let task = poll_fn(move |task| {
+        ready!(observer.gate().poll_open(task.waker()));
         observer.note_poll();
         actor.as_mut().poll(task)
     });

@@ -1,5 +1,6 @@
 //! What lets a mailbox outlive its actor. A cluster gives each virtual actor a [`Keeper`].
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 
@@ -9,6 +10,7 @@ use super::extras::Sequel;
 use super::{Actor, Context};
 use crate::envelope::Envelope;
 use crate::failure::{Failure, caught, guarded};
+use crate::gate::Gate;
 use crate::mailbox::inbox::Letter;
 use crate::observer::{Observer, Progress};
 use crate::pid::{Pid, Process as _, Signal};
@@ -78,6 +80,11 @@ impl<A: Actor> Context<A> {
 
     pub(super) fn keeper(&self) -> Option<&dyn Keeper<A::Message>> {
         self.options()?.keeper.as_deref()
+    }
+
+    /// What suspends it, if it is a virtual actor or descends from one.
+    pub(super) fn gate(&self) -> Option<Arc<Gate>> {
+        self.keeper().map(|keeper| keeper.gate()).or(self.options()?.gate.as_ref()).cloned()
     }
 
     pub(super) fn is_finishing(&self) -> bool {

@@ -13,6 +13,7 @@ use super::{Actor, Context};
 use crate::address::Address;
 use crate::envelope::{Envelope, Label};
 use crate::failure::{Failure, guarded};
+use crate::gate::gated;
 use crate::reply::{AskError, Reply};
 use crate::schedule::Timer;
 use crate::system::Task;
@@ -92,6 +93,7 @@ impl<A: Actor> Context<A> {
 
     fn start(&mut self, work: impl Future<Output = Sequel<A>> + Send + 'static) {
         let (sender, receiver) = oneshot::channel();
+        let work = gated(self.gate(), work);
         let task = Task::from(self.system().spawn_task(async move {
             let sequel = guarded(|| async { Ok(work.await) }).await;
             drop(sender.send(sequel.unwrap_or_else(Sequel::Fail)));

@@ -8,6 +8,7 @@ use super::keeper::Keeper;
 use super::middleware::{Outgoing, ReceiveMiddleware, SendMiddleware};
 use super::{Actor, Props};
 use crate::epoch::Epoch;
+use crate::gate::Gate;
 use crate::mailbox::Mailbox;
 use crate::supervision::Strategy;
 
@@ -28,6 +29,8 @@ pub(super) struct Options<A: Actor> {
     pub(super) is_traced: bool,
     pub(super) epoch: Epoch,
     pub(super) keeper: Option<Arc<dyn Keeper<A::Message>>>,
+    /// That of the virtual actor which it descends from.
+    pub(super) gate: Option<Arc<Gate>>,
 }
 
 impl<A: Actor> Default for Options<A> {
@@ -44,6 +47,7 @@ impl<A: Actor> Default for Options<A> {
             is_traced: false,
             epoch: Epoch::default(),
             keeper: None,
+            gate: None,
         }
     }
 }
@@ -56,6 +60,7 @@ impl<A: Actor> Clone for Options<A> {
             on_receive: self.on_receive.clone(),
             on_send: self.on_send.clone(),
             keeper: self.keeper.clone(),
+            gate: self.gate.clone(),
             ..*self
         }
     }
@@ -124,6 +129,10 @@ impl<A: Actor> Props<A> {
     /// something else, such as a lock, decides which actor may write.
     pub fn fenced(self, epoch: Epoch) -> Self {
         self.with(|options| options.epoch = epoch)
+    }
+
+    pub(super) fn behind(self, gate: Arc<Gate>) -> Self {
+        self.with(|options| options.gate = Some(gate))
     }
 
     #[cfg(feature = "cluster")]

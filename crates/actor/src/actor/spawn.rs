@@ -2,11 +2,14 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use futures_util::FutureExt as _;
+
 use super::run::run;
 use super::{Actor, Context, Props};
 use crate::address::Address;
 use crate::cell::Cell;
 use crate::envelope::Label;
+use crate::gate::gated;
 use crate::mailbox::inbox::Batch;
 use crate::observer::observed;
 use crate::pid::Pid;
@@ -56,6 +59,9 @@ impl<A: Actor> Context<A> {
         {
             props = props.supervised(strategy.clone());
         }
+        if let Some(gate) = self.gate() {
+            props = props.behind(gate);
+        }
         self.cell.marks_local.store(self.keeper().is_some(), Relaxed);
         let child = spawn(self.system(), Some(&self.pid()), name, props)?;
         self.extras().children.insert(child.pid());
@@ -80,9 +86,11 @@ fn spawn<A: Actor>(
     };
     let cell = Cell::register(system, parent, name, mailbox, spawning.is_traced)?;
     let cx = Context { cell: cell.clone(), props, label: Label::default(), batch: Batch::new(), extras: None };
-    cell.runs_as(match cx.options().and_then(|options| options.keeper.clone()) {
-        Some(keeper) => system.spawn_task(observed(keeper, Box::pin(run(cx)))),
-        None => system.spawn_task(run(cx)),
+    let (keeper, gate) = cx.options().map(|it| (it.keeper.clone(), it.gate.clone())).unwrap_or_default();
+    cell.runs_as(match (keeper, gate) {
+        (Some(keeper), _) => system.spawn_task(observed(keeper, Box::pin(run(cx)))),
+        (None, None) => system.spawn_task(run(cx)),
+        (None, gate) => system.spawn_task(gated(gate, run(cx).boxed())),
     });
     Ok(Address::local(cell))
 }

@@ -42,6 +42,9 @@
 //! [provider](providers). A member that is cut off loses its lease and kills its activations. The others wait for that
 //! lease to end before they take over.
 //!
+//! If the provider is down for all members, nobody takes over. Busy actors are then suspended, with their children and
+//! futures, and finish their work when it is back. No message is lost, but the clock runs on, so their asks may time out.
+//!
 //! A process that is frozen can't kill anything, and may wake in the middle of a handler. So each activation also has
 //! an [`Epoch`], and [persistence](crate::persistence) refuses the writes of an activation that has a successor.
 //!
@@ -68,6 +71,7 @@
 //! | has to move | it works on for the [hand-over time-out](ClusterBuilder::handover_timeout). New messages to its virtual address wait for its successor, so it must not await a request to itself |
 //! | fails on a message | only that message is lost, also beyond the [limit on restarts](crate::Strategy::limit) |
 //! | fails to start | asks fail with [`AskError::Activation`](crate::AskError::Activation), which has the cause: after a second of tries, or when a [strategy](crate::Props::supervised) of your own gives up. Tells wait while it is tried again, for an hour or the [hold time-out](ClusterBuilder::hold_timeout) if that is longer |
+//! | is busy while the provider is down | it is suspended, and goes on afterwards |
 //! | can't reach its journal | the write [waits](crate::persistence#when-a-write-fails), and so do its messages |
 //! | hangs | it is replaced after the [hang time-out](Kind::hang_timeout). Any member can [kill](Pid::kill) it sooner |
 //! | is fenced off by its journal | it is replaced by an activation with a [higher epoch](Membership::raise_epoch) |

@@ -5,6 +5,7 @@ mod backlogs;
 mod failures;
 mod handover;
 mod in_memory;
+mod leases;
 pub(crate) mod members;
 mod outages;
 mod placement;

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, sleep_until};
-use tracing::{debug, warn};
+use tracing::debug;
 
+use super::lapse::Lapse;
 use super::messages::{DIRECTORY, Directory, Handover, HandoverRequest};
 use super::{Host, Spawn};
 use crate::cluster::membership::{Member, Membership, Standing, View};
@@ -17,7 +18,7 @@ use crate::remote::Packet;
 use crate::send_error::SendError;
 use crate::system::Task;
 
-/// How long before the end of its lease a member begins to kill its actors, as a fraction of the lease. With many that
+/// How long before the end of its lease a member begins to stop its actors, as a fraction of the lease. With many that
 /// takes a while.
 const HEAD_START_DIVISOR: u32 = 8;
 /// How long a request for a report may take before it is repeated.
@@ -36,7 +37,7 @@ impl Host {
         lock(&self.state).kinds = kinds;
         // At once, so that the first message finds a view.
         let standing = early(&membership.standing().borrow(), &membership);
-        self.take_in(&standing, membership.lease());
+        self.take_in(&standing, membership.lease(), &mut Lapse::default());
         let host = self.clone();
         let duties = async move {
             tokio::join!(biased; host.follow_standing(&membership), host.catch_up(&membership), host.send_notices(), host.sweep());
@@ -47,36 +48,47 @@ impl Host {
     async fn follow_standing(self: &Arc<Self>, membership: &Membership) {
         let settle = || Task::from(self.remote.spawn_lasting_task(self.clone().settle()));
         let (mut standings, mut _settling) = (membership.standing(), settle());
+        let (mut lapse, lease) = (Lapse::default(), membership.lease());
         loop {
             let standing = early(&standings.borrow_and_update(), membership);
             // Read first: if the lease ends in between, the loop comes round again.
             let has_lease = standing.has_lease();
-            if self.take_in(&standing, membership.lease()) {
+            if self.take_in(&standing, lease, &mut lapse) {
                 _settling = settle();
             }
+            let half_head_start = lease / HEAD_START_DIVISOR / 2;
+            let due = match has_lease {
+                true => Some(standing.lease_until),
+                false => {
+                    let kill_at = membership.uncontested_until() - half_head_start;
+                    lapse.advance(self, standing.lease_until + half_head_start, kill_at)
+                }
+            };
             tokio::select! {
                 biased;
                 Ok(()) = standings.changed() => {}
-                () = sleep_until(standing.lease_until), if has_lease => {}
+                () = sleep_until(due.unwrap_or(standing.lease_until)), if due.is_some() => {}
                 else => return,
             }
         }
     }
 
     /// Returns whether the view is new.
-    fn take_in(self: &Arc<Self>, standing: &Standing, lease: Duration) -> bool {
+    fn take_in(self: &Arc<Self>, standing: &Standing, lease: Duration, lapse: &mut Lapse) -> bool {
         let (mut state, now) = (lock(&self.state), Instant::now());
-        let lapsed = if state.table.has_lapsed(standing, now) { state.table.dismiss_all() } else { Vec::new() };
+        let lapsed = state.table.has_lapsed(standing, now).then(|| state.table.dismiss_all());
+        let was_evicted = !state.table.is_for(&standing.me);
         let is_new = !state.table.is_current(standing);
         let evicted = if is_new { evicted_nodes(&state.table.homes().view, &standing.view) } else { Vec::new() };
         let moving = if is_new { state.table.enter(standing, lease, now) } else { Vec::new() };
         let is_renewed = state.table.renew(standing.lease_until, now);
         drop(state);
-        if !lapsed.is_empty() {
-            warn!(activations = lapsed.len(), "this member has lost its lease, and kills its virtual actors");
-            // Half of the head start. A lease that has not ended belongs to a new id.
-            let deadline = standing.lease_until + lease / HEAD_START_DIVISOR / 2;
-            self.kill_by(lapsed, if now < standing.lease_until { now } else { deadline });
+        match lapsed {
+            Some(actors) => lapse.begin(self, actors),
+            None => lapse.end(self),
+        }
+        if was_evicted {
+            lapse.kill(self);
         }
         self.move_out(moving);
         self.give_up_on(evicted, lease);
@@ -203,7 +215,7 @@ fn evicted_nodes(old: &View, new: &View) -> Vec<String> {
     old.natives().filter(is_evicted).map(|member| member.node.clone()).collect()
 }
 
-/// The standing, with a lease that ends early enough to kill the actors in time.
+/// The standing, with a lease that ends early enough to stop the actors in time.
 fn early(standing: &Standing, membership: &Membership) -> Standing {
     let lease_until = standing.lease_until.checked_sub(membership.lease() / HEAD_START_DIVISOR);
     Standing { lease_until: lease_until.unwrap_or(standing.lease_until), ..standing.clone() }

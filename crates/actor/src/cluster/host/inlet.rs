@@ -10,6 +10,7 @@ use super::homes::{is_users, shown};
 use super::vitals::{HangLimit, Load, Vitals};
 use crate::actor::keeper::Keeper;
 use crate::cluster::Cluster;
+use crate::gate::Gate;
 use crate::mailbox::inbox::Inbox;
 use crate::observer::{Observer, Progress};
 use crate::persistence::PersistenceError;
@@ -35,11 +36,19 @@ pub(in crate::cluster) trait Inlet: Send + Sync {
     /// Gives it the messages of its predecessor, whatever the size of its mailbox.
     fn refill(&self, packets: Vec<Packet>);
     fn load(&self) -> Load;
+    fn gate(&self) -> &Arc<Gate>;
     fn vitals(&self) -> MutexGuard<'_, Vitals>;
     /// Whether it is on the host's list of busy actors.
     fn is_listed(&self) -> &AtomicBool;
     /// Call it when the actor has ended.
     fn remains(&self, name: &Name) -> Remains;
+}
+
+impl dyn Inlet {
+    /// Whether it has no handler running, no future and no child.
+    pub(super) fn is_at_rest(&self) -> bool {
+        self.load().is_idle && !self.gate().is_shared()
+    }
 }
 
 /// What an activation has left unhandled.
@@ -59,8 +68,8 @@ pub(in crate::cluster) fn spawn<A: Actor<Message: Protocol>>(
     props: Props<A>,
 ) -> Result<Arc<dyn Inlet>, SpawnError> {
     let (vitals, has_strategy) = (Mutex::new(Vitals::new(hang_limit)), props.has_strategy());
-    let (polls, unhandled) = Default::default();
-    let record = Arc::new(Record { cluster: cluster.clone(), epoch, has_strategy, vitals, polls, unhandled });
+    let (polls, gate, unhandled) = Default::default();
+    let record = Arc::new(Record { cluster: cluster.clone(), epoch, has_strategy, vitals, polls, gate, unhandled });
     let address = cluster.system().spawn_named(name, props.fenced(epoch).kept_by(record.clone()))?;
     let (given, is_listed) = Default::default();
     Ok(Arc::new(Running::<A> { address, record, given, is_listed }))
@@ -81,6 +90,7 @@ struct Record<M> {
     has_strategy: bool,
     vitals: Mutex<Vitals>,
     polls: AtomicU32,
+    gate: Arc<Gate>,
     unhandled: Mutex<Vec<Envelope<M>>>,
 }
 
@@ -91,6 +101,10 @@ impl<M: Send> Observer for Record<M> {
 
     fn note_poll(&self) {
         self.polls.store(self.polls.load(Relaxed).wrapping_add(1), Relaxed);
+    }
+
+    fn gate(&self) -> &Arc<Gate> {
+        &self.gate
     }
 }
 
@@ -180,6 +194,10 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
         let is_parent = self.address.cell().is_some_and(|cell| cell.marks_local.load(Relaxed));
         let polls = self.record.polls.load(Relaxed);
         Load { messages: inbox.counts().0, is_open: inbox.is_open(), is_idle: inbox.awaits_letters(), is_parent, polls }
+    }
+
+    fn gate(&self) -> &Arc<Gate> {
+        &self.record.gate
     }
 
     fn vitals(&self) -> MutexGuard<'_, Vitals> {

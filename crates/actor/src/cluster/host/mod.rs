@@ -1,15 +1,16 @@
 //! Runs virtual actors on one member, and routes the messages for all of them.
 //!
 //! [`table`] decides. This file carries out a decision for one message, [`held`] keeps the messages that have to wait,
-//! and [`duties`] follows the view and talks to the other members. [`stopping`] ends activations, [`backlog`] passes on
-//! what they leave unhandled, and [`ways`] keeps later messages behind it. docs/internals/virtual-actors.md has the
-//! protocol.
+//! and [`duties`] follows the view and talks to the other members. [`stopping`] and [`lapse`] end activations,
+//! [`backlog`] passes on what they leave unhandled, and [`ways`] keeps later messages behind it.
+//! docs/internals/virtual-actors.md has the protocol.
 
 mod backlog;
 mod duties;
 mod held;
 pub(super) mod homes;
 pub(super) mod inlet;
+mod lapse;
 mod leaving;
 mod messages;
 mod retry;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Host;
 use super::homes::shown;
@@ -107,19 +107,6 @@ impl Host {
         self.watch_for_hangs(actor);
     }
 
-    /// Kills the actors of a member that has lost its lease. A handler that is running may finish until `deadline`.
-    pub(super) fn kill_by(self: &Arc<Self>, mut actors: Vec<Arc<dyn Inlet>>, deadline: Instant) {
-        const CAUSE: &str = "its member lost its lease";
-        let is_late = Instant::now() >= deadline;
-        actors.extract_if(.., |actor| is_late || actor.load().is_idle).for_each(|actor| self.interrupt(&*actor, CAUSE));
-        actors.iter().for_each(|actor| actor.pid().stop());
-        let host = self.clone();
-        self.remote.spawn_lasting_task(async move {
-            sleep_until(deadline).await;
-            actors.iter().for_each(|actor| host.interrupt(&**actor, CAUSE));
-        });
-    }
-
     /// Call it after giving the actor something to do.
     pub(super) fn watch_for_hangs(&self, actor: &Arc<dyn Inlet>) {
         if !actor.is_listed().load(SeqCst) && !actor.is_listed().swap(true, SeqCst) {
@@ -136,7 +123,8 @@ impl Host {
             // First, so that a message that arrives during the check lists it again.
             actor.is_listed().store(false, SeqCst);
             let load = actor.load();
-            let finding = actor.vitals().check(load, pause, limit);
+            let finding =
+                if actor.gate().is_closed() { Finding::Busy } else { actor.vitals().check(load, pause, limit) };
             match finding {
                 Finding::Idle => continue,
                 Finding::Busy => {}

@@ -50,6 +50,7 @@ struct Shared {
     feeds: Mutex<Option<(Serving, Subscription)>>,
     refresh: Notify,
     standing: watch::Sender<Standing>,
+    uncontested_until: Mutex<Instant>,
     /// Whom the provider should know.
     announced: watch::Sender<Option<Member>>,
     /// Whether the provider has taken a first announcement.
@@ -81,6 +82,7 @@ impl Driver {
             feeds: Mutex::new(Some(feeds)),
             refresh: Notify::new(),
             standing: watch::Sender::new(machine.standing().clone()),
+            uncontested_until: Mutex::new(machine.uncontested_until()),
             announced: watch::Sender::new(machine.announced().cloned()),
             is_announced: watch::Sender::new(false),
             has_left: watch::Sender::new(false),
@@ -94,6 +96,10 @@ impl Driver {
 
     pub(super) fn standing(&self) -> watch::Receiver<Standing> {
         self.shared.standing.subscribe()
+    }
+
+    pub(super) fn uncontested_until(&self) -> Instant {
+        *lock(&self.shared.uncontested_until)
     }
 
     pub(super) fn refresh(&self) {
@@ -187,6 +193,7 @@ impl Shared {
                 Some(event) => machine.handle_event(Instant::now(), event),
                 None => machine.handle_timeout(Instant::now()),
             }
+            *lock(&self.uncontested_until) = machine.uncontested_until();
             // First the standing, so that whoever gets an event finds it up to date.
             publish(&self.standing, machine.standing());
             publish(&self.announced, &machine.announced().cloned());

@@ -101,6 +101,8 @@ pub(super) struct Machine {
     /// What all ids of this process begin with, and how many it has had.
     incarnation: (u64, u64),
     standing: Standing,
+    /// No member of the view takes over our work before then, whether or not we have a lease.
+    uncontested_until: Instant,
     phase: Phase,
     register: Register,
     detector: Detector,
@@ -128,6 +130,7 @@ impl Machine {
             incarnation: (incarnation, 1),
             detector: Detector::new(now, settings, me.id.clone()),
             standing: Standing { me, view: Arc::default(), lease_until: now },
+            uncontested_until: now,
             phase: Phase::Joining,
             register: Register::Unknown,
             read_at: now,
@@ -143,6 +146,10 @@ impl Machine {
 
     pub(super) fn standing(&self) -> &Standing {
         &self.standing
+    }
+
+    pub(super) fn uncontested_until(&self) -> Instant {
+        self.uncontested_until
     }
 
     /// The member to announce to the provider, unless it is out.
@@ -271,8 +278,14 @@ impl Machine {
                 self.phase = Phase::Joining;
             }
             // A newer view may list members that we don't know, and that will evict us because they don't hear us.
-            Phase::Joined if self.outage == Outage::GoOn && self.epoch_heard <= self.standing.view.epoch => {
-                self.detector.agreed_at(now).into_iter().for_each(|agreed_at| self.renew_lease(agreed_at));
+            Phase::Joined
+                if self.epoch_heard <= self.standing.view.epoch
+                    && let Some(agreed_at) = self.detector.agreed_at(now) =>
+            {
+                self.uncontested_until = self.uncontested_until.max(agreed_at + self.settings.lease);
+                if self.outage == Outage::GoOn {
+                    self.renew_lease(agreed_at);
+                }
             }
             _ => {}
         }

@@ -147,6 +147,11 @@ impl Membership {
         self.settings.lease
     }
 
+    /// No member of the view takes over this one's work before then. It goes on moving while the provider is down for all.
+    pub(super) fn uncontested_until(&self) -> tokio::time::Instant {
+        self.driver.uncontested_until()
+    }
+
     /// Reads the view now, instead of at the usual time. Calls that come during a read share the next one.
     pub fn refresh(&self) {
         self.driver.refresh();

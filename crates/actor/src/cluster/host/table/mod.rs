@@ -7,7 +7,7 @@
 //! 3. It knows of all: either it has been the home since it last did, or its view is *settled*. That is, every member
 //!    has reported under this very view what it runs of the home's identities, and evicted members' leases have ended.
 //! 4. Reports stay true: a member accepts a grant only from its current view, and each grant at most once.
-//! 5. An activation counts until its actor has ended, and ends when its member's lease does.
+//! 5. An activation counts until its actor has ended, and runs only while its member has a lease.
 //!
 //! `views` is about 3 and 5, and this file about the rest. `backlogs` has the messages that outlive an activation.
 

@@ -55,6 +55,11 @@ impl<A: Clone> Table<A> {
         self.me.id == standing.me.id && self.homes.view == standing.view
     }
 
+    /// Whether the member still has the id that its activations were started under.
+    pub(in crate::cluster::host) fn is_for(&self, me: &Member) -> bool {
+        self.me.id == me.id
+    }
+
     /// Takes a new end of the lease. Returns whether the old lease had ended, and the new one has not.
     pub(in crate::cluster::host) fn renew(&mut self, lease_until: Instant, now: Instant) -> bool {
         std::mem::replace(&mut self.lease_until, lease_until) <= now && now < lease_until
@@ -62,7 +67,7 @@ impl<A: Clone> Table<A> {
 
     /// Whether the lease that the activations run under is over.
     pub(in crate::cluster::host) fn has_lapsed(&self, standing: &Standing, now: Instant) -> bool {
-        now >= standing.lease_until || self.me.id != standing.me.id
+        now >= standing.lease_until || !self.is_for(&standing.me)
     }
 
     /// Marks all activations as going, and returns them.

@@ -1,0 +1,148 @@
+//! Members that lose their leases, because the provider is down or because they are cut off from it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use quorate_actor::cluster::providers::Consul;
+use quorate_actor::cluster::{Cluster, Kind};
+use quorate_actor::persistence::{KvJournal, Persistent};
+use quorate_actor::remote::Remote;
+use quorate_actor::{Actor, Client, Context, Failure, System};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use crate::cluster::members::{Count, World, at_home_on, counter, locate, node, until};
+use crate::cluster::workers::{Job, SECOND, count, give, setup, worker};
+use crate::persistence::holders::Sum;
+
+/// Stops the provider for all members.
+async fn outage(world: &World, members: &[Cluster], time: Duration) {
+    members.iter().for_each(|member| world.provider.cut_off(&node(member)));
+    sleep(time).await;
+    members.iter().for_each(|member| world.provider.reconnect(&node(member)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_of_the_provider_interrupts_no_handler() {
+    for (size, time) in [(1, 5 * SECOND), (3, 5 * SECOND), (2, 150 * SECOND)] {
+        let (world, mut members) = (World::default(), Vec::new());
+        for _ in 0..size {
+            members.push(world.join(world.counters()).await);
+        }
+        sleep(SECOND).await;
+        let mut requests = Vec::new();
+        for identity in 0..8 {
+            let actor = counter(&members[0], &identity.to_string());
+            requests.push(actor.ask(|reply| Count::Work(1, reply)).timeout(2 * time + 20 * SECOND));
+            actor.tell(Count::Add(1)).await.unwrap();
+        }
+        outage(&world, &members, time).await;
+        assert_eq!(join_all(requests).await, [Ok(()); 8]);
+        for identity in 0..8 {
+            locate(&members[0], &identity.to_string()).await;
+        }
+        assert_eq!(world.added(), 8);
+        assert!(members.iter().all(|member| member.system().metrics().dead_letters.is_empty()));
+        world.assert_single_activations();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_an_actor_nor_its_children_run_without_a_lease_and_both_go_on_afterwards() {
+    let (world, shop) = setup();
+    let members = [shop.join(&world).await];
+    give(&members[0], 0, 0..1_000).await;
+    worker(&members[0], 1).tell(Job::Delegate(6)).await.unwrap();
+    let progress = || [shop.done(0).len() as u64, shop.done(1).len() as u64, members[0].system().metrics().received];
+    let watching = async {
+        sleep(5 * SECOND / 2).await;
+        let before = progress();
+        sleep(7 * SECOND).await;
+        assert_eq!(progress(), before);
+    };
+    tokio::join!(outage(&world, &members, 10 * SECOND), watching);
+    assert_eq!((count(&members[0], 0).await, count(&members[0], 1).await), (1_000, 6));
+    shop.assert_done(0, 1_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_alone_is_cut_off_drops_a_busy_actor_before_its_successor_starts() {
+    let world = World::default();
+    let (a, b) = (world.join(world.counters()).await, world.join(world.counters()).await);
+    world.agree(&[&a, &b]).await;
+    let identity = at_home_on(&b);
+    counter(&a, &identity).ask(Count::Hang).await.unwrap();
+    world.provider.cut_off(&node(&b));
+    until("b is evicted", || a.membership().view().members.len() == 1).await;
+    assert_eq!(locate(&a, &identity).await, node(&a));
+    world.assert_single_activations();
+}
+
+/// Returns the address of a proxy for the agent. While `is_running` is false, it takes connections and passes on nothing.
+async fn stoppable_agent(is_running: watch::Receiver<bool>) -> String {
+    async fn pump(
+        mut from: OwnedReadHalf,
+        mut to: OwnedWriteHalf,
+        mut is_running: watch::Receiver<bool>,
+    ) -> Option<()> {
+        let mut buffer = vec![0; 4_096];
+        loop {
+            let len = from.read(&mut buffer).await.ok().filter(|len| *len > 0)?;
+            is_running.wait_for(|it| *it).await.ok()?;
+            to.write_all(&buffer[..len]).await.ok()?;
+        }
+    }
+    let agent = std::env::var("CONSUL_HTTP_ADDR").expect("CONSUL_HTTP_ADDR names no agent");
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, system) = (listener.local_addr().unwrap().to_string(), System::new());
+    system.clone().spawn_task(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            let (near, far) = (client.into_split(), TcpStream::connect(&agent).await.unwrap().into_split());
+            system.spawn_task(pump(near.0, far.1, is_running.clone()).map(drop));
+            system.spawn_task(pump(far.0, near.1, is_running.clone()).map(drop));
+        }
+    });
+    address
+}
+
+struct Tally(String, Persistent<Sum>);
+
+impl Actor for Tally {
+    type Message = Job;
+
+    async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
+        Ok(self.1.open(&self.0, cx.epoch()).await?)
+    }
+
+    async fn receive(&mut self, _: &mut Context<Self>, job: Job) -> Result<(), Failure> {
+        match job {
+            Job::Count(reply) => reply.send(self.1.state()?.total as u64),
+            _ => _ = self.1.persist(1.0).await?,
+        }
+        Ok(())
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs an agent: testing/acceptance/actor-members/run"]
+async fn no_tell_is_lost_while_the_server_with_the_view_and_the_kv_store_stands_still() {
+    let (is_running, name) = (watch::Sender::new(true), format!("outage-{}", std::process::id()));
+    let client = Client::new(stoppable_agent(is_running.subscribe()).await.parse().unwrap());
+    let journal = Arc::new(KvJournal::new(client.clone(), &name));
+    let kind = Kind::new("worker", move |it| Tally(it.identity().to_owned(), Persistent::new(journal.clone())));
+    let remote = Remote::builder(&System::new()).start().await.unwrap();
+    let member = Cluster::builder(&remote, Consul::with_client(client, &name)).kind(kind).start().await.unwrap();
+    let counts = || join_all((0..8).map(|identity| count(&member, identity)));
+    assert_eq!(counts().await, [0; 8]);
+
+    is_running.send_replace(false);
+    join_all((0..8).map(|identity| give(&member, identity, 0..10))).await;
+    until("the lease has ended", || !member.membership().standing().borrow().has_lease()).await;
+    is_running.send_replace(true);
+    assert_eq!(counts().await, [10; 8]);
+}
