@@ -122,6 +122,7 @@ mod packet;
 pub mod protoactor;
 mod protocol;
 mod registry;
+mod renames;
 mod routing;
 mod seam;
 mod services;

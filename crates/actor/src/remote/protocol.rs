@@ -9,6 +9,7 @@ use super::Remote;
 use super::codec::{Codec, CodecError, Format, Payload};
 use super::name::Name;
 use super::packet::{Packet, ReplyTo};
+use super::renames::renamed_answer;
 use crate::causes::Step;
 use crate::failure::caught;
 use crate::reply::Callback;
@@ -57,6 +58,15 @@ use crate::{AskError, DeadLetter, Reply, SendError, lock};
 /// Nodes of different versions understand each other if you only add variants, add named fields that have a default, or
 /// remove named fields that have one. An old node refuses a new variant, and only that message. For all other changes,
 /// see [`Registry`](super::Registry).
+///
+/// | to rename | do this |
+/// |---|---|
+/// | an enum, or the module of any protocol | nothing. An actor reads `Old.Deposit` as `New.Deposit`, also from a stored reminder, and logs that. It does not if its node has registered `Old` too, or is of release 090f572 or earlier |
+/// | a variant | keep its wire name: `#[protocol(name = "Account.Deposit")]` |
+/// | a struct | the same: `#[protocol(name = "Deposit")]`. Its name is all that tells it from other messages |
+/// | a field | `#[serde(rename = "..")]` |
+///
+/// Declare the name of a protocol that lasts. Then no refactoring changes it, and no other enum's message can pass for it.
 ///
 /// `#[serde(..)]` on a tuple's field, on a variant or on the enum itself would have no effect, so it does not compile:
 ///
@@ -180,7 +190,13 @@ impl<T: Send> Awaited for (&'static Codec<T>, Reply<T>) {
     fn finish(self: Box<Self>, remote: &Remote, answer: Result<Payload, AskError>) {
         let (codec, reply) = *self;
         let answer = answer.and_then(|payload| {
-            let decode = || codec.decode(remote.upgraded(&payload)?.as_ref().unwrap_or(&payload));
+            let decode = || {
+                let upgraded = remote.upgraded(&payload)?;
+                let payload = upgraded.as_ref().unwrap_or(&payload);
+                codec
+                    .decode(payload)
+                    .or_else(|error| codec.decode(&renamed_answer(payload, codec.name()).ok_or(error)?))
+            };
             remote
                 .attempt(Step::Answer, remote.node(), decode)
                 .ok_or_else(|| lose_answer(remote, remote.node(), codec, SendError::Undecodable))

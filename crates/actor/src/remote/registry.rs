@@ -134,6 +134,10 @@ impl Registry {
         self.types.values()
     }
 
+    pub(super) fn knows(&self, name: &Name) -> bool {
+        self.types.contains_key(name)
+    }
+
     pub(super) fn has_upgrades(&self) -> bool {
         !self.upgrades.is_empty()
     }

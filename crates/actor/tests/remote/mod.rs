@@ -14,6 +14,7 @@ mod outages;
 mod panics;
 pub(crate) mod pipes;
 mod protocols;
+mod renames;
 mod resending;
 mod sockets;
 mod watches;
