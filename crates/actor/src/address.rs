@@ -121,6 +121,7 @@ impl<M: Send + 'static> Address<M> {
         };
         match cell.offer(envelope) {
             Offer::Closed(envelope) => Err(envelope),
+            offer @ Offer::Waiting(_) => Ok(cell.settle(offer).addressed_to(self.recipient())),
             offer => Ok(cell.settle(offer)),
         }
     }

@@ -273,6 +273,10 @@ impl<M: Send + 'static> LocalActor for Cell<M> {
         self.inbox.is_outliving()
     }
 
+    fn stretch(&self) -> bool {
+        self.inbox.stretch()
+    }
+
     fn message_type(&self) -> TypeId {
         TypeId::of::<M>()
     }
@@ -304,26 +308,26 @@ impl<M: Send + 'static> Future for Admission<M> {
 
 impl<M: Send + 'static> Admission<M> {
     /// Makes the message a dead letter if it still waits. Returns whether it did.
-    fn withdraw(&self) -> bool {
+    fn withdraw(&self, reason: SendError) -> bool {
         let envelope = self.ticket.and_then(|ticket| self.cell.inbox.withdraw(ticket));
-        envelope.map(|envelope| self.cell.dead_letter(envelope, SendError::Full)).is_some()
+        envelope.map(|envelope| self.cell.dead_letter(envelope, reason)).is_some()
     }
 }
 
 impl<M: Send + 'static> Wait for Admission<M> {
-    fn give_up(self: Pin<&mut Self>) -> Result<(), SendError> {
+    fn give_up(self: Pin<&mut Self>, reason: SendError) -> Result<(), SendError> {
         // Withdrawing comes first. After it the message is in or out for good, and can't slip in unnoticed.
-        if !self.withdraw()
+        if !self.withdraw(reason)
             && let Poll::Ready(outcome) = self.poll(&mut Context::from_waker(Waker::noop()))
         {
             return outcome;
         }
-        Err(SendError::Full)
+        Err(reason)
     }
 }
 
 impl<M: Send + 'static> Drop for Admission<M> {
     fn drop(&mut self) {
-        self.withdraw();
+        self.withdraw(SendError::Full);
     }
 }

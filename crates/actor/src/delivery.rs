@@ -5,18 +5,21 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
+use futures_util::future::BoxFuture;
 use tokio::task::coop;
 use tokio::time::Instant;
 
 use crate::explained::Explained;
-use crate::observer;
 use crate::recipient::Recipient;
 use crate::send_error::SendError;
+use crate::system::is_in_actor;
+use crate::{deadlock, observer};
 
 /// A message on its way into a mailbox or a connection. Awaiting it waits for room, if there was none.
 ///
 /// The message is handed over by the call that returns this, not by awaiting it. Dropping a delivery that still waits
-/// for room takes the message back and makes it a dead letter.
+/// for room takes the message back and makes it a dead letter. [`Mailbox`](crate::Mailbox#cycles) says what happens when
+/// actors wait for each other.
 #[must_use = "await it to wait for room and to learn of errors, or use `try_tell`"]
 pub struct Delivery(Progress);
 
@@ -29,7 +32,12 @@ enum Progress {
 pub(crate) trait Wait: Future<Output = Result<(), SendError>> + Send {
     /// Ends the wait. The outcome must be true even if room comes up at this very moment: a sender that hears of an
     /// error may send the message again.
-    fn give_up(self: Pin<&mut Self>) -> Result<(), SendError>;
+    fn give_up(self: Pin<&mut Self>, reason: SendError) -> Result<(), SendError>;
+
+    /// Whether it knows the actors that it waits for. Behind a router, those are the routees.
+    fn knows_recipients(&self) -> bool {
+        false
+    }
 
     fn as_addressed(&self) -> Option<&Addressed> {
         None
@@ -41,19 +49,36 @@ pub(crate) trait Wait: Future<Output = Result<(), SendError>> + Send {
 pub(crate) struct Addressed {
     delivery: Delivery,
     recipient: Arc<dyn Recipient>,
+    /// Runs while an actor waits for it, and ends if that is hopeless.
+    deadlock: Option<BoxFuture<'static, ()>>,
 }
 
 impl Future for Addressed {
     type Output = Result<(), SendError>;
 
     fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.delivery).poll(task)
+        if let Poll::Ready(outcome) = Pin::new(&mut self.delivery).poll(task) {
+            return Poll::Ready(outcome);
+        }
+        let Self { delivery: Delivery(Progress::Pending(waiting)), recipient, deadlock } = &mut *self else {
+            return Poll::Pending;
+        };
+        if !is_in_actor() || waiting.knows_recipients() {
+            *deadlock = None;
+            return Poll::Pending;
+        }
+        ready!(deadlock.get_or_insert_with(|| Box::pin(deadlock::resolve(recipient.clone()))).as_mut().poll(task));
+        Poll::Ready(self.give_up(SendError::Deadlock))
     }
 }
 
 impl Wait for Addressed {
-    fn give_up(mut self: Pin<&mut Self>) -> Result<(), SendError> {
-        std::mem::replace(&mut self.delivery, Delivery::done(Ok(()))).now()
+    fn give_up(mut self: Pin<&mut Self>, reason: SendError) -> Result<(), SendError> {
+        std::mem::replace(&mut self.delivery, Delivery::done(Ok(()))).give_up(reason)
+    }
+
+    fn knows_recipients(&self) -> bool {
+        true
     }
 
     fn as_addressed(&self) -> Option<&Addressed> {
@@ -78,11 +103,11 @@ impl<F: Future> Future for Custom<F> {
 }
 
 impl<F: Future<Output = Result<(), SendError>> + Send> Wait for Custom<F> {
-    fn give_up(self: Pin<&mut Self>) -> Result<(), SendError> {
+    fn give_up(self: Pin<&mut Self>, reason: SendError) -> Result<(), SendError> {
         // Room may have come up since, and then the message is in.
         match Pin::new(&mut coop::unconstrained(self)).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(outcome) => outcome,
-            Poll::Pending => Err(SendError::Full),
+            Poll::Pending => Err(reason),
         }
     }
 }
@@ -106,8 +131,12 @@ impl Future for All {
 }
 
 impl Wait for All {
-    fn give_up(mut self: Pin<&mut Self>) -> Result<(), SendError> {
-        std::mem::take(&mut self.waiting).into_iter().map(Delivery::now).fold(self.outcome, Result::and)
+    fn give_up(mut self: Pin<&mut Self>, reason: SendError) -> Result<(), SendError> {
+        std::mem::take(&mut self.waiting).into_iter().map(|it| it.give_up(reason)).fold(self.outcome, Result::and)
+    }
+
+    fn knows_recipients(&self) -> bool {
+        true
     }
 }
 
@@ -144,7 +173,7 @@ impl Delivery {
 
     #[cold]
     pub(crate) fn addressed_to(self, recipient: Arc<dyn Recipient>) -> Self {
-        Self::waiting(Addressed { delivery: self, recipient })
+        Self::waiting(Addressed { delivery: self, recipient, deadlock: None })
     }
 
     /// Makes an error name the type of the message, the actor, its kind, its node and the cause.
@@ -172,9 +201,14 @@ impl Delivery {
     /// Does not wait: the outcome, or [`SendError::Full`].
     #[inline]
     pub fn now(self) -> Result<(), SendError> {
+        self.give_up(SendError::Full)
+    }
+
+    #[inline]
+    fn give_up(self, reason: SendError) -> Result<(), SendError> {
         match self.0 {
             Progress::Done(outcome) => outcome,
-            Progress::Pending(mut waiting) => waiting.as_mut().give_up(),
+            Progress::Pending(mut waiting) => waiting.as_mut().give_up(reason),
         }
     }
 }

@@ -55,6 +55,7 @@ mod causes;
 mod cell;
 #[cfg(feature = "cluster")]
 pub mod cluster;
+mod deadlock;
 mod delivery;
 mod detail;
 #[cfg(any(feature = "persistence", feature = "remote"))]

@@ -34,6 +34,9 @@ pub enum SendError {
     /// It is larger than the connection allows.
     #[error("the message is too large")]
     TooLarge,
+    /// The sender and the receiver were [waiting for each other](crate::Mailbox#cycles), and the mailbox could grow no more.
+    #[error("actors are waiting for each other, and the mailbox can't grow any further")]
+    Deadlock,
 }
 
 impl SendError {
@@ -50,6 +53,7 @@ impl SendError {
             Self::Unencodable => "unencodable",
             Self::Undecodable => "undecodable",
             Self::TooLarge => "too_large",
+            Self::Deadlock => "deadlock",
         }
     }
 }

@@ -88,9 +88,9 @@ fn spawn<A: Actor>(
     let cx = Context { cell: cell.clone(), props, label: Label::default(), batch: Batch::new(), extras: None };
     let (keeper, gate) = cx.options().map(|it| (it.keeper.clone(), it.gate.clone())).unwrap_or_default();
     cell.runs_as(match (keeper, gate) {
-        (Some(keeper), _) => system.spawn_task(observed(keeper, Box::pin(run(cx)))),
-        (None, None) => system.spawn_task(run(cx)),
-        (None, gate) => system.spawn_task(gated(gate, run(cx).boxed())),
+        (Some(keeper), _) => system.spawn_actor_task(observed(keeper, Box::pin(run(cx)))),
+        (None, None) => system.spawn_actor_task(run(cx)),
+        (None, gate) => system.spawn_actor_task(gated(gate, run(cx).boxed())),
     });
     Ok(Address::local(cell))
 }

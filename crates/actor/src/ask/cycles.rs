@@ -2,10 +2,10 @@
 //!
 //! A slow ask is listed under the task that awaits it. An actor is one task, so the list is a wait-for graph of actors.
 //! What an actor awaits through `reenter` has a task of its own, and is rightly no part of it. Shortly before an ask
-//! times out, it searches the graph from its target.
+//! times out, it searches the graph from its target. An actor's [wait for room](crate::deadlock) is listed like an ask.
 //!
 //! Invariants:
-//! - The search changes only the error of an ask that times out anyway.
+//! - The search of an ask changes only the error of an ask that times out anyway.
 //! - All asks of a reported cycle were waiting at one moment. Edges are read one by one, so each is read twice.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,41 +35,56 @@ const SEARCH_TIME: Duration = Duration::from_millis(500);
 /// The target of each slow ask, by its task and its id. Task ids are unique in a process, and a cycle may span systems.
 static SLOW_ASKS: Mutex<BTreeMap<(task::Id, u64), Pid>> = Mutex::new(BTreeMap::new());
 
-/// The rest of a slow ask's time. The ask is listed for as long as this lives.
-pub(super) struct Overdue {
-    ask: SlowAsk,
+/// A slow ask or a slow wait for room. It is listed for as long as this lives.
+pub(crate) struct Listing {
+    wait: SlowAsk,
     listed_under: Option<task::Id>,
-    expiry: BoxFuture<'static, AskError>,
 }
 
-impl Overdue {
-    pub(super) fn new(target: Arc<dyn Recipient>, began: Instant, timeout: Duration) -> Self {
-        let system = target.system().clone();
-        let ask = SlowAsk { id: system.random(), target: target.into_pid() };
-        let expiry = Box::pin(expire(system, ask.target.clone(), began, timeout.min(NEVER)));
-        Self { ask, listed_under: None, expiry }
+impl Listing {
+    pub(crate) fn new(system: &System, target: Pid) -> Self {
+        Self { wait: SlowAsk { id: system.random(), target }, listed_under: None }
     }
 
-    pub(super) fn poll(&mut self, task: &mut Context<'_>) -> Poll<AskError> {
-        self.list_under(task::try_id());
-        self.expiry.as_mut().poll(task)
-    }
-
-    fn list_under(&mut self, task: Option<task::Id>) {
+    pub(crate) fn list_under(&mut self, task: Option<task::Id>) {
         if task == self.listed_under {
             return;
         }
         let mut asks = lock(&SLOW_ASKS);
         if let Some(old) = std::mem::replace(&mut self.listed_under, task) {
-            asks.remove(&(old, self.ask.id));
+            asks.remove(&(old, self.wait.id));
         }
-        asks.extend(task.map(|task| ((task, self.ask.id), self.ask.target.clone())));
+        asks.extend(task.map(|task| ((task, self.wait.id), self.wait.target.clone())));
+    }
+
+    /// Names a cycle that this wait is part of.
+    pub(crate) async fn own_cycle(&self) -> Option<String> {
+        search(&self.wait.target, Some(self.wait.id)).await
     }
 }
 
-impl Drop for Overdue {
+impl Drop for Listing {
     fn drop(&mut self) {
         self.list_under(None);
+    }
+}
+
+/// The rest of a slow ask's time.
+pub(super) struct Overdue {
+    listing: Listing,
+    expiry: BoxFuture<'static, AskError>,
+}
+
+impl Overdue {
+    pub(super) fn new(target: Arc<dyn Recipient>, began: Instant, timeout: Duration) -> Self {
+        let (system, target) = (target.system().clone(), target.into_pid());
+        let listing = Listing::new(&system, target.clone());
+        Self { listing, expiry: Box::pin(expire(system, target, began, timeout.min(NEVER))) }
+    }
+
+    pub(super) fn poll(&mut self, task: &mut Context<'_>) -> Poll<AskError> {
+        self.listing.list_under(task::try_id());
+        self.expiry.as_mut().poll(task)
     }
 }
 
@@ -88,7 +103,7 @@ async fn expire(system: System, target: Pid, began: Instant, timeout: Duration) 
 /// Searches during the last `time` before `end`, and returns at `end`.
 async fn search_until(target: &Pid, end: Instant, time: Duration) -> Option<String> {
     sleep_until(end - time).await;
-    let cycle = timeout_at(end, Box::pin(search(target))).await;
+    let cycle = timeout_at(end, Box::pin(search(target, None))).await;
     sleep_until(end).await;
     cycle.ok()?
 }
@@ -101,11 +116,13 @@ struct Step {
     untried: Vec<SlowAsk>,
 }
 
-/// Goes depth first.
-async fn search(start: &Pid) -> Option<String> {
+/// Goes depth first. With `through`, only a cycle counts that has the wait with this id.
+async fn search(start: &Pid, through: Option<u64>) -> Option<String> {
     let (mut actor, mut path, mut visited) = (locate(start)?, Vec::<Step>::new(), BTreeSet::new());
     loop {
-        if let Some(first) = path.iter().position(|step| step.actor == actor) {
+        if let Some(first) = path.iter().position(|step| step.actor == actor)
+            && through.is_none_or(|id| path[first..].iter().any(|step| step.followed == id))
+        {
             return confirm(&path[first..]).await;
         }
         if visited.len() < ACTORS_MAX && visited.insert(actor.clone()) {
@@ -126,7 +143,7 @@ async fn confirm(cycle: &[Step]) -> Option<String> {
     Some(names.collect::<Vec<_>>().join(" -> "))
 }
 
-fn locate(pid: &Pid) -> Option<Pid> {
+pub(crate) fn locate(pid: &Pid) -> Option<Pid> {
     pid.0.as_distant().map_or_else(|| Some(pid.clone()), |distant| distant.locate())
 }
 

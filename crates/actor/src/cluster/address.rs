@@ -124,6 +124,8 @@ impl DistantActor for Identity {
     }
 
     fn locate(&self) -> Option<Pid> {
-        self.actor.cluster.remote().locate_virtual(&self.actor.name)
+        let Virtual { name, cluster } = &self.actor;
+        let remote = cluster.remote();
+        remote.locate_virtual(name).or_else(|| remote.locate(&cluster.0.host.last_way(name)?, name))
     }
 }

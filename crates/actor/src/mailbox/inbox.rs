@@ -26,6 +26,9 @@ const IDLE_ROOM_MAX: usize = 16;
 const BUSY_AFTER: u64 = 16_384;
 const BUSY_ROOM_MAX: usize = 1_024;
 const BUSY_PAUSES: u64 = 61;
+/// By how many letters a mailbox may grow to resolve a [deadlock](crate::deadlock), and by what factor at each step.
+const STRETCH_MAX: usize = 65_536;
+const STRETCH_FACTOR: usize = 4;
 
 /// What waits in a mailbox.
 pub(crate) enum Letter<M> {
@@ -97,6 +100,8 @@ struct Rare<M> {
     last_ticket: u64,
     /// The first ticket that was still waiting when the mailbox closed.
     refused_from: u64,
+    /// How many letters it holds beyond its capacity, until it is no longer full.
+    stretch: usize,
 }
 
 struct Waiting<M> {
@@ -110,7 +115,15 @@ impl<M> State<M> {
         self.rare.get_or_insert_with(|| {
             let (signals, waiting) = Default::default();
             let (is_stop_sent, is_restart_queued) = (false, false);
-            Box::new(Rare { signals, is_stop_sent, is_restart_queued, waiting, last_ticket: 0, refused_from: u64::MAX })
+            Box::new(Rare {
+                signals,
+                is_stop_sent,
+                is_restart_queued,
+                waiting,
+                last_ticket: 0,
+                refused_from: u64::MAX,
+                stretch: 0,
+            })
         })
     }
 
@@ -212,6 +225,10 @@ impl<M> Inbox<M> {
     #[cold]
     fn offer_to_full(&self, state: &mut State<M>, envelope: Envelope<M>) -> Offer<M> {
         match self.overflow {
+            Overflow::Wait if state.len() < self.limit(state) => {
+                self.insert(&mut state.letters, envelope);
+                Offer::Accepted
+            }
             Overflow::Wait => {
                 let rare = state.rare();
                 rare.last_ticket += 1;
@@ -281,6 +298,33 @@ impl<M> Inbox<M> {
         senders
     }
 
+    fn limit(&self, state: &State<M>) -> usize {
+        (self.capacity as usize).saturating_add(state.rare.as_ref().map_or(0, |rare| rare.stretch))
+    }
+
+    /// Lets waiting messages in after the actor has made room, and ends a stretch that is no longer needed.
+    fn admit_after_turn(&self, state: &mut State<M>) -> Vec<Waker> {
+        let senders = self.admit(state, self.limit(state));
+        if state.len() < self.capacity as usize {
+            state.rare().stretch = 0;
+        }
+        senders
+    }
+
+    /// Raises the limit, if senders wait and it may still grow. Returns whether it did.
+    pub(crate) fn stretch(&self) -> bool {
+        let mut state = lock(&self.state);
+        let Some(rare) = state.rare.as_mut().filter(|it| !it.waiting.is_empty() && it.stretch < STRETCH_MAX) else {
+            return false;
+        };
+        rare.stretch = (STRETCH_FACTOR * rare.stretch).max(self.capacity as usize).min(STRETCH_MAX);
+        let limit = self.limit(&state);
+        let senders = self.admit(&mut state, limit);
+        drop(state);
+        senders.into_iter().for_each(Waker::wake);
+        true
+    }
+
     pub(crate) fn notify(&self, terminated: Terminated) {
         let mut state = lock(&self.state);
         if state.door != Door::Closed {
@@ -338,7 +382,7 @@ impl<M> Inbox<M> {
         }
         state.taken = 0;
         let first = state.letters.pop_front();
-        let senders = if state.rare.is_some() { self.admit(&mut state, self.capacity as usize) } else { Vec::new() };
+        let senders = if state.rare.is_some() { self.admit_after_turn(&mut state) } else { Vec::new() };
         let next = match first.or_else(|| state.letters.pop_front()) {
             Some(letter) => {
                 let more = state.letters.len().min(self.batch_max());

@@ -29,9 +29,6 @@ pub enum Overflow {
 /// A mailbox takes memory only for the messages in it. Stopping and supervision use a lane of their own, which
 /// overtakes it and is never full.
 ///
-/// Two actors that wait for room in each other's mailboxes wait for ever. In such a cycle, let one side use
-/// [`try_tell`](crate::Address::try_tell), or answer through a [`Reply`](crate::Reply), which never waits.
-///
 /// ```
 /// use quorate_actor::{Mailbox, Overflow};
 ///
@@ -39,6 +36,19 @@ pub enum Overflow {
 ///
 /// let mailbox = Mailbox::bounded(100, Overflow::Fail).priority(|job: &Job| u8::from(job.is_urgent));
 /// ```
+///
+/// # Cycles
+///
+/// Actors that answer tells with tells can fill each other's mailboxes, and then wait for each other. Such a cycle is
+/// found within about 50 ms, whether its actors are local, remote or virtual, and also through routers and asks. Its
+/// mailboxes then grow by up to 65,536 messages each, until they are no longer full, and a warning names the actors.
+/// If that is not enough, a `tell` fails with [`SendError::Deadlock`](crate::SendError::Deadlock).
+///
+/// A cycle through something else, such as a lock, a task or a node of release 090f572 or earlier, is not found. But
+/// an actor that has waited for room for 5 seconds logs that.
+///
+/// To avoid cycles, let one side use [`try_tell`](crate::Address::try_tell), or answer through a
+/// [`Reply`](crate::Reply), which never waits.
 pub struct Mailbox<M> {
     capacity: u32,
     overflow: Overflow,

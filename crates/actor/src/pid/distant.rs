@@ -22,13 +22,18 @@ pub trait DistantActor: Process {
         Box::pin(std::future::ready(Vec::new()))
     }
 
+    /// Has its node [stretch](super::LocalActor::stretch) its mailbox. Only a located actor can.
+    fn stretch(&self) -> BoxFuture<'_, bool> {
+        Box::pin(std::future::ready(false))
+    }
+
     /// Like [`Process::watch`], but the report follows the messages for the local actor with this name.
     fn watch_as(&self, _name: &str, watcher: Watcher) -> u64 {
         self.watch(watcher)
     }
 }
 
-/// An ask that an actor has been awaiting for a while.
+/// An ask, or room for a message, that an actor has been awaiting for a while.
 pub struct SlowAsk {
     /// Tells it from the actor's other asks.
     pub(crate) id: u64,

@@ -18,6 +18,8 @@ pub trait LocalActor {
     fn task(&self) -> Option<tokio::task::Id>;
     /// Whether it waits for its children to stop.
     fn is_outliving(&self) -> bool;
+    /// Enlarges its mailbox for a while, if senders wait and it may still grow. Returns whether it did.
+    fn stretch(&self) -> bool;
     /// See [`Pid::status`].
     fn status(&self) -> ActorStatus;
 }

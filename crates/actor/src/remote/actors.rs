@@ -124,6 +124,10 @@ impl DistantActor for RemoteActor {
         Box::pin(async { self.remote.query_waits(&self.id).await.unwrap_or_default() })
     }
 
+    fn stretch(&self) -> BoxFuture<'_, bool> {
+        Box::pin(self.remote.stretch(&self.id))
+    }
+
     fn watch_as(&self, name: &str, watcher: Watcher) -> u64 {
         self.remote.watch_as(&self.id, name.into(), watcher)
     }

@@ -20,10 +20,13 @@ enum Query {
     /// Answered with the id and the target of each slow ask of the actor with this name.
     #[protocol(name = "$waits")]
     Waits(Name, Reply<Vec<(u64, ActorId)>>),
+    /// Enlarges the mailbox of an actor that is part of a [deadlock](crate::deadlock). Answered with whether it grew.
+    #[protocol(name = "$stretch")]
+    Stretch(Name, Reply<bool>),
 }
 
 impl Remote {
-    pub(super) fn locate(&self, node: &Name, name: &Name) -> Option<Pid> {
+    pub(crate) fn locate(&self, node: &Name, name: &Name) -> Option<Pid> {
         if node == self.node() { self.system().lookup(name) } else { Some(self.pid(&ActorId::new(node, name))) }
     }
 
@@ -37,23 +40,38 @@ impl Remote {
     }
 
     pub(super) async fn query_waits(&self, actor: &ActorId) -> Option<Vec<SlowAsk>> {
+        let waits = self.query(actor, Query::Waits).await?;
+        let located =
+            |(id, target): (u64, ActorId)| Some(SlowAsk { id, target: self.locate(&target.node, &target.name)? });
+        Some(waits.into_iter().filter_map(located).collect())
+    }
+
+    pub(super) async fn stretch(&self, actor: &ActorId) -> bool {
+        self.query(actor, Query::Stretch).await.unwrap_or(false)
+    }
+
+    async fn query<T>(&self, actor: &ActorId, query: fn(Name, Reply<T>) -> Query) -> Option<T> {
         if self.second_wire(&actor.node).is_some() || self.is_down(&actor.node) {
             return None;
         }
         self.0.searches.admit()?;
         // An `Ask` would start a search of its own when it is late.
         let (reply, answer) = Reply::channel();
-        self.urgent_address(&actor.node, WAITS).try_tell(Query::Waits(actor.name.clone(), reply)).ok()?;
-        let located =
-            |(id, target): (u64, ActorId)| Some(SlowAsk { id, target: self.locate(&target.node, &target.name)? });
-        Some(answer.await.ok()?.ok()?.into_iter().filter_map(located).collect())
+        self.urgent_address(&actor.node, WAITS).try_tell(query(actor.name.clone(), reply)).ok()?;
+        answer.await.ok()?.ok()
     }
 
     pub(super) fn serve_waits(&self, packet: Packet) -> Delivery {
-        Delivery::done(self.decode(packet).map(|envelope| {
-            let Query::Waits(name, reply) = envelope.message;
-            let asks = self.system().lookup(&name).map(|pid| slow_asks_of(&pid)).unwrap_or_default();
-            reply.send(asks.iter().map(|ask| (ask.id, self.id_of(&ask.target))).collect());
+        Delivery::done(self.decode(packet).map(|envelope| match envelope.message {
+            Query::Waits(name, reply) => {
+                let asks = self.system().lookup(&name).map(|pid| slow_asks_of(&pid)).unwrap_or_default();
+                reply.send(asks.iter().map(|ask| (ask.id, self.id_of(&ask.target))).collect());
+            }
+            Query::Stretch(name, reply) => {
+                reply.send(
+                    self.system().lookup(&name).is_some_and(|pid| pid.0.as_local().is_some_and(|it| it.stretch())),
+                );
+            }
         }))
     }
 }

@@ -22,8 +22,8 @@ use self::directory::Directory;
 pub(crate) use self::directory::NAME_BYTES_MAX;
 pub(crate) use self::directory::Name;
 pub use self::directory::SpawnError;
-pub(crate) use self::inside::Inside;
-use self::inside::OwnTask;
+use self::inside::{ActorTask, OwnTask};
+pub(crate) use self::inside::{Inside, is_in_actor};
 use self::metrics::Counters;
 pub use self::metrics::Metrics;
 pub use self::prometheus::PrometheusText;
@@ -56,6 +56,7 @@ pub(crate) struct Shared {
     dead_letter_log: Throttle,
     pub(crate) failure_log: Throttle,
     pub(crate) ask_log: Throttle,
+    pub(crate) wait_log: Throttle,
     pub(crate) causes: Causes,
     random: Mutex<fastrand::Rng>,
     shutdown: Shutdown,
@@ -146,6 +147,7 @@ impl SystemBuilder {
             dead_letter_log: Throttle::default(),
             failure_log: Throttle::default(),
             ask_log: Throttle::default(),
+            wait_log: Throttle::default(),
             causes: Causes::default(),
             random: Mutex::new(random),
             shutdown: Shutdown::default(),
@@ -209,7 +211,14 @@ impl System {
         runtime: Option<&Handle>,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> AbortHandle {
-        let (runtime, task) = (runtime.unwrap_or(&self.0.runtime), OwnTask { task });
+        self.spawn_wrapped(runtime.unwrap_or(&self.0.runtime), OwnTask { task })
+    }
+
+    pub(crate) fn spawn_actor_task(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
+        self.spawn_wrapped(&self.0.runtime, ActorTask { task })
+    }
+
+    fn spawn_wrapped(&self, runtime: &Handle, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         match &self.0.wrap_task {
             None => runtime.spawn(task).abort_handle(),
             Some(wrap) => runtime.spawn(wrap(Box::pin(task))).abort_handle(),

@@ -5,6 +5,7 @@ mod bad_peers;
 mod batches;
 mod blocks;
 mod cycles;
+mod floods;
 mod flow;
 mod limits;
 mod messages;

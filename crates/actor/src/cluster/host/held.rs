@@ -194,9 +194,9 @@ struct Turn {
 }
 
 impl Turn {
-    fn withdraw(&self) -> Result<(), SendError> {
+    fn withdraw(&self, reason: SendError) -> Result<(), SendError> {
         let parcel = lock(&self.host.state).held.withdraw(&self.lane, self.ticket);
-        parcel.map_or(Ok(()), |parcel| self.host.refuse(parcel, SendError::Full).now())
+        parcel.map_or(Ok(()), |parcel| self.host.refuse(parcel, reason).now())
     }
 }
 
@@ -210,13 +210,13 @@ impl Future for Turn {
 }
 
 impl Wait for Turn {
-    fn give_up(self: Pin<&mut Self>) -> Result<(), SendError> {
-        self.withdraw()
+    fn give_up(self: Pin<&mut Self>, reason: SendError) -> Result<(), SendError> {
+        self.withdraw(reason)
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let _ = self.withdraw();
+        let _ = self.withdraw(SendError::Full);
     }
 }

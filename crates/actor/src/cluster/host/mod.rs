@@ -188,6 +188,11 @@ impl Host {
         lock(&self.state).table.homes().of(name).map(|home| home.member().clone())
     }
 
+    /// The node to which this member has last sent its own messages for an actor.
+    pub(super) fn last_way(&self, name: &Name) -> Option<Name> {
+        lock(&self.state).ways.node(&Lane { name: name.clone(), hops: 0 }).map(|node| Name::clone(node))
+    }
+
     /// The activations here, in no order.
     pub(super) fn activations(&self) -> Vec<(Name, Pid, Epoch)> {
         let state = lock(&self.state);

@@ -23,9 +23,9 @@ pub(super) struct Ticket {
 }
 
 impl Ticket {
-    fn withdraw(&self) -> Option<SendError> {
+    fn withdraw(&self, reason: SendError) -> Option<SendError> {
         let packet = lock(&self.peer.shared).outbox.withdraw(self.number, &self.target)?;
-        Some(self.remote.refuse_for(&self.peer.node, packet, SendError::Full))
+        Some(self.remote.refuse_for(&self.peer.node, packet, reason))
     }
 }
 
@@ -38,9 +38,9 @@ impl Future for Ticket {
 }
 
 impl Wait for Ticket {
-    fn give_up(mut self: Pin<&mut Self>) -> Result<(), SendError> {
+    fn give_up(mut self: Pin<&mut Self>, reason: SendError) -> Result<(), SendError> {
         // Withdrawing comes first. After it, the packet is in or out for good.
-        match self.withdraw() {
+        match self.withdraw(reason) {
             Some(error) => Err(error),
             None => self.admission.try_recv().map_err(|_| SendError::Unreachable),
         }
@@ -49,6 +49,6 @@ impl Wait for Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        self.withdraw();
+        self.withdraw(SendError::Full);
     }
 }

@@ -24,10 +24,13 @@ const ASK_ERRORS: [AskError; 12] = [
 const CYCLE: u64 = 12;
 const ACTIVATION: u64 = 13;
 
+const DEADLOCK: u64 = 14;
+
 pub(super) fn of_ask_error(error: AskError) -> (u64, Option<Detail>) {
     match error {
         AskError::Cycle(detail) => (CYCLE, Some(detail)),
         AskError::Activation(detail) => (ACTIVATION, Some(detail)),
+        AskError::Undelivered(SendError::Deadlock) => (DEADLOCK, None),
         _ => (ASK_ERRORS.iter().position(|known| *known == error).unwrap_or(0) as u64, None),
     }
 }
@@ -36,6 +39,7 @@ pub(super) fn ask_error(code: u64, text: impl FnOnce() -> Result<String, WireErr
     Ok(match code {
         CYCLE => AskError::Cycle(Detail::new(text()?)),
         ACTIVATION => AskError::Activation(Detail::new(text()?)),
+        DEADLOCK => SendError::Deadlock.into(),
         _ => usize::try_from(code).ok().and_then(|code| ASK_ERRORS.get(code)).copied().unwrap_or(AskError::Unanswered),
     })
 }

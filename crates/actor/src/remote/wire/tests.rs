@@ -43,6 +43,7 @@ fn golden() -> Vec<(Frame, &'static [u8])> {
         (Frame::Answer(ask, Ok(payload("Add", Format::Protobuf, b""))), b"\x06\x09\x07\x03\x00\x00"),
         (Frame::Answer(ask, Err(SendError::Undecodable.into())), b"\x07\x09\x07\x0a"),
         (Frame::Answer(ask, Err(AskError::Cycle(crate::Detail::new("oh")))), b"\x07\x09\x07\x0c\x02oh"),
+        (Frame::Answer(ask, Err(crate::SendError::Deadlock.into())), b"\x07\x09\x07\x0e"),
         (Frame::Answer(ask, Err(AskError::Activation(crate::Detail::new("oh")))), b"\x07\x09\x07\x0d\x02oh"),
         (Frame::Moved(ask, "a:1".into()), b"\x08\x09\x07\x04"),
         (signal(Signal::Watch { watch: 5, target: target(), incarnation: 9, watcher: None }), b"\x09\x01\x01\x05\x09\x02"),
