@@ -167,7 +167,7 @@ impl Remote {
 
     /// The node that has the oldest awaited request for a target that a service routes.
     #[cfg(feature = "cluster")]
-    pub(super) fn holder_of_request_for(&self, target: &Name) -> Option<Name> {
+    pub(crate) fn holder_of_request_for(&self, target: &Name) -> Option<Name> {
         // The table is locked meanwhile, and a request that is stuck is among the oldest.
         const SEARCHED_MAX: usize = 8_192;
         let is_match = |it: &&Waiting| it.routed_to.as_ref() == Some(target) && it.awaited.is_awaited();

@@ -157,6 +157,11 @@ impl Encoded {
         Self { awaited: Some(Box::new(reply)), ..self }
     }
 
+    #[cfg(feature = "cluster")]
+    pub(crate) fn is_request(&self) -> bool {
+        self.awaited.is_some()
+    }
+
     /// The payload alone. If it was a request, its `Reply` is dropped.
     pub fn into_payload(self) -> Payload {
         self.payload

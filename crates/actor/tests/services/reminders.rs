@@ -213,3 +213,88 @@ async fn a_reminder_for_an_actor_that_can_never_be_activated_is_refused() {
     assert_eq!(outcome, Err(ReminderError::IdentityTooLong));
     assert_eq!(reminders.list().await, Ok(Vec::new()));
 }
+
+/// The protocol of the sleepers, as a later build calls it.
+#[derive(Protocol)]
+enum Bell {
+    Ring(String, Reply<()>),
+}
+
+/// Takes as many seconds as the text says. After a `+`, it takes them in a future.
+struct Slow(Arc<AtomicU64>);
+
+impl Actor for Slow {
+    type Message = Bell;
+
+    async fn receive(&mut self, cx: &mut Context<Self>, Bell::Ring(text, reply): Bell) -> Result<(), Failure> {
+        self.0.fetch_add(1, Relaxed);
+        let work = async move |time| {
+            sleep(time).await;
+            reply.send(());
+        };
+        let work = work(text.parse::<u32>()? * SECOND);
+        if text.starts_with('+') {
+            cx.reenter(work, |_, _, ()| Ok(()));
+        } else {
+            work.await;
+        }
+        Ok(())
+    }
+}
+
+async fn slow_member(world: &World, runs: &Arc<AtomicU64>) -> Member {
+    let runs = runs.clone();
+    let kind = Kind::new("sleeper", move |_| Slow(runs.clone()));
+    Member::start(&world.provider, |member| member.kind(kind).reminders(world.settings.clone())).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reminder_that_takes_long_runs_once() {
+    let (world, runs) = (World::new(), Arc::default());
+    let members = [slow_member(&world, &runs).await, slow_member(&world, &runs).await];
+    sleep(SECOND).await;
+    let all = (0..)
+        .zip(["6", "+6", "100", "+100", "100", "100"])
+        .map(|(number, seconds): (u8, _)| (members[0].reminders_of("sleeper", &number.to_string()), seconds));
+    let all = Vec::from_iter(all);
+    for (reminders, seconds) in &all {
+        reminders.set("up", Schedule::after(SECOND), |reply| Bell::Ring(seconds.to_string(), reply)).await.unwrap();
+    }
+    sleep(110 * SECOND).await;
+    assert_eq!(runs.load(Relaxed), 6);
+    for (reminders, _) in &all {
+        assert_eq!(reminders.list().await, Ok(Vec::new()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_answer_ends_a_reminder_that_was_repeated() {
+    let mut world = World::new();
+    let member = world.member().await;
+    let ada = member.reminders_of("sleeper", "ada");
+    set(&ada, "up", Schedule::after(SECOND)).await.unwrap();
+    let (Alarm::Ring(_, first), _second) = (world.alarms.expect().await, world.alarms.expect().await);
+    first.send(());
+    sleep(SECOND).await;
+    assert_eq!(ada.list().await, Ok(Vec::new()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_that_can_never_be_answered_is_refused() {
+    let member = World::new().member().await;
+    let ada = member.reminders_of("sleeper", "ada");
+    let outcome = ada.set("up", Schedule::after(SECOND), |_: Reply<()>| crate::remote::Note::Number(1)).await;
+    assert!(outcome.unwrap_err().to_string().contains("no Reply"));
+    assert_eq!(ada.list().await, Ok(Vec::new()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stored_reminder_outlasts_the_renaming_of_its_protocol() {
+    let (world, runs) = (World::new(), Arc::default());
+    let old = world.member().await;
+    set(&old.reminders_of("sleeper", "ada"), "0", Schedule::after(10 * SECOND)).await.unwrap();
+    old.leave().await.unwrap();
+    let new = slow_member(&world, &runs).await;
+    sleep(15 * SECOND).await;
+    assert_eq!((runs.load(Relaxed), new.reminders_of("sleeper", "ada").list().await), (1, Ok(Vec::new())));
+}

@@ -14,7 +14,7 @@ use super::{Host, Spawn};
 use crate::cluster::membership::{Member, Membership, Standing, View};
 use crate::delivery::Delivery;
 use crate::lock;
-use crate::remote::Packet;
+use crate::remote::{Name, Packet};
 use crate::send_error::SendError;
 use crate::system::Task;
 
@@ -180,6 +180,22 @@ impl Host {
         }
     }
 
+    /// Whether a request of this member for the actor is still waiting, or may be what the actor works on.
+    pub(in crate::cluster) async fn is_busy(&self, name: &Name) -> bool {
+        if self.is_busy_here(name) {
+            return true;
+        }
+        let Some(node) = self.remote.holder_of_request_for(name) else { return false };
+        let directory = self.remote.urgent_address(node, DIRECTORY);
+        directory.ask(|reply| Directory::IsBusy(name.clone(), reply)).await.unwrap_or(false)
+    }
+
+    fn is_busy_here(&self, name: &Name) -> bool {
+        let state = lock(&self.state);
+        let is_working = state.table.hosted().get(name).is_some_and(|it| !it.actor.is_at_rest());
+        is_working || state.table.has_backlog(name) || state.held.has_any_for(name)
+    }
+
     /// Handles a message from another member's directory.
     pub(super) fn hear(self: &Arc<Self>, packet: Packet) -> Delivery {
         match self.remote.decode(packet).map(|envelope| envelope.message) {
@@ -203,6 +219,7 @@ impl Host {
                 );
             }
             Ok(Directory::Kill(name, reply)) => reply.send(self.kill_here(&name)),
+            Ok(Directory::IsBusy(name, reply)) => reply.send(self.is_busy_here(&name)),
             Err(_) => return Delivery::done(Err(SendError::Undecodable)),
         }
         Delivery::done(Ok(()))

@@ -51,6 +51,10 @@ impl Held {
         !self.queues.is_empty() && self.queues.contains_key(lane)
     }
 
+    pub(super) fn has_any_for(&self, name: &Name) -> bool {
+        (0..=HOPS_MAX + 1).any(|hops| self.has(&Lane { name: name.clone(), hops }))
+    }
+
     /// Whether a message for this actor has used up a quarter of its hops.
     pub(super) fn has_far_travelled(&self, name: &Name) -> bool {
         (HOPS_MAX / 4..=HOPS_MAX + 1).any(|hops| self.has(&Lane { name: name.clone(), hops }))

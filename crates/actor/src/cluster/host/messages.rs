@@ -33,6 +33,8 @@ pub(super) enum Directory {
     },
     /// Kills the activation with this name, if it runs at this member.
     Kill(Name, Reply<Whereabouts>),
+    /// Asks whether the actor is at work here, or messages wait for it. Release 090f572 refuses it.
+    IsBusy(Name, Reply<bool>),
 }
 
 /// All of a backlog but its messages.

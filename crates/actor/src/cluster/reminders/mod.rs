@@ -37,9 +37,12 @@
 //!
 //! # The promise
 //!
-//! - **At least once.** Once [`set`](RemindersOf::set) has returned, the reminder is sent until the actor answers it
-//!   within 5 seconds. The pause between tries grows from half a second to a minute. An answer can be lost, so the
-//!   actor must cope with getting a reminder twice.
+//! - **At least once.** Once [`set`](RemindersOf::set) has returned, the reminder is sent until the actor answers it.
+//!   After an error, the pause between tries grows from half a second to a minute, and each is logged. An answer can be
+//!   lost, or come after its shard has moved, so the actor must cope with getting a reminder twice.
+//! - **A handler may take its time.** The reminder is not repeated while the actor runs a handler, or has a future or a
+//!   child. An actor without any of these that has not answered gets it again after 20 seconds, and then at doubling
+//!   intervals. An answer to any of the tries counts.
 //! - **Never early**, by the clock of the member that keeps it. It is late while members or the journal are away.
 //! - **Missed periods are not made up for.** After an outage a periodic reminder comes once, and then in its old
 //!   rhythm.
@@ -51,6 +54,7 @@
 //!
 //! Reminders are spread over [`SHARDS`] virtual actors that are always active, by the actor that they are for.
 
+mod firing;
 mod shard;
 mod table;
 
@@ -180,6 +184,9 @@ pub enum ReminderError {
     /// The shard did not answer, or no member keeps reminders. It may have been set; it is safe to try again.
     #[error(transparent)]
     NoAnswer(#[from] AskError),
+    /// The actor could never say that it is done, so the reminder would come again for ever.
+    #[error("the message has no Reply, so the reminder could never be answered")]
+    NotARequest,
 }
 
 /// The reminders of one virtual actor. Any member can change them, and so can the actor itself.
@@ -228,7 +235,8 @@ impl RemindersOf {
         if name_of(&self.kind, &self.identity).len() > NAME_BYTES_MAX {
             return Err(ReminderError::IdentityTooLong);
         }
-        let message = request(Reply::from_fn(drop)).encode()?.into_payload();
+        let encoded = request(Reply::from_fn(drop)).encode()?;
+        let message = encoded.is_request().then(|| encoded.into_payload()).ok_or(ReminderError::NotARequest)?;
         let (key, period_ms) = (self.key(name), period.map(whole_ms));
         let answer = self.shard.ask(|reply| ShardMessage::Set { key, message, first, period_ms, reply }).await?;
         answer.map_err(|Full { bytes, limit }| ReminderError::Full { bytes, limit })

@@ -9,15 +9,19 @@ use std::time::{Duration, SystemTime};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::firing::fire;
 use super::table::{Change, Entry, Event, Key, Table};
 use super::{KIND, Reminders};
 use crate::cluster::{Activation, Cluster};
 use crate::persistence::{PersistenceError, Persistent};
-use crate::remote::{CodecError, Encoded, Incoming, MessageType, Payload, Protocol};
-use crate::{Actor, AskError, Context, Failure, Reply, Task, Throttle, Timer};
+use crate::remote::{Payload, Protocol};
+use crate::{Actor, AskError, Context, Failure, Reply, SendError, Task, Throttle, Timer};
 
 /// How many reminders of one shard may await their answer. When many are due, this spreads them out.
 const UNDER_WAY_MAX: usize = 64;
+
+/// After this time a reminder no longer counts for that limit, so that slow actors don't hold up the others.
+const COUNTED_FOR: Duration = Duration::from_secs(5);
 
 /// The pause after a reminder's first failure. It doubles with each further one, up to [`RETRY_PAUSE_MAX`].
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -77,8 +81,8 @@ pub(super) struct Shard {
     cluster: Cluster,
     settings: Reminders,
     table: Persistent<Table>,
-    /// The reminders that await their answer, by version.
-    under_way: BTreeMap<u64, Task>,
+    /// The reminders that await their answer, by version, and since when. All of them are in the table.
+    under_way: BTreeMap<u64, (Instant, Task)>,
     /// The reminders that have failed: how often, and when they are sent again.
     retries: BTreeMap<Key, (u32, Instant)>,
     timer: Option<Timer>,
@@ -143,19 +147,21 @@ impl Shard {
             return Ok(Err(Full { bytes, limit }));
         }
         self.retries.remove(&key);
+        let replaced = self.table.state()?.0.get(&key).map(|entry| entry.version);
         match self.table.persist(Event(Change::Set(key, entry))).await {
-            Err(PersistenceError::TooLarge { size, limit, .. }) => Ok(Err(Full { bytes: size, limit })),
-            stored => stored.map(|_| Ok(())),
-        }
+            Err(PersistenceError::TooLarge { size, limit, .. }) => return Ok(Err(Full { bytes: size, limit })),
+            stored => stored?,
+        };
+        self.under_way.retain(|version, _| Some(*version) != replaced);
+        Ok(Ok(()))
     }
 
     async fn cancel(&mut self, key: Key) -> Result<bool, PersistenceError> {
-        let exists = self.table.state()?.0.contains_key(&key);
-        if exists {
-            self.retries.remove(&key);
-            self.table.persist(Event(Change::Removed(key))).await?;
-        }
-        Ok(exists)
+        let Some(version) = self.table.state()?.0.get(&key).map(|entry| entry.version) else { return Ok(false) };
+        self.retries.remove(&key);
+        self.table.persist(Event(Change::Removed(key))).await?;
+        self.under_way.remove(&version);
+        Ok(true)
     }
 
     async fn answered(&mut self, key: Key, version: u64, outcome: Result<(), AskError>) -> Result<(), Failure> {
@@ -172,7 +178,12 @@ impl Shard {
         let pause = RETRY_PAUSE.saturating_mul(2u32.saturating_pow(failures)).min(RETRY_PAUSE_MAX);
         if let Some(suppressed) = self.failure_log.admit() {
             let Key { kind, identity, name } = &key;
-            tracing::warn!(kind, identity, name, suppressed, "a reminder is sent again in {pause:?}: {error}");
+            let hint = match error {
+                AskError::Undelivered(SendError::NoRoute) => "; if its kind was renamed, give it the old name again",
+                AskError::Undelivered(SendError::Undecodable) => "; if its message has changed, see `Registry`",
+                _ => "",
+            };
+            tracing::warn!(kind, identity, name, suppressed, "a reminder is sent again in {pause:?}: {error}{hint}");
         }
         self.retries.insert(key, (failures.saturating_add(1), Instant::now() + pause));
         Ok(())
@@ -191,37 +202,20 @@ impl Shard {
         }
         // Those that have failed least come first, so that reminders which always fail don't starve the others.
         due.sort_by_key(|(key, entry)| (self.retries.get(key).map_or(0, |(failures, _)| *failures), entry.due_ms));
-        for (key, entry) in due.into_iter().take(UNDER_WAY_MAX - self.under_way.len()) {
+        let counted = self.under_way.values().filter(|(since, _)| now - *since < COUNTED_FOR).count();
+        for (key, entry) in due.into_iter().take(UNDER_WAY_MAX - counted) {
             let (key, version) = (key.clone(), entry.version);
-            let actor = self.cluster.address(&key.kind, &key.identity);
-            let answer = actor.ask(|reply| Request(entry.message.clone(), reply));
+            let firing = fire(self.cluster.clone(), key.clone(), entry.message.clone());
             // Not `pipe_to_self`: that would keep a shard that is asked to move busy for as long as reminders are due.
             let shard = cx.address();
             let task = cx.system().spawn_task(async move {
-                let _ = shard.tell(ShardMessage::Answered { key, version, outcome: answer.await.map(drop) }).await;
+                let _ = shard.tell(ShardMessage::Answered { key, version, outcome: firing.await }).await;
             });
-            self.under_way.insert(version, task.into());
+            self.under_way.insert(version, (now, task.into()));
         }
         self.timer.take().inspect(Timer::cancel);
         self.timer = (!table.0.is_empty()).then(|| cx.schedule_once(sleep, ShardMessage::Wake));
         Ok(())
-    }
-}
-
-/// A stored request of any protocol, with a reply that takes any answer.
-struct Request(Payload, Reply<Payload>);
-
-impl Protocol for Request {
-    fn message_types() -> Vec<MessageType> {
-        Vec::new()
-    }
-
-    fn encode(self) -> Result<Encoded, CodecError> {
-        Ok(Encoded::from(self.0).awaiting_payload(self.1))
-    }
-
-    fn decode(incoming: &Incoming<'_>) -> Result<Self, CodecError> {
-        Err(incoming.unexpected::<Self>())
     }
 }
 

@@ -25,6 +25,10 @@ impl<A: Clone> Table<A> {
         self.backlogs.len()
     }
 
+    pub(in crate::cluster::host) fn has_backlog(&self, name: &Name) -> bool {
+        self.backlogs.contains_key(name)
+    }
+
     /// Puts its backlog in the place of an activation whose actor has ended.
     pub(in crate::cluster::host) fn leave_backlog(&mut self, name: &Name) {
         if let Some(hosted) = self.take(name) {
