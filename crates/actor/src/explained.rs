@@ -109,6 +109,7 @@ fn suspects(error: AskError) -> &'static [Step] {
     match error {
         AskError::Unanswered => &[Step::Handler, Step::Answer],
         AskError::Undelivered(Stopped) => &[Step::Handler],
+        AskError::Activation(detail) if detail.is_shortened() => &[Step::Handler],
         AskError::Undelivered(Unencodable) => &[Step::Encoding],
         AskError::Undelivered(Undecodable) => &[Step::Decoding],
         AskError::Undelivered(Unreachable | ConnectionLost) | AskError::TimedOut => &[Step::Connection],
