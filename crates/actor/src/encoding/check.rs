@@ -160,7 +160,7 @@ impl Trial {
         let Some(change) = change else { return Ok(()) };
         Err(Error::new(&format_args!(
             "it would be read as a different value: {change}; check its untagged enums and flattened fields, \
-             or call `encoding::allow_changes` for that type if the change is intended"
+             or use `encoding::Settings::allow_changes` for that type if the change is intended"
         )))
     }
 }

@@ -20,7 +20,7 @@
 //! *extended form* of MessagePack instead, which only this library reads. Reading back costs about as much as
 //! receiving. MessagePack skips it for types that consist of numbers, strings and standard collections.
 //!
-//! Releases without this module can't read the extended form. To upgrade from one, see [`set_plain_only`].
+//! Releases without this module can't read the extended form. To upgrade from one, see [`Settings::plain_only`].
 //!
 //! # What is refused
 //!
@@ -42,8 +42,8 @@
 //!
 //! Two changes look like a wrong guess and are refused: a variant with different fields or types, in an enum without
 //! the default tagging; and more or fewer entries in a flattened field. If they are intended, normalise the value
-//! before you send it, or call [`allow_changes`]. Do the same for a message with such parts whose skipped field is reset from
-//! one variant with data to another.
+//! before you send it, or use [`Settings::allow_changes`]. Do the same for a message with such parts whose skipped field
+//! is reset from one variant with data to another.
 //!
 //! # What can't be seen
 //!
@@ -69,6 +69,7 @@ pub(crate) mod json;
 #[doc(hidden)]
 pub mod likeness;
 mod reader;
+mod settings;
 mod standard;
 mod stored;
 mod survey;
@@ -76,7 +77,6 @@ mod token;
 mod writer;
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -85,8 +85,11 @@ use self::check::Typed;
 use self::likeness::{Compare, by_discriminant};
 pub(crate) use self::reader::Nesting;
 use self::reader::Reader;
+pub use self::settings::Settings;
+use self::settings::is_plain_only;
+#[expect(deprecated, reason = "earlier releases have them")]
+pub use self::settings::{allow_changes, set_plain_only};
 pub use self::stored::decode_stored;
-pub use self::survey::allow_changes;
 use self::token::Form;
 
 /// How deeply structs, tuples, sequences and maps may nest. Each level takes stack. serde_json has the same limit.
@@ -97,23 +100,6 @@ const WRAPPERS_MAX: u32 = 4 * DEPTH_MAX;
 
 /// Where writing gives up, to protect the stack. Reading back enforces the exact limits.
 const RECURSION_MAX: u32 = DEPTH_MAX + WRAPPERS_MAX + 1;
-
-static IS_PLAIN_ONLY: AtomicBool = AtomicBool::new(false);
-
-/// Keeps this process from writing the extended form, for a rolling upgrade from a release that can't read it.
-///
-/// Such a release drops a message in that form as undecodable, and can't open a stream or a snapshot that has one. So
-/// if your values can hold `Some(None)`, `Some(())` or an infinite float, turn this on at the start of `main`. Turn it
-/// off once all nodes are upgraded and you won't roll back.
-///
-/// While it is on, values change as they do in that release, and those that can't be read back are refused.
-pub fn set_plain_only(is_on: bool) {
-    IS_PLAIN_ONLY.store(is_on, Relaxed);
-}
-
-fn is_plain_only() -> bool {
-    IS_PLAIN_ONLY.load(Relaxed)
-}
 
 /// Why a value did not become bytes, or the reverse.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -5,24 +5,12 @@
 //! option and changing a variant with the default tagging don't.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 
+use super::settings;
 use super::standard::is_standard;
-use crate::lock;
-
-/// The names of the types that may change.
-static ALLOWED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-
-/// Lets values of type `T` be sent and stored even if they are read as different ones. Call it at the start of `main`.
-///
-/// Use it for a type whose `Deserialize` changes values on purpose, in a way that [looks like a wrong
-/// guess](super#what-is-up-to-the-type). It covers all that is inside a `T`. The error of a refused value names the type.
-pub fn allow_changes<T: ?Sized>() {
-    lock(&ALLOWED).insert(pointee(std::any::type_name::<T>()));
-}
 
 /// serde looks through references and boxes.
-fn pointee(name: &str) -> &str {
+pub(super) fn pointee(name: &str) -> &str {
     let inside = |pointer: &str| name.strip_prefix(pointer)?.strip_suffix('>');
     let inner = ["alloc::boxed::Box<", "alloc::sync::Arc<"].into_iter().find_map(inside);
     inner.or(name.strip_prefix('&')).map_or(name, pointee)
@@ -40,7 +28,7 @@ pub(super) struct Survey {
 
 impl Survey {
     pub(super) fn new() -> Self {
-        Self { allowed: lock(&ALLOWED).clone(), has_allowed: false, owners: Vec::new(), kinds: BTreeMap::new() }
+        Self { allowed: settings::allowed(), has_allowed: false, owners: Vec::new(), kinds: BTreeMap::new() }
     }
 
     pub(super) fn enter(&mut self, type_name: &'static str) {

@@ -31,6 +31,8 @@ use self::shutdown::Shutdown;
 pub use self::shutdown::ShutdownError;
 pub use self::throttle::Throttle;
 use crate::causes::Causes;
+#[cfg(any(feature = "persistence", feature = "remote"))]
+use crate::encoding;
 use crate::events::EventStream;
 use crate::lock;
 use crate::pid::Pid;
@@ -60,6 +62,8 @@ pub(crate) struct Shared {
     pub(crate) causes: Causes,
     random: Mutex<fastrand::Rng>,
     shutdown: Shutdown,
+    #[cfg(any(feature = "persistence", feature = "remote"))]
+    encoding: encoding::Settings,
 }
 
 type WrapTask = Box<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
@@ -87,6 +91,8 @@ pub struct SystemBuilder {
     seed: Option<u64>,
     wrap_task: Option<WrapTask>,
     on_spawn: Vec<OnSpawn>,
+    #[cfg(any(feature = "persistence", feature = "remote"))]
+    encoding: encoding::Settings,
 }
 
 impl SystemBuilder {
@@ -127,19 +133,36 @@ impl SystemBuilder {
         self
     }
 
+    /// Sets how the system writes the values that it sends and stores.
+    #[cfg(any(feature = "persistence", feature = "remote"))]
+    pub fn encoding(self, settings: encoding::Settings) -> Self {
+        Self { encoding: settings, ..self }
+    }
+
+    /// What wraps each task. Those of a system with default settings need no scope.
+    fn take_wrap_task(&mut self) -> Option<WrapTask> {
+        let wrap = self.wrap_task.take();
+        #[cfg(any(feature = "persistence", feature = "remote"))]
+        if self.encoding != encoding::Settings::new() {
+            let (settings, wrap) = (self.encoding.clone(), wrap.unwrap_or_else(|| Box::new(|task| task)));
+            return Some(Box::new(move |task| wrap(Box::pin(settings.clone().scope(task)))));
+        }
+        wrap
+    }
+
     /// Makes the system.
     ///
     /// # Panics
     /// If no runtime was given and this is not called within one.
-    pub fn build(self) -> System {
+    pub fn build(mut self) -> System {
         if cfg!(panic = "abort") {
             tracing::warn!("this program was built with panic = \"abort\", so a panic in an actor ends the process");
         }
         let mut random = self.seed.map_or_else(|| fastrand::Rng::with_seed(entropy()), fastrand::Rng::with_seed);
         System(Arc::new(Shared {
             id: random.u64(1..),
+            wrap_task: self.take_wrap_task(),
             runtime: self.runtime.unwrap_or_else(Handle::current),
-            wrap_task: self.wrap_task,
             on_spawn: self.on_spawn,
             directory: Directory::new(random.u32(..u32::MAX / 2)),
             events: EventStream::default(),
@@ -151,6 +174,8 @@ impl SystemBuilder {
             causes: Causes::default(),
             random: Mutex::new(random),
             shutdown: Shutdown::default(),
+            #[cfg(any(feature = "persistence", feature = "remote"))]
+            encoding: self.encoding,
         }))
     }
 }
@@ -178,6 +203,12 @@ impl System {
     /// A random number that tells this system from all others. It is never 0.
     pub fn id(&self) -> u64 {
         self.0.id
+    }
+
+    /// How it writes values.
+    #[cfg(any(feature = "persistence", feature = "remote"))]
+    pub fn encoding(&self) -> &encoding::Settings {
+        &self.0.encoding
     }
 
     /// Its event stream.

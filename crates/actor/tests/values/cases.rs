@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
 use bytes::Bytes;
-use quorate_actor::encoding::{allow_changes, encode, set_plain_only};
+use quorate_actor::encoding::{self, Settings, encode};
 use quorate_actor::persistence::Stored;
 use quorate_actor::remote::{Codec, CodecError, Format, Payload, Protocol};
 use serde::de::DeserializeOwned;
@@ -171,6 +171,7 @@ fn a_type_may_drop_items_on_purpose_but_that_hides_no_wrong_guess() {
 }
 
 #[test]
+#[expect(deprecated, reason = "it tests the switch of earlier releases")]
 fn during_an_upgrade_only_plain_forms_are_written() {
     // The switch is for a whole process, so the test runs itself in one of its own.
     if std::env::var_os("PLAIN_ONLY").is_none() {
@@ -180,11 +181,11 @@ fn during_an_upgrade_only_plain_forms_are_written() {
         return;
     }
     let extended = Some(()).to_bytes().unwrap();
-    set_plain_only(true);
+    encoding::set_plain_only(true);
     assert_eq!(sent_plainly(&Some(())), None);
     assert!(f64::NAN.to_bytes().is_err());
     assert_eq!(Stored::from_bytes(&extended).ok(), Some(Some(())));
-    set_plain_only(false);
+    encoding::set_plain_only(false);
     assert_eq!(Some(()).to_bytes().unwrap(), extended);
 }
 
@@ -289,6 +290,7 @@ fn a_change_on_purpose_hides_no_loss_by_the_format() {
 }
 
 #[test]
+#[expect(deprecated, reason = "it also tests the function of earlier releases")]
 fn a_type_may_be_allowed_to_change() {
     data! {
         #[serde(untagged)]
@@ -296,7 +298,9 @@ fn a_type_may_be_allowed_to_change() {
     }
     let send = |size| encode(&(Box::new(Count::Large(1)), Loose::Large(size)));
     assert!(send(256).unwrap_err().to_string().contains("::Count` would"));
-    allow_changes::<Count>();
+    Settings::new().allow_changes::<Count>().in_scope(|| send(256)).unwrap();
+    send(256).unwrap_err();
+    encoding::allow_changes::<Count>();
     send(256).unwrap();
     encode(&Count::Same(1)).unwrap();
     assert!(send(1).unwrap_err().to_string().contains("::Loose` would"));

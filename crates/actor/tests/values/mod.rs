@@ -3,3 +3,4 @@
 mod cases;
 pub(crate) mod model;
 mod paths;
+mod settings;

@@ -235,7 +235,7 @@ impl RemindersOf {
         if name_of(&self.kind, &self.identity).len() > NAME_BYTES_MAX {
             return Err(ReminderError::IdentityTooLong);
         }
-        let encoded = request(Reply::from_fn(drop)).encode()?;
+        let encoded = self.shard.system().encoding().in_scope(|| request(Reply::from_fn(drop)).encode())?;
         let message = encoded.is_request().then(|| encoded.into_payload()).ok_or(ReminderError::NotARequest)?;
         let (key, period_ms) = (self.key(name), period.map(whole_ms));
         let answer = self.shard.ask(|reply| ShardMessage::Set { key, message, first, period_ms, reply }).await?;

@@ -12,7 +12,11 @@ pub(super) async fn unblock<T: Send + 'static>(
 ) -> Result<T, String> {
     match Handle::current() {
         runtime if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread => guarded(work),
-        runtime => runtime.spawn_blocking(|| guarded(work)).await.map_err(|error| error.to_string())?,
+        runtime => {
+            let settings = quorate_actor::encoding::Settings::current();
+            let work = move || settings.in_scope(|| guarded(work));
+            runtime.spawn_blocking(work).await.map_err(|error| error.to_string())?
+        }
     }
 }
 
