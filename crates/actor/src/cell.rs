@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker, ready};
 use tokio::task::AbortHandle;
 
 use crate::delivery::{Delivery, Wait};
-use crate::envelope::{Envelope, Origin};
+use crate::envelope::{Envelope, Label, Origin};
 use crate::failure::caught;
 use crate::lock;
 use crate::mailbox::inbox::{Inbox, Letter, Offer};
@@ -20,12 +20,13 @@ use crate::mailbox::{Mailbox, Overflow};
 use crate::pid::{ActorStatus, Key, LocalActor, Pid, Process, Reason, Signal, Terminated, Watcher};
 use crate::send_error::SendError;
 use crate::system::{DeadLetter, Name, SpawnError, System};
+use crate::trace::Tracing;
 
 pub(crate) struct Cell<M> {
     pub(crate) inbox: Inbox<M>,
     pub(crate) system: System,
     pub(crate) parent: Option<Pid>,
-    pub(crate) is_traced: bool,
+    pub(crate) tracing: Tracing,
     pub(crate) has_keeper: AtomicBool,
     /// It is starting and has a keeper, so what it sends itself is marked.
     pub(crate) marks_own: AtomicBool,
@@ -64,7 +65,7 @@ impl<M: Send + 'static> Cell<M> {
         parent: Option<&Pid>,
         name: Name,
         mailbox: Mailbox<M>,
-        is_traced: bool,
+        tracing: Tracing,
     ) -> Result<Arc<Self>, SpawnError> {
         if parent.is_none() && system.refuses_caller() {
             return Err(SpawnError::ShuttingDown);
@@ -76,7 +77,7 @@ impl<M: Send + 'static> Cell<M> {
                 inbox: Inbox::new(mailbox),
                 system,
                 parent,
-                is_traced,
+                tracing,
                 has_keeper: AtomicBool::new(false),
                 marks_own: AtomicBool::new(false),
                 marks_local: AtomicBool::new(false),
@@ -109,13 +110,21 @@ impl<M: Send + 'static> Cell<M> {
                 envelope.label.set_origin(Origin::Itself);
             }
         }
-        if self.is_traced {
-            envelope.label.note_current_span();
+        if self.tracing != Tracing::Off {
+            self.note_trace(&mut envelope.label);
         }
         if self.marks_own.load(Relaxed) && self.is_caller() {
             envelope.label.mark_as_from_start();
         }
         self.inbox.offer(envelope)
+    }
+
+    /// Makes the current span the parent of the one in which the actor will handle a message.
+    pub(crate) fn note_trace(&self, label: &mut Label) {
+        if self.tracing == Tracing::Always {
+            label.note_current_span();
+        }
+        self.system.start_trace(label);
     }
 
     #[cold]

@@ -77,6 +77,10 @@ impl Label {
         self.0.as_ref().map_or(&NO_HEADERS, |fields| &fields.headers)
     }
 
+    pub(crate) fn headers_mut(&mut self) -> &mut Headers {
+        &mut self.fields().headers
+    }
+
     pub(crate) fn span(&self) -> Option<&Span> {
         self.0.as_ref()?.span.as_ref()
     }
@@ -159,7 +163,7 @@ impl<M> Envelope<M> {
 
     /// The headers, to change them.
     pub fn headers_mut(&mut self) -> &mut Headers {
-        &mut self.label.fields().headers
+        self.label.headers_mut()
     }
 
     /// The same envelope around a different message.

@@ -20,6 +20,7 @@
 //! | repeat a request until it is answered, and handle it once | [`at_least_once`] | |
 //! | spread work over several actors | [`router`] | |
 //! | see what goes on | [`System::metrics`], [`DeadLetter`], [`Props::traced`], [`middleware`] | |
+//! | follow a trace across actors and nodes | [`trace`] | `opentelemetry` |
 //! | keep state through restarts | `persistence` | `persistence`, `redb`, `consul`, `postgres`, `mysql` |
 //! | know which values can be sent and stored | `encoding` | `persistence`, `remote` |
 //! | reach actors on other hosts | `remote` | `remote`, `tls`, `protoactor` |
@@ -27,7 +28,7 @@
 //! | look into a running node | `admin` | `admin` |
 //! | test actors | `testkit` | `testkit` |
 //!
-//! No feature is on by default, and `full` turns on all but `postgres` and `mysql`. The [`guide`] says
+//! No feature is on by default, and `full` turns on all but `postgres`, `mysql` and `opentelemetry`. The [`guide`] says
 //! [what each path promises](guide::delivery), and has a page for those who
 //! [know another actor system](guide::coming_from).
 //!
@@ -83,6 +84,7 @@ mod supervision;
 mod system;
 #[cfg(feature = "testkit")]
 pub mod testkit;
+pub mod trace;
 
 pub use actor::middleware;
 pub use actor::{Actor, Context, Props, StashFull};
@@ -115,7 +117,7 @@ pub use rustls;
 pub use serde;
 #[cfg(feature = "remote")]
 pub use {bytes, prost};
-pub use {futures_util, tokio};
+pub use {futures_util, tokio, tracing};
 
 /// Locks a mutex even after a panic. No lock of this crate is held while its data is half changed and foreign code
 /// runs.

@@ -17,6 +17,7 @@ use crate::pid::{Pid, Process as _};
 use crate::reply::Reply;
 use crate::send_error::SendError;
 use crate::system::{DeadLetter, System};
+use crate::trace::{TRACEPARENT, Tracing};
 
 /// The stash had no room. The message is a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -99,6 +100,10 @@ impl<A: Actor> Context<A> {
                 }
             }
             *envelope.headers_mut() = outgoing.headers;
+        }
+        if self.cell.tracing != Tracing::Off && envelope.headers().get(TRACEPARENT) == self.headers().get(TRACEPARENT) {
+            // It was copied from the message being handled, and would skip this actor's span.
+            self.system().replace_trace(&mut envelope.label);
         }
         let delivery = target.send(envelope);
         let is_stuck = delivery.outcome().is_none() && target.pid().0.key() == self.cell.key();

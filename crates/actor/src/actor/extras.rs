@@ -111,6 +111,8 @@ pub(super) enum Sequel<A: Actor> {
 pub(super) struct Piped<M: Send + 'static> {
     pub(super) cell: Arc<Cell<M>>,
     pub(super) message: Option<M>,
+    /// It has only the trace context.
+    pub(super) label: Label,
 }
 
 impl<M: Send + 'static> Drop for Piped<M> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use tokio::sync::oneshot;
+use tracing::{Instrument as _, Span};
 
 use super::extras::{Piped, Sequel};
 use super::{Actor, Context};
@@ -17,6 +18,7 @@ use crate::gate::gated;
 use crate::reply::{AskError, Reply};
 use crate::schedule::Timer;
 use crate::system::Task;
+use crate::trace::Tracing;
 
 impl<A: Actor> Context<A> {
     /// Runs a future while the actor handles other messages, and then calls `then` as a turn of the actor. It sees the
@@ -49,7 +51,8 @@ impl<A: Actor> Context<A> {
         future: impl Future<Output = T> + Send + 'static,
         then: impl FnOnce(&mut A, &mut Self, T) -> Result<(), Failure> + Send + 'static,
     ) {
-        let label = self.label.passed_on();
+        let mut label = self.label.passed_on();
+        self.system().replace_trace(&mut label);
         self.start(async move {
             let output = future.await;
             Sequel::Continue(Box::new(move |actor, cx| then(actor, cx, output)), label)
@@ -58,8 +61,9 @@ impl<A: Actor> Context<A> {
 
     /// Like [`reenter`](Self::reenter), but the future's output is a message for the actor. It overtakes the mailbox.
     pub fn pipe_to_self(&mut self, future: impl Future<Output = A::Message> + Send + 'static) {
-        let cell = self.cell.clone();
-        self.start(async move { Sequel::Piped(Piped { message: Some(future.await), cell }) });
+        let (cell, mut label) = (self.cell.clone(), Label::default());
+        self.system().start_trace(&mut label);
+        self.start(async move { Sequel::Piped(Piped { message: Some(future.await), cell, label }) });
     }
 
     /// Like [`reenter`](Self::reenter), but the future's output is a message for `target`.
@@ -93,7 +97,8 @@ impl<A: Actor> Context<A> {
 
     fn start(&mut self, work: impl Future<Output = Sequel<A>> + Send + 'static) {
         let (sender, receiver) = oneshot::channel();
-        let work = gated(self.gate(), work);
+        let span = if self.cell.tracing == Tracing::Off { Span::none() } else { Span::current() };
+        let work = gated(self.gate(), work).instrument(span);
         let task = Task::from(self.system().spawn_task(async move {
             let sequel = guarded(|| async { Ok(work.await) }).await;
             drop(sender.send(sequel.unwrap_or_else(Sequel::Fail)));

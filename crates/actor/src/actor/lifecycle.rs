@@ -11,7 +11,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
-use tracing::{Instrument as _, Span, error, info_span, warn};
+use tracing::{Instrument as _, Span, error, warn};
 
 use super::extras::{Sequel, Silence};
 use super::keeper::queued;
@@ -114,11 +114,12 @@ impl<A: Actor> Context<A> {
             Event::Sequel(Sequel::Piped(mut piped)) => {
                 let Some(message) = piped.message.take() else { return Step::Work };
                 self.extras().note(&message);
-                self.receive_through_middleware(actor, Envelope::new(message)).await.into()
+                let label = std::mem::take(&mut piped.label);
+                self.receive_through_middleware(actor, Envelope { message, label }).await.into()
             }
             Event::Sequel(Sequel::Continue(then, label)) => {
                 self.label = label;
-                caught(|| then(actor, self)).flatten().into()
+                self.span().in_scope(|| caught(|| then(actor, self))).flatten().into()
             }
             Event::Sequel(Sequel::Fail(failure)) => Step::Recover(failure, None),
             Event::Sequel(Sequel::Nothing) => Step::Work,
@@ -138,13 +139,15 @@ impl<A: Actor> Context<A> {
         envelope: Envelope<A::Message>,
     ) -> Result<(), Failure> {
         self.label = envelope.label;
-        let span = match self.cell.is_traced {
-            true => info_span!(parent: self.label.span().and_then(Span::id), "receive", actor = %self.cell.name()),
-            false => Span::none(),
-        };
+        let span = self.span();
         let options = self.props.options.clone();
         let next = Next { actor, rest: options.as_ref().map_or(&[], |options| &options.on_receive) };
         guarded(|| span.in_scope(|| next.run(self, envelope.message))).instrument(span.clone()).await
+    }
+
+    /// A new span for the message being handled.
+    fn span(&self) -> Span {
+        self.system().span_for(self.cell.tracing, &self.label, &*self.cell)
     }
 
     async fn handle_signal(&mut self, actor: &mut A, signal: Signal) -> Step {

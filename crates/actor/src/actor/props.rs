@@ -121,6 +121,7 @@ impl<A: Actor> Props<A> {
     }
 
     /// Handles each message in a `tracing` span named `receive`, a child of the span in which the message was sent.
+    /// Across nodes, that takes a [propagator](crate::trace).
     pub fn traced(self) -> Self {
         self.with(|options| options.is_traced = true)
     }

@@ -17,6 +17,7 @@ use crate::failure::{caught, guarded};
 use crate::mailbox::inbox::{Letter, Next};
 use crate::pid::{Pid, Reason};
 use crate::system::Inside;
+use crate::trace::Tracing;
 
 /// How many futures an actor may wait to re-enter from before it stops taking messages.
 const AWAITED_MAX: usize = 10_000;
@@ -83,7 +84,7 @@ impl<A: Actor> Context<A> {
     /// Whether messages go straight to the handler.
     #[inline]
     fn is_plain(&self) -> bool {
-        !self.cell.is_traced && self.options().is_none_or(|options| options.on_receive.is_empty())
+        self.cell.tracing == Tracing::Off && self.options().is_none_or(|options| options.on_receive.is_empty())
     }
 
     /// Signals come first, then futures that have ended, then time-outs, then the mailbox.

@@ -14,6 +14,7 @@ use crate::mailbox::inbox::Batch;
 use crate::observer::observed;
 use crate::pid::Pid;
 use crate::system::{Name, SpawnError, Spawning, System};
+use crate::trace::Tracing;
 
 impl System {
     /// Starts an anonymous actor without a parent. It takes messages at once, and handles them when it has started.
@@ -84,7 +85,12 @@ fn spawn<A: Actor>(
         Some(parent) if !spawning.name.is_empty() => format!("{}/{}", parent.name(), spawning.name),
         _ => spawning.name,
     };
-    let cell = Cell::register(system, parent, name, mailbox, spawning.is_traced)?;
+    let tracing = match (spawning.is_traced, &system.0.propagator) {
+        (true, _) => Tracing::Always,
+        (false, Some(_)) => Tracing::Continued,
+        (false, None) => Tracing::Off,
+    };
+    let cell = Cell::register(system, parent, name, mailbox, tracing)?;
     let cx = Context { cell: cell.clone(), props, label: Label::default(), batch: Batch::new(), extras: None };
     let (keeper, gate) = cx.options().map(|it| (it.keeper.clone(), it.gate.clone())).unwrap_or_default();
     cell.runs_as(match (keeper, gate) {

@@ -28,8 +28,9 @@ impl Remote {
         &self,
         node: Option<&Name>,
         target: Name,
-        envelope: Envelope<M>,
+        mut envelope: Envelope<M>,
     ) -> Result<Packet, SendError> {
+        self.system().start_trace(&mut envelope.label);
         self.pack(target, envelope, |awaited, target| self.await_answer(awaited, node.cloned(), target))
     }
 

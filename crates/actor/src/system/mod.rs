@@ -36,6 +36,7 @@ use crate::encoding;
 use crate::events::EventStream;
 use crate::lock;
 use crate::pid::Pid;
+use crate::trace::Propagator;
 
 /// A moment that is far enough away to stand for a delay that overflows the clock.
 pub(crate) const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 3_600);
@@ -52,6 +53,7 @@ pub(crate) struct Shared {
     runtime: Handle,
     wrap_task: Option<WrapTask>,
     pub(crate) on_spawn: Vec<OnSpawn>,
+    pub(crate) propagator: Option<Box<dyn Propagator>>,
     pub(crate) directory: Directory,
     events: EventStream,
     pub(crate) counters: Counters,
@@ -90,6 +92,7 @@ pub struct SystemBuilder {
     runtime: Option<Handle>,
     seed: Option<u64>,
     wrap_task: Option<WrapTask>,
+    propagator: Option<Box<dyn Propagator>>,
     on_spawn: Vec<OnSpawn>,
     #[cfg(any(feature = "persistence", feature = "remote"))]
     encoding: encoding::Settings,
@@ -133,6 +136,11 @@ impl SystemBuilder {
         self
     }
 
+    /// Lets [traces](crate::trace) follow the messages of all actors, also to other nodes.
+    pub fn propagator(self, propagator: impl Propagator) -> Self {
+        Self { propagator: Some(Box::new(propagator)), ..self }
+    }
+
     /// Sets how the system writes the values that it sends and stores.
     #[cfg(any(feature = "persistence", feature = "remote"))]
     pub fn encoding(self, settings: encoding::Settings) -> Self {
@@ -164,6 +172,7 @@ impl SystemBuilder {
             wrap_task: self.take_wrap_task(),
             runtime: self.runtime.unwrap_or_else(Handle::current),
             on_spawn: self.on_spawn,
+            propagator: self.propagator,
             directory: Directory::new(random.u32(..u32::MAX / 2)),
             events: EventStream::default(),
             counters: Counters::default(),

@@ -18,6 +18,7 @@ mod protocols;
 mod renames;
 mod resending;
 mod sockets;
+mod traces;
 mod watches;
 
 use std::time::Duration;
