@@ -10,7 +10,7 @@ use quorate_actor::cluster::Cluster;
 use quorate_actor::{Address, AskError};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::counter::{Add, identities};
+use crate::counter::{Order, identities};
 use crate::history::{Call, Event, Identity, ProcessId};
 use crate::world::World;
 
@@ -38,6 +38,8 @@ pub(crate) struct Client {
     pub(crate) world: Arc<World>,
     pub(crate) process: ProcessId,
     pub(crate) cluster: Cluster,
+    /// Makes an address that sends the messages of its build.
+    pub(crate) address: fn(&Cluster, Identity) -> Address<Order>,
 }
 
 impl Client {
@@ -92,13 +94,13 @@ impl Client {
     /// Sometimes makes a counter stash or fail, so that the calls after that are left when it ends.
     async fn disturb(&self, to: Identity) {
         let messages = match self.world.pick(0..16) {
-            0 => (0..POISON_BURST).map(|_| Add::Poison).collect(),
-            1 => vec![Add::Poison],
-            2..6 => vec![Add::Pause(self.world.time(0..=STASH_MS_MAX))],
+            0 => (0..POISON_BURST).map(|_| Order::Poison).collect(),
+            1 => vec![Order::Poison],
+            2..6 => vec![Order::Pause(self.world.time(0..=STASH_MS_MAX))],
             _ => Vec::new(),
         };
         for message in messages {
-            let _ = self.cluster.address(to.kind, &to.number.to_string()).tell(message).await;
+            let _ = (self.address)(&self.cluster, to).tell(message).await;
         }
     }
 
@@ -111,20 +113,20 @@ impl Client {
 
     pub(crate) async fn ask(&self, to: Identity) -> Result<u64, AskError> {
         let (call, address) = self.prepare(to);
-        let outcome = address.ask(|reply| Add::Ask(call.number, reply)).timeout(TIMEOUT).await;
+        let outcome = address.ask(|reply| Order::Ask(call.number, reply)).timeout(TIMEOUT).await;
         self.world.history.record(Event::Asked(call, outcome));
         outcome
     }
 
     async fn tell(&self, to: Identity) {
         let (call, address) = self.prepare(to);
-        let outcome = address.tell(Add::Tell(call.number)).await;
+        let outcome = address.tell(Order::Tell(call.number)).await;
         self.world.history.record(Event::Told(call, outcome));
     }
 
-    fn prepare(&self, to: Identity) -> (Call, Address<Add>) {
+    fn prepare(&self, to: Identity) -> (Call, Address<Order>) {
         let call = Call { number: self.world.next_number(), from: self.process, to };
         tracing::debug!("Sending({call:?})");
-        (call, self.cluster.address(to.kind, &to.number.to_string()))
+        (call, (self.address)(&self.cluster, to))
     }
 }

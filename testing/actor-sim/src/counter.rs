@@ -4,11 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_actor::cluster::{Activation, Kind};
-use quorate_actor::persistence::{EventSourced, PersistenceError, Persistent};
-use quorate_actor::remote::Protocol;
+use quorate_actor::persistence::{PersistenceError, Persistent};
 use quorate_actor::{Actor, Address, Context, Failure, Mailbox, Overflow, Reply};
-use serde::{Deserialize, Serialize};
 
+use crate::builds::{Message, State};
 use crate::history::{Event, Identity, Instance, ProcessId};
 use crate::journal::Store;
 use crate::plan::Variant;
@@ -35,9 +34,8 @@ pub(crate) fn identities() -> Vec<Identity> {
     of_kind(HASHED).chain(of_kind(LOCAL)).collect()
 }
 
-/// A call has its number.
-#[derive(Protocol)]
-pub(crate) enum Add {
+/// A message, in whichever [build](crate::builds). A call has its number.
+pub(crate) enum Order {
     Tell(u64),
     /// The answer is the new count.
     Ask(u64, Reply<u64>),
@@ -45,19 +43,7 @@ pub(crate) enum Add {
     Poison,
     /// The counter stashes all messages for this long.
     Pause(Duration),
-    #[protocol(local)]
     Resume,
-}
-
-#[derive(Default, Serialize, Deserialize)]
-struct Count(u64);
-
-impl EventSourced for Count {
-    type Event = u64;
-
-    fn apply(&mut self, _: &u64) {
-        self.0 += 1;
-    }
 }
 
 /// What the counters of one process need.
@@ -69,7 +55,7 @@ pub(crate) struct Home {
 }
 
 impl Home {
-    pub(crate) fn kind(&self, kind: &'static str, idle: Duration) -> Kind<Counter> {
+    pub(crate) fn kind<M: Message, S: State>(&self, kind: &'static str, idle: Duration) -> Kind<Counter<M, S>> {
         let home = self.clone();
         let produce = move |activation: &Activation| {
             let number = activation.identity().parse().expect("an identity is a number");
@@ -90,40 +76,40 @@ impl Home {
     }
 }
 
-pub(crate) struct Counter {
+pub(crate) struct Counter<M, S: State> {
     home: Home,
     identity: Identity,
-    itself: Address<Add>,
-    started: Option<(Instance, Persistent<Count>)>,
+    itself: Address<M>,
+    started: Option<(Instance, Persistent<S>)>,
     is_paused: bool,
-    private_stash: Vec<Add>,
+    private_stash: Vec<Order>,
 }
 
-impl Counter {
-    fn stash(&mut self, cx: &mut Context<Self>, message: Add) -> Result<(), Failure> {
+impl<M: Message, S: State> Counter<M, S> {
+    fn stash(&mut self, cx: &mut Context<Self>, message: Order) -> Result<(), Failure> {
         match (self.home.world.plan.variant, &message) {
-            (Variant::PrivateStash | Variant::ResentStash, Add::Tell(_) | Add::Ask(..)) => {
+            (Variant::PrivateStash | Variant::ResentStash, Order::Tell(_) | Order::Ask(..)) => {
                 self.private_stash.push(message)
             }
-            _ => cx.stash(message)?,
+            _ => cx.stash(message.into())?,
         }
         Ok(())
     }
 
-    async fn handle(&mut self, cx: &mut Context<Self>, message: Add) -> Result<(), Failure> {
+    async fn handle(&mut self, cx: &mut Context<Self>, message: Order) -> Result<(), Failure> {
         let (by, count) = self.started.as_mut().ok_or(PersistenceError::NotOpen)?;
-        if let Add::Tell(call) | Add::Ask(call, _) = message {
+        if let Order::Tell(call) | Order::Ask(call, _) = message {
             self.home.world.history.record(Event::Began { by: *by, call });
         }
         match message {
-            Add::Tell(call) => _ = count.persist(call).await?,
-            Add::Ask(call, reply) => reply.send(count.persist(call).await?.0),
-            Add::Poison => return Err(Failure::new("poison")),
-            Add::Pause(time) => {
+            Order::Tell(call) => _ = count.persist(S::event(call)).await?,
+            Order::Ask(call, reply) => reply.send(count.persist(S::event(call)).await?.count()),
+            Order::Poison => return Err(Failure::new("poison")),
+            Order::Pause(time) => {
                 self.is_paused = true;
-                cx.schedule_once(time, Add::Resume);
+                cx.schedule_once(time, Order::Resume.into());
             }
-            Add::Resume => {
+            Order::Resume => {
                 self.is_paused = false;
                 cx.unstash_all();
             }
@@ -132,8 +118,8 @@ impl Counter {
     }
 }
 
-impl Actor for Counter {
-    type Message = Add;
+impl<M: Message, S: State> Actor for Counter<M, S> {
+    type Message = M;
 
     async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
         let instance = Instance { identity: self.identity, process: self.home.process, epoch: cx.epoch() };
@@ -143,8 +129,9 @@ impl Actor for Counter {
         Ok(count.open(format!("{:?}", instance.identity), instance.epoch).await?)
     }
 
-    async fn receive(&mut self, cx: &mut Context<Self>, message: Add) -> Result<(), Failure> {
-        if self.is_paused && !matches!(message, Add::Resume) {
+    async fn receive(&mut self, cx: &mut Context<Self>, message: M) -> Result<(), Failure> {
+        let message: Order = message.into();
+        if self.is_paused && !matches!(message, Order::Resume) {
             return self.stash(cx, message);
         }
         for message in std::mem::take(&mut self.private_stash).into_iter().chain([message]) {
@@ -155,13 +142,13 @@ impl Actor for Counter {
 
     async fn stopping(&mut self, _: &mut Context<Self>) -> Result<(), Failure> {
         if self.home.world.plan.variant == Variant::ResentStash {
-            self.private_stash.drain(..).try_for_each(|message| self.itself.try_tell(message))?;
+            self.private_stash.drain(..).try_for_each(|message| self.itself.try_tell(message.into()))?;
         }
         Ok(())
     }
 }
 
-impl Drop for Counter {
+impl<M, S: State> Drop for Counter<M, S> {
     fn drop(&mut self) {
         if let Some((instance, _)) = self.started {
             self.home.world.history.record(Event::Deactivated(instance));

@@ -10,6 +10,7 @@ use quorate_actor::Epoch;
 use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, MemoryJournal, Opened, PersistenceError};
 use tokio::time::sleep;
 
+use crate::builds::Added;
 use crate::history::{Event, Instance};
 use crate::plan::Variant;
 use crate::world::{Health, PROVIDER, World};
@@ -95,7 +96,7 @@ impl Journal for Client {
             }
             let head = store.streams.write(&stream, store.checked(epoch), expected, change).await?;
             for (position, event) in (expected + 1..).zip(events) {
-                let call = quorate_json::from_slice(&event).expect("an event is the number of a call");
+                let Added { call } = quorate_json::from_slice(&event).expect("an event has the number of a call");
                 store.world.history.record(Event::Stored { by, call, position });
             }
             Ok(head)

@@ -5,6 +5,7 @@
 //!
 //! `docs/internals/actor-simulation.md` says what is simulated, and what is not.
 
+mod builds;
 mod client;
 mod counter;
 mod history;
@@ -16,6 +17,7 @@ mod plan;
 mod process;
 mod properties;
 mod register;
+mod rollout;
 mod run;
 pub mod scheduler;
 mod world;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use quorate_actor::cluster::membership::Provider;
 use quorate_actor::cluster::providers::SupportNode;
 
+use crate::builds::Build;
 use crate::counter::Home;
 use crate::history::ProcessId;
 use crate::journal::Store;
@@ -22,6 +23,8 @@ pub(crate) struct Machines {
     pub(crate) world: Arc<World>,
     pub(crate) register: Arc<Register>,
     pub(crate) store: Arc<Store>,
+    /// What a process runs that starts now.
+    build: Mutex<Build>,
     /// The latest process of each machine.
     processes: Mutex<[Option<Arc<Process>>; PROVIDER + 1]>,
 }
@@ -31,7 +34,13 @@ impl Machines {
     pub(crate) fn new(world: &Arc<World>) -> Arc<Self> {
         (0..=PROVIDER).for_each(|machine| drop(world.wires.reset(machine)));
         let (register, store) = (Register::new(world), Store::new(world));
-        Arc::new(Self { world: world.clone(), register, store, processes: Mutex::default() })
+        Arc::new(Self {
+            world: world.clone(),
+            register,
+            store,
+            build: Mutex::new(Build::First),
+            processes: Mutex::default(),
+        })
     }
 
     /// Starts the founders and the provider, where they don't run.
@@ -48,8 +57,9 @@ impl Machines {
         let has_hosts = self.members().iter().any(|it| it.id.machine < FOUNDERS && it.client.get().is_some());
         let latest = &mut lock(&self.processes)[machine];
         let id = ProcessId { machine, life: latest.as_ref().map_or(1, |process| process.id.life + 1) };
-        tracing::info!("{id:?} starts");
-        let process = latest.insert(Process::new(&self.world, id));
+        let build = *lock(&self.build);
+        tracing::info!(?build, "{id:?} starts");
+        let process = latest.insert(Process::new(&self.world, id, build));
         if machine == PROVIDER {
             return process.run(process.clone().support(self.support_node()));
         }
@@ -60,6 +70,18 @@ impl Machines {
         let is_host = machine < FOUNDERS || !has_hosts || !self.world.one_in(CLIENT_EVERY);
         let home = is_host.then(|| Home { world: self.world.clone(), store: self.store.clone(), process: id });
         process.run(process.clone().member(provider, home));
+    }
+
+    pub(crate) fn deploy(&self, build: Build) {
+        tracing::info!(?build, "a deployment begins");
+        *lock(&self.build) = build;
+    }
+
+    /// Has the member of a machine leave, if somebody stays to take over its counters. Returns whether it does.
+    pub(crate) fn ask_to_leave(&self, machine: usize) -> bool {
+        let staying = |machine| self.running(machine).filter(|it| it.client.get().is_some() && !it.is_leaving());
+        let has_heir = (0..FOUNDERS).any(|other| other != machine && staying(other).is_some());
+        staying(machine).filter(|_| has_heir).inspect(|process| process.leave()).is_some()
     }
 
     fn support_node(&self) -> SupportNode {

@@ -13,7 +13,7 @@ use crate::machines::Machines;
 use crate::network::{Damage, Link};
 use crate::plan::Trouble;
 use crate::spawn;
-use crate::world::{FOUNDERS, Health, MEMBERS_MAX, PROVIDER};
+use crate::world::{Health, MEMBERS_MAX, PROVIDER};
 
 /// The longest pause between two faults, in milliseconds. Each run has one of these: from a storm to single faults.
 const PAUSES_MS_MAX: [u64; 3] = [600, 2000, 5000];
@@ -105,6 +105,7 @@ pub(crate) async fn rage(machines: &Arc<Machines>, time: Duration) {
         Some(Trouble::Resets) => ([CALM, &[Fault::Resets; 6]].concat(), members),
         // The first machine is spared, so that there always is a host.
         Some(Trouble::Evictions) => (vec![Fault::LoseProvider], 1..MEMBERS_MAX),
+        Some(Trouble::Outages) => (vec![Fault::Register(Health::Down), Fault::Journal(Health::Down)], members),
         None if world.plan.is_calm() => (CALM.to_vec(), members),
         None if world.plan.has_only_cuts() => (vec![Fault::Isolate(Damage::Cut)], all),
         None => ((0..world.pick(KINDS)).map(|_| *world.pick(ROUGH)).collect(), all),
@@ -175,18 +176,10 @@ impl Strike {
     }
 
     async fn leave(&self) {
-        let members = self.machines.members();
-        let stays = |machine| {
-            members.iter().any(|it| it.id.machine == machine && it.client.get().is_some() && !it.is_leaving())
-        };
-        // Somebody has to take over the counters.
-        let has_heir = (0..FOUNDERS).any(|machine| machine != self.machine && stays(machine));
-        let Some(process) = self.machines.running(self.machine).filter(|_| has_heir && stays(self.machine)) else {
-            return;
-        };
-        process.leave();
-        sleep_until(self.until).await;
-        self.machines.start(self.machine);
+        if self.machines.ask_to_leave(self.machine) {
+            sleep_until(self.until).await;
+            self.machines.start(self.machine);
+        }
     }
 
     async fn crash(&self, links: Vec<Link>) {

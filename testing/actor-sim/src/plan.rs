@@ -16,6 +16,9 @@ pub struct Plan {
 /// One in this many seeds is calm.
 const CALM_EVERY: u64 = 4;
 
+/// One in this many seeds deploys. It shares no factor with the other periods, so all kinds of run have some.
+const DEPLOY_EVERY: u64 = 3;
+
 /// The only trouble in a run. No process crashes and none stays out of reach, so no tell may vanish.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trouble {
@@ -25,6 +28,8 @@ pub(crate) enum Trouble {
     Evictions,
     /// Connections break, while members join and leave.
     Resets,
+    /// The register and the journal are down for all members.
+    Outages,
 }
 
 impl Plan {
@@ -35,6 +40,7 @@ impl Plan {
             2 => Some(Trouble::Journal),
             6 => Some(Trouble::Resets),
             10 if self.provider == ProviderKind::Register => Some(Trouble::Evictions),
+            14 if self.provider == ProviderKind::Register => Some(Trouble::Outages),
             _ => None,
         }
     }
@@ -42,6 +48,12 @@ impl Plan {
     /// These variants show only when a live member is evicted. With random faults, their tests would need dozens of seeds.
     pub(crate) fn has_only_cuts(&self) -> bool {
         matches!(self.variant, Variant::Unfenced | Variant::StaleReads | Variant::LongLease | Variant::OnlyCuts)
+    }
+
+    /// Whether a changed build is deployed and rolled back. That makes members leave, which some runs rule out.
+    pub(crate) fn deploys(&self) -> bool {
+        let stay = self.has_only_cuts() || matches!(self.only_trouble(), Some(Trouble::Evictions | Trouble::Outages));
+        self.seed.is_multiple_of(DEPLOY_EVERY) && !stay
     }
 
     /// Whether members only join and leave, and nothing fails.
@@ -89,4 +101,6 @@ pub enum Variant {
     ResentStash,
     /// Blocks last for hours.
     EndlessBlock,
+    /// The changed build renames a stored field, and gives it a default.
+    RenamedField,
 }

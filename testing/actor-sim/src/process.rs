@@ -12,9 +12,10 @@ use quorate_actor::{DeadLetter, System};
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
+use crate::builds::{Add, Build, Count, Increment, Message, State, Tally, Total};
 use crate::client::Client;
-use crate::counter::{Add, HASHED, Home, LOCAL};
-use crate::history::{Event, ProcessId};
+use crate::counter::{HASHED, Home, LOCAL};
+use crate::history::{Event, Identity, ProcessId};
 use crate::network::node_of;
 use crate::plan::{Trouble, Variant};
 use crate::scheduler::Scheduler;
@@ -36,6 +37,7 @@ type Outcome = Result<(), Box<dyn Error + Send + Sync>>;
 
 pub(crate) struct Process {
     pub(crate) id: ProcessId,
+    pub(crate) build: Build,
     pub(crate) scheduler: Arc<Scheduler>,
     pub(crate) system: System,
     /// Set when it has joined.
@@ -47,12 +49,13 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(crate) fn new(world: &Arc<World>, id: ProcessId) -> Arc<Self> {
+    pub(crate) fn new(world: &Arc<World>, id: ProcessId, build: Build) -> Arc<Self> {
         let scheduler = Scheduler::new(world.seed());
         let (owner, span) = (scheduler.clone(), tracing::info_span!(parent: None, "process", ?id));
         let wrap = move |task| owner.clone().adopt(Box::pin(tracing::Instrument::instrument(task, span.clone())));
         Arc::new(Self {
             id,
+            build,
             scheduler,
             system: System::builder().seed(world.seed()).wrap_tasks(wrap).build(),
             client: OnceLock::new(),
@@ -87,27 +90,43 @@ impl Process {
 
     /// The program of a member. It hosts counters if it has a `home` for them.
     pub(crate) async fn member(self: Arc<Self>, provider: Box<dyn Provider>, home: Option<Home>) -> Outcome {
+        match self.build {
+            Build::First => self.member_with::<Add, Count>(provider, home).await,
+            Build::Second => self.member_with::<Increment, Tally>(provider, home).await,
+            Build::Careless => self.member_with::<Increment, Total>(provider, home).await,
+        }
+    }
+
+    async fn member_with<M: Message, S: State>(
+        self: Arc<Self>,
+        provider: Box<dyn Provider>,
+        home: Option<Home>,
+    ) -> Outcome {
         let remote = self.listen().await?;
         let mut builder = Cluster::builder(&remote, provider).settings(self.settings());
         if self.world.plan.is_busy() {
             builder = builder.handover_timeout(Duration::from_millis(self.world.pick(HANDOVER_MS)));
         }
-        if self.world.plan.only_trouble() == Some(Trouble::Evictions) {
+        if matches!(self.world.plan.only_trouble(), Some(Trouble::Evictions | Trouble::Outages)) {
             builder = builder.hold_timeout(LONG_HOLD);
         }
         let (world, id) = (self.world.clone(), self.id);
         let _dead_letters = self.system.events().subscribe(move |letter: &DeadLetter| {
-            if letter.message_type == std::any::type_name::<Add>() {
+            if letter.message_type == std::any::type_name::<M>() {
                 world.history.record(Event::Interrupted(id));
             }
         });
         if let Some(home) = home {
             let idle = || Duration::from_millis(self.world.pick(IDLE_MS));
-            builder = builder.kind(home.kind(HASHED, idle())).kind(home.kind(LOCAL, idle()).placement(LocalAffinity));
+            builder = builder
+                .kind(home.kind::<M, S>(HASHED, idle()))
+                .kind(home.kind::<M, S>(LOCAL, idle()).placement(LocalAffinity));
         }
         let cluster = builder.start().await?;
         self.system.spawn_task(self.clone().record_views(cluster.membership().standing()));
-        let client = self.client.get_or_init(|| Client { world: self.world.clone(), process: self.id, cluster });
+        let address = |cluster: &Cluster, to: Identity| cluster.address(to.kind, &to.number.to_string()).adapt(M::from);
+        let client =
+            self.client.get_or_init(|| Client { world: self.world.clone(), process: self.id, cluster, address });
         client.work(self.stop_calls.notified()).await;
         self.is_leaving.subscribe().wait_for(|is_leaving| *is_leaving).await?;
         if self.world.plan.variant != Variant::AbruptLeave {

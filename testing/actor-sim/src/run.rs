@@ -5,19 +5,23 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{OptionFuture, join_all};
 use tokio::time::{Instant, sleep};
 
 use crate::counter::identities;
 use crate::history::{Entry, Event};
 use crate::machines::Machines;
 use crate::nemesis;
-use crate::plan::Plan;
+use crate::plan::{Plan, Trouble};
 use crate::properties::{self, Violation};
+use crate::rollout::deploy_and_roll_back;
 use crate::world::{FOUNDERS, MEMBERS_MAX, World};
 
 /// How long the cluster runs before the first fault, at most. Some runs have faults while it forms.
 const PEACE_MS_MAX: u64 = 3000;
+
+/// By then all members have joined, and have heard each other.
+const FORMING: Duration = Duration::from_secs(2);
 
 /// How long there are faults: time for a member to be evicted, to return, and to be hit again.
 const FAULTS: Duration = Duration::from_secs(14);
@@ -50,7 +54,12 @@ pub async fn run(plan: Plan) -> Result<Summary, Vec<Violation>> {
     machines.start_essentials();
     (FOUNDERS..MEMBERS_MAX).filter(|_| world.one_in(2)).for_each(|machine| machines.start(machine));
     sleep(world.time(0..=PEACE_MS_MAX)).await;
-    nemesis::rage(&machines, FAULTS).await;
+    if plan.only_trouble() == Some(Trouble::Outages) {
+        // A member that has missed the last view can't tell an outage from its own eviction.
+        sleep(FORMING).await;
+    }
+    let deployment = OptionFuture::from(plan.deploys().then(|| deploy_and_roll_back(&machines, FAULTS)));
+    tokio::join!(biased; nemesis::rage(&machines, FAULTS), deployment);
 
     tracing::info!("all faults are mended");
     let mended = Instant::now();

@@ -21,6 +21,7 @@ fn passes(arguments: &str) -> String {
 fn is_caught(variant: &str, property: &str, control: &str) {
     // Some hold only for certain seeds. Starting with one that is known to work only saves time.
     let (first, step) = match property {
+        _ if variant == "renamed-field" => (12, 12),
         "nothing-lost" => (8, 4),
         "in-order" => (12, 4),
         "one-writer" => (6, 1),
@@ -47,6 +48,20 @@ fn seeds_pass_with_the_register() {
 #[test]
 fn a_reset_run_passes() {
     passes("--seed 1862");
+}
+
+/// A calm run that deploys, and one in which the register is down while counters wait for the journal.
+#[test]
+fn a_deployment_and_an_outage_pass() {
+    let log = passes("--seed 12 --verbose");
+    let starts = log.lines().filter(|line| line.contains(" starts")).map(|line| line.contains("Second"));
+    assert!(starts.skip_while(|is_changed| !is_changed).any(|is_changed| !is_changed), "no rollback in {log}");
+    assert!(passes("--seed 14 --verbose").contains("its busy virtual actors go on"));
+}
+
+#[test]
+fn a_build_that_renames_a_stored_field_is_caught() {
+    is_caught("renamed-field", "acknowledged-writes", "intact");
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Every accepted tell is stored, although the journal fails, connections break or members are evicted. The one
-//! exception is a handler that the end of a lease interrupts, and its process must report that.
+//! Every accepted tell is stored, although the journal or the register fails, connections break or members are
+//! evicted. The one exception is a handler that an eviction interrupts, and its process must report that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
