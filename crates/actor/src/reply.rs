@@ -109,6 +109,7 @@ impl<T> Reply<T> {
     }
 
     /// Answers. It never waits. If the asker has given up, the answer is dropped; its time-out was counted.
+    #[inline]
     pub fn send(self, answer: T) {
         self.finish(Ok(answer));
     }
@@ -119,6 +120,7 @@ impl<T> Reply<T> {
     }
 
     /// Answers, or says why there is no answer.
+    #[inline]
     pub fn finish(self, outcome: Result<T, AskError>) {
         match self.0 {
             Way::Channel(sender) => drop(sender.send(outcome)),

@@ -70,6 +70,12 @@ impl Settings {
     /// Calls a function with these settings.
     #[inline]
     pub fn in_scope<T>(&self, call: impl FnOnce() -> T) -> T {
+        let changes_nothing = !self.is_plain_only && self.allowed.is_empty() && !CURRENT.is_set();
+        if changes_nothing { call() } else { self.set_for(call) }
+    }
+
+    #[cold]
+    fn set_for<T>(&self, call: impl FnOnce() -> T) -> T {
         CURRENT.set(self, call)
     }
 

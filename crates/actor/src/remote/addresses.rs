@@ -30,6 +30,7 @@ fn with_node<T>(call: impl FnOnce(&Remote) -> Result<T, String>) -> Result<T, St
 
 impl Remote {
     /// Runs a codec, with this node as the one that names and resolves addresses, and with its system's settings.
+    #[inline(always)]
     pub(super) fn coding<T>(&self, code: impl FnOnce() -> T) -> T {
         self.system().encoding().in_scope(|| CURRENT.set(self, code))
     }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::codec::Payload;
+use super::endpoint::Answer;
 use super::name::{ActorId, Name};
 use super::numbered::Numbered;
 use super::packet::{Packet, REPLY, ReplyTo};
@@ -25,6 +26,14 @@ const SWEEP_AT_MIN: usize = 1024;
 pub(super) struct Asks {
     waiting: Numbered<Waiting>,
     sweep_at: usize,
+}
+
+impl Asks {
+    #[cold]
+    fn sweep(&mut self) {
+        self.waiting.remove_if(|_, waiting| !waiting.awaited.is_awaited());
+        self.sweep_at = SWEEP_AT_MIN.max(2 * self.waiting.len());
+    }
 }
 
 struct Waiting {
@@ -56,11 +65,11 @@ impl Waiting {
 
 impl Remote {
     /// Keeps an asker's reply until the answer comes. `peer` is where the request goes, if that is known yet.
+    #[inline]
     pub(super) fn await_answer(&self, awaited: Box<dyn Awaited>, peer: Option<Name>, target: &Name) -> ReplyTo {
         let mut asks = lock(&self.0.asks);
         if asks.waiting.len() >= asks.sweep_at {
-            asks.waiting.remove_if(|_, waiting| !waiting.awaited.is_awaited());
-            asks.sweep_at = SWEEP_AT_MIN.max(2 * asks.waiting.len());
+            asks.sweep();
         }
         let oldest = if asks.waiting.len() == ASKS_MAX { asks.waiting.remove_oldest() } else { None };
         let request = asks.waiting.push(Waiting {
@@ -93,7 +102,7 @@ impl Remote {
         let is_passed_on = node != self.node() && node.len() <= endpoint::NODE_BYTES_MAX;
         if is_passed_on && asker.node != self.node() && self.second_wire(&asker.node).is_none() {
             let ask = Ask { incarnation: asker.incarnation, request: *request };
-            endpoint::answer(self, &asker.node, Frame::Moved(ask, node.clone()));
+            endpoint::answer(self, &asker.node, Answer::Other(Box::new(Frame::Moved(ask, node.clone()))));
         }
     }
 
@@ -117,29 +126,39 @@ impl Remote {
 
     /// Answers a request that came as a [`Packet`], or fails it. It never waits.
     pub fn answer(&self, to: ReplyTo, answer: Result<Payload, AskError>) {
+        self.answer_to(&to, answer);
+    }
+
+    #[inline]
+    pub(super) fn answer_to(&self, to: &ReplyTo, answer: Result<Payload, AskError>) {
         let (node, ask) = (&to.asker.node, Ask { incarnation: to.asker.incarnation, request: to.request });
         let is_own = node.is(self.node());
         if !is_own && let Some(wire) = self.second_wire(node) {
-            return wire.answer(to, answer);
+            return wire.answer(to.clone(), answer);
         }
-        let frame = Frame::Answer(ask, answer);
-        if frame.cost() > self.settings().message_bytes_max {
-            return self.refuse_frame(node, frame, SendError::TooLarge);
-        }
-        if is_own { self.send_answer(node, frame) } else { endpoint::answer(self, node, frame) }
-    }
-
-    /// Sends an answer to a node, which may be this one.
-    pub(super) fn send_answer(&self, node: &str, frame: Frame) {
-        match frame {
-            Frame::Answer(ask, answer) if self.node() == node => self.answered_by_peer(ask, answer),
-            frame => endpoint::answer(self, node, frame),
+        match answer {
+            Ok(payload) if payload.cost() > self.settings().message_bytes_max => {
+                self.refuse_frame(node, Frame::Answer(ask, Ok(payload)), SendError::TooLarge);
+            }
+            Ok(payload) if is_own => self.answered_by_peer(ask, Ok(&payload)),
+            Ok(payload) => endpoint::answer(self, node, Answer::Value(ask, payload)),
+            Err(error) => self.send_failure(node, ask, error),
         }
     }
 
-    pub(super) fn answered_by_peer(&self, ask: Ask, answer: Result<Payload, AskError>) {
+    /// Fails the ask of a node, which may be this one.
+    pub(super) fn send_failure(&self, node: &str, ask: Ask, error: AskError) {
+        if self.node() == node {
+            self.answered_by_peer(ask, Err(error));
+        } else {
+            endpoint::answer(self, node, Answer::Other(Box::new(Frame::Answer(ask, Err(error)))));
+        }
+    }
+
+    #[inline]
+    pub(super) fn answered_by_peer(&self, ask: Ask, answer: Result<&Payload, AskError>) {
         if ask.incarnation == self.incarnation() {
-            self.answered(ask.request, answer);
+            self.end_ask(ask.request, answer);
         } else {
             self.0.counters.late_answers.fetch_add(1, Relaxed);
         }
@@ -147,6 +166,11 @@ impl Remote {
 
     /// Ends an ask of this node.
     pub(crate) fn answered(&self, request: u64, answer: Result<Payload, AskError>) {
+        self.end_ask(request, answer.as_ref().map_err(|error| *error));
+    }
+
+    #[inline]
+    fn end_ask(&self, request: u64, answer: Result<&Payload, AskError>) {
         let waiting = lock(&self.0.asks).waiting.remove(request);
         match waiting {
             Some(waiting) => waiting.awaited.finish(self, answer),

@@ -7,11 +7,12 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::bodies::Bodies;
 use super::name::Name;
 use crate::encoding::likeness::Compare;
 use crate::encoding::{self, Encoder, Nesting, json};
 
-/// Up to this size, a body is copied out of a reused buffer. That takes one allocation, and giving it away takes two.
+/// Up to this size, a body is copied out of a reused buffer. That takes one allocation at most, and giving it away takes two.
 const SMALL_BODY_BYTES: usize = 4096;
 
 /// How the bytes of a payload are written.
@@ -153,6 +154,7 @@ impl<T> Codec<T> {
     }
 
     /// Writes a value.
+    #[inline]
     pub fn encode(&self, value: &T) -> Result<Payload, CodecError> {
         let (format, body) =
             (self.write)(self.encoder, value).map_err(|why| CodecError::Encode(self.name.clone(), why))?;
@@ -160,8 +162,9 @@ impl<T> Codec<T> {
     }
 
     /// Reads a value. The payload must have this codec's name.
+    #[inline]
     pub fn decode(&self, payload: &Payload) -> Result<T, CodecError> {
-        if payload.type_name != self.name {
+        if !payload.type_name.is(&self.name) {
             return Err(CodecError::Unexpected { expected: self.name.clone(), got: payload.type_name.clone() });
         }
         (self.read)(payload.format, &payload.body).map_err(|why| CodecError::Decode(self.name.clone(), why))
@@ -169,20 +172,22 @@ impl<T> Codec<T> {
 }
 
 fn write_message_pack<T: Serialize + DeserializeOwned>(encoder: Encoder<T>, value: &T) -> Written {
-    Ok((Format::MessagePack, body(&|bytes| encoder.append(value, bytes))?))
+    Ok((Format::MessagePack, body(|bytes| encoder.append(value, bytes))?))
 }
 
-fn body(write: &dyn Fn(&mut Vec<u8>) -> Result<(), encoding::Error>) -> Result<Bytes, String> {
-    thread_local!(static BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) });
-    // A thread that is ending may have no buffer any more.
-    let mut buffer = BUFFER.try_with(Cell::take).unwrap_or_default();
+/// Where a thread writes a value, and where it then puts a small one.
+type Buffers = (Vec<u8>, Bodies);
+
+#[inline]
+fn body(write: impl Fn(&mut Vec<u8>) -> Result<(), encoding::Error>) -> Result<Bytes, String> {
+    thread_local!(static BUFFERS: Cell<Option<Box<Buffers>>> = const { Cell::new(None) });
+    // A thread that is ending may have no buffers any more.
+    let mut buffers = BUFFERS.try_with(Cell::take).ok().flatten().unwrap_or_default();
+    let (buffer, bodies) = &mut *buffers;
     buffer.clear();
-    write(&mut buffer).map_err(|error| error.to_string())?;
-    if buffer.len() > SMALL_BODY_BYTES {
-        return Ok(buffer.into());
-    }
-    let body = Bytes::copy_from_slice(&buffer);
-    let _ = BUFFER.try_with(|kept| kept.set(buffer));
+    write(buffer).map_err(|error| error.to_string())?;
+    let body = if buffer.len() > SMALL_BODY_BYTES { std::mem::take(buffer).into() } else { bodies.copy(buffer) };
+    let _ = BUFFERS.try_with(|kept| kept.set(Some(buffers)));
     Ok(body)
 }
 

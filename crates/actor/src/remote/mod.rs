@@ -108,6 +108,7 @@ mod addresses;
 mod asks;
 mod backlog;
 mod blocks;
+mod bodies;
 mod builder;
 mod causes;
 mod codec;

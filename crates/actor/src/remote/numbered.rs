@@ -25,16 +25,23 @@ impl<T> Numbered<T> {
     }
 
     /// Returns the entry's number. They count up from 1.
+    #[inline]
     pub(super) fn push(&mut self, entry: T) -> u64 {
-        while self.recent.len() == RECENT_MAX || matches!(self.recent.front(), Some(None)) {
-            if let Some(Some(old)) = self.recent.pop_front() {
-                self.older.insert(self.first, old);
-            }
+        while self.recent.pop_front_if(|entry| entry.is_none()).is_some() {
             self.first += 1;
+        }
+        if self.recent.len() == RECENT_MAX {
+            self.move_oldest_to_map();
         }
         self.len += 1;
         self.recent.push_back(Some(entry));
         self.first + self.recent.len() as u64 - 1
+    }
+
+    #[cold]
+    fn move_oldest_to_map(&mut self) {
+        self.older.extend(self.recent.pop_front().flatten().map(|old| (self.first, old)));
+        self.first += 1;
     }
 
     pub(super) fn get_mut(&mut self, number: u64) -> Option<&mut T> {
@@ -44,6 +51,7 @@ impl<T> Numbered<T> {
         }
     }
 
+    #[inline]
     pub(super) fn remove(&mut self, number: u64) -> Option<T> {
         let entry = match number.checked_sub(self.first) {
             Some(offset) => self.recent.get_mut(offset.try_into().ok()?)?.take(),

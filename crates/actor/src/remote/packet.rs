@@ -99,16 +99,18 @@ impl Packet {
     /// The bytes that it counts for in queues, in credit, and against the size limit.
     ///
     /// This is part of the wire protocol: both ends of a connection must come to the same number.
+    #[inline]
     pub fn cost(&self) -> usize {
-        let headers = self.headers.iter().map(|(key, value)| HEADER_COST + key.len() + value.len());
-        let actors = self.sender.iter().chain(self.reply_to.as_ref().map(|to| &to.asker));
-        let actors = actors.map(|actor| actor.node.len() + actor.name.len());
-        self.payload.cost() + self.target.len() + headers.chain(actors).sum::<usize>()
+        let headers: usize = self.headers.iter().map(|(key, value)| HEADER_COST + key.len() + value.len()).sum();
+        let names = |actor: &ActorId| actor.node.len() + actor.name.len();
+        let actors = self.sender.as_ref().map_or(0, names) + self.reply_to.as_ref().map_or(0, |to| names(&to.asker));
+        self.payload.cost() + self.target.len() + headers + actors
     }
 }
 
 impl Payload {
     /// What it counts for as an answer, or as part of a packet.
+    #[inline]
     pub(crate) fn cost(&self) -> usize {
         PACKET_COST + self.type_name.len() + self.body.len()
     }

@@ -1,8 +1,10 @@
 //! How a typed message becomes a payload and back, with its `Reply` left behind on one node and made anew on the other.
 
 use std::any::{Any, TypeId, type_name};
-use std::cell::OnceCell;
+use std::cell::Cell;
 use std::fmt;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
 use super::Remote;
@@ -178,7 +180,7 @@ impl From<Payload> for Encoded {
 /// The asker's [`Reply`], without its type.
 pub(super) trait Awaited: Send {
     fn is_awaited(&self) -> bool;
-    fn finish(self: Box<Self>, remote: &Remote, answer: Result<Payload, AskError>);
+    fn finish(self: Box<Self>, remote: &Remote, answer: Result<&Payload, AskError>);
 
     /// If the request has come to this node as a packet: its asker, whom the reply then no longer answers.
     #[cfg_attr(not(feature = "cluster"), allow(dead_code, reason = "only a cluster moves requests"))]
@@ -192,28 +194,28 @@ impl<T: Send> Awaited for (&'static Codec<T>, Reply<T>) {
         self.1.is_awaited()
     }
 
-    fn finish(self: Box<Self>, remote: &Remote, answer: Result<Payload, AskError>) {
+    fn finish(self: Box<Self>, remote: &Remote, answer: Result<&Payload, AskError>) {
         let (codec, reply) = *self;
-        let answer = answer.and_then(|payload| {
-            let decode = || {
-                let upgraded = remote.upgraded(&payload)?;
-                let payload = upgraded.as_ref().unwrap_or(&payload);
-                codec
-                    .decode(payload)
-                    .or_else(|error| codec.decode(&renamed_answer(payload, codec.name()).ok_or(error)?))
-            };
-            remote
-                .attempt(Step::Answer, remote.node(), decode)
-                .ok_or_else(|| lose_answer(remote, remote.node(), codec, SendError::Undecodable))
-        });
-        finish(remote, reply, answer);
+        let payload = match answer {
+            Ok(payload) => payload,
+            Err(error) => return finish(remote, || reply.fail(error)),
+        };
+        let decode = || {
+            let upgraded = remote.upgraded(payload)?;
+            let payload = upgraded.as_ref().unwrap_or(payload);
+            codec.decode(payload).or_else(|error| codec.decode(&renamed_answer(payload, codec.name()).ok_or(error)?))
+        };
+        match remote.attempt(Step::Answer, remote.node(), decode) {
+            Some(value) => finish(remote, || reply.send(value)),
+            None => finish(remote, || reply.fail(lose_answer(remote, remote.node(), codec, SendError::Undecodable))),
+        }
     }
 
     fn take_asker(&self, remote: &Remote) -> Option<ReplyTo> {
         let Answering { debt, codec } = self.1.callback::<Answering<T>>()?;
         // A reply may have been put into a different request, whose answer the asker could not read.
         let is_same = codec.name() == self.0.name() && Arc::ptr_eq(&debt.remote.0, &remote.0);
-        lock(&debt.open).take_if(|_| is_same).map(|(to, _)| to)
+        (is_same && debt.close()).then(|| debt.to.clone())
     }
 }
 
@@ -222,14 +224,15 @@ impl Awaited for Reply<Payload> {
         Reply::is_awaited(self)
     }
 
-    fn finish(self: Box<Self>, remote: &Remote, answer: Result<Payload, AskError>) {
-        finish(remote, *self, answer);
+    fn finish(self: Box<Self>, remote: &Remote, answer: Result<&Payload, AskError>) {
+        finish(remote, || Reply::finish(*self, answer.cloned()));
     }
 }
 
 /// A reply may call a user's code, which must not take the connection's task with it.
-fn finish<T>(remote: &Remote, reply: Reply<T>, answer: Result<T, AskError>) {
-    if let Err(failure) = caught(|| reply.finish(answer)) {
+#[inline(always)]
+fn finish(remote: &Remote, reply: impl FnOnce()) {
+    if let Err(failure) = caught(reply) {
         remote.warn(format_args!("the receiver of an answer failed: {failure}"));
     }
 }
@@ -245,13 +248,13 @@ pub struct Incoming<'a> {
     remote: &'a Remote,
     payload: &'a Payload,
     reply_to: Option<&'a ReplyTo>,
-    debt: OnceCell<Arc<Debt>>,
+    debt: Cell<Option<Arc<Debt>>>,
 }
 
 impl<'a> Incoming<'a> {
     /// `payload` is the packet's, or its upgrade.
     pub(super) fn new(remote: &'a Remote, packet: &'a Packet, payload: &'a Payload) -> Self {
-        Self { remote, payload, reply_to: packet.reply_to.as_ref(), debt: OnceCell::new() }
+        Self { remote, payload, reply_to: packet.reply_to.as_ref(), debt: Cell::new(None) }
     }
 
     pub(super) fn into_debt(self) -> Option<Arc<Debt>> {
@@ -264,6 +267,7 @@ impl<'a> Incoming<'a> {
     }
 
     /// The value, or `None` if the payload has a different name.
+    #[inline]
     pub fn read<T>(&self, codec: &Codec<T>) -> Result<Option<T>, CodecError> {
         self.payload.type_name.is(codec.name()).then(|| codec.decode(self.payload)).transpose()
     }
@@ -271,8 +275,8 @@ impl<'a> Incoming<'a> {
     /// The way back to the asker. If nobody waits for an answer, it leads nowhere.
     pub fn reply<T: 'static>(&self, codec: &'static Codec<T>) -> Reply<T> {
         let Some(to) = self.reply_to else { return Reply::from_fn(drop) };
-        let debt = || Debt { remote: self.remote.clone(), open: Mutex::new(Some((to.clone(), AskError::Unanswered))) };
-        let debt = self.debt.get_or_init(|| Arc::new(debt())).clone();
+        let debt = self.debt.take().unwrap_or_else(|| Debt::new(self.remote, to));
+        self.debt.set(Some(debt.clone()));
         Reply::from_callback(Answering { debt, codec })
     }
 
@@ -308,29 +312,50 @@ impl<T> Callback<T> for Answering<T> {
 /// and only then says why. This way the asker still learns the reason.
 pub(super) struct Debt {
     remote: Remote,
-    open: Mutex<Option<(ReplyTo, AskError)>>,
+    to: ReplyTo,
+    is_open: AtomicBool,
+    /// Why there will be no answer. It is boxed, since it is rare.
+    reason: Mutex<Option<Box<AskError>>>,
 }
 
 impl Debt {
+    fn new(remote: &Remote, to: &ReplyTo) -> Arc<Self> {
+        Arc::new(Self {
+            remote: remote.clone(),
+            to: to.clone(),
+            is_open: AtomicBool::new(true),
+            reason: Mutex::new(None),
+        })
+    }
+
+    /// Whether it was open. Whoever closes it has to answer.
+    #[inline]
+    fn close(&self) -> bool {
+        self.is_open.swap(false, Relaxed)
+    }
+
     fn settle<T>(&self, codec: &Codec<T>, value: &T) {
-        let Some((to, _)) = lock(&self.open).take() else { return };
-        let payload = self.remote.attempt(Step::Answer, &to.asker.node, || codec.encode(value));
-        let answer = payload.ok_or_else(|| lose_answer(&self.remote, &to.asker.node, codec, SendError::Unencodable));
-        self.remote.answer(to, answer);
+        let Self { remote, to, .. } = self;
+        if self.close() {
+            let payload = remote.attempt(Step::Answer, &to.asker.node, || codec.encode(value));
+            remote.answer_to(
+                to,
+                payload.ok_or_else(|| lose_answer(remote, &to.asker.node, codec, SendError::Unencodable)),
+            );
+        }
     }
 
     /// Says why there will be no answer.
     pub(super) fn explain(&self, error: AskError) {
-        if let Some((_, reason)) = &mut *lock(&self.open) {
-            *reason = error;
-        }
+        *lock(&self.reason) = Some(Box::new(error));
     }
 }
 
 impl Drop for Debt {
     fn drop(&mut self) {
-        if let Some((to, error)) = self.open.get_mut().ok().and_then(Option::take) {
-            self.remote.answer(to, Err(error));
+        if *self.is_open.get_mut() {
+            let reason = lock(&self.reason).take();
+            self.remote.answer_to(&self.to, Err(reason.map_or(AskError::Unanswered, |it| *it)));
         }
     }
 }

@@ -55,7 +55,10 @@ impl Remote {
         reply_to: impl FnOnce(Box<dyn Awaited>, &Name) -> ReplyTo,
     ) -> Result<Packet, SendError> {
         let sender = envelope.sender().map(|pid| self.id_of(pid));
-        let headers = envelope.headers().iter().map(|(key, value)| (key.into(), value.into())).collect();
+        let headers = match envelope.headers() {
+            headers if headers.is_empty() => Vec::new(),
+            headers => headers.iter().map(|(key, value)| (key.into(), value.into())).collect(),
+        };
         let Some(Encoded { payload, awaited }) = self.attempt(Step::Encoding, &target, || envelope.message.encode())
         else {
             let letter = DeadLetter::new(target, std::any::type_name::<M>(), SendError::Unencodable);
@@ -96,6 +99,7 @@ impl Remote {
     }
 
     /// Runs a codec, which is a user's code. An error or a panic is logged, and harms only this message.
+    #[inline(always)]
     pub(super) fn attempt<T>(
         &self,
         step: Step,
@@ -251,7 +255,7 @@ impl Remote {
                 let letter = DeadLetter::new(format_args!("{node}/{REPLY}"), payload.type_name.to_string(), reason);
                 self.system().dead_letter(letter);
                 if reason == SendError::TooLarge {
-                    self.send_answer(node, Frame::Answer(ask, Err(AskError::Unanswered)));
+                    self.send_failure(node, ask, AskError::Unanswered);
                 }
             }
             // The rest carries no user's message. An asker that misses it loses the connection or times out.
@@ -261,8 +265,9 @@ impl Remote {
 }
 
 /// Tells the asker why, if the delivery of its request fails.
+#[inline]
 fn explained(delivery: Delivery, debt: Option<Arc<Debt>>) -> Delivery {
-    let Some(debt) = debt else { return delivery };
+    let Some(debt) = debt.filter(|_| !delivery.is_accepted()) else { return delivery };
     let explain = move |outcome: Result<(), SendError>| outcome.inspect_err(|error| debt.explain((*error).into()));
     match delivery.outcome() {
         Some(outcome) => Delivery::done(explain(outcome)),

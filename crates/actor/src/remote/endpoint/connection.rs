@@ -14,17 +14,25 @@ use tokio::time::timeout;
 
 use super::framed::Framed;
 use super::machine::Event;
-use super::outbox::Batch;
+use super::outbox::{Answer, Batch};
 use super::tells::Tells;
 use super::{Peer, Stage, wake};
 use crate::remote::Remote;
+use crate::remote::codec::Payload;
 use crate::remote::name::Name;
 use crate::remote::network::Stream;
-use crate::remote::wire::{Frame, Goodbye, Hello, WireError};
+use crate::remote::packet::Packet;
+use crate::remote::streak::Streak;
+use crate::remote::wire::{Ask, Frame, Goodbye, Hello, WireError};
 use crate::{SendError, lock};
 
 /// How often one turn of the task reads. Then it writes, and lets other tasks run.
 const READS_PER_TURN: usize = 2;
+
+/// tokio interrupts a busy actor after some 64 messages. A write waits for it while each turn adds at least half as much,
+/// until it has about 256 small messages.
+const TURN_BYTES_MIN: usize = 8 << 10;
+const WRITE_BYTES: usize = 64 << 10;
 
 /// How much of the unconfirmed tells is kept, unless this node's own window needs more. Only a peer with a larger window
 /// reaches it, or one that grants credit and confirms nothing.
@@ -49,7 +57,8 @@ pub(super) struct Connection {
     has_resumed: bool,
     is_status_due: bool,
     has_heard: bool,
-    has_yielded: bool,
+    /// What was queued at the last turn, if the next write has waited then.
+    queued_before: Option<usize>,
     has_read_goodbye: bool,
     /// Kept for its allocation.
     batch: Batch,
@@ -93,7 +102,7 @@ impl Connection {
             has_resumed: false,
             is_status_due: true,
             has_heard: false,
-            has_yielded: false,
+            queued_before: None,
             has_read_goodbye: false,
             batch: Batch::default(),
         }
@@ -163,14 +172,10 @@ impl Connection {
             self.received += u64::from(frame.is_message());
             match frame {
                 Frame::Message(_) if self.credit <= 0 => return Err(WireError::Violation("it sent without credit")),
-                Frame::Message(packet) => {
-                    let cost = packet.cost();
-                    self.credit -= cost as i64;
-                    self.tells.received += u64::from(packet.reply_to.is_none());
-                    self.peer.receive(&self.remote, packet, cost, &mut streak);
-                }
+                Frame::Message(packet) => self.handle_messages(packet, &mut streak),
                 Frame::Urgent(packet) => self.peer.receive_urgent(&self.remote, packet, &mut streak),
-                Frame::Answer(ask, answer) => self.remote.answered_by_peer(ask, answer),
+                Frame::Answer(ask, Ok(payload)) => self.handle_answers(ask, payload),
+                Frame::Answer(ask, Err(error)) => self.remote.answered_by_peer(ask, Err(error)),
                 Frame::Moved(ask, node) => self.remote.moved(ask, &self.peer.node, &node),
                 Frame::Status { credit, signals, messages, tells } => {
                     self.confirm(messages, tells)?;
@@ -203,6 +208,33 @@ impl Connection {
         Ok(None)
     }
 
+    /// Handles a message, and those that follow it and are like it.
+    #[inline(always)]
+    fn handle_messages(&mut self, mut packet: Packet, streak: &mut Option<Streak>) {
+        let cost_without_body = packet.cost() - packet.payload.body.len();
+        loop {
+            let cost = cost_without_body + packet.payload.body.len();
+            self.credit -= cost as i64;
+            self.tells.received += u64::from(packet.reply_to.is_none());
+            if !self.peer.continue_streak(&self.remote, &packet, cost, streak) {
+                return self.peer.receive(&self.remote, packet, cost, streak);
+            }
+            if self.credit <= 0 || !self.framed.next_message_over(&mut packet, cost) {
+                return;
+            }
+            self.received += 1;
+        }
+    }
+
+    /// Handles an answer, and those that follow it and are like it.
+    fn handle_answers(&mut self, mut ask: Ask, mut payload: Payload) {
+        loop {
+            self.remote.answered_by_peer(ask, Ok(&payload));
+            let Some(next) = self.framed.next_answer_over(&mut payload) else { return };
+            (ask, self.received) = (next, self.received + 1);
+        }
+    }
+
     fn confirm(&mut self, messages: u64, tells: Option<u64>) -> Result<(), WireError> {
         if messages > self.sent {
             return Err(WireError::Violation("it confirmed more than was sent"));
@@ -226,9 +258,7 @@ impl Connection {
         if !self.has_output() {
             return Poll::Pending;
         }
-        // The first message has woken this task. Let the other tasks that are ready add theirs: one write for all.
-        self.has_yielded = !self.has_yielded;
-        if self.has_yielded {
+        if self.waits_for_more() {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
@@ -238,6 +268,14 @@ impl Connection {
             cx.waker().wake_by_ref();
         }
         Poll::Pending
+    }
+
+    /// The first message has woken this task. It lets the other tasks that are ready add theirs: one write for all.
+    fn waits_for_more(&mut self) -> bool {
+        let queued = lock(&self.peer.shared).outbox.bytes();
+        let waits = self.queued_before.is_none_or(|before| (before + TURN_BYTES_MIN..WRITE_BYTES).contains(&queued));
+        self.queued_before = waits.then_some(queued);
+        waits
     }
 
     fn has_output(&self) -> bool {
@@ -279,22 +317,38 @@ impl Connection {
             *sent += 1;
             framed.put(&Frame::Urgent(packet.clone()));
         });
-        let mut ordinary = Vec::new();
-        for (packet, cost) in batch.ordinary.drain() {
-            if cost > *cost_max {
-                ordinary.push(packet);
-                continue;
+        let (mut ordinary, mut has_rest) = (Vec::new(), false);
+        for (packet, cost) in &batch.ordinary.items {
+            if *cost <= *cost_max {
+                *sent += 1;
+                framed.put_message(packet);
             }
-            *sent += 1;
-            framed.put_message(&packet);
-            tells.keep(packet, cost);
+            has_rest |= *cost > *cost_max || packet.reply_to.is_none();
         }
-        let answers = batch.answers.consume(*cost_max, |frame| {
-            *sent += u64::from(frame.is_message());
-            framed.put(frame);
+        if !has_rest {
+            // Requests are not kept, and dropping them in place spares a copy of each.
+            batch.ordinary.items.clear();
+        }
+        for (packet, cost) in batch.ordinary.drain() {
+            if cost > *cost_max { ordinary.push(packet) } else { tells.keep(packet, cost) }
+        }
+        let answers = batch.answers.consume(*cost_max, |answer| match answer {
+            Answer::Value(ask, payload) => {
+                *sent += 1;
+                framed.put_answer(*ask, payload);
+            }
+            Answer::Other(frame) => {
+                *sent += u64::from(frame.is_message());
+                framed.put(frame);
+            }
         });
         batch.signals.drain(..).for_each(|signal| framed.put(&signal));
-        urgent.into_iter().chain(ordinary).map(Frame::Message).chain(answers).collect()
+        urgent
+            .into_iter()
+            .chain(ordinary)
+            .map(Frame::Message)
+            .chain(answers.into_iter().map(Answer::into_frame))
+            .collect()
     }
 
     fn put_pauses(&mut self) {

@@ -6,9 +6,10 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use crate::remote::codec::Payload;
 use crate::remote::network::Stream;
 use crate::remote::packet::Packet;
-use crate::remote::wire::{Decoder, Encoder, Frame, WireError};
+use crate::remote::wire::{Ask, Decoder, Encoder, Frame, WireError};
 
 /// The read buffer of a new connection. Most connections of a cluster are quiet and never need more.
 const BUFFER_BYTES_MIN: usize = 4 << 10;
@@ -75,6 +76,25 @@ impl Framed {
         let Some((frame, length)) = self.decoder.read(&self.input[self.start..self.end])? else { return Ok(None) };
         self.start += length;
         Ok(Some(frame))
+    }
+
+    /// Turns a packet with this cost into the next one, if that is much like it.
+    #[inline(always)]
+    pub(super) fn next_message_over(&mut self, packet: &mut Packet, cost: usize) -> bool {
+        let length = self.decoder.read_message_over(&self.input[self.start..self.end], packet, cost);
+        length.inspect(|length| self.start += length).is_some()
+    }
+
+    /// Turns the payload of an answer into that of the next one, if that is much like it.
+    #[inline(always)]
+    pub(super) fn next_answer_over(&mut self, payload: &mut Payload) -> Option<Ask> {
+        let (ask, length) = self.decoder.read_answer_over(&self.input[self.start..self.end], payload)?;
+        self.start += length;
+        Some(ask)
+    }
+
+    pub(super) fn put_answer(&mut self, ask: Ask, payload: &Payload) {
+        self.encoder.put_answer(&mut self.output, ask, payload);
     }
 
     pub(super) fn put(&mut self, frame: &Frame) {

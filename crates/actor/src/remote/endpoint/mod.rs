@@ -35,8 +35,8 @@ use self::handshake::Offer;
 pub(super) use self::handshake::dial;
 pub(super) use self::handshake::listen;
 use self::inbox::Inbox;
-pub(super) use self::outbox::Lane;
 use self::outbox::{Admission, Outbox};
+pub(super) use self::outbox::{Answer, Lane};
 use self::ticket::Ticket;
 use super::Remote;
 use super::name::Name;
@@ -44,7 +44,6 @@ use super::network::Stream;
 use super::packet::{Packet, Signal};
 use super::status::PeerStatus;
 use super::streak::Streak;
-use super::wire::Frame;
 use crate::failure::guarded;
 use crate::{Delivery, SendError, lock};
 
@@ -127,6 +126,7 @@ thread_local! {
 }
 
 /// Unlocks, and then wakes the task.
+#[inline]
 fn wake(mut shared: MutexGuard<'_, Shared>) {
     let waker = shared.waker.take();
     drop(shared);
@@ -158,6 +158,7 @@ fn update<I, T>(
     Err(item)
 }
 
+#[inline(always)]
 fn take_last_used(owner: usize, node: &str) -> Option<Arc<Peer>> {
     let (its_owner, peer) = LAST_USED.try_with(Cell::take).ok()??;
     (its_owner == owner && peer.node == node).then_some(peer)
@@ -221,11 +222,11 @@ pub(super) fn send(remote: &Remote, node: &str, lane: Lane, packet: Packet, cost
 }
 
 /// Queues an answer, or a notice that an ask has moved.
-pub(super) fn answer(remote: &Remote, node: &str, frame: Frame) {
-    match update(remote, node, Source::Hearsay, frame, |_, shared, frame| shared.outbox.push_answer(frame)) {
+pub(super) fn answer(remote: &Remote, node: &str, answer: Answer) {
+    match update(remote, node, Source::Hearsay, answer, |_, shared, answer| shared.outbox.push_answer(answer)) {
         Ok(Ok(())) => {}
         Ok(Err(frame)) => remote.refuse_frame(node, *frame, SendError::Full),
-        Err(frame) => remote.refuse_frame(node, frame, SendError::Unreachable),
+        Err(answer) => remote.refuse_frame(node, answer.into_frame(), SendError::Unreachable),
     }
 }
 
@@ -362,31 +363,53 @@ impl Peer {
         retires
     }
 
-    /// Delivers a packet from the peer, or parks it.
+    /// Delivers a packet, if it continues the streak.
     #[inline(always)]
+    fn continue_streak(
+        self: &Arc<Self>,
+        remote: &Remote,
+        packet: &Packet,
+        cost: usize,
+        streak: &mut Option<Streak>,
+    ) -> bool {
+        let Some(delivery) = streak.as_ref().and_then(|streak| remote.deliver_in(streak, packet)) else { return false };
+        self.park_if_waiting(remote, delivery, &packet.payload.type_name, cost, streak);
+        true
+    }
+
+    /// Delivers any other packet from the peer, or parks it.
     fn receive(self: &Arc<Self>, remote: &Remote, packet: Packet, cost: usize, streak: &mut Option<Streak>) {
-        let (delivery, type_name) = match streak.as_ref().and_then(|streak| remote.deliver_in(streak, &packet)) {
-            Some(delivery) => (delivery, packet.payload.type_name),
-            None => {
-                let Some(packet) = lock(&self.inbox).follow(packet, cost) else { return };
-                if streak.as_ref().is_none_or(|streak| streak.target != packet.target) {
-                    *streak = Some(Streak::new(packet.target.clone()));
-                }
-                let type_name = packet.payload.type_name.clone();
-                (remote.deliver(&self.node, packet), type_name)
-            }
-        };
+        let Some(packet) = lock(&self.inbox).follow(packet, cost) else { return };
+        if streak.as_ref().is_none_or(|streak| streak.target != packet.target) {
+            *streak = Some(Streak::new(packet.target.clone()));
+        }
+        let type_name = packet.payload.type_name.clone();
+        self.park_if_waiting(remote, remote.deliver(&self.node, packet), &type_name, cost, streak);
+    }
+
+    /// A delivery that has to wait ends its streak.
+    #[inline(always)]
+    fn park_if_waiting(
+        self: &Arc<Self>,
+        remote: &Remote,
+        delivery: Delivery,
+        type_name: &Name,
+        cost: usize,
+        streak: &mut Option<Streak>,
+    ) {
         if let Some(Streak { target, .. }) = streak.take_if(|_| delivery.outcome().is_none()) {
             let backlog = remote.0.backlogs.open(&self.node, &target);
             lock(&self.inbox).park(target.clone(), cost, backlog);
-            remote.spawn_task(self.clone().unpark(remote.clone(), target, type_name, delivery));
+            remote.spawn_task(self.clone().unpark(remote.clone(), target, type_name.clone(), delivery));
         }
     }
 
     fn receive_urgent(self: &Arc<Self>, remote: &Remote, packet: Packet, streak: &mut Option<Streak>) {
         let (cost, has_room) = (packet.cost(), lock(&self.inbox).has_room_for_urgent());
         if has_room {
-            self.receive(remote, packet, cost, streak);
+            if !self.continue_streak(remote, &packet, cost, streak) {
+                self.receive(remote, packet, cost, streak);
+            }
         } else {
             remote.refuse(packet, SendError::Full);
         }

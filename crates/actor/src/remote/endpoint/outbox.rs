@@ -15,10 +15,11 @@ use tokio::sync::oneshot;
 use super::queue::{Queue, SHARE_BYTES};
 use super::signals::Signals;
 use crate::remote::backlog::Followers;
+use crate::remote::codec::Payload;
 use crate::remote::name::Name;
 use crate::remote::packet::{PACKET_COST, Packet, Signal};
 use crate::remote::settings::Settings;
-use crate::remote::wire::{Frame, PAUSED_MAX, WireError};
+use crate::remote::wire::{Ask, Frame, PAUSED_MAX, WireError};
 
 /// How many queues' worth may be held back for paused targets, before senders to all targets have to wait.
 const HELD_QUEUES_MAX: usize = 32;
@@ -41,12 +42,36 @@ pub(crate) enum Lane {
     Urgent,
 }
 
+/// What travels in the lane of answers. It is a third of the size of a frame.
+pub(crate) enum Answer {
+    Value(Ask, Payload),
+    /// A failure, or a notice that an ask has moved.
+    Other(Box<Frame>),
+}
+
+impl Answer {
+    #[inline]
+    pub(crate) fn cost(&self) -> usize {
+        match self {
+            Self::Value(_, payload) => payload.cost(),
+            Self::Other(frame) => frame.cost(),
+        }
+    }
+
+    pub(crate) fn into_frame(self) -> Frame {
+        match self {
+            Self::Value(ask, payload) => Frame::Answer(ask, Ok(payload)),
+            Self::Other(frame) => *frame,
+        }
+    }
+}
+
 /// What is written together, in this order. It is encoded outside of the lock.
 #[derive(Default)]
 pub(super) struct Batch {
     pub(super) urgent: Queue<Packet>,
     pub(super) ordinary: Queue<Packet>,
-    pub(super) answers: Queue<Frame>,
+    pub(super) answers: Queue<Answer>,
     pub(super) signals: Vec<Frame>,
 }
 
@@ -88,7 +113,7 @@ pub(super) struct Outbox {
     answer_bytes_max: usize,
     urgent: Queue<Packet>,
     ordinary: Queue<Packet>,
-    answers: Queue<Frame>,
+    answers: Queue<Answer>,
     pub(super) signals: Signals,
     /// The signals that wait for the ordinary packets of a target to be written.
     deferred: BTreeMap<Name, Followers<Signal>>,
@@ -192,12 +217,12 @@ impl Outbox {
 
     /// Gives the frame back if there is no room.
     #[inline(always)]
-    pub(super) fn push_answer(&mut self, frame: Frame) -> Result<(), Box<Frame>> {
+    pub(super) fn push_answer(&mut self, answer: Answer) -> Result<(), Box<Frame>> {
         if self.answers.bytes >= self.answer_bytes_max {
-            return Err(Box::new(frame));
+            return Err(Box::new(answer.into_frame()));
         }
-        let cost = frame.cost();
-        self.answers.push(frame, cost);
+        let cost = answer.cost();
+        self.answers.push(answer, cost);
         Ok(())
     }
 
@@ -356,6 +381,6 @@ impl Outbox {
         let waiters = self.ordinary_waiters.extract_if(.., |_, waiter| !(may_senders_wait && is_kept(&waiter.packet)));
         packets.extend(take(&mut self.urgent_waiters).into_iter().chain(waiters).map(|(_, waiter)| waiter.packet));
         self.admit();
-        packets.into_iter().map(Frame::Message).chain(self.answers.take()).collect()
+        packets.into_iter().map(Frame::Message).chain(self.answers.take().map(Answer::into_frame)).collect()
     }
 }

@@ -6,6 +6,7 @@
 mod primitives;
 mod read;
 mod reasons;
+mod repeats;
 mod write;
 
 use std::fmt;
@@ -161,6 +162,7 @@ pub enum WireError {
 
 impl Frame {
     /// What it counts for in a queue and against the size limit.
+    #[inline]
     pub fn cost(&self) -> usize {
         match self {
             Self::Message(packet) | Self::Urgent(packet) => packet.cost(),

@@ -4,24 +4,24 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use super::primitives::Fields;
 use super::{Ask, Frame, Goodbye, Hello, REASON_BYTES_MAX, WireError, has, kind, reasons};
+use crate::remote::bodies::Bodies;
 use crate::remote::codec::{Format, Payload};
 use crate::remote::name::{ANY_INCARNATION, ActorId, Name};
 use crate::remote::packet::{HEADER_COST, Packet, ReplyTo, Signal, TARGET_BYTES_MAX};
 
 /// Reads the frames of one direction of one connection. It remembers the names that it has received.
 pub struct Decoder {
-    names: Vec<Name>,
-    bytes_max: usize,
+    pub(super) names: Vec<Name>,
+    pub(super) bodies: Bodies,
+    pub(super) bytes_max: usize,
 }
 
 impl Decoder {
     /// Refuses frames that are longer than `bytes_max`, or cost more. No packet is longer than its cost.
     pub fn new(bytes_max: usize) -> Self {
-        Self { names: Vec::new(), bytes_max }
+        Self { names: Vec::new(), bodies: Bodies::default(), bytes_max }
     }
 
     /// The first frame and the bytes that it took, or `None` if it is not complete yet.
@@ -33,7 +33,8 @@ impl Decoder {
             return Err(WireError::TooLarge(length, self.bytes_max));
         }
         let Some(rest) = rest.get(..length) else { return Ok(None) };
-        let frame = Fields { rest, names: &mut self.names }.frame(self.bytes_max / HEADER_COST)?;
+        let frame =
+            Fields { rest, names: &mut self.names, bodies: &mut self.bodies }.frame(self.bytes_max / HEADER_COST)?;
         match frame.cost() {
             cost if cost > self.bytes_max => Err(WireError::TooLarge(cost, self.bytes_max)),
             _ => Ok(Some((frame, 4 + length))),
@@ -109,14 +110,18 @@ impl Fields<'_> {
     /// The body is copied. A slice would keep the whole read buffer alive for as long as the message waits.
     #[inline(always)]
     fn payload(&mut self) -> Result<Payload, WireError> {
-        let type_name = self.name()?;
-        let format = match self.byte()? {
-            0 => Format::Protobuf,
-            1 => Format::Json,
-            2 => Format::MessagePack,
-            _ => return Err(WireError::Malformed("a format is not part of this version")),
-        };
-        Ok(Payload { type_name, format, body: Bytes::copy_from_slice(self.bytes()?) })
+        let (type_name, format, body) = (self.name()?, self.format()?, self.bytes()?);
+        Ok(Payload { type_name, format, body: self.bodies.copy(body) })
+    }
+
+    #[inline(always)]
+    pub(super) fn format(&mut self) -> Result<Format, WireError> {
+        match self.byte()? {
+            0 => Ok(Format::Protobuf),
+            1 => Ok(Format::Json),
+            2 => Ok(Format::MessagePack),
+            _ => Err(WireError::Malformed("a format is not part of this version")),
+        }
     }
 
     #[inline(always)]
@@ -137,7 +142,8 @@ impl Fields<'_> {
         (0..count).map(|_| Ok((self.name()?, self.text()?.into()))).collect()
     }
 
-    fn ask(&mut self) -> Result<Ask, WireError> {
+    #[inline(always)]
+    pub(super) fn ask(&mut self) -> Result<Ask, WireError> {
         Ok(Ask { incarnation: self.number()?, request: self.number()? })
     }
 

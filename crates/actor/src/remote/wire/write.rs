@@ -23,6 +23,12 @@ impl Encoder {
         self.put_with_length(out, |this, out| this.put_packet(out, kind::MESSAGE, packet));
     }
 
+    /// The same for a [`Frame::Answer`] that has a payload.
+    pub(crate) fn put_answer(&mut self, out: &mut Vec<u8>, ask: Ask, payload: &Payload) {
+        self.put_with_length(out, |this, out| this.put_answer_fields(out, ask, payload));
+    }
+
+    #[inline]
     fn put_with_length(&mut self, out: &mut Vec<u8>, put_fields: impl FnOnce(&mut Self, &mut Vec<u8>)) {
         let start = out.len();
         out.extend([0; 4]);
@@ -46,10 +52,7 @@ impl Encoder {
             }
             Frame::Message(packet) => self.put_packet(out, kind::MESSAGE, packet),
             Frame::Urgent(packet) => self.put_packet(out, kind::URGENT, packet),
-            Frame::Answer(Ask { incarnation, request }, Ok(payload)) => {
-                put_head(out, kind::ANSWER, [*incarnation, *request]);
-                self.put_payload(out, payload);
-            }
+            Frame::Answer(ask, Ok(payload)) => self.put_answer_fields(out, *ask, payload),
             Frame::Answer(Ask { incarnation, request }, Err(error)) => {
                 let (code, detail) = reasons::of_ask_error(*error);
                 put_head(out, kind::FAILURE, [*incarnation, *request, code]);
@@ -74,11 +77,7 @@ impl Encoder {
     }
 
     fn put_packet(&mut self, out: &mut Vec<u8>, kind: u8, packet: &Packet) {
-        let parts = (u8::from(packet.incarnation != ANY_INCARNATION) * has::INCARNATION)
-            | (u8::from(packet.sender.is_some()) * has::SENDER)
-            | (u8::from(packet.reply_to.is_some()) * has::REPLY_TO)
-            | (u8::from(!packet.headers.is_empty()) * has::HEADERS);
-        out.extend([kind, parts]);
+        out.extend([kind, parts_of(packet)]);
         self.names.put(out, &packet.target);
         self.put_payload(out, &packet.payload);
         if packet.incarnation != ANY_INCARNATION {
@@ -100,6 +99,12 @@ impl Encoder {
         }
     }
 
+    fn put_answer_fields(&mut self, out: &mut Vec<u8>, ask: Ask, payload: &Payload) {
+        put_head(out, kind::ANSWER, [ask.incarnation, ask.request]);
+        self.put_payload(out, payload);
+    }
+
+    #[inline(always)]
     fn put_payload(&mut self, out: &mut Vec<u8>, payload: &Payload) {
         self.names.put(out, &payload.type_name);
         out.push(match payload.format {
@@ -110,6 +115,7 @@ impl Encoder {
         put_bytes(out, &payload.body);
     }
 
+    #[inline(always)]
     fn put_actor(&mut self, out: &mut Vec<u8>, actor: &ActorId) {
         self.names.put(out, &actor.node);
         put_number(out, actor.incarnation);
@@ -139,6 +145,16 @@ impl Encoder {
     }
 }
 
+/// The byte that says which optional parts a packet has.
+#[inline]
+pub(super) fn parts_of(packet: &Packet) -> u8 {
+    (u8::from(packet.incarnation != ANY_INCARNATION) * has::INCARNATION)
+        | (u8::from(packet.sender.is_some()) * has::SENDER)
+        | (u8::from(packet.reply_to.is_some()) * has::REPLY_TO)
+        | (u8::from(!packet.headers.is_empty()) * has::HEADERS)
+}
+
+#[inline]
 fn put_head<const N: usize>(out: &mut Vec<u8>, kind: u8, numbers: [u64; N]) {
     out.push(kind);
     numbers.into_iter().for_each(|number| put_number(out, number));
