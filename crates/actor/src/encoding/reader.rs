@@ -18,6 +18,8 @@ pub(crate) enum Nesting {
     ContainersAndVariants,
 }
 
+type OnSkip<'a> = &'a dyn Fn(&[u8]);
+
 pub(super) struct Reader<'a> {
     pub(super) rest: &'a [u8],
     pub(super) form: Form,
@@ -26,7 +28,7 @@ pub(super) struct Reader<'a> {
     /// Those to present as text to a type that guesses, in the order of the bytes.
     pub(super) addresses: &'a [&'a Address<'a>],
     /// Called when a type skips a value other than nil, with the bytes from its key on.
-    pub(super) on_skip: Option<&'a dyn Fn(&[u8])>,
+    pub(super) on_skip: Option<OnSkip<'a>>,
     /// The bytes from the last key of a map on.
     key: &'a [u8],
     nesting: Nesting,
