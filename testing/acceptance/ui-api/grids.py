@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+from functools import partial
 
 from lib.tools import run
 from server import QUORATE_BIN
@@ -67,15 +68,35 @@ def stalls(server: Node) -> Checks:
     grid = server.ask("grid/logs")
     yield "edges", grid["Edges"], [{"From": "/", "To": "/a"}, {"From": "/", "To": "/b"}]
     yield "counters", [grid["Subsystems"][2][it] for it in ["Host", "Signals", "PerSecond", "Queue"]], ["two", 900, 10, 3]
+    yield from gauges(server, session)
     yield from poison(server, session)
 
 
-def poison(server: Node, session: str) -> Checks:
-    def command(verb: str, *names: str) -> tuple[int, list[str]]:
-        line = [QUORATE_BIN, "grid", verb, f"-http-addr={server.address}", f"-token={ROOT}", *names]
-        done = subprocess.run(line, capture_output=True, text=True, timeout=60, check=False)
-        return done.returncode, done.stdout.splitlines()
+def grid_command(server: Node, verb: str, *names: str) -> tuple[int, list[str]]:
+    line = [QUORATE_BIN, "grid", verb, f"-http-addr={server.address}", f"-token={ROOT}", *names]
+    done = subprocess.run(line, capture_output=True, text=True, timeout=60, check=False)
+    return done.returncode, done.stdout.splitlines()
 
+
+def gauges(server: Node, session: str) -> Checks:
+    clock, poisoned = {"time": 1_700_000_000_000, "waits_for": 1, "outliers": 2}, {"time": 2**63 - 2, "open": 7}
+    values = {"watermarks": {"/b/clock": clock, "/b/open": poisoned}, "sources": {"log": {"bytes": 42}}}
+    status = {"name": "two", "node": "two", "build": BUILD, "version": 1, "subsystems": {"/b": "running"}, "gauges": values}
+    server.put(f"{KEYS}/hosts/two/{session}?acquire={session}", status)
+    grid = server.ask("grid/logs")
+    row = {"Path": "/b/clock", "State": "active", "Time": clock["time"], "WaitsFor": 1, "Open": None, "Outliers": 2}
+    yield "watermarks: API", grid["Watermarks"][0], row
+    yield "sources: API", grid["Sources"], [{"Name": "log", "LagBytes": 42, "LagRecords": None}]
+    rows = {cells[0]: cells[1:] for cells in map(str.split, grid_command(server, "status", "logs")[1]) if cells}
+    yield "watermarks: status", rows["/b/clock"][:2] + rows["/b/clock"][3:], ["active", "2023-11-14T22:13:20Z", "1", "-", "2"]
+    yield "a watermark that is no date", rows["/b/open"][1], str(poisoned["time"])
+    yield "sources: status", rows["log"], ["42", "-"]
+    sample = 'quorate_grid_source_lag_bytes{grid="logs",source="log"} 42'
+    yield "sources: metrics", sample in grid_command(server, "show", "-format=prometheus", "logs")[1], True
+
+
+def poison(server: Node, session: str) -> Checks:
+    command = partial(grid_command, server)
     trouble = {"subsystem": "/b", "kind": "poison", "message": "a\n\x1b", "signal": "/b/in = 0", "is_stuck": True}
     report(server, session, "two", {"/b": 0}, trouble)
     code, lines = command("status", "logs")

@@ -46,6 +46,19 @@ def test_a_stuck_grid_shows_its_signal(tab, shop):
     shop.api(f"session/destroy/{session}", {})
 
 
+def test_a_grid_shows_its_watermarks_and_the_lag_of_its_sources(tab, shop):
+    session = shop.api("session/create", {"Behavior": "delete"})["ID"]
+    watermarks = {"/clock": {"time": 1_700_000_000_000, "waits_for": 0, "outliers": 2}, "/open": {"time": 2**62, "open": 7}}
+    gauges = {"watermarks": watermarks, "sources": {"log": {"bytes": 4200}}}
+    status = {"name": "a", "node": "a", "build": "0" * 16, "subsystems": {"/": "running"}, "gauges": gauges}
+    shop.api(f"kv/quorate-grid/timed/hosts/a/{session}?acquire={session}", status)
+    tab.open("grids/timed")
+    expect(tab.row("/clock")).to_contain_text("2023")
+    expect(tab.row("/open")).to_contain_text("ahead")
+    expect(tab.row("4,200")).to_contain_text("log")
+    shop.api(f"session/destroy/{session}", {})
+
+
 def test_activations_and_dead_letters_are_counted(tab, shop):
     def counts_three():
         """A member stops its actors if it stalls beyond its lease, so this asks again."""

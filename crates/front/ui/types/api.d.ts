@@ -251,6 +251,17 @@ interface Grid {
   Notices: string[];
   Subsystems: Subsystem[];
   Edges: { From: string; To: string }[];
+  Watermarks: Watermark[];
+  Sources: { Name: string; LagBytes: number | null; LagRecords: number | null }[];
+}
+
+interface Watermark {
+  Path: string;
+  State: string;
+  Time: number | null;
+  WaitsFor: number | null;
+  Open: number | null;
+  Outliers: number | null;
 }
 
 interface Subsystem {

@@ -2,7 +2,7 @@
 
 import { call, perform } from "../lib/api.js";
 import { useDraft } from "../lib/drafts.js";
-import { count, number } from "../lib/format.js";
+import { count, duration, number, time } from "../lib/format.js";
 import { worstFirst } from "../lib/health.js";
 import { useLive } from "../lib/live.js";
 import { link, linkTo, routeName } from "../lib/router.js";
@@ -145,6 +145,42 @@ function Descriptor({ grid }) {
   `;
 }
 
+/** @param {number | null} value */
+const figure = (value) => (value === null ? "" : number(value));
+
+/** @param {number} ms */
+function behind(ms) {
+  const age = Date.now() - ms;
+  return age < 0 ? `${duration(-age)} ahead` : duration(age);
+}
+
+/** @param {Grid} grid */
+function eventTime({ Watermarks, Sources }) {
+  /** @type {Record<string, (row: Watermark) => View>} */
+  const watermark = {
+    Stream: (it) => code(it.Path),
+    State: (it) => it.State,
+    Watermark: (it) => it.Time !== null && time(it.Time),
+    Behind: (it) => it.Time !== null && behind(it.Time),
+    "Waits for": (it) => figure(it.WaitsFor),
+    Open: (it) => figure(it.Open),
+    Outliers: (it) => figure(it.Outliers),
+  };
+  /** @type {Record<string, (row: Grid["Sources"][number]) => View>} */
+  const source = {
+    Source: (it) => it.Name,
+    "Unread bytes": (it) => figure(it.LagBytes),
+    "Unread records": (it) => figure(it.LagRecords),
+  };
+  return html`
+    ${
+      Watermarks.length > 0 &&
+      html`<${Section} title="Watermarks">${table(Watermarks, (it) => it.Path, watermark, "watermarks")}<//>`
+    }
+    ${Sources.length > 0 && html`<${Section} title="Sources">${table(Sources, (it) => it.Name, source, "sources")}<//>`}
+  `;
+}
+
 /** @param {Grid} grid */
 function details(grid) {
   const callers = new Map(grid.Edges.map((edge) => [edge.To, edge.From]));
@@ -159,6 +195,7 @@ function details(grid) {
         (it) => it.Stall === "cause",
       )
     }
+    ${eventTime(grid)}
     ${
       grid.Hosts.length > 0 &&
       html`

@@ -73,7 +73,7 @@ async fn show(flags: &GridShowFlags) -> Result<(), Failure> {
         return say(&descriptor.ok_or_else(|| Failure::new(format!("grid {name} has no descriptor")))?.to_string());
     }
     if format == "prometheus" {
-        return say(&grid.overview.counters().prometheus(name));
+        return say(&(grid.overview.counters().prometheus(name) + &grid.overview.gauges.prometheus(name)));
     }
     let schema = given.or(grid.schema).ok_or_else(|| store.lacks_schema())?;
     if format == "schema" {

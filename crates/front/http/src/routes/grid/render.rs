@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_grid::deployment::{Phase, Stall, Status, Subsystem, TroubleKind, subsystem_of};
+use quorate_grid::picture::{Lag, Watermark};
 use serde_json::{Value, json};
 
 use super::store::Grid;
@@ -45,6 +46,8 @@ pub(super) fn detail(name: &str, grid: &Grid) -> Value {
         "Hosts": Value::from_iter(hosts.iter().map(host).chain(missing.map(missing_host))),
         "Subsystems": Value::from_iter(subsystems.iter().map(subsystem)),
         "Edges": Value::from_iter(edges),
+        "Watermarks": Value::from_iter(grid.overview.gauges.watermarks.iter().map(watermark)),
+        "Sources": Value::from_iter(grid.overview.gauges.sources.iter().map(source)),
     })
 }
 
@@ -71,6 +74,21 @@ fn host(host: &Status) -> Value {
 
 fn missing_host(name: &str) -> Value {
     json!({ "Name": name, "Node": "", "Build": "", "Version": null, "State": "missing" })
+}
+
+fn watermark((path, it): (&String, &Watermark)) -> Value {
+    json!({
+        "Path": path,
+        "State": it.word(),
+        "Time": it.time,
+        "WaitsFor": it.waits_for,
+        "Open": it.open,
+        "Outliers": it.outliers,
+    })
+}
+
+fn source((name, lag): (&String, &Lag)) -> Value {
+    json!({ "Name": name, "LagBytes": lag.bytes, "LagRecords": lag.records })
 }
 
 fn subsystem(it: &Subsystem) -> Value {

@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
+use jiff::Timestamp;
 use quorate_grid::deployment::{Phase, Status, subsystem_of};
+use quorate_grid::picture::{Gauges, Lag, Watermark};
 
 use super::store::Grid;
 use crate::command::output::{Failure, columns, print_block};
@@ -78,6 +80,9 @@ pub(super) fn status(grid: &Grid, detail: Detail) -> String {
         }
         parts.push(table(rows));
     }
+    if detail == Detail::Counters {
+        parts.extend(gauges(&grid.overview.gauges, Timestamp::now()));
+    }
     let notices = grid.overview.notices();
     if !notices.is_empty() {
         parts.push(format!("Notices:\n{}", indented(&notices)));
@@ -106,6 +111,24 @@ fn subsystem_rows(host: &Status, grid: &Grid) -> Vec<Vec<String>> {
         [words(&[name, &host.name, if is_stuck { "stuck" } else { phase.word() }]), counters.into()].concat()
     };
     host.subsystems.iter().map(row).collect()
+}
+
+/// A table of the watermarks and one of the sources, if there are any.
+fn gauges(gauges: &Gauges, now: Timestamp) -> impl Iterator<Item = String> {
+    let mut watermarks = vec![words(&["Stream", "State", "Watermark", "Behind", "Waits for", "Open", "Outliers"])];
+    watermarks.extend(gauges.watermarks.iter().map(|(path, it)| watermark_row(path, it, now)));
+    let source_row = |(name, lag): (&String, &Lag)| vec![name.clone(), or_dash(lag.bytes), or_dash(lag.records)];
+    let mut sources = vec![words(&["Source", "Unread bytes", "Unread records"])];
+    sources.extend(gauges.sources.iter().map(source_row));
+    [watermarks, sources].into_iter().filter(|rows| rows.len() > 1).map(table)
+}
+
+fn watermark_row(path: &str, it: &Watermark, now: Timestamp) -> Vec<String> {
+    // One that has come of a wrong unit is no date.
+    let date = it.time.map(|ms| Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), |it| it.to_string()));
+    let behind = it.time.map(|ms| format!("{}s", now.as_millisecond().saturating_sub(ms) / 1_000));
+    let figures = [or_dash(date), or_dash(behind), or_dash(it.waits_for), or_dash(it.open), or_dash(it.outliers)];
+    [words(&[path, it.word()]), figures.into()].concat()
 }
 
 fn words(words: &[&str]) -> Vec<String> {
