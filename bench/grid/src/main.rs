@@ -6,6 +6,7 @@ mod jobs;
 #[cfg(feature = "hosts")]
 mod keyed;
 mod measure;
+mod nexmark;
 mod parallel;
 mod peers;
 
@@ -15,6 +16,7 @@ fn main() {
         ("graph", graph::run),
         ("parallel", parallel::run),
         ("jobs", jobs::run),
+        ("nexmark", nexmark::run),
         #[cfg(feature = "hosts")]
         ("keyed", keyed::run),
     ];

@@ -7,3 +7,5 @@ pub mod dfir;
 pub mod timely;
 #[cfg(all(feature = "timely", feature = "hosts"))]
 pub mod timely_keyed;
+#[cfg(feature = "timely")]
+pub mod timely_nexmark;
