@@ -16,8 +16,10 @@ enum Wave {
     Count(Reply<u32>),
 }
 
+type Lookup = Box<dyn Fn(&str) -> Address<Wave> + Send>;
+
 struct Player {
-    find: Box<dyn Fn(&str) -> Address<Wave> + Send>,
+    find: Lookup,
     balls: u32,
 }
 
