@@ -6,7 +6,7 @@ use quorate_grid::connect::Source as _;
 use quorate_grid::connect::files::FileSource;
 
 use crate::files::Directory;
-use crate::rotations::Follower;
+use crate::follower::Follower;
 
 fn sorted(follower: &mut Follower) -> Vec<String> {
     let mut lines = follower.drain().unwrap().to_vec();

@@ -1,264 +1,14 @@
-//! Logs as loggers and container runtimes rotate them.
+//! What can go wrong in a rotation: slow writers, half-made copies, and files that are gone too soon.
 
 use std::fs::{self, File};
 use std::io::Write as _;
-use std::os::unix::fs::{MetadataExt as _, symlink};
-use std::process::Command;
+use std::os::unix::fs::MetadataExt as _;
 
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use quorate_grid::connect::files::{FilePosition, FileSource};
 use quorate_grid::connect::{ConnectError, Lag, Source as _};
 
 use crate::files::Directory;
-
-/// A source whose position passes through JSON, as in a feeder.
-pub(crate) struct Follower {
-    make: Box<dyn Fn() -> FileSource>,
-    source: Option<FileSource>,
-    pub(crate) position: Option<String>,
-    pub(crate) lines: Vec<String>,
-}
-
-impl Follower {
-    pub(crate) fn new(directory: &Directory, name: &str) -> Self {
-        let path = directory.path(name);
-        Self::of(move || FileSource::follow(&path))
-    }
-
-    pub(crate) fn of(make: impl Fn() -> FileSource + 'static) -> Self {
-        Self { make: Box::new(make), source: None, position: None, lines: Vec::new() }
-    }
-
-    pub(crate) fn stop(&mut self) {
-        self.source = None;
-    }
-
-    /// Reads one batch, and returns whether that was all.
-    pub(crate) fn step(&mut self) -> Result<bool, ConnectError> {
-        if self.source.is_none() {
-            let position = self.position.as_ref().map(|it| quorate_json::from_str::<FilePosition>(it).unwrap());
-            self.source.insert((self.make)()).open(position)?;
-        }
-        let (batch, position) = self.source.as_mut().unwrap().read()?;
-        self.position = Some(serde_json::to_string(&position).unwrap());
-        self.lines.extend(batch.items.into_iter().map(|it| it.1.unwrap()));
-        Ok(batch.caught_up.iter().all(|it| *it))
-    }
-
-    pub(crate) fn drain(&mut self) -> Result<&[String], ConnectError> {
-        while !self.step()? {}
-        Ok(&self.lines)
-    }
-
-    #[track_caller]
-    pub(crate) fn expect_loss(&mut self) {
-        let outcome = self.drain();
-        assert!(matches!(outcome, Err(ConnectError::Lost { .. })), "{outcome:?}");
-    }
-}
-
-impl Directory {
-    pub(crate) fn write(&self, name: &str, text: impl AsRef<[u8]>) {
-        fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
-        File::options().append(true).create(true).open(self.path(name)).unwrap().write_all(text.as_ref()).unwrap();
-    }
-
-    pub(crate) fn remove(&self, name: &str) {
-        fs::remove_file(self.path(name)).unwrap();
-    }
-
-    /// Like Go's and Java's loggers, it gives the archive the current time.
-    pub(crate) fn compress(&self, name: &str, archive: &str) {
-        self.write(archive, gzip(&self.text(name)));
-        self.remove(name);
-    }
-
-    pub(crate) fn link(&self, name: &str, target: &str) {
-        symlink(self.path(target), self.path("new-link")).unwrap();
-        self.rename("new-link", name);
-    }
-
-    /// Moves `NAME(1)` to `NAME(2)`, and so on.
-    fn shift(&self, name: impl Fn(u32) -> String) {
-        (1..20).rev().filter(|it| self.path(&name(*it)).exists()).for_each(|it| self.rename(&name(it), &name(it + 1)));
-    }
-
-    fn run(&self, program: &str, arguments: &[&str]) {
-        let output = Command::new(program).args(arguments).current_dir(self.path("")).output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    }
-}
-
-fn gzip(text: &str) -> Vec<u8> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    encoder.write_all(text.as_bytes()).unwrap();
-    encoder.finish().unwrap()
-}
-
-/// Runs six rotations, with a reader that keeps up, one that stalls and one that is down for several of them. It starts
-/// after the first. `rotate` gets the number of the rotation.
-fn check(log: &str, prepare: impl Fn(&Directory), rotate: impl Fn(&Directory, u32)) {
-    for (every, restarts) in [(1, false), (3, false), (1, true), (3, true)] {
-        let directory = Directory::new();
-        prepare(&directory);
-        directory.write(log, "before the start\n");
-        rotate(&directory, 1);
-        let (mut follower, mut written) = (Follower::new(&directory, log), Vec::new());
-        for round in 0..=6 {
-            let mut write = |line: String| {
-                directory.write(log, format!("{line}\n"));
-                written.push(line);
-            };
-            write(format!("{round} early"));
-            if round % every == 0 {
-                follower.drain().unwrap_or_else(|error| panic!("every {every}, restarts {restarts}: {error}"));
-                if restarts {
-                    follower.stop();
-                }
-            }
-            if round < 6 {
-                write(format!("{round} late"));
-                // Files of the same tick have no order.
-                directory.await_next_tick();
-                rotate(&directory, round + 2);
-            }
-        }
-        assert_eq!(follower.lines, written, "every {every}, restarts {restarts}");
-    }
-}
-
-fn check_renames(log: &str, name: impl Fn(u32) -> String) {
-    check(log, |_| (), |directory, number| directory.rename(log, &name(number)));
-}
-
-#[test]
-fn lumberjack() {
-    let name = |number| format!("app-2025-01-31T10-00-0{number}.000.log");
-    check_renames("app.log", name);
-    let rotate = |directory: &Directory, number| {
-        directory.rename("app.log", &name(number));
-        directory.compress(&name(number), &format!("{}.gz", name(number)));
-    };
-    check("app.log", |_| (), rotate);
-}
-
-#[test]
-fn log4j2_and_logback() {
-    check_renames("app.log", |number| format!("app.2025-01-31.{}.log", number + 5));
-    check_renames("app.log", |number| format!("app-01-3{}-2025-{number}.log", number / 4));
-    check_renames("app.log", |number| format!("app-{number}.log"));
-    let monthly = |number| format!("2025-0{}/app-2025-0{0}-01-{number}.log.gz", number / 2 + 1);
-    check("app.log", |_| (), |directory, number| directory.compress("app.log", &monthly(number)));
-    let fixed_window = |directory: &Directory, _| {
-        directory.shift(|number| format!("app.{number}.log.gz"));
-        directory.compress("app.log", "app.1.log.gz");
-    };
-    check("app.log", |_| (), fixed_window);
-}
-
-#[test]
-fn names_that_nobody_has_thought_of() {
-    check_renames("app.log", |number| format!("app.log.old{number}"));
-    check_renames("app.log", |number| format!("2025013{number}_app.log"));
-    check_renames("app1.log", |number| format!("saved-{number}.txt"));
-}
-
-#[test]
-fn docker() {
-    let rotate = |directory: &Directory, _| {
-        directory.shift(|number| format!("3f2a-json.log.{number}.gz"));
-        directory.compress("3f2a-json.log", "3f2a-json.log.1.gz");
-    };
-    check("3f2a-json.log", |_| (), rotate);
-}
-
-#[test]
-fn kubelet() {
-    let name = |number| format!("pods/web/0.log.20250131-10000{number}");
-    let prepare = |directory: &Directory| {
-        directory.write("pods/web/0.log", "");
-        fs::create_dir(directory.path("containers")).unwrap();
-        directory.link("containers/web.log", "pods/web/0.log");
-    };
-    let rotate = |directory: &Directory, number| {
-        if number > 1 {
-            directory.compress(&name(number - 1), &format!("{}.gz", name(number - 1)));
-        }
-        directory.rename("pods/web/0.log", &name(number));
-    };
-    check("containers/web.log", prepare, rotate);
-}
-
-#[test]
-fn svlogd() {
-    check_renames("current", |number| format!("@40000000679ca{:03x}0badf00d.s", number * 3));
-}
-
-#[test]
-fn a_link_to_the_newest_file() {
-    let names: [fn(u32) -> String; 3] =
-        [|it| format!("days/access-2025010{it}.log"), |it| format!("runs/{it}.log"), |it| format!("2025/0{it}/log")];
-    for name in names {
-        let rotate = |directory: &Directory, number| {
-            directory.write(&name(number), "");
-            directory.link("app.log", &name(number));
-        };
-        check("app.log", |directory| rotate(directory, 0), rotate);
-    }
-}
-
-#[test]
-fn logrotate() {
-    if !quorate_prerequisites::has_program("logrotate") {
-        return;
-    }
-    let settings = [
-        "create",
-        "nocreate,compress",
-        "create,compress,delaycompress",
-        "copytruncate",
-        "copytruncate,compress",
-        "create,extension .log",
-        "copytruncate,extension .log,compress,delaycompress",
-        "create,olddir old,createolddir",
-        "copytruncate,olddir old,createolddir,compress",
-        "create,dateext,dateformat -%Y%m%d-NUMBER",
-        "create,dateext,dateformat -%Y-%m-%d-NUMBER,extension .log,compress",
-    ];
-    for setting in settings {
-        println!("{setting}");
-        let rotate = |directory: &Directory, number: u32| {
-            let setting = setting.replace(',', "\n").replace("NUMBER", &number.to_string());
-            let text = format!("{:?} {{\nrotate 4\n{setting}\n}}\n", directory.path("app.log"));
-            fs::write(directory.path("rules"), text).unwrap();
-            directory.run("chmod", &["go-w", ".", "rules"]);
-            directory.run("logrotate", &["--force", "--state", "state", "rules"]);
-        };
-        check("app.log", |_| (), rotate);
-    }
-}
-
-#[test]
-fn python_rotates_while_it_is_read() {
-    if !quorate_prerequisites::has_program("python3") {
-        return;
-    }
-    let program = "import logging.handlers as h, logging
-logging.root.addHandler(h.RotatingFileHandler('app.log', maxBytes=4000, backupCount=40))
-for number in range(3000): logging.error('%040d', number)";
-    let directory = Directory::new();
-    let mut follower = Follower::new(&directory, "app.log");
-    follower.drain().unwrap();
-    let mut python = Command::new("python3").args(["-c", program]).current_dir(directory.path("")).spawn().unwrap();
-    while python.try_wait().unwrap().is_none() {
-        follower.step().unwrap();
-        if fastrand::u8(..4) == 0 {
-            follower.stop();
-        }
-    }
-    assert_eq!(follower.drain().unwrap(), Vec::from_iter((0..3_000).map(|it| format!("{it:040}"))));
-}
+use crate::follower::{Follower, gzip};
 
 /// A follower that has read the line "a" of `app.log`.
 fn after_one_line() -> (Directory, Follower) {
@@ -340,6 +90,25 @@ fn a_distant_directory_is_found_while_running_and_is_a_loss_otherwise() {
     follower.make = Box::new(move || FileSource::follow(&log).rotated_to(&pattern));
     follower.stop();
     assert_eq!(follower.drain().unwrap(), ["a", "b", "c"]);
+}
+
+#[test]
+fn names_that_differ_in_words_are_a_loss_unless_they_are_given() {
+    let (directory, mut follower) = after_one_line();
+    let rotate = |day: &str| {
+        directory.await_next_tick();
+        directory.rename("app.log", &format!("app.log.{day}"));
+        directory.write("app.log", format!("after {day}\n"));
+    };
+    rotate("Mon");
+    assert_eq!(follower.drain().unwrap(), ["a", "after Mon"]);
+    rotate("Tue");
+    rotate("Wed");
+    follower.expect_loss();
+    let (log, pattern) = (directory.path("app.log"), directory.path("app.log.???"));
+    follower.make = Box::new(move || FileSource::follow(&log).rotated_to(&pattern));
+    follower.stop();
+    assert_eq!(follower.drain().unwrap(), ["a", "after Mon", "after Tue", "after Wed"]);
 }
 
 #[test]
@@ -516,7 +285,7 @@ fn random_rotations_give_each_line_once_or_a_loss() {
         let (directory, mut rng) = (Directory::new(), fastrand::Rng::with_seed(seed));
         let (copies, kept, compressed_from) = (rng.bool(), rng.usize(2..12), rng.usize(..3) * rng.usize(..6));
         let (before, after) =
-            rng.choice([("app.log-2025010", ""), ("app-2025-01-", ".log"), ("old/app.log-2025010", "")]).unwrap();
+            rng.choice([("app.log-20250131-", ""), ("app-2025-01-", ".log"), ("old/app.log-20250131-", "")]).unwrap();
         fs::create_dir(directory.path("old")).unwrap();
         directory.write("app.log", "0\n");
         let (mut follower, mut rotated) = (Follower::new(&directory, "app.log"), Vec::new());

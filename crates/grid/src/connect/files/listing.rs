@@ -14,7 +14,7 @@ use super::contents::{GZIP_MAGIC, read_at};
 use super::names;
 
 /// A directory that has changed less than this ago can change again without getting a new time.
-const TICK: Nanos = SECOND / 50;
+pub(super) const TICK: Nanos = SECOND / 50;
 
 /// An inode and the time of its creation, because inodes are reused. Device numbers don't survive a reboot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -160,7 +160,11 @@ impl Watch {
     pub(super) fn is_current(&self) -> bool {
         let is_settled = |time: Nanos| time.abs_diff(self.started) > TICK.unsigned_abs() && time < self.started;
         let is_same = |(path, time): (&PathBuf, &Option<Nanos>)| time.is_none_or(is_settled) && changed(path) == *time;
-        clock::is_within(SECOND, self.started) && self.directories.iter().all(is_same)
+        self.is_recent() && self.directories.iter().all(is_same)
+    }
+
+    pub(super) fn is_recent(&self) -> bool {
+        clock::is_within(SECOND, self.started)
     }
 }
 

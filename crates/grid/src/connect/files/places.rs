@@ -127,7 +127,6 @@ impl Places {
             return Ok(true);
         }
         let name = name_of(&self.target).into_owned();
-        let stem = name.rsplit_once('.').map_or(&*name, |(stem, _)| stem);
         let roots = BTreeSet::from_iter([&*self.target].into_iter().chain(earlier_target).map(directory_of));
         let mut directories = Vec::from_iter(roots.into_iter().map(|it| (it.to_owned(), 0)));
         for index in 0..DIRECTORIES_MAX {
@@ -138,7 +137,7 @@ impl Places {
                 let path = child.path();
                 if child.file_type().is_ok_and(|it| it.is_dir()) {
                     directories.extend((depth < DEPTH_MAX).then_some((path, depth + 1)));
-                } else if child.ino() == missing.mark.id.0 || !has_own_log && name_of(&path).contains(stem) {
+                } else if child.ino() == missing.mark.id.0 || !has_own_log && name_of(&path).contains(stem(&name)) {
                     let Ok(Some(found)) = Found::rotated(&path) else { continue };
                     let is_it = found.id.matches(missing.mark.id) || is_copy(&found).unwrap_or(false);
                     if is_it && self.learn(&path) {
@@ -148,6 +147,26 @@ impl Places {
             }
         }
         Ok(false)
+    }
+
+    /// Files that are named like a learned example with other words, as in `app-Jan-31.log` and `app-Feb-01.log`.
+    pub(super) fn lookalikes(&self) -> io::Result<Vec<Found>> {
+        let (log, mut found) = (name_of(&self.target), Vec::new());
+        let letters = |name: &str| name.chars().filter(|it| it.is_alphabetic()).count();
+        let punctuation = |name: &str| name.replace(char::is_alphanumeric, "");
+        for Learned(_, example) in &self.learned {
+            let name = name_of(example);
+            if letters(unpacked(&name)) <= letters(&log) {
+                continue;
+            }
+            for path in children(directory_of(example))?.iter().map(|it| it.path()) {
+                let other = name_of(&path);
+                if other.contains(stem(&log)) && punctuation(unpacked(&other)) == punctuation(unpacked(&name)) {
+                    found.extend(Found::rotated(&path)?.filter(|it| !(it.is_compressed() && has_original(it))));
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Returns false if the name is nothing new.
@@ -177,6 +196,10 @@ pub(super) fn resolve(path: &Path) -> PathBuf {
         (Ok(directory), Some(name)) => directory.join(name),
         _ => path,
     }
+}
+
+fn stem(name: &str) -> &str {
+    name.rsplit_once('.').map_or(name, |(stem, _)| stem)
 }
 
 fn has_original(archive: &Found) -> bool {

@@ -7,9 +7,9 @@ use std::io;
 
 use super::{Log, Rules, UNBEGUN_MAX};
 use crate::connect::files::clock::{self, Nanos, SECOND};
-use crate::connect::files::cursor::Growth;
+use crate::connect::files::cursor::{BYTES_MAX, Growth};
 use crate::connect::files::entry::Entry;
-use crate::connect::files::listing::{Found, Watch, existing};
+use crate::connect::files::listing::{Found, TICK, Watch, existing};
 use crate::connect::files::places::Places;
 use crate::connect::files::position::{Forgotten, State};
 use crate::connect::files::scan::{Outcome, Scan, is_copy_elsewhere};
@@ -50,7 +50,10 @@ impl Log {
             let are_intact = self.entries.iter_mut().map(Entry::update).collect::<io::Result<Vec<_>>>()?;
             return Ok(!are_intact.is_empty() && !are_intact.contains(&false));
         }
-        Ok(self.watch.is_current() && self.ignored.iter().take(POLLED_MAX).all(Found::is_unchanged) && self.poll()?)
+        // A backlog comes first anyway, so a busy directory need not be listed for each batch of it.
+        let has_backlog = self.entries.iter().any(|it| it.mark.len.saturating_sub(it.mark.cursor.offset) > BYTES_MAX);
+        let is_listed = has_backlog && self.watch.is_recent() || self.watch.is_current();
+        Ok(is_listed && self.ignored.iter().take(POLLED_MAX).all(Found::is_unchanged) && self.poll()?)
     }
 
     /// Measures the files from new to old. So when a writer moves on, its last old lines are seen before any new one.
@@ -73,13 +76,19 @@ impl Log {
         let earlier_target = places.follow_link();
         let mut listing = if earlier_target.is_some() { places.list(&mut Watch::start())? } else { familiar.clone() };
         let mut outcome = self.compare(&listing, &familiar, rules)?;
-        if let Some(missing) = outcome.missing.take() {
+        // A file can have had a temporary name on its way.
+        for _ in 0..2 {
+            let Some(missing) = outcome.missing.take() else { break };
             let (contents, target) = (&mut self.contents, places.target.clone());
             let is_copy = |file: &Found| is_copy_elsewhere(&missing.mark, &target, file, contents);
             if places.search(&missing, earlier_target.as_deref(), is_copy)? {
                 listing = places.list(&mut Watch::start())?;
                 outcome = self.compare(&listing, &familiar, rules)?;
             }
+        }
+        if let Some(stray) = self.stray(&places, &listing, &outcome, rules)? {
+            let path = stray.path.display();
+            outcome.losses.push(format!("{path} looks like one of its rotated files; if so, add it with `rotated_to`"));
         }
         let mut watch = Watch::start();
         let names = |files: &[Found]| BTreeSet::from_iter(files.iter().map(|it| (it.id, it.path.clone())));
@@ -93,6 +102,23 @@ impl Log {
         (self.watch, self.last_seen) = (watch, Some(started));
         self.accept(places, &listing, outcome, rules);
         Ok(true)
+    }
+
+    /// After a rotation, a file that came and went like the log, under a name that differs in more than its numbers.
+    fn stray(&self, places: &Places, all: &[Found], outcome: &Outcome, rules: Rules<'_>) -> io::Result<Option<Found>> {
+        let live = |entries: &[Entry]| entries.last().map(|it| it.mark).filter(|it| it.state == State::Live);
+        let (Some(before), after) = (live(&self.entries), live(&outcome.entries)) else { return Ok(None) };
+        let is_same = after.is_some_and(|it| it.id.matches(before.id));
+        if is_same && after.is_some_and(|it| it.cursor.offset == before.cursor.offset && it.len >= before.len) {
+            return Ok(None);
+        }
+        let replaced = after.and_then(|it| it.id.created()).filter(|_| !is_same).map_or(Nanos::MAX, |it| it + TICK);
+        let is_stray = |file: &Found| {
+            let is_between = file.id.created().unwrap_or(file.modified) >= before.modified
+                && (file.is_compressed() || file.modified <= replaced);
+            is_between && file.size > 0 && !all.iter().any(|it| it.id == file.id) && !(rules.is_taken)(file.id)
+        };
+        Ok(places.lookalikes()?.into_iter().find(is_stray))
     }
 
     /// `familiar` are the files in the places that were known before. Old files in new places are from before the start.
