@@ -10,13 +10,16 @@
 //! --allow-repeats   goes on if Kafka has forgotten what was written last
 //! --start-at-end    leaves out what the topic has at the first start
 //! --no-journal      runs without a host, and keeps no position
+//! --shorten         keeps 100 bytes of a record that Kafka rejects, and leaves it out if it has no more
+//! --impatient       gives up after two seconds if the brokers refuse it
+//! --oauth           logs in with the token in the file `token`, which it reads every few seconds
 //! NAME=VALUE        a setting of librdkafka
 //! ```
 //!
 //! Each copy gets a header with its number. The journal, `minutes.csv` and `rejected.log` are in the current directory.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_actor::System;
 use quorate_actor::cluster::providers::Static;
@@ -24,7 +27,7 @@ use quorate_actor::persistence::RedbJournal;
 use quorate_actor::remote::Remote;
 use quorate_grid::actors::Actors;
 use quorate_grid::connect::files::{BadLine, FileSink, FileSource};
-use quorate_grid::connect::kafka::{Kafka, KafkaSink, KafkaSource, Record};
+use quorate_grid::connect::kafka::{Kafka, KafkaSink, KafkaSource, OAuthToken, Record, Rejected};
 use quorate_grid::connect::{Pipeline, Source};
 use quorate_grid::hosts::{Descriptor, Host, OnDeath};
 use quorate_grid::time::{Clock, Stored, Windows};
@@ -32,8 +35,18 @@ use quorate_grid::{Builder, Faults, StaticSystem};
 
 type Outcome = Result<(), Box<dyn std::error::Error>>;
 
-const FLAGS: [&str; 7] =
-    ["--file", "--follow", "--heartbeat", "--skip-lost", "--allow-repeats", "--start-at-end", "--no-journal"];
+const FLAGS: &[&str] = &[
+    "--file",
+    "--follow",
+    "--heartbeat",
+    "--skip-lost",
+    "--allow-repeats",
+    "--start-at-end",
+    "--no-journal",
+    "--shorten",
+    "--impatient",
+    "--oauth",
+];
 const USAGE: &str = "the head of examples/kafka_relay.rs lists the arguments";
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -48,13 +61,15 @@ async fn main() -> Outcome {
         let (name, value) = setting.split_once('=').ok_or(USAGE)?;
         kafka = kafka.set(name, value);
     }
+    let has = |flag| flags.contains(&flag);
+    let kafka = if has("--oauth") { kafka.oauth(token) } else { kafka };
 
-    let (sink, has) =
-        (KafkaSink::new(&kafka, to, &format!("relay-{to}"), |record| record), |flag| flags.contains(&flag));
+    let sink = KafkaSink::new(&kafka, to, &format!("relay-{to}"), |record| record);
+    let sink = if has("--shorten") { sink.on_rejected(shorten) } else { sink };
     let sink = if has("--allow-repeats") { sink.allow_repeats() } else { sink };
     if has("--file") {
-        if has("--start-at-end") || has("--heartbeat") {
-            return Err("--start-at-end and --heartbeat are only for topics".into());
+        if has("--start-at-end") || has("--heartbeat") || has("--impatient") {
+            return Err("--start-at-end, --heartbeat and --impatient are only for topics".into());
         }
         let source = if has("--follow") { FileSource::follow(from) } else { FileSource::new(from) };
         let source = if has("--skip-lost") { source.skip_lost() } else { source };
@@ -63,7 +78,18 @@ async fn main() -> Outcome {
     let source = if has("--follow") { KafkaSource::follow(&kafka, from) } else { KafkaSource::new(&kafka, from) };
     let source = if has("--skip-lost") { source.skip_lost() } else { source };
     let source = if has("--start-at-end") { source.start_at_end() } else { source };
+    let source = if has("--impatient") { source.retry_for(2 * SECOND) } else { source };
     relay(source, |message| Ok(message.record), sink, &flags).await
+}
+
+fn token() -> Result<OAuthToken, Box<dyn std::error::Error + Send + Sync>> {
+    let expires = UNIX_EPOCH + UNIX_EPOCH.elapsed()? + 5 * SECOND;
+    Ok(OAuthToken::new(std::fs::read_to_string("token")?.trim(), "relay", expires).extension("program", "relay"))
+}
+
+fn shorten(Rejected { record, .. }: Rejected) -> Option<Record> {
+    let value = record.value.as_ref().filter(|it| it.len() > 100)?.slice(..100);
+    Some(Record { value: Some(value), ..record })
 }
 
 fn system<T: Stored>(decode: fn(T) -> Result<Record, BadLine>) -> Result<StaticSystem, Faults> {

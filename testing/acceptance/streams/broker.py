@@ -1,4 +1,4 @@
-"""One Apache Kafka on loopback, with a plain listener and one for TLS with SASL."""
+"""One Apache Kafka on loopback, with a plain listener, one for TLS with SASL, and one that clients reach through a proxy."""
 
 import os
 import pathlib
@@ -16,15 +16,23 @@ SECONDS_MAX = 180
 PASSWORD = "open-sesame"
 # It lives too briefly for the optimising compiler to pay off.
 JAVA = ["java", "-Xms512m", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+# The authorizer logs each denial.
+LOGGING = ["-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.log.kafka.authorizer.logger=info"]
 SETTINGS = """
 process.roles=broker,controller
 node.id=1
 log.dirs={directory}/data
 controller.quorum.voters=1@{controller}
 controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://{address},SASL_SSL://{secure},CONTROLLER://{controller}
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT
-sasl.enabled.mechanisms=SCRAM-SHA-512
+listeners=PLAINTEXT://{address},SASL_SSL://{secure},PROXIED://{hidden},CONTROLLER://{controller}
+advertised.listeners=PLAINTEXT://{address},SASL_SSL://{secure},PROXIED://{proxied}
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,PROXIED:PLAINTEXT,CONTROLLER:PLAINTEXT
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS;User:grid
+sasl.enabled.mechanisms=SCRAM-SHA-512,OAUTHBEARER
+listener.name.sasl_ssl.oauthbearer.connections.max.reauth.ms=600000
+listener.name.sasl_ssl.oauthbearer.sasl.jaas.config=\\
+    org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="broker";
 listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 ssl.keystore.type=PEM
 ssl.keystore.location={directory}/key.pem
@@ -44,15 +52,16 @@ class Broker:
 
     def __init__(self, directory: pathlib.Path) -> None:
         self.directory = directory
-        self.address, self.secure, self.controller = (f"127.0.0.1:{free_port()}" for _ in range(3))
+        addresses = (f"127.0.0.1:{free_port()}" for _ in range(5))
+        self.address, self.secure, self.controller, self.hidden, self.proxied = addresses
         self.settings, self.certificate, key = (directory / name for name in ("server.properties", "ca.pem", "key.pem"))
         self.settings.write_text(SETTINGS.format(**vars(self)))
         request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=kafka -addext subjectAltName=IP:127.0.0.1"
         run("openssl", *request.split(), "-keyout", key, "-out", self.certificate)
         key.write_text(key.read_text() + self.certificate.read_text())
-        self.java = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{os.environ['KAFKA_JARS']}/*"]
-        user = f"SCRAM-SHA-512=[name=grid,password={PASSWORD}]"
-        run(*self.java, "kafka.tools.StorageTool", "format", "-t", "cXVvcmF0ZS1zdHJlYW1zIQ", "-c", self.settings, "-S", user)
+        self.java = [*JAVA, *LOGGING, "-cp", f"{os.environ['KAFKA_JARS']}/*"]
+        users = [f"--add-scram=SCRAM-SHA-512=[name={name},password={PASSWORD}]" for name in ("grid", "limited")]
+        run(*self.java, "kafka.tools.StorageTool", "format", "-t", "cXVvcmF0ZS1zdHJlYW1zIQ", "-c", self.settings, *users)
         self.client = {"bootstrap.servers": self.address, "log_level": 0, "reconnect.backoff.max.ms": 500}
         self.start()
 
@@ -65,6 +74,13 @@ class Broker:
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
+
+    def login(self, user: str) -> list[str]:
+        """The settings for the secure listener, as the relay takes them. Only the user grid needs no ACLs."""
+        return [*self.tls(), "sasl.mechanism=SCRAM-SHA-512", f"sasl.username={user}", f"sasl.password={PASSWORD}"]
+
+    def tls(self) -> list[str]:
+        return [f"bootstrap.servers={self.secure}", "security.protocol=SASL_SSL", f"ssl.ca.location={self.certificate}"]
 
     def partitions(self, topic: str) -> int:
         return len(self.admin.list_topics(topic, timeout=SECONDS_MAX).topics[topic].partitions)

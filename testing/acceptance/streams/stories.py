@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 
+import hardships
 from broker import PASSWORD, SECONDS_MAX, Broker
 from confluent_kafka.admin import NewPartitions
 from lib.checks import run_all, same
@@ -300,6 +301,7 @@ STORIES = [
     a_record_that_the_broker_refuses_is_kept,
     a_sink_that_was_replaced_is_fenced,
     tls_and_sasl_work_and_wrong_settings_are_named,
+    *hardships.STORIES,
 ]
 
 

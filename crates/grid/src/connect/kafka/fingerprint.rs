@@ -1,12 +1,14 @@
 //! Notices records that were replaced, so that the stored offsets would skip some. It needs no topic IDs.
 
+use rdkafka::Message as _;
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
-use rdkafka::{Message as _, Offset, TopicPartitionList};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::client::{Outcome, TIMEOUT, is_transient};
+use super::client::{Outcome, TIMEOUT};
+use super::errors::is_transient;
+use super::fetcher::{Fetcher, NO_EPOCH};
 use super::{Kafka, Message};
 use crate::time::Time;
 
@@ -28,9 +30,9 @@ impl Fingerprint {
     /// Whether a different record is in its place. If there is none, retention or compaction may have removed it.
     pub(super) fn is_replaced(self, kafka: &Kafka, topic: &str) -> Outcome<bool> {
         // Not the source's consumer, whose position must not move.
-        let ((consumer, _), mut place) = (kafka.connect(topic, &[])?, TopicPartitionList::new());
-        place.add_partition_offset(topic, self.partition.into(), Offset::Offset(self.offset))?;
-        consumer.assign(&place)?;
+        let mut fetcher = Fetcher::new(kafka.connect(topic, &[])?.0, topic);
+        fetcher.start([(self.partition.into(), self.offset, NO_EPOCH)])?;
+        let consumer = &fetcher.consumer;
         let started = Instant::now();
         while let Some(left) = TIMEOUT.checked_sub(started.elapsed()) {
             let Some(polled) = consumer.poll(left) else { continue };

@@ -5,11 +5,13 @@
 
 use std::time::Duration;
 
+use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 use tokio::time::Instant;
 
 use super::Kafka;
-use super::client::{Consumer, Outcome, TIMEOUT, is_transient, partition_count, retry};
+use super::client::{Consumer, Outcome, TIMEOUT, partition_count};
+use super::errors::{Refusals, is_refusal, is_transient, retry};
 use super::topic_id::{TopicId, topic_id};
 
 pub(super) const RECREATED: &str = "the topic was deleted or created anew; use a new feeder";
@@ -25,13 +27,14 @@ pub(super) struct Identity {
     consumer: Consumer,
     topic: String,
     checked: Instant,
+    refusals: Refusals,
 }
 
 impl Identity {
-    pub(super) fn of(kafka: &Kafka, topic: &str) -> Outcome<Self> {
+    pub(super) fn of(kafka: &Kafka, topic: &str, refusals: Refusals) -> Outcome<Self> {
         let (consumer, _) = kafka.connect(topic, &[])?;
         let id = retry(|| topic_id(&consumer, topic, TIMEOUT))?;
-        Ok(Self { id, consumer, topic: topic.to_owned(), checked: Instant::now() })
+        Ok(Self { id, consumer, topic: topic.to_owned(), checked: Instant::now(), refusals })
     }
 
     pub(super) fn is_due(&self) -> bool {
@@ -40,24 +43,35 @@ impl Identity {
 
     /// False if the brokers can't say now.
     pub(super) fn confirm(&mut self) -> Outcome<bool> {
-        // Its events would pile up.
-        while self.consumer.poll(Duration::ZERO).is_some() {}
+        while let Some(event) = self.consumer.poll(Duration::ZERO) {
+            if let Some(error) = event.err().filter(|it| !is_transient(it)) {
+                self.refusals.note(&error, self.consumer.context().explain(&error));
+            }
+        }
         let found = self.id.map_or(Ok(None), |_| topic_id(&self.consumer, &self.topic, CHECK_TIMEOUT));
         self.checked = Instant::now();
         match found {
-            Ok(id) if id.is_none() || id == self.id => Ok(true),
-            Ok(_) | Err(KafkaError::MetadataFetch(Code::UnknownTopicOrPartition)) => Err(RECREATED.into()),
-            Err(error) if is_transient(&error) || is_unsent(&error) => {
-                // The request goes to one particular broker. Fresh metadata names one that is up.
-                _ = partition_count(&self.consumer, &self.topic, CHECK_TIMEOUT);
-                Ok(false)
+            Ok(id) if id.is_none() || id == self.id => {
+                self.refusals.clear();
+                return Ok(true);
             }
-            Err(error) => Err(error.into()),
+            Ok(_) => return Err(RECREATED.into()),
+            Err(error) if is_transient(&error) || is_unsent(&error) => {}
+            // A broker that has just started may not know it yet.
+            Err(error @ KafkaError::MetadataFetch(Code::UnknownTopicOrPartition)) => {
+                self.refusals.note(&error, RECREATED.into());
+            }
+            Err(error) if is_refusal(&error) => self.refusals.note(&error, error.to_string()),
+            Err(error) => return Err(error.into()),
         }
+        // The request goes to one particular broker. Fresh metadata names one that is up.
+        _ = partition_count(&self.consumer, &self.topic, CHECK_TIMEOUT);
+        self.refusals.check()?;
+        Ok(false)
     }
 }
 
 /// Whether the broker went away while the request was queued for it.
 fn is_unsent(error: &KafkaError) -> bool {
-    matches!(error.rdkafka_error_code(), Some(Code::TimedOutQueue | Code::DestroyBroker | Code::UnsupportedFeature))
+    error.rdkafka_error_code() == Some(Code::UnsupportedFeature)
 }

@@ -3,7 +3,7 @@
 //! | feature | adds | the build needs |
 //! |---|---|---|
 //! | `kafka` | this module, with gzip, snappy, lz4 and SASL PLAIN | C and C++ compilers, `make` |
-//! | `kafka-tls` | TLS and SASL SCRAM | OpenSSL's headers, `pkg-config` |
+//! | `kafka-tls` | TLS, and SASL SCRAM and OAUTHBEARER | OpenSSL's headers, `pkg-config` |
 //! | `kafka-zstd` | zstd | nothing more |
 //!
 //! ```
@@ -20,16 +20,22 @@
 
 mod client;
 mod ends;
+mod errors;
+mod fetcher;
 mod fingerprint;
 mod headers;
 mod identity;
+mod oauth;
 mod offsets;
 mod partitions;
 mod sink;
 mod source;
 mod topic_id;
+mod transactions;
 
 pub use self::client::Kafka;
+pub use self::oauth::OAuthToken;
 pub use self::sink::KafkaSink;
 pub use self::source::{KafkaPosition, KafkaSource};
+pub use self::transactions::Rejected;
 pub use crate::records::kafka::{Message, Record};

@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
+use rdkafka::topic_partition_list::TopicPartitionListElem;
 use rdkafka::{Offset, TopicPartitionList};
 
 use super::client::Consumer;
+use super::fetcher::epochs;
 
 /// Where each partition begins or ends. With `read_committed`, the end is before any open transaction.
 pub(super) fn offsets(
@@ -16,13 +18,24 @@ pub(super) fn offsets(
     at: Offset,
     timeout: Duration,
 ) -> KafkaResult<Vec<i64>> {
+    Ok(offsets_with_epochs(consumer, topic, count, at, timeout)?.0)
+}
+
+/// The [offsets], and the leader epoch at each.
+pub(super) fn offsets_with_epochs(
+    consumer: &Consumer,
+    topic: &str,
+    count: usize,
+    at: Offset,
+    timeout: Duration,
+) -> KafkaResult<(Vec<i64>, Vec<i32>)> {
+    // The answer is written into this list, so it keeps its order.
     let found = consumer.offsets_for_times(list(topic, vec![at; count])?, timeout)?;
-    let offset = |partition| match found.find_partition(topic, partition).map(|it| it.error().map(|()| it.offset())) {
-        Some(Ok(Offset::Offset(offset))) => Ok(offset),
-        Some(Err(error)) => Err(error),
+    let offset = |element: &TopicPartitionListElem<'_>| match element.error().map(|()| element.offset())? {
+        Offset::Offset(offset) => Ok(offset),
         _ => Err(KafkaError::OffsetFetch(Code::LeaderNotAvailable)),
     };
-    (0..count as i32).map(offset).collect()
+    Ok((found.elements().iter().map(offset).collect::<KafkaResult<_>>()?, epochs(&found).collect()))
 }
 
 pub(super) fn list(topic: &str, offsets: impl IntoIterator<Item = Offset>) -> KafkaResult<TopicPartitionList> {

@@ -4,21 +4,17 @@
 //! topic's first partition. No transaction stays open between commits, so none is lost when it times out in a crash.
 
 use std::fmt;
-use std::time::Duration;
 
-use rdkafka::consumer::{Consumer as _, ConsumerGroupMetadata};
-use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
-use rdkafka::message::{Header, OwnedHeaders};
-use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _, PurgeConfig};
+use rdkafka::consumer::Consumer as _;
+use rdkafka::producer::Producer as _;
 use rdkafka::{Offset, TopicPartitionList};
 
-use super::client::{ATTEMPTS_MAX, Consumer, Events, Outcome, TIMEOUT, retry};
+use super::client::{Consumer, Outcome, Producer, TIMEOUT};
+use super::errors::retry;
+use super::transactions::{OnRejected, Rejected, Transactions};
 use super::{Kafka, Record};
 use crate::Value;
 use crate::connect::{Checkpoint, ConnectError, Sink};
-
-/// How long it waits for acknowledgements at a time. The client's own `flush` takes steps of 100 ms.
-const STEP: Duration = Duration::from_millis(2);
 
 /// By default, a client replaces its handles of all brokers when none answers. librdkafka 2.16 still keeps the old handle
 /// of the group's coordinator, and `send_offsets_to_transaction` then waits in vain for it to connect.
@@ -38,13 +34,8 @@ pub struct KafkaSink<T> {
     id: String,
     record: Box<dyn Fn(T) -> Record + Send>,
     allows_repeats: bool,
+    on_rejected: Option<OnRejected>,
     transactions: Option<Transactions>,
-}
-
-struct Transactions {
-    producer: BaseProducer<Events>,
-    group: ConsumerGroupMetadata,
-    topic: String,
 }
 
 impl<T> KafkaSink<T> {
@@ -52,7 +43,15 @@ impl<T> KafkaSink<T> {
     /// restarts, and use it for nothing else: a sink fences the earlier ones with its id.
     pub fn new(kafka: &Kafka, topic: &str, id: &str, record: impl Fn(T) -> Record + Send + 'static) -> Self {
         let (kafka, topic, id) = (kafka.clone(), topic.to_owned(), id.to_owned());
-        Self { kafka, topic, id, record: Box::new(record), allows_repeats: false, transactions: None }
+        Self {
+            kafka,
+            topic,
+            id,
+            record: Box::new(record),
+            allows_repeats: false,
+            on_rejected: None,
+            transactions: None,
+        }
     }
 
     /// Goes on after [`InDoubt`](ConnectError::InDoubt). Nothing is lost, but the last transaction may be written twice.
@@ -61,13 +60,22 @@ impl<T> KafkaSink<T> {
         Self { allows_repeats: true, ..self }
     }
 
+    /// Decides about a record that Kafka never takes, such as one that is too large. By default, that stops the pipeline,
+    /// and so does each restart. `replace` returns a record to write in its place, or `None` to leave it out.
+    ///
+    /// After a crash, it can be called for the same record again. If a replacement is rejected too, the pipeline stops.
+    #[must_use]
+    pub fn on_rejected(self, replace: impl FnMut(Rejected) -> Option<Record> + Send + 'static) -> Self {
+        Self { on_rejected: Some(Box::new(replace)), ..self }
+    }
+
     fn connect(&mut self) -> Outcome<Option<Checkpoint>> {
         let (consumer, _) = self.kafka.connect(&self.topic, &[("group.id", &self.id)])?;
         let group = consumer.group_metadata().ok_or("the sink's id is empty")?;
-        let producer: BaseProducer<Events> = self.kafka.client(&[("transactional.id", &self.id), KEEP_BROKERS])?;
+        let producer: Producer = self.kafka.client(&[("transactional.id", &self.id), KEEP_BROKERS])?;
         // This ends the transaction of an earlier process, so it must come before the checkpoint is read.
-        producer.init_transactions(TIMEOUT)?;
-        self.transactions = Some(Transactions { producer, group, topic: self.topic.clone() });
+        retry(|| producer.init_transactions(TIMEOUT))?;
+        self.transactions = Some(Transactions::new(producer, group, &self.topic));
         self.checkpoint(&consumer)
     }
 
@@ -85,61 +93,6 @@ impl<T> KafkaSink<T> {
     }
 }
 
-impl Transactions {
-    fn commit(&self, records: &[Record], checkpoint: Option<Checkpoint>) -> Outcome<()> {
-        let (checkpoint, mut attempts) = (checkpoint.as_ref().map(serde_json::to_string).transpose()?, 1);
-        while let Err(error) = self.attempt(records, checkpoint.as_deref()) {
-            // Also before giving up, because an open transaction holds up the topic's consumers. The client refuses to
-            // abort one that may have been committed.
-            self.producer.purge(PurgeConfig::default().queue());
-            self.drain();
-            let error = self.producer.context().explain(&error);
-            if self.producer.abort_transaction(TIMEOUT).is_err() || attempts == ATTEMPTS_MAX {
-                return Err(error.into());
-            }
-            tracing::warn!(topic = self.topic, error, "a transaction was aborted, and is tried again");
-            attempts += 1;
-        }
-        Ok(())
-    }
-
-    fn attempt(&self, records: &[Record], checkpoint: Option<&str>) -> KafkaResult<()> {
-        self.producer.begin_transaction()?;
-        records.iter().try_for_each(|record| self.send(record))?;
-        if let Some(checkpoint) = checkpoint {
-            let mut offsets = TopicPartitionList::new();
-            let mut first = offsets.add_partition(&self.topic, 0);
-            first.set_offset(Offset::Offset(0))?;
-            first.set_metadata(checkpoint);
-            retry(|| self.producer.send_offsets_to_transaction(&offsets, &self.group, TIMEOUT))?;
-        }
-        self.drain();
-        retry(|| self.producer.commit_transaction(TIMEOUT))
-    }
-
-    fn send(&self, record: &Record) -> KafkaResult<()> {
-        let mut sent = BaseRecord::<[u8], [u8]>::to(&self.topic);
-        (sent.key, sent.payload, sent.timestamp) = (record.key.as_deref(), record.value.as_deref(), record.timestamp);
-        let headers = record.headers.iter().map(|(key, value)| Header { key, value: value.as_deref() });
-        sent.headers = (headers.len() > 0).then(|| headers.fold(OwnedHeaders::new(), OwnedHeaders::insert));
-        match self.producer.send(sent) {
-            Err((KafkaError::MessageProduction(Code::QueueFull), sent)) => {
-                self.drain();
-                self.producer.send(sent)
-            }
-            outcome => outcome,
-        }
-        .map_err(|(error, _)| error)
-    }
-
-    /// Waits until each record is acknowledged or has failed, which it does after the transaction's timeout.
-    fn drain(&self) {
-        while self.producer.in_flight_count() > 0 {
-            self.producer.poll(STEP);
-        }
-    }
-}
-
 impl<T: Value> Sink for KafkaSink<T> {
     type Item = T;
 
@@ -149,9 +102,12 @@ impl<T: Value> Sink for KafkaSink<T> {
 
     fn commit(&mut self, items: Vec<T>, checkpoint: Option<Checkpoint>) -> Result<(), ConnectError> {
         let transactions =
-            self.transactions.as_ref().ok_or_else(|| ConnectError::new(&self.topic, "it is not open"))?;
+            self.transactions.as_mut().ok_or_else(|| ConnectError::new(&self.topic, "it is not open"))?;
         let records = Vec::from_iter(items.into_iter().map(&self.record));
-        transactions.commit(&records, checkpoint).map_err(|error| ConnectError::new(&self.topic, error))
+        let checkpoint = checkpoint.as_ref().map(serde_json::to_string).transpose();
+        let checkpoint = checkpoint.map_err(|error| ConnectError::new(&self.topic, error))?;
+        let outcome = transactions.commit(records, checkpoint.as_deref(), &mut self.on_rejected);
+        outcome.map_err(|error| ConnectError::new(&self.topic, error))
     }
 
     fn can_forget(&self) -> bool {
