@@ -148,6 +148,10 @@ function Descriptor({ grid }) {
 /** @param {number | null} value */
 const figure = (value) => (value === null ? "" : number(value));
 
+/** A watermark that has come of a wrong unit may be no date.
+ * @param {number} ms */
+const date = (ms) => (Number.isNaN(new Date(ms).getTime()) ? number(ms) : time(ms));
+
 /** @param {number} ms */
 function behind(ms) {
   const age = Date.now() - ms;
@@ -160,7 +164,7 @@ function eventTime({ Watermarks, Sources }) {
   const watermark = {
     Stream: (it) => code(it.Path),
     State: (it) => it.State,
-    Watermark: (it) => it.Time !== null && time(it.Time),
+    Watermark: (it) => it.Time !== null && date(it.Time),
     Behind: (it) => it.Time !== null && behind(it.Time),
     "Waits for": (it) => figure(it.WaitsFor),
     Open: (it) => figure(it.Open),
