@@ -14,7 +14,7 @@ use crate::counter::Order;
 pub(crate) enum Build {
     First,
     Second,
-    /// The second, but it has also renamed a stored field.
+    /// The second, but it has also changed the unit of a stored field.
     Careless,
 }
 
@@ -160,18 +160,17 @@ impl State for Tally {
     }
 }
 
-/// [`Count`] in the careless build. It reads the snapshots of the first as zero.
+/// [`Count`] in the careless build. It counts in hundredths, and has no migration.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Total {
-    #[serde(default)]
-    total: u64,
+    count: u64,
 }
 
 impl EventSourced for Total {
     type Event = Added;
 
     fn apply(&mut self, _: &Added) {
-        self.total += 1;
+        self.count += 100;
     }
 }
 
@@ -181,6 +180,6 @@ impl State for Total {
     }
 
     fn count(&self) -> u64 {
-        self.total
+        self.count / 100
     }
 }

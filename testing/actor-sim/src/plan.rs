@@ -101,6 +101,6 @@ pub enum Variant {
     ResentStash,
     /// Blocks last for hours.
     EndlessBlock,
-    /// The changed build renames a stored field, and gives it a default.
-    RenamedField,
+    /// The changed build stores a field in a different unit, without a migration.
+    ChangedUnit,
 }

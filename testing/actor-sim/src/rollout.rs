@@ -14,7 +14,7 @@ const POLL: Duration = Duration::from_millis(50);
 
 /// Gives half of the time to each direction. Faults may keep either from finishing, and then the builds stay mixed.
 pub(crate) async fn deploy_and_roll_back(machines: &Machines, time: Duration) {
-    let changed = if machines.world.plan.variant == Variant::RenamedField { Build::Careless } else { Build::Second };
+    let changed = if machines.world.plan.variant == Variant::ChangedUnit { Build::Careless } else { Build::Second };
     let began = Instant::now();
     for (build, end) in [(changed, began + time / 2), (Build::First, began + time)] {
         machines.deploy(build);

@@ -21,7 +21,7 @@ fn passes(arguments: &str) -> String {
 fn is_caught(variant: &str, property: &str, control: &str) {
     // Some hold only for certain seeds. Starting with one that is known to work only saves time.
     let (first, step) = match property {
-        _ if variant == "renamed-field" => (12, 12),
+        _ if variant == "changed-unit" => (12, 12),
         "nothing-lost" => (8, 4),
         "in-order" => (12, 4),
         "one-writer" => (6, 1),
@@ -60,8 +60,8 @@ fn a_deployment_and_an_outage_pass() {
 }
 
 #[test]
-fn a_build_that_renames_a_stored_field_is_caught() {
-    is_caught("renamed-field", "acknowledged-writes", "intact");
+fn a_build_that_changes_the_unit_of_a_stored_field_is_caught() {
+    is_caught("changed-unit", "acknowledged-writes", "intact");
 }
 
 #[test]
