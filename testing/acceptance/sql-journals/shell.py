@@ -4,6 +4,7 @@ import select
 import subprocess
 import time
 from collections.abc import Callable
+from typing import Self
 
 from server import DIE_WITH_PARENT
 
@@ -22,7 +23,7 @@ class Journal:
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, bufsize=0)
         self.connected = self.answer()
 
-    def __enter__(self) -> "Journal":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -61,7 +62,7 @@ class Findings:
     def __init__(self) -> None:
         self.wrong: list[str] = []
 
-    def __enter__(self) -> "Findings":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
