@@ -33,7 +33,6 @@ pub(super) struct Risk {
 pub(super) enum Incident {
     PowerLoss,
     Crash,
-    #[cfg_attr(not(feature = "mysql"), expect(dead_code, reason = "PostgreSQL never stops waiting by itself"))]
     Failover,
 }
 
