@@ -8,8 +8,8 @@ mod processes;
 use std::collections::HashMap;
 
 use quorate_grid::flow::{Inlet, Outlet};
-use quorate_grid::hosts::{Descriptor, OnDeath};
-use quorate_grid::{Builder, KeyHash, Signals, StaticSystem};
+use quorate_grid::hosts::OnDeath;
+use quorate_grid::{Builder, Descriptor, KeyHash, Signals, StaticSystem};
 use tokio::runtime::{self, Runtime};
 
 use self::processes::{Outcome, Parent};

@@ -7,8 +7,8 @@
 mod processes;
 
 use quorate_grid::flow::{Inlet, Outlet};
-use quorate_grid::hosts::{Descriptor, OnDeath};
-use quorate_grid::{Builder, Port, Signals, StaticSystem};
+use quorate_grid::hosts::OnDeath;
+use quorate_grid::{Builder, Descriptor, Port, Signals, StaticSystem};
 use tokio::sync::watch;
 use tokio::time::Instant;
 

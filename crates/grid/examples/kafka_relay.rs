@@ -29,9 +29,9 @@ use quorate_grid::actors::Actors;
 use quorate_grid::connect::files::{BadLine, FileSink, FileSource};
 use quorate_grid::connect::kafka::{Kafka, KafkaSink, KafkaSource, OAuthToken, Record, Rejected};
 use quorate_grid::connect::{Pipeline, Source};
-use quorate_grid::hosts::{Descriptor, Host, OnDeath};
+use quorate_grid::hosts::{Host, OnDeath};
 use quorate_grid::time::{Clock, Stored, Windows};
-use quorate_grid::{Builder, Faults, StaticSystem};
+use quorate_grid::{Builder, Descriptor, Faults, StaticSystem};
 
 type Outcome = Result<(), Box<dyn std::error::Error>>;
 

@@ -13,8 +13,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use quorate_grid::flow::{Inlet, Outlet};
-use quorate_grid::hosts::{Descriptor, OnDeath};
-use quorate_grid::{Builder, Port, Signals, StaticSystem};
+use quorate_grid::hosts::OnDeath;
+use quorate_grid::{Builder, Descriptor, Port, Signals, StaticSystem};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 

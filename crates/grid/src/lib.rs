@@ -55,6 +55,8 @@ mod value;
 
 pub use build::{Builder, Contact, Fused, Partitioned, State, Stop, Switch};
 pub use check::{Fault, Faults, Problem};
+#[cfg(feature = "deployment")]
+pub use deployment::descriptor::Descriptor;
 pub use key::KeyHash;
 pub use parallel::ParallelRunner;
 pub use runner::{Runner, Step, Trace};

@@ -4,9 +4,9 @@
 use quorate_actor::System;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::remote::Remote;
-use quorate_grid::Builder;
 use quorate_grid::actors::Actors;
-use quorate_grid::hosts::{Descriptor, Host, OnDeath};
+use quorate_grid::hosts::{Host, OnDeath};
+use quorate_grid::{Builder, Descriptor};
 use tracing::Span;
 use tracing_subscriber::Registry;
 use tracing_subscriber::fmt::FormattedFields;

@@ -30,8 +30,8 @@ use quorate_actor::remote::Remote;
 use quorate_grid::actors::Actors;
 use quorate_grid::api::client::{Client, ClientSettings};
 use quorate_grid::flow::{Inlet, Outlet};
-use quorate_grid::hosts::{Descriptor, Host};
-use quorate_grid::{Runner, Signals};
+use quorate_grid::hosts::Host;
+use quorate_grid::{Descriptor, Runner, Signals};
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::processes::{Outcome, Parent};

@@ -34,12 +34,13 @@ impl Overview {
         &self,
         current: Option<&Schema>,
         running: &BTreeMap<BuildId, Schema>,
-        (new, descriptor): (&Schema, &Descriptor),
+        (new, descriptor): (&Schema, impl Into<Descriptor>),
     ) -> Result<Plan, String> {
+        let descriptor = &descriptor.into();
         if let Some(build) = self.build().filter(|it| current.is_none() && *it != BuildId::of(new)) {
             return Err(format!("can't compare with the running build {build}: its schema is not stored"));
         }
-        let plan = Plan::new((current.unwrap_or(new), self.descriptor().as_ref()), (new, descriptor));
+        let plan = Plan::between((current.unwrap_or(new), self.current_descriptor().as_ref()), (new, descriptor));
         let plan = plan.map_err(|error| error.to_string())?;
         if plan.rollout != Rollout::Restart {
             self.check_hosts(running, descriptor)?;
@@ -58,10 +59,10 @@ impl Overview {
             if builds.insert(host.build)
                 && let Some(schema) = running.get(&host.build)
             {
-                Plan::new((schema, None), (schema, descriptor)).map_err(|error| format!("{refused}: {error}"))?;
+                Plan::between((schema, None), (schema, descriptor)).map_err(|error| format!("{refused}: {error}"))?;
             }
         }
-        match self.descriptor().filter(|_| builds.len() > 1).and_then(|it| descriptor.newly_spread(&it)) {
+        match self.current_descriptor().filter(|_| builds.len() > 1).and_then(|it| descriptor.newly_spread(&it)) {
             Some(path) => Err(format!("{path} can't get its second instance while different builds run")),
             None => Ok(()),
         }

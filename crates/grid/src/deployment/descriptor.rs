@@ -1,6 +1,6 @@
 //! Which host runs which subsystem.
 
-#![expect(deprecated, reason = "it defines `spares` and its accessors")]
+#![allow(deprecated, reason = "serde goes through the first type")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,6 +8,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::builds::BuildId;
+use super::discards::Discards;
+use super::policy::{OnDivergence, OnPoison};
 use crate::schema::KeyGroup;
 
 /// How many instances a subsystem may have. Its caller keeps a session with each.
@@ -17,7 +19,8 @@ pub const INSTANCES_MAX: usize = 64;
 ///
 /// ```
 /// use std::time::Duration;
-/// use quorate_grid::deployment::{Descriptor, OnDeath, Spread};
+/// use quorate_grid::Descriptor;
+/// use quorate_grid::deployment::{OnDeath, Spread};
 ///
 /// let descriptor = Descriptor::new(1, "front", OnDeath::Restore)
 ///     .place("/counter", "big", OnDeath::Restore)
@@ -26,7 +29,8 @@ pub const INSTANCES_MAX: usize = 64;
 ///     .snapshots(Duration::from_secs(1));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "super::legacy::Descriptor", into = "super::legacy::Descriptor")]
+#[non_exhaustive]
 #[must_use]
 pub struct Descriptor {
     /// The highest version that any host has seen counts.
@@ -34,22 +38,23 @@ pub struct Descriptor {
     /// By the path of a subsystem. One that is not listed has the place of the subsystem around it.
     pub places: BTreeMap<String, Place>,
     /// Hosts that have no place, but may stand in for one that is gone.
-    ///
-    /// The set also holds the choices of [`on_poison`](Self::on_poison) and [`on_divergence`](Self::on_divergence), if
-    /// they are not the defaults. [`spare_hosts`](Self::spare_hosts) and [`with_spares`](Self::with_spares) keep them apart.
-    #[deprecated(note = "it also holds `on_poison` and `on_divergence`; use `spare_hosts` and `with_spares`")]
-    #[serde(default)]
     pub spares: BTreeSet<String>,
     /// How often a busy subsystem stores a snapshot, in milliseconds; `None` for never. It also stores one after each
     /// 8 MiB of signals. Signals are kept until a snapshot covers them, and are run again after a death. A subsystem
     /// takes no signals while its states are being encoded.
-    #[serde(default)]
     pub snapshot_every_ms: Option<u64>,
     /// The builds whose hosts may run side by side during a [rolling change](super::Rollout::Rolling), the oldest
     /// first. Without that, a host is refused if one of a different build is running. During the change, a subsystem
     /// never goes to a stand-in of an earlier build; to roll back, reverse the list.
-    #[serde(default)]
     pub builds: Vec<BuildId>,
+    /// What happens when a link panics.
+    pub on_poison: OnPoison,
+    /// What happens when a replay differs.
+    pub on_divergence: OnDivergence,
+    /// The paths of the stored states that may be [discarded](Self::discard()).
+    pub discard: BTreeSet<String>,
+    /// Those of a later release, which are passed on.
+    pub(super) later_settings: BTreeSet<String>,
 }
 
 /// Where a subsystem runs.
@@ -94,8 +99,26 @@ pub enum OnDeath {
 impl Descriptor {
     /// Places the whole system on one host.
     pub fn new(version: u64, host: &str, on_death: OnDeath) -> Self {
-        let (places, spares, builds) = Default::default();
-        Self { version, places, spares, snapshot_every_ms: None, builds }.place("/", host, on_death)
+        Self { version, ..Self::empty() }.place("/", host, on_death)
+    }
+
+    pub(super) fn empty() -> Self {
+        Self {
+            version: 0,
+            places: BTreeMap::new(),
+            spares: BTreeSet::new(),
+            snapshot_every_ms: None,
+            builds: Vec::new(),
+            on_poison: OnPoison::default(),
+            on_divergence: OnDivergence::default(),
+            discard: BTreeSet::new(),
+            later_settings: BTreeSet::new(),
+        }
+    }
+
+    /// Sets the [version](Self::version). Each change needs a higher one.
+    pub fn with_version(self, version: u64) -> Self {
+        Self { version, ..self }
     }
 
     /// Places a subsystem, and those in it that have no place of their own.
@@ -136,22 +159,36 @@ impl Descriptor {
         Self { builds: oldest_first.into_iter().collect(), ..self }
     }
 
-    /// Adds a [spare](Self::spare_hosts) host.
+    /// Adds a [spare](Self::spares) host.
     pub fn spare(mut self, host: &str) -> Self {
         self.spares.insert(host.to_owned());
         self
     }
 
-    /// The hosts that have no place, but may stand in for one that is gone.
-    pub fn spare_hosts(&self) -> impl Iterator<Item = &str> {
-        self.spares.iter().map(String::as_str).filter(|name| !is_setting(name))
+    /// Replaces the [spare hosts](Self::spares).
+    pub fn with_spares(self, hosts: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self { spares: hosts.into_iter().map(Into::into).collect(), ..self }
     }
 
-    /// Replaces the [spare hosts](Self::spare_hosts), and nothing else.
-    pub fn with_spares(mut self, hosts: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        self.spares.retain(|name| is_setting(name));
-        self.spares.extend(hosts.into_iter().map(Into::into).filter(|name: &String| !is_setting(name)));
+    /// Chooses what happens when a link panics.
+    pub fn on_poison(self, on_poison: OnPoison) -> Self {
+        Self { on_poison, ..self }
+    }
+
+    /// Chooses what happens when a replay differs.
+    pub fn on_divergence(self, on_divergence: OnDivergence) -> Self {
+        Self { on_divergence, ..self }
+    }
+
+    /// Lets a build start although it lacks the stored state with this path, or can't read all of it. What it can read
+    /// is kept. The path of a system stands for all in it, and `/count` for all its key groups.
+    pub fn discard(mut self, path: &str) -> Self {
+        self.discard.insert(path.to_owned());
         self
+    }
+
+    pub(crate) fn discards(&self) -> Discards {
+        Discards(self.discard.iter().cloned().collect())
     }
 
     /// Turns [snapshots](Self::snapshot_every_ms) on.
@@ -161,25 +198,12 @@ impl Descriptor {
 
     /// The place of a system: its own, or that of the nearest one around it.
     pub fn place_of(&self, path: &str) -> Option<&Place> {
-        self.find_place(path).map(|(place, _)| place)
-    }
-
-    /// If that is the place of a partitioned system, it comes with the key group that the path lies in.
-    pub(super) fn find_place<'a>(&self, path: &'a str) -> Option<(&Place, Option<KeyGroup<'a>>)> {
-        let outwards = std::iter::successors(Some(path), |path| Some(path.rsplit_once('/')?.0));
-        outwards.chain(["/"]).find_map(|path| match self.places.get(path) {
-            Some(place) => Some((place, None)),
-            None => KeyGroup::at(path).and_then(|group| Some((self.places.get(group.whole)?, Some(group)))),
-        })
+        find_place(&self.places, path).map(|(place, _)| place)
     }
 
     /// The name and the host of each instance of a subsystem.
     pub fn instances_of<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (String, &'a str)> {
-        let hosts = self.find_place(path).into_iter().flat_map(|(Place { hosts, .. }, group)| {
-            let (first, count) = group.map_or((0, INSTANCES_MAX), |group| (group.host(hosts.len()), 1));
-            hosts.iter().skip(first).take(count)
-        });
-        hosts.enumerate().map(|(number, host)| (instance_name(path, number), host.as_str()))
+        instances_of(&self.places, path)
     }
 
     /// A subsystem that has several instances here, and only one in `earlier`. Hosts refuse that while their builds
@@ -191,14 +215,33 @@ impl Descriptor {
 
     /// Whether a host may run subsystems.
     pub fn names(&self, host: &str) -> bool {
-        self.spare_hosts().any(|it| it == host)
-            || self.places.values().flat_map(|place| &place.hosts).any(|it| it == host)
+        self.spares.contains(host) || self.places.values().flat_map(|place| &place.hosts).any(|it| it == host)
     }
 }
 
-/// Whether an entry among the spares is a [policy](super::policy), of this release or a later one.
-pub(super) fn is_setting(name: &str) -> bool {
-    name.starts_with("$on_") && name.contains('=')
+impl From<&Self> for Descriptor {
+    fn from(descriptor: &Self) -> Self {
+        descriptor.clone()
+    }
+}
+
+type Places = BTreeMap<String, Place>;
+
+/// The place of a system. That of a partitioned system comes with the key group that the path lies in.
+pub(super) fn find_place<'p, 'a>(places: &'p Places, path: &'a str) -> Option<(&'p Place, Option<KeyGroup<'a>>)> {
+    let outwards = std::iter::successors(Some(path), |path| Some(path.rsplit_once('/')?.0));
+    outwards.chain(["/"]).find_map(|path| match places.get(path) {
+        Some(place) => Some((place, None)),
+        None => KeyGroup::at(path).and_then(|group| Some((places.get(group.whole)?, Some(group)))),
+    })
+}
+
+pub(super) fn instances_of<'a>(places: &'a Places, path: &'a str) -> impl Iterator<Item = (String, &'a str)> {
+    let hosts = find_place(places, path).into_iter().flat_map(|(Place { hosts, .. }, group)| {
+        let (first, count) = group.map_or((0, INSTANCES_MAX), |group| (group.host(hosts.len()), 1));
+        hosts.iter().skip(first).take(count)
+    });
+    hosts.enumerate().map(|(number, host)| (instance_name(path, number), host.as_str()))
 }
 
 /// No path has a bracket.

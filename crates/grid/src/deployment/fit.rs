@@ -1,8 +1,9 @@
 //! Whether a system can be deployed, and whether a descriptor fits it.
 
 use super::builds::BuildId;
-use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread, is_setting};
+use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread, find_place};
 use super::layout::Layout;
+use super::legacy::is_setting;
 use crate::schema::{KeyGroup, ROOT, Role};
 
 /// How many subsystems are suggested for a path that is none.
@@ -46,7 +47,9 @@ pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), Stri
         let setting = place.hosts.iter().find(|name| is_setting(name));
         problems.extend(setting.map(|name| format!("{path}: {name:?} is a setting, not a host")));
     }
-    for path in descriptor.discarded().filter(|path| !path.starts_with('/')) {
+    let setting = descriptor.spares.iter().find(|name| is_setting(name));
+    problems.extend(setting.map(|name| format!("`spares`: {name:?} is a setting, not a host")));
+    for path in descriptor.discard.iter().filter(|path| !path.starts_with('/')) {
         problems.push(format!("`discard` lists {path:?}, but a path begins with \"/\""));
     }
     for KeyGroup { whole, count, .. } in layout.partitioned() {
@@ -78,7 +81,7 @@ fn why_no_place(layout: &Layout, path: &str) -> String {
 }
 
 fn problem_with(layout: &Layout, subsystem: usize, descriptor: &Descriptor) -> Option<String> {
-    let Some((place, group)) = descriptor.find_place(layout.path(subsystem)) else {
+    let Some((place, group)) = find_place(&descriptor.places, layout.path(subsystem)) else {
         return Some("it has no place".into());
     };
     if let Some(reason) = layout.why_single(subsystem).filter(|_| group.is_none() && place.hosts.len() > 1) {

@@ -1,7 +1,7 @@
 //! How a system is spread over hosts, as plain data. Needs the feature `deployment`, which `hosts` includes.
 //!
 //! All of this needs only a [`Schema`](crate::schema::Schema), so a tool can check and plan a deployment whose code it
-//! does not have. A [`Descriptor`] says which host runs which subsystem. A [`Plan`] says what a new one, or a new
+//! does not have. A [`Descriptor`](crate::Descriptor) says which host runs which subsystem. A [`Plan`] says what a new one, or a new
 //! [build](BuildId), would change.
 //!
 //! In a Quorate cluster, the descriptor and each host's [`Status`] are under the [`Keys`] of the deployment, and add up
@@ -9,11 +9,12 @@
 
 mod builds;
 mod change;
-mod descriptor;
+pub(crate) mod descriptor;
 mod discards;
 mod fit;
 mod keys;
 mod layout;
+mod legacy;
 mod overview;
 mod plan;
 mod policy;
@@ -28,8 +29,10 @@ pub(crate) use self::builds::{first_difference, obstacles, shape};
 pub use self::change::stored_schema;
 #[cfg(feature = "hosts")]
 pub(crate) use self::descriptor::instance_name;
-pub use self::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Place, Spread, subsystem_of};
+pub use self::descriptor::{INSTANCES_MAX, OnDeath, Place, Spread, subsystem_of};
 pub use self::keys::Keys;
+#[allow(deprecated, reason = "programs use it")]
+pub use self::legacy::Descriptor;
 pub use self::overview::Overview;
 pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
 pub use self::policy::{OnDivergence, OnPoison};

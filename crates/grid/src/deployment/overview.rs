@@ -20,7 +20,7 @@ use crate::schema::Schema;
 /// let text = br#"version = 1  place "/" { host = "a" on_death = "wait" }"#;
 /// let status = br#"{"name": "a", "version": 1, "subsystems": {"/": "running"}}"#;
 /// let overview = Overview::new(Some((7, text)), [&status[..]]);
-/// assert_eq!(overview.descriptor().map(|it| it.version), Some(1));
+/// assert_eq!(overview.current_descriptor().map(|it| it.version), Some(1));
 /// assert_eq!(overview.hosts[0].name, "a");
 /// ```
 #[derive(Clone, Debug)]
@@ -29,7 +29,11 @@ pub struct Overview {
     /// The `ModifyIndex` of the descriptor's key; 0 if there is no such key.
     pub index: u64,
     /// What that key has, or why it is no descriptor.
-    pub written: Option<Result<Descriptor, String>>,
+    pub stored: Option<Result<Descriptor, String>>,
+    /// A copy of `stored`.
+    #[deprecated(note = "use `stored`")]
+    #[allow(deprecated, reason = "programs read it")]
+    pub written: Option<Result<super::legacy::Descriptor, String>>,
     /// Those that are alive, by name.
     pub hosts: Vec<Status>,
     /// For each status that can't be read, why not.
@@ -62,21 +66,24 @@ impl Overview {
             Descriptor::parse(text).map_err(|error| error.to_string())
         };
         let (index, text) = descriptor.unzip();
-        Self { index: index.unwrap_or(0), written: text.map(parse), hosts, unreadable, troubles, gauges }
+        let stored = text.map(parse);
+        let written = stored.clone().map(|stored| stored.map(Into::into));
+        #[allow(deprecated, reason = "programs read `written`")]
+        Self { index: index.unwrap_or(0), stored, written, hosts, unreadable, troubles, gauges }
     }
 
     /// Whether the store has neither a descriptor nor a status.
     pub fn is_empty(&self) -> bool {
-        self.written.is_none() && self.hosts.is_empty() && self.unreadable.is_empty()
+        self.stored.is_none() && self.hosts.is_empty() && self.unreadable.is_empty()
     }
 
     /// The descriptor that the hosts have or are about to get. That is the key's, unless they have refused it.
-    pub fn descriptor(&self) -> Option<Descriptor> {
+    pub fn current_descriptor(&self) -> Option<Descriptor> {
         let is_taken = |written: &Descriptor| {
             self.refusals().next().is_none()
                 || self.hosts.iter().any(|host| host.version == Some(written.version) && host.descriptor.is_none())
         };
-        let written = self.written.clone().and_then(Result::ok).filter(is_taken);
+        let written = self.stored.clone().and_then(Result::ok).filter(is_taken);
         let kept = self.hosts.iter().filter_map(|host| Descriptor::parse(host.descriptor.as_ref()?).ok());
         written.into_iter().chain(kept).max_by_key(|it| it.version)
     }
@@ -114,14 +121,14 @@ impl Overview {
     pub fn pending(&self, schema: Option<&Schema>) -> Vec<String> {
         let mut lines = Vec::from_iter(self.unreadable.iter().map(|why| format!("a status can't be read: {why}")));
         lines.extend(self.troubles.iter().filter(|it| it.kind != TroubleKind::SetAside).map(Trouble::to_string));
-        match &self.written {
+        match &self.stored {
             None => lines.push("there is no descriptor in the store".into()),
             Some(Err(why)) => lines.push(format!("the descriptor in the store is invalid: {why}")),
             Some(Ok(_)) => lines.extend(self.refusals().flat_map(|(host, reason)| {
                 reason.split('\n').map(move |line| format!("host {host} has refused the descriptor: {line}"))
             })),
         }
-        match (self.descriptor(), schema) {
+        match (self.current_descriptor(), schema) {
             _ if self.hosts.is_empty() => lines.push("no host is running".into()),
             (None, _) => {}
             (Some(_), None) => lines.push("the schema of the hosts is not in the store".into()),

@@ -16,15 +16,15 @@ const UNLISTED_BUILDS: &str = "for a rolling change, add this to the descriptor"
 /// What a change would do to each subsystem and each state. `Display` writes it for people.
 ///
 /// `Host::plan` makes one for a new descriptor. For a new build, store the [`Schema`] of the
-/// running one, and call [`Plan::new`].
+/// running one, and call [`Plan::between`].
 ///
 /// ```
-/// # use quorate_grid::{Builder, deployment::{Descriptor, OnDeath, Plan, SubsystemChange}};
+/// # use quorate_grid::{Builder, Descriptor, deployment::{OnDeath, Plan, SubsystemChange}};
 /// # let system = Builder::new("sink");
 /// # system.input::<u32>("in").crosses().discard();
 /// # let system = system.build()?;
 /// let (current, new) = (Descriptor::new(1, "a", OnDeath::Wait), Descriptor::new(2, "b", OnDeath::Wait));
-/// let plan = Plan::new((system.schema(), Some(&current)), (system.schema(), &new))?;
+/// let plan = Plan::between((system.schema(), Some(&current)), (system.schema(), &new))?;
 /// assert_eq!(plan.subsystems["/"], SubsystemChange::Moves { from: "a".into(), to: "b".into() });
 /// println!("{plan}");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -123,7 +123,7 @@ impl Plan {
     ///
     /// # Errors
     /// If the new descriptor does not fit the new schema, or it would replace a running one without a higher version.
-    pub fn new(current: (&Schema, Option<&Descriptor>), new: (&Schema, &Descriptor)) -> Result<Self, PlanError> {
+    pub fn between(current: (&Schema, Option<&Descriptor>), new: (&Schema, &Descriptor)) -> Result<Self, PlanError> {
         let layouts = (Layout::new(current.0), Layout::new(new.0));
         let (current, new) = (current.1.map(|descriptor| (&layouts.0, descriptor)), (&layouts.1, new.1));
         check(new.0, new.1).map_err(PlanError)?;

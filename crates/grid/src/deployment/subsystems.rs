@@ -85,7 +85,7 @@ impl Overview {
     }
 
     fn wanted(&self, schema: &Schema) -> BTreeMap<String, Subsystem> {
-        let (layout, descriptor, mut all) = (Layout::new(schema), self.descriptor(), BTreeMap::new());
+        let (layout, descriptor, mut all) = (Layout::new(schema), self.current_descriptor(), BTreeMap::new());
         for path in layout.paths() {
             all.insert(path.to_owned(), Subsystem::default());
             for (name, host) in descriptor.iter().flat_map(|it| it.instances_of(path)) {

@@ -34,7 +34,7 @@ impl Descriptor {
     /// Reads HCL, or JSON if the text begins with `{`. `Display` writes HCL that gives the same descriptor.
     ///
     /// ```
-    /// # use quorate_grid::deployment::Descriptor;
+    /// # use quorate_grid::Descriptor;
     /// let descriptor = Descriptor::parse(r#"
     ///     version        = 2
     ///     snapshot_every = "1s"        # Optional. A whole number of ms, s, m or h.
@@ -61,7 +61,7 @@ impl Descriptor {
     ///
     /// # Errors
     /// For a key that is unknown, repeated or missing, and for a bad value. Whether the descriptor fits a system is
-    /// checked when it is [planned](super::Plan::new) or applied.
+    /// checked when it is [planned](super::Plan::between) or applied.
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         let items = quorate_hcl::parse_syntax(text).map_err(|error| error_at(error.line, error.problem))?;
         let (blocks, others): (Vec<_>, Vec<_>) = items.iter().partition(|item| item.key.name == "place");
@@ -69,14 +69,15 @@ impl Descriptor {
             others,
             ["version", "snapshot_every", "spares", "builds", "on_poison", "on_divergence", "discard", "place"],
         )?;
-        #[expect(deprecated, reason = "the policies are added below")]
-        let mut descriptor = Self {
+        // Hosts of the first release write later settings among the spares.
+        #[allow(deprecated, reason = "it takes those apart")]
+        let mut descriptor = Self::from(super::legacy::Descriptor {
             version: read_version(version.ok_or_else(|| error_at(1, "`version` is missing"))?)?,
             snapshot_every_ms: every.map(read_milliseconds).transpose()?,
             spares: spares.map(|it| read_list(it, "spares", read_host)).transpose()?.unwrap_or_default(),
             builds: builds.map(|it| read_list(it, "builds", read_build)).transpose()?.unwrap_or_default(),
             places: read_places(&blocks)?,
-        };
+        });
         if let Some(node) = on_poison {
             let rule = "`on_poison` must be \"stop\" or \"set_aside\"";
             descriptor = descriptor.on_poison(read_word(node, &ON_POISON, rule)?);
@@ -215,8 +216,8 @@ fn word_for<T: PartialEq>(meaning: T, words: &[(&'static str, T)]) -> &'static s
 /// A line for each policy that differs.
 pub(super) fn policy_changes(current: &Descriptor, new: &Descriptor) -> Vec<String> {
     let policies = [
-        ("on_poison", [current, new].map(|it| word_for(it.poison_policy(), &ON_POISON))),
-        ("on_divergence", [current, new].map(|it| word_for(it.divergence_policy(), &ON_DIVERGENCE))),
+        ("on_poison", [current, new].map(|it| word_for(it.on_poison, &ON_POISON))),
+        ("on_divergence", [current, new].map(|it| word_for(it.on_divergence, &ON_DIVERGENCE))),
     ];
     let changed = policies.into_iter().filter(|(_, [from, to])| from != to);
     changed.map(|(key, [from, to])| format!("{key} changes from {from:?} to {to:?}")).collect()
@@ -236,17 +237,17 @@ impl fmt::Display for Descriptor {
             let (unit, ms) = UNITS.into_iter().find(|(_, ms)| every >= *ms && every % ms == 0).unwrap_or(("ms", 1));
             writeln!(f, "snapshot_every = \"{}{unit}\"", every / ms)?;
         }
-        if self.spare_hosts().next().is_some() {
-            writeln!(f, "spares = {}", list(self.spare_hosts()))?;
+        if !self.spares.is_empty() {
+            writeln!(f, "spares = {}", list(&self.spares))?;
         }
-        if self.poison_policy() != OnPoison::default() {
-            writeln!(f, "on_poison = \"{}\"", word_for(self.poison_policy(), &ON_POISON))?;
+        if self.on_poison != OnPoison::default() {
+            writeln!(f, "on_poison = \"{}\"", word_for(self.on_poison, &ON_POISON))?;
         }
-        if self.divergence_policy() != OnDivergence::default() {
-            writeln!(f, "on_divergence = \"{}\"", word_for(self.divergence_policy(), &ON_DIVERGENCE))?;
+        if self.on_divergence != OnDivergence::default() {
+            writeln!(f, "on_divergence = \"{}\"", word_for(self.on_divergence, &ON_DIVERGENCE))?;
         }
-        if self.discarded().next().is_some() {
-            writeln!(f, "discard = {}", list(self.discarded()))?;
+        if !self.discard.is_empty() {
+            writeln!(f, "discard = {}", list(&self.discard))?;
         }
         if !self.builds.is_empty() {
             writeln!(f, "builds = {}", list(&self.builds))?;

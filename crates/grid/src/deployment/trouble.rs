@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 #[non_exhaustive]
 pub struct Trouble {
-    /// The [name of the instance](super::Descriptor::instances).
+    /// The [name of the instance](crate::Descriptor::instances).
     pub subsystem: String,
     /// What sort of trouble it is.
     pub kind: TroubleKind,

@@ -9,7 +9,8 @@ use quorate_actor::persistence::{Journal, PersistenceError};
 use super::image::Image;
 use super::restore::{Outcome, restore};
 use super::snapshots::Snapshots;
-use crate::deployment::{Descriptor, Layout, check};
+use crate::Descriptor;
+use crate::deployment::{Layout, check};
 use crate::system::StaticSystem;
 
 /// What a build would do with each stored state. `Display` writes a line for each.

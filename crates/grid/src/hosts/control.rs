@@ -21,7 +21,8 @@ use super::messages::{Generation, Held, Introduction, Order, Orders, Phase, Regi
 use super::orders::Situation;
 use super::post::{Letter, Post, ticks};
 use super::worker::{Fate, Worker};
-use crate::deployment::{BuildId, Descriptor, subsystem_of};
+use crate::Descriptor;
+use crate::deployment::{BuildId, subsystem_of};
 
 /// How long a host that was never seen is waited for, before its subsystems are started elsewhere.
 const START_PATIENCE: Duration = Duration::from_secs(10);

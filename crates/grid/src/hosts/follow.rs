@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use tracing::{error, info};
 
 use super::host::Host;
-use crate::deployment::Descriptor;
+use crate::Descriptor;
 
 /// The pause between two reads of the file.
 const READ_EVERY: Duration = Duration::from_millis(250);

@@ -5,9 +5,10 @@ use std::sync::{Arc, LazyLock};
 use super::image::Image;
 use super::messages::{Body, Data, Frame, Generation, Open, Progress, Route, Routers, SessionId};
 use super::part::Part;
+use crate::Descriptor;
 use crate::build::Builder;
 use crate::codec::from_message_pack;
-use crate::deployment::{BuildId, Descriptor, Discards, Layout, OnDeath, Plan, Spread, instance_name};
+use crate::deployment::{BuildId, Discards, Layout, OnDeath, Plan, Spread, instance_name};
 use crate::picture::{Counters, Picture};
 use crate::schema::Schema;
 use crate::system::StaticSystem;
@@ -70,8 +71,8 @@ fn check_schema(schema: &Schema) {
 /// Plans the change to this deployment, and away from it.
 fn plan(schema: &Schema, descriptor: &Descriptor) {
     let [earlier, later] = [1, u64::MAX].map(|version| Descriptor::new(version, "a", OnDeath::Wait));
-    let to = Plan::new((SYSTEM.schema(), Some(&earlier)), (schema, descriptor));
-    let away = Plan::new((schema, Some(descriptor)), (SYSTEM.schema(), &later));
+    let to = Plan::between((SYSTEM.schema(), Some(&earlier)), (schema, descriptor));
+    let away = Plan::between((schema, Some(descriptor)), (SYSTEM.schema(), &later));
     to.iter().chain(&away).for_each(|plan| drop(plan.to_string()));
 }
 

@@ -10,7 +10,8 @@ use tokio::time::{Instant, sleep};
 
 use super::messages::{Introduction, ToHost};
 use super::post::{Post, TICK};
-use crate::deployment::{BuildId, Descriptor, Layout, check, first_difference, obstacles};
+use crate::Descriptor;
+use crate::deployment::{BuildId, Layout, check, first_difference, obstacles};
 
 /// A host of a different build, and why this one can't work with it.
 pub(super) struct Refusal {

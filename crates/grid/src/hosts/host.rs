@@ -18,7 +18,8 @@ use super::handshake::{Refusal, hosts_in, kind, meet_other_builds};
 use super::messages::{FEEDERS, Frame, GATEWAY, Generation, Registration, Route};
 use super::post::{FRAMES, Guidance, HOST, Post};
 use super::{gateway, readings};
-use crate::deployment::{Descriptor, OnPoison, Plan, Trouble, check, check_marks};
+use crate::Descriptor;
+use crate::deployment::{OnPoison, Plan, Trouble, check, check_marks};
 use crate::flow::{Failed, FlowError, Inlet, Outlet};
 use crate::picture::{Counters, Gauges};
 use crate::system::StaticSystem;
@@ -142,24 +143,26 @@ impl Host {
     ///
     /// # Errors
     /// If it does not fit the system, or this host has a different one whose version is at least as high.
-    pub async fn apply(&self, descriptor: Descriptor) -> Result<(), HostError> {
+    pub async fn apply(&self, descriptor: impl Into<Descriptor>) -> Result<(), HostError> {
+        let descriptor = descriptor.into();
         self.check(&descriptor)?;
         drop(self.commands.send(Command::Apply(descriptor.clone())).await);
         self.until(|me| me.descriptor.as_ref().is_some_and(|it| it.version >= descriptor.version)).await;
-        match self.descriptor().filter(|current| *current != descriptor) {
+        match self.current_descriptor().filter(|current| *current != descriptor) {
             Some(it) => Err(HostError::Descriptor(format!("its version must be higher than {}", it.version))),
             None => Ok(()),
         }
     }
 
-    /// Says what [`apply`](Self::apply) would do, and changes nothing. For a new build, use [`Plan::new`].
+    /// Says what [`apply`](Self::apply) would do, and changes nothing. For a new build, use [`Plan::between`].
     ///
     /// # Errors
     /// If `apply` would refuse it now.
-    pub fn plan(&self, descriptor: &Descriptor) -> Result<Plan, HostError> {
+    pub fn plan(&self, descriptor: impl Into<Descriptor>) -> Result<Plan, HostError> {
+        let descriptor = &descriptor.into();
         self.check(descriptor)?;
-        let (schema, current) = (self.post.layout.schema(), self.descriptor());
-        Plan::new((schema, current.as_ref()), (schema, descriptor)).map_err(|error| HostError::Descriptor(error.0))
+        let (schema, current) = (self.post.layout.schema(), self.current_descriptor());
+        Plan::between((schema, current.as_ref()), (schema, descriptor)).map_err(|error| HostError::Descriptor(error.0))
     }
 
     fn check(&self, descriptor: &Descriptor) -> Result<(), HostError> {
@@ -167,12 +170,12 @@ impl Host {
         if descriptor.snapshot_every_ms.is_some() && self.post.journal.is_none() {
             return Err(HostError::Descriptor("it asks for snapshots, but this host has no journal".into()));
         }
-        if descriptor.poison_policy() == OnPoison::SetAside && cfg!(panic = "abort") {
+        if descriptor.on_poison == OnPoison::SetAside && cfg!(panic = "abort") {
             return Err(HostError::Descriptor("it sets signals aside, but this program aborts on a panic".into()));
         }
         let view = self.membership.view();
         let is_mixed = hosts_in(&view, &self.post.layout.schema().name).any(|(_, build)| build != self.post.build);
-        if let Some(path) = self.descriptor().filter(|_| is_mixed).and_then(|it| descriptor.newly_spread(&it)) {
+        if let Some(path) = self.current_descriptor().filter(|_| is_mixed).and_then(|it| descriptor.newly_spread(&it)) {
             let problem = "it can't get its second instance while hosts of different builds run";
             return Err(HostError::Descriptor(format!("{path}: {problem}")));
         }
@@ -205,7 +208,7 @@ impl Host {
     }
 
     /// The newest descriptor that it has.
-    pub fn descriptor(&self) -> Option<Descriptor> {
+    pub fn current_descriptor(&self) -> Option<Descriptor> {
         self.registration.borrow().descriptor.clone()
     }
 

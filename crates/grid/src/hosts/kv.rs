@@ -19,7 +19,8 @@ use tracing::{error, info, warn};
 
 use super::host::{Host, HostBuilder, HostError};
 use super::messages;
-use crate::deployment::{Descriptor, Keys, Phase, Refusal, Status};
+use crate::Descriptor;
+use crate::deployment::{Keys, Phase, Refusal, Status};
 use crate::picture::Counters;
 
 /// The pause between two reports, and after a failed read. Each report that differs is a write through Raft.

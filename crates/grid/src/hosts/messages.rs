@@ -8,7 +8,8 @@ use quorate_actor::remote::Protocol;
 use serde::{Deserialize, Serialize};
 
 use super::digest::Digest;
-use crate::deployment::{BuildId, Descriptor, Trouble};
+use crate::Descriptor;
+use crate::deployment::{BuildId, Trouble};
 use crate::schema::Schema;
 
 /// In place of a subsystem's path: the process that has opened the deployment.

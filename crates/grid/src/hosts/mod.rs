@@ -2,15 +2,15 @@
 //!
 //! Every host holds the whole [`StaticSystem`](crate::StaticSystem). A system whose inputs and outputs are marked with
 //! [`crosses`](crate::Contact::crosses) is a *subsystem*: it runs on its own, with all systems in it that are not. The
-//! outermost system must be one. A [`Descriptor`] says which host runs which, and one process [opens](Host::open) the
+//! outermost system must be one. A [`Descriptor`](crate::Descriptor) says which host runs which, and one process [opens](Host::open) the
 //! deployment to send signals. The outputs are those of the [reference runner](crate::Runner), in the same order. For
 //! several senders, or one that may die, use [feeders](Host::feeder).
 //!
 //! ```
 //! use quorate_actor::cluster::providers::Test;
 //! use quorate_actor::{System, remote::Remote};
-//! use quorate_grid::Builder;
-//! use quorate_grid::hosts::{Descriptor, Host, OnDeath};
+//! use quorate_grid::hosts::{Host, OnDeath};
+//! use quorate_grid::{Builder, Descriptor};
 //!
 //! # #[tokio::main(flavor = "current_thread")] async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let system = Builder::new("sums");
@@ -42,15 +42,15 @@
 //! # Ok(()) }
 //! ```
 //!
-//! A descriptor can also be a [text](Descriptor::parse), in a file that a host [follows](Host::follow_file). A [`Plan`]
+//! A descriptor can also be a [text](crate::Descriptor::parse), in a file that a host [follows](Host::follow_file). A [`Plan`]
 //! says what a change would do, and [`Host::counters`] what the subsystems are doing. Each subsystem works in a
 //! `tracing` span named `subsystem`, at the level `INFO`, which has its `path`.
 //!
 //! With the feature `consul`, hosts run in a Quorate cluster: `Host::follow_kv` takes the descriptor from a key, and
 //! reports to `quorate grid`. `docs/operating/grid.md` describes that, and which journal is for what.
 //!
-//! A subsystem with states can be [partitioned by key](crate::Contact::partition) over [hosts](Descriptor::partition).
-//! A subsystem without states can have [several instances](Descriptor::instances). Hosts of different builds refuse
+//! A subsystem with states can be [partitioned by key](crate::Contact::partition) over [hosts](crate::Descriptor::partition).
+//! A subsystem without states can have [several instances](crate::Descriptor::instances). Hosts of different builds refuse
 //! each other, except in a [rolling change](crate::deployment::Rollout::Rolling).
 //!
 //! # What is promised
@@ -122,4 +122,6 @@ pub use self::restore::Outcome;
 #[cfg(feature = "sabotage")]
 #[doc(hidden)]
 pub use self::sabotage::Sabotage;
-pub use crate::deployment::{BuildId, Descriptor, OnDeath, OnDivergence, OnPoison, Plan, Spread, Trouble, TroubleKind};
+#[allow(deprecated, reason = "programs use it")]
+pub use crate::deployment::Descriptor;
+pub use crate::deployment::{BuildId, OnDeath, OnDivergence, OnPoison, Plan, Spread, Trouble, TroubleKind};

@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::messages::{Generation, Held, Order, Orders, Phase, Registration, Route};
-use crate::deployment::{BuildId, Descriptor, OnDeath, subsystem_of};
+use crate::Descriptor;
+use crate::deployment::{BuildId, OnDeath, subsystem_of};
 
 pub(super) struct Situation<'a> {
     pub(super) coordinator: &'a Registration,

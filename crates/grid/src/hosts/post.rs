@@ -15,8 +15,9 @@ use super::demand::Demand;
 use super::messages::{Frame, Generation, Held, Route, Routers, ToHost};
 use super::readings::Reading;
 use super::troubles::Troubles;
+use crate::Descriptor;
 use crate::connect::Lags;
-use crate::deployment::{BuildId, Descriptor, Layout};
+use crate::deployment::{BuildId, Layout};
 use crate::lock;
 use crate::system::StaticSystem;
 

@@ -3,9 +3,9 @@
 use std::iter::repeat_n;
 use std::time::Duration;
 
-use quorate_grid::hosts::{Descriptor, OnDeath, OnPoison};
+use quorate_grid::hosts::{OnDeath, OnPoison};
 use quorate_grid::time::{END, Timed, Windows};
-use quorate_grid::{Builder, KeyHash, Limits, Runner, Signals, StaticSystem};
+use quorate_grid::{Builder, Descriptor, KeyHash, Limits, Runner, Signals, StaticSystem};
 
 use crate::hosts::{add, around};
 use crate::machines::{Machines, in_time, pass};

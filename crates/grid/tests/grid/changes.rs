@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate_grid::hosts::{BuildId, Descriptor, OnDeath, Spread};
-use quorate_grid::{Builder, Contact, Signals, StaticSystem, Value};
+use quorate_grid::hosts::{BuildId, OnDeath, Spread};
+use quorate_grid::{Builder, Contact, Descriptor, Signals, StaticSystem, Value};
 
 use crate::hosts::{add, around};
 use crate::machines::{Machines, in_time, pass};
@@ -101,7 +101,7 @@ async fn all_hosts_change_their_build_under_load() {
     let first = first.place("/plain", "d", OnDeath::Wait);
     machines.apply(first.clone()).await;
     let builds = [&old, &new].map(|it| BuildId::of(it.schema()));
-    machines.apply(Descriptor { version: 2, ..first }.place("/scaled", "d", OnDeath::Wait).allow_builds(builds)).await;
+    machines.apply(first.with_version(2).place("/scaled", "d", OnDeath::Wait).allow_builds(builds)).await;
 
     let ((inlet, outlet), is_rolling) = (machines.host("a").open(), Cell::new(true));
     let send = async {

@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_grid::deployment::{BuildId, Descriptor, OnDeath, OnPoison, Plan, Spread};
+use quorate_grid::deployment::{BuildId, OnDeath, OnPoison, Plan, Spread};
 use quorate_grid::schema::Schema;
-use quorate_grid::{Builder, Contact};
+use quorate_grid::{Builder, Contact, Descriptor};
+use serde_json::json;
 
 quorate_transcript::transcripts!(play: descriptor, plan);
 
@@ -26,7 +27,7 @@ fn play(path: &Path) {
                 if words.starts_with("rolling") {
                     descriptor.builds = [&current.0, &schema].map(BuildId::of).into();
                 }
-                let plan = Plan::new((&current.0, current.1.as_ref()), (&schema, &descriptor));
+                let plan = Plan::between((&current.0, current.1.as_ref()), (&schema, &descriptor));
                 plan.map_or_else(|error| error.to_string(), |plan| plan.to_string())
             }
             _ => panic!("unknown command {verb}"),
@@ -84,18 +85,20 @@ fn any_descriptor_is_read_as_it_was_written() {
         let mut name = || String::from_iter((0..rng.usize(..8)).map(|_| letters[rng.usize(..letters.len())]));
         let descriptor = Descriptor::new(number, &name(), OnDeath::Wait).place(&name(), &name(), OnDeath::Move);
         let descriptor = descriptor.instances(&name(), [name(), name()], Spread::Key, OnDeath::Move);
-        written(&descriptor.spare(&name()).spare(&name()).snapshots(Duration::from_millis(number)));
+        written(&descriptor.spare(&name()).spare(&name()).discard(&name()).snapshots(Duration::from_millis(number)));
     }
 }
 
 #[test]
-fn a_policy_is_never_taken_for_a_host_or_changed_unnoticed() {
-    let (schema, entry) = (build(""), "$on_poison=set_aside");
-    let current = Descriptor::new(1, "a", OnDeath::Wait).on_poison(OnPoison::SetAside);
-    assert!(!current.names(entry));
-    let current = current.spare("b").with_spares(["c"]);
-    assert!(current.spare_hosts().eq(["c"]) && current.poison_policy() == OnPoison::SetAside);
-    let plan = |host| Plan::new((&schema, Some(&current)), (&schema, &Descriptor::new(2, host, OnDeath::Wait)));
-    assert!(plan(entry).unwrap_err().to_string().contains("is a setting, not a host"));
-    assert!(plan("a").unwrap().to_string().contains("on_poison changes from \"set_aside\" to \"stop\""));
+fn hosts_of_earlier_releases_pass_all_settings_on() {
+    let descriptor = Descriptor::new(1, "a", OnDeath::Wait).spare("b").on_poison(OnPoison::SetAside).discard("/old");
+    assert!(descriptor.spares.iter().eq(["b"]));
+    let mut sent = serde_json::to_value(&descriptor).unwrap();
+    assert_eq!(sent["spares"], json!(["$on_poison=set_aside", "$on_restore_discard=/old", "b"]));
+    assert_eq!(serde_json::from_value::<Descriptor>(sent.clone()).unwrap(), descriptor);
+
+    sent["spares"] = json!(["$on_later=yes"]);
+    let later = serde_json::from_value::<Descriptor>(sent.clone()).unwrap();
+    assert!(later.spares.is_empty());
+    assert_eq!(serde_json::to_value(later).unwrap(), sent);
 }

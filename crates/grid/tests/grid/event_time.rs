@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_grid::actors::Actors;
-use quorate_grid::hosts::{Descriptor, OnDeath, Spread};
+use quorate_grid::hosts::{OnDeath, Spread};
 use quorate_grid::time::Timed::{Event, Idle, Watermark};
 use quorate_grid::time::{Clock, Context, END, Progress, Reason, Rejected, Time, Timed, Window, Windows};
-use quorate_grid::{Builder, Contact, KeyHash, ParallelRunner, Runner, Signals, StaticSystem, Value};
+use quorate_grid::{Builder, Contact, Descriptor, KeyHash, ParallelRunner, Runner, Signals, StaticSystem, Value};
 
 use crate::machines::{Machines, in_time, pass};
 

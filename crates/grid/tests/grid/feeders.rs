@@ -7,8 +7,8 @@ use futures_util::FutureExt as _;
 use quorate_actor::Epoch;
 use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, MemoryJournal, Opened};
 use quorate_grid::flow::{ErrorKind, FlowError};
-use quorate_grid::hosts::{Deliveries, Descriptor, Feeder, OnDeath, OnPoison};
-use quorate_grid::{Builder, Signals, StaticSystem, Value};
+use quorate_grid::hosts::{Deliveries, Feeder, OnDeath, OnPoison};
+use quorate_grid::{Builder, Descriptor, Signals, StaticSystem, Value};
 
 use crate::hosts::{add, around};
 use crate::machines::{Machines, in_time, pass};

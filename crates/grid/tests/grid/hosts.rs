@@ -10,8 +10,8 @@ use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::persistence::MemoryJournal;
 use quorate_actor::remote::Remote;
-use quorate_grid::hosts::{Descriptor, Host, HostBuilder, HostError, OnDeath};
-use quorate_grid::{Builder, Contact, Signals, StaticSystem, Value};
+use quorate_grid::hosts::{Host, HostBuilder, HostError, OnDeath};
+use quorate_grid::{Builder, Contact, Descriptor, Signals, StaticSystem, Value};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -75,7 +75,9 @@ impl Deployment {
             let builder = journal.into_iter().fold(builder, |builder, journal| builder.journal(journal.clone()));
             hosts.push((builder.start(&remote, provider.clone()).await.unwrap(), remote));
         }
-        hosts[0].0.apply(Descriptor { snapshot_every_ms: journal.map(|_| 1), ..apart(1) }).await.unwrap();
+        let mut descriptor = apart(1);
+        descriptor.snapshot_every_ms = journal.map(|_| 1);
+        hosts[0].0.apply(descriptor).await.unwrap();
         Self { system, hosts }
     }
 
@@ -156,7 +158,7 @@ async fn a_descriptor_that_does_not_fit_changes_nothing() {
     ] {
         let error = host.apply(descriptor).await.unwrap_err();
         assert_eq!(error.to_string(), format!("the descriptor can't be applied:\n{reason}"));
-        assert_eq!(host.descriptor(), Some(apart(1)));
+        assert_eq!(host.current_descriptor(), Some(apart(1)));
     }
 }
 

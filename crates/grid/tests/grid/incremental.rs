@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use quorate_actor::Epoch;
 use quorate_actor::persistence::{Journal, PersistenceError};
-use quorate_grid::hosts::{Descriptor, OnDeath, check_stored};
-use quorate_grid::{Builder, Runner, Signals, State, StateMap, StaticSystem};
+use quorate_grid::hosts::{OnDeath, check_stored};
+use quorate_grid::{Builder, Descriptor, Runner, Signals, State, StateMap, StaticSystem};
 
 use crate::hosts::around;
 use crate::machines::{Machines, in_time, pass};

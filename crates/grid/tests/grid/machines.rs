@@ -12,8 +12,8 @@ use quorate_actor::persistence::{Journal, MemoryJournal};
 use quorate_actor::remote::Remote;
 use quorate_actor_sim::network::{Damage, Wires, node_of};
 use quorate_actor_sim::scheduler::Scheduler;
-use quorate_grid::StaticSystem;
-use quorate_grid::hosts::{Descriptor, Host};
+use quorate_grid::hosts::Host;
+use quorate_grid::{Descriptor, StaticSystem};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use tracing::{Instrument, info, info_span};
@@ -78,7 +78,8 @@ impl Machines {
     }
 
     /// Applies it on `a`.
-    pub(crate) async fn apply(&self, descriptor: Descriptor) {
+    pub(crate) async fn apply(&self, descriptor: impl Into<Descriptor>) {
+        let descriptor = descriptor.into();
         info!(?descriptor, "the operator applies");
         self.host("a").apply(descriptor).await.unwrap();
     }

@@ -8,8 +8,8 @@ use quorate_actor::Epoch;
 use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, MemoryJournal, Opened};
 use quorate_grid::deployment::{Trouble, TroubleKind};
 use quorate_grid::flow::{Inlet, Outlet};
-use quorate_grid::hosts::{Descriptor, OnDeath};
-use quorate_grid::{Contact, Runner, Signals, StaticSystem};
+use quorate_grid::hosts::OnDeath;
+use quorate_grid::{Contact, Descriptor, Runner, Signals, StaticSystem};
 use serde::{Deserialize, Serialize};
 
 use crate::hosts::{add, around};

@@ -12,9 +12,9 @@ use quorate_actor::persistence::{Journal as _, MemoryJournal};
 use quorate_actor::remote::Remote;
 use quorate_grid::actors::Actors;
 use quorate_grid::deployment::{BuildId, Plan, Rollout, SubsystemChange};
-use quorate_grid::hosts::{Descriptor, Host, HostError, OnDeath};
+use quorate_grid::hosts::{Host, HostError, OnDeath};
 use quorate_grid::picture::Counters;
-use quorate_grid::{Builder, Port, Runner, Signals, StaticSystem};
+use quorate_grid::{Builder, Descriptor, Port, Runner, Signals, StaticSystem};
 use tokio::time::{sleep, timeout};
 use tracing::instrument::WithSubscriber as _;
 
@@ -76,7 +76,7 @@ async fn a_host_plans_what_it_would_apply() {
     for refused in [stale, needs_journal, Descriptor::new(2, "a", OnDeath::Restore)] {
         assert_eq!(host.plan(&refused).unwrap_err().to_string(), host.apply(refused).await.unwrap_err().to_string());
     }
-    assert_eq!(host.descriptor(), Some(first));
+    assert_eq!(host.current_descriptor(), Some(first));
 }
 
 #[tokio::test]
@@ -222,7 +222,8 @@ async fn slow_links_leave_their_thread_to_other_tasks() {
 #[test]
 fn a_plan_refuses_a_build_that_no_host_could_start() {
     let unmarked = around::<u64, _>(|input| input.read(input.builder().state("seen", 0_u64)));
-    let plan = Plan::new((around(add).schema(), None), (unmarked.schema(), &Descriptor::new(1, "a", OnDeath::Wait)));
+    let plan =
+        Plan::between((around(add).schema(), None), (unmarked.schema(), &Descriptor::new(1, "a", OnDeath::Wait)));
     assert!(plan.unwrap_err().to_string().ends_with("/inner/seen: this state must be marked with `portable`"));
 }
 
@@ -257,7 +258,7 @@ async fn a_followed_file_is_applied_and_a_bad_one_changes_nothing() {
         for (text, problem) in [("\nversoin = 2".into(), "line 2: unknown key"), (stale.to_string(), "higher than 1")] {
             fs::write(&path, text).unwrap();
             logged(problem).await;
-            assert_eq!(host.descriptor().as_ref(), Some(&first));
+            assert_eq!(host.current_descriptor().as_ref(), Some(&first));
         }
         fs::write(&path, second.to_string()).unwrap();
         logged("version=2").await;
@@ -266,5 +267,5 @@ async fn a_followed_file_is_applied_and_a_bad_one_changes_nothing() {
         never = host.follow_file(&path).with_subscriber(subscriber) => match never {},
         () = edit => fs::remove_file(&path).unwrap(),
     }
-    assert_eq!(host.descriptor(), Some(second));
+    assert_eq!(host.current_descriptor(), Some(second));
 }

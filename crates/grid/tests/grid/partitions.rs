@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use quorate_grid::deployment::{BuildId, Descriptor, OnDeath, Plan, Rollout, StateChange};
-use quorate_grid::{Builder, Contact, KeyHash, Runner, Signals, StaticSystem};
+use quorate_grid::deployment::{BuildId, OnDeath, Plan, Rollout, StateChange};
+use quorate_grid::{Builder, Contact, Descriptor, KeyHash, Runner, Signals, StaticSystem};
 
 use crate::machines::{Machines, NAMES, in_time, pass};
 
@@ -113,7 +113,7 @@ fn hosts_get_even_shares_and_groups_move_only_to_an_added_one() {
 #[test]
 fn a_plan_shows_the_groups_that_move_and_refuses_what_cannot_work() {
     let (three, four, current) = (counters(3), counters(4), over(1, &["a"]));
-    let plan = |new: &StaticSystem, to| Plan::new((three.schema(), Some(&current)), (new.schema(), &to));
+    let plan = |new: &StaticSystem, to| Plan::between((three.schema(), Some(&current)), (new.schema(), &to));
     let moves = "subsystem /count@0of3 moves from a to c\nsubsystem /count@1of3 stays on a\n\
                  subsystem /count@2of3 moves from a to b\n";
     let text = plan(&three, over(2, &["a", "b"]).place("/count@0of3", "c", OnDeath::Wait)).unwrap().to_string();

@@ -5,9 +5,9 @@ use std::time::Duration;
 use quorate_grid::actors::Actors;
 use quorate_grid::connect::files::{FileSink, FileSource, Line};
 use quorate_grid::connect::{Batch, Checkpoint, ConnectError, Pipeline, Sink, Source};
-use quorate_grid::hosts::{Descriptor, OnDeath};
+use quorate_grid::hosts::OnDeath;
 use quorate_grid::time::Progress;
-use quorate_grid::{Builder, Error, Signals, StaticSystem};
+use quorate_grid::{Builder, Descriptor, Error, Signals, StaticSystem};
 
 use crate::files::Directory;
 use crate::machines::{Machines, in_time};

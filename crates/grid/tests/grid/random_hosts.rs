@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_grid::flow::Inlet;
-use quorate_grid::hosts::{Descriptor, OnDeath, Spread};
+use quorate_grid::hosts::{OnDeath, Spread};
 use quorate_grid::schema::{KeyGroup, Schema};
-use quorate_grid::{Runner, Signals};
+use quorate_grid::{Descriptor, Runner, Signals};
 
 use crate::machines::{Machines, NAMES, in_time, pass};
 use crate::random::{Case, list, seeds};

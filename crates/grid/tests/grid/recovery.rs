@@ -12,8 +12,8 @@ use bytes::Bytes;
 use quorate_actor::Epoch;
 use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, Opened, PersistenceError};
 use quorate_grid::flow::{Inlet, Outlet};
-use quorate_grid::hosts::{Descriptor, OnDeath, Spread};
-use quorate_grid::{Builder, Contact, Runner, Signals, StaticSystem};
+use quorate_grid::hosts::{OnDeath, Spread};
+use quorate_grid::{Builder, Contact, Descriptor, Runner, Signals, StaticSystem};
 use serde::{Deserialize, Serialize, Serializer};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -249,7 +249,7 @@ async fn hosts_agree_on_one_of_two_descriptors_with_the_same_version() {
     let [a, b] = ["a", "b"].map(|name| machines.host(name));
     _ = tokio::join!(a.apply(plain(1, "a")), b.apply(plain(1, "b")));
     pass(SETTLE_MS).await;
-    assert_eq!(a.descriptor().unwrap(), b.descriptor().unwrap());
+    assert_eq!(a.current_descriptor().unwrap(), b.current_descriptor().unwrap());
 }
 
 /// Nothing wakes it for those answers: they have come before it makes their calls again.

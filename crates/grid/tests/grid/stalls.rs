@@ -7,8 +7,8 @@ use std::time::Duration;
 use quorate_grid::actors::Actors;
 use quorate_grid::deployment::{Overview, Phase, Stall, Status};
 use quorate_grid::flow::{ErrorKind, FlowError, Inlet, Outlet};
-use quorate_grid::hosts::{BuildId, Descriptor, OnDeath, OnDivergence, OnPoison, TroubleKind};
-use quorate_grid::{Builder, Contact, Signals, StaticSystem, Value};
+use quorate_grid::hosts::{BuildId, OnDeath, OnDivergence, OnPoison, TroubleKind};
+use quorate_grid::{Builder, Contact, Descriptor, Signals, StaticSystem, Value};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use tokio::time::timeout;
@@ -304,7 +304,7 @@ async fn the_status_names_a_poison_signal_until_a_descriptor_sets_it_aside() {
     let descriptor =
         Descriptor::parse(&format!("on_poison = \"set_aside\"\non_divergence = \"continue\"\n{}", saved(2))).unwrap();
     assert_eq!(Descriptor::parse(&descriptor.to_string()).as_ref(), Ok(&descriptor));
-    assert_eq!(descriptor.divergence_policy(), OnDivergence::Continue);
+    assert_eq!(descriptor.on_divergence, OnDivergence::Continue);
     flow.machines.apply(descriptor.on_divergence(OnDivergence::Stop)).await;
     assert_eq!(flow.signals(2).await.on::<u64>(flow.system.port("/out").unwrap()), [2]);
     flow.restart_b(counting()).await;

@@ -15,10 +15,10 @@ use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::SupportNode;
 use quorate_actor::persistence::RedbJournal;
 use quorate_actor::remote::Remote;
-use quorate_grid::deployment::{Descriptor, Keys, OnDeath, Overview, Phase, Refusal, Status};
+use quorate_grid::deployment::{Keys, OnDeath, Overview, Phase, Refusal, Status};
 use quorate_grid::hosts::Host;
 use quorate_grid::picture::{ContactCounters, Counters};
-use quorate_grid::{Builder, Signals, StateMap, StaticSystem};
+use quorate_grid::{Builder, Descriptor, Signals, StateMap, StaticSystem};
 use quorate_transcript::{fixtures, frozen};
 use serde_json::json;
 
@@ -86,11 +86,11 @@ fn a_refused_descriptor_is_not_the_current_one() {
         let (descriptor, refusal) = (Some(apart(2).to_string()), Some(Refusal::new(index, "no")));
         [Status { descriptor, refusal, ..host("a", 2, &[]) }]
     };
-    assert_eq!(overview(apart(9), &refusing(7)).descriptor(), Some(apart(2)));
+    assert_eq!(overview(apart(9), &refusing(7)).current_descriptor(), Some(apart(2)));
     assert_eq!(overview(apart(9), &refusing(7)).pending(None)[0], "host a has refused the descriptor: no");
-    assert_eq!(overview("nonsense", &refusing(7)).descriptor(), Some(apart(2)));
+    assert_eq!(overview("nonsense", &refusing(7)).current_descriptor(), Some(apart(2)));
     // This host has refused an earlier value of the key, and has yet to read the new one.
-    assert_eq!(overview(apart(3), &refusing(6)).descriptor(), Some(apart(3)));
+    assert_eq!(overview(apart(3), &refusing(6)).current_descriptor(), Some(apart(3)));
     assert_eq!(overview(apart(3), &refusing(6)).refusals().count(), 0);
 }
 

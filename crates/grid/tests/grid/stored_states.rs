@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_grid::hosts::{BuildId, CheckError, Descriptor, OnDeath, Trouble, TroubleKind, check_stored};
-use quorate_grid::{Builder, Contact, State, StaticSystem};
+use quorate_grid::hosts::{BuildId, CheckError, OnDeath, Trouble, TroubleKind, check_stored};
+use quorate_grid::{Builder, Contact, Descriptor, State, StaticSystem};
 use serde::{Deserialize, Serialize};
 
 use crate::machines::{Machines, in_time, pass};

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use quorate_grid::connect::{Batch, ConnectError, Pipeline, Source};
-use quorate_grid::hosts::{Descriptor, OnDeath};
-use quorate_grid::{Signals, StaticSystem};
+use quorate_grid::hosts::OnDeath;
+use quorate_grid::{Descriptor, Signals, StaticSystem};
 use serde::{Deserialize, Serialize};
 
 use self::model::{Any, values};

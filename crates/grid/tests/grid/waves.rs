@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_actor::cluster::providers::Test;
-use quorate_grid::hosts::{Descriptor, OnDeath, OnPoison, Spread};
-use quorate_grid::{Contact, KeyHash, Runner, Signals, StaticSystem};
+use quorate_grid::hosts::{OnDeath, OnPoison, Spread};
+use quorate_grid::{Contact, Descriptor, KeyHash, Runner, Signals, StaticSystem};
 use serde::{Deserialize, Serialize, Serializer, ser};
 
 use crate::hosts::{add, around};

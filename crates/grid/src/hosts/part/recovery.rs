@@ -64,8 +64,8 @@ impl Part {
     /// Takes the descriptor's policies, and the builds that hosts have.
     pub(in crate::hosts) fn follow(&mut self, guidance: &Guidance) {
         let Some(descriptor) = &guidance.descriptor else { return };
-        self.set_poison_policy(descriptor.poison_policy());
-        self.recovery.policy = descriptor.divergence_policy();
+        self.set_poison_policy(descriptor.on_poison);
+        self.recovery.policy = descriptor.on_divergence;
         self.recovery.author_hosts =
             match (self.recovery.author.filter(|it| descriptor.builds.contains(it)), &guidance.builds) {
                 (None, _) => AuthorHosts::Unlisted,

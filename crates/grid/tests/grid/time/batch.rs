@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use fastrand::Rng;
-use quorate_grid::hosts::{Descriptor, OnDeath};
+use quorate_grid::hosts::OnDeath;
 use quorate_grid::time::{Clock, Progress, Side, Time, Timed, Window, Windows, Within};
-use quorate_grid::{Builder, KeyHash, Runner, Signals, StaticSystem};
+use quorate_grid::{Builder, Descriptor, KeyHash, Runner, Signals, StaticSystem};
 use serde::{Deserialize, Serialize};
 
 use super::ms;

@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex};
 
 use quorate_grid::connect::{Batch, Checkpoint, ConnectError, Pipeline, Sink, Source};
-use quorate_grid::hosts::{Descriptor, OnDeath};
+use quorate_grid::hosts::OnDeath;
 use quorate_grid::time::{Clock, Time, Windows};
-use quorate_grid::{Builder, StaticSystem};
+use quorate_grid::{Builder, Descriptor, StaticSystem};
 
 use super::{MINUTE, NOW, SECOND, ms};
 use crate::machines::{Machines, in_time, pass};

@@ -3,10 +3,10 @@
 use quorate_grid::actors::Actors;
 use quorate_grid::connect::{Batch, ConnectError, Lag, Pipeline, Source};
 use quorate_grid::deployment::{Overview, Status};
-use quorate_grid::hosts::{Descriptor, OnDeath};
+use quorate_grid::hosts::OnDeath;
 use quorate_grid::picture::Gauges;
 use quorate_grid::time::{Clock, Time, Windows};
-use quorate_grid::{Builder, KeyHash, StaticSystem};
+use quorate_grid::{Builder, Descriptor, KeyHash, StaticSystem};
 
 use super::{MINUTE, NOW, SECOND, YEAR, ms};
 use crate::machines::{Machines, in_time, pass};

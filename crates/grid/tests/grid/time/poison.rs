@@ -1,9 +1,9 @@
 //! A panic for one key, on hosts that set signals aside.
 
-use quorate_grid::hosts::{Descriptor, OnDeath, OnPoison, Trouble, TroubleKind};
+use quorate_grid::hosts::{OnDeath, OnPoison, Trouble, TroubleKind};
 use quorate_grid::time::Timed::{Event, Watermark};
 use quorate_grid::time::{Timed, Windows};
-use quorate_grid::{Builder, Contact, Signals};
+use quorate_grid::{Builder, Contact, Descriptor, Signals};
 
 use super::ms;
 use crate::machines::{Machines, in_time, pass};

@@ -11,9 +11,9 @@ use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::SupportNode;
 use quorate_actor::persistence::RedbJournal;
 use quorate_actor::remote::Remote;
-use quorate_grid::hosts::{BuildId, Descriptor, Host, OnDeath};
+use quorate_grid::hosts::{BuildId, Host, OnDeath};
 use quorate_grid::time::{Clock, Progress, Time, Timed, Windows};
-use quorate_grid::{Builder, Runner, Signals, StaticSystem};
+use quorate_grid::{Builder, Descriptor, Runner, Signals, StaticSystem};
 use quorate_transcript::{fixtures, frozen};
 
 use super::{HOUR, NOW, YEAR, ms};

@@ -69,7 +69,7 @@ async fn show(flags: &GridShowFlags) -> Result<(), Failure> {
     let store = Store::open(&flags.grid.http, name).await?;
     let grid = if given.is_some() { store.read().await? } else { store.read_existing().await? };
     if format == "descriptor" {
-        let descriptor = grid.overview.descriptor();
+        let descriptor = grid.overview.current_descriptor();
         return say(&descriptor.ok_or_else(|| Failure::new(format!("grid {name} has no descriptor")))?.to_string());
     }
     if format == "prometheus" {

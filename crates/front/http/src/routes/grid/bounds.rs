@@ -7,7 +7,8 @@
 use std::collections::BTreeSet;
 
 use hyper::StatusCode;
-use quorate_grid::deployment::{Descriptor, Overview};
+use quorate_grid::Descriptor;
+use quorate_grid::deployment::Overview;
 use quorate_grid::schema::{Link, LinkKind, Schema};
 
 use crate::reply::Refused;

@@ -17,7 +17,7 @@ pub(super) fn summary(name: &str, grid: &Grid) -> Value {
     let (state, problems) = condition(grid, &grid.overview.subsystems(grid.schema.as_ref()));
     json!({
         "Name": name,
-        "Version": grid.overview.descriptor().map(|it| it.version),
+        "Version": grid.overview.current_descriptor().map(|it| it.version),
         "Hosts": grid.overview.hosts.len(),
         "State": state,
         "Problem": problems.first().map_or("", |problem| &problem[..problem.floor_char_boundary(PROBLEM_BYTES_MAX)]),
@@ -37,7 +37,7 @@ pub(super) fn detail(name: &str, grid: &Grid) -> Value {
     let edges = subsystems.iter().filter_map(|it| Some(json!({ "From": it.caller.as_ref()?, "To": it.name })));
     json!({
         "Name": name,
-        "Version": grid.overview.descriptor().map(|it| it.version),
+        "Version": grid.overview.current_descriptor().map(|it| it.version),
         "State": state,
         "Problems": problems,
         "Notices": grid.overview.notices(),

@@ -95,7 +95,7 @@ impl Stored {
     pub(super) fn parse(&self) -> Result<Grid, Refused> {
         let overview = overview(self.descriptor.as_deref(), &self.statuses)?;
         let schema = self.schema.as_deref().map(schema).transpose()?.flatten();
-        if let Some(descriptor) = overview.descriptor() {
+        if let Some(descriptor) = overview.current_descriptor() {
             bounds::check_descriptor(&descriptor)?;
             schema.iter().try_for_each(|schema| bounds::check_instances(schema, &descriptor))?;
         }

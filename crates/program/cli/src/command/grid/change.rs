@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_grid::deployment::{Descriptor, Keys, Plan, Rollout};
+use quorate_grid::Descriptor;
+use quorate_grid::deployment::{Keys, Plan, Rollout};
 use tokio::time::{sleep, timeout};
 
 use super::store::{Grid, Store, arguments, schema_in, text_in};
@@ -65,10 +66,10 @@ async fn until_in_place(store: &Store, descriptor: &Descriptor, time_limit: Dura
         let mut read = store.read().await;
         loop {
             read = match read {
-                Ok(grid) if grid.overview.written.as_ref().and_then(|it| it.as_ref().ok()) != Some(descriptor) => {
+                Ok(grid) if grid.overview.stored.as_ref().and_then(|it| it.as_ref().ok()) != Some(descriptor) => {
                     // With -stale, a server may not have the write yet.
                     pending = vec!["somebody else has changed the descriptor since".to_owned()];
-                    if grid.overview.descriptor().is_some_and(|it| it.version > descriptor.version) {
+                    if grid.overview.current_descriptor().is_some_and(|it| it.version > descriptor.version) {
                         return;
                     }
                     store.read_after(&grid).await

@@ -61,7 +61,11 @@ pub(super) fn summary(grid: &Grid) -> Vec<String> {
         false if grid.overview.is_stuck() => "stuck",
         false => "not in place",
     };
-    vec![or_dash(grid.overview.descriptor().map(|it| it.version)), grid.overview.hosts.len().to_string(), state.into()]
+    vec![
+        or_dash(grid.overview.current_descriptor().map(|it| it.version)),
+        grid.overview.hosts.len().to_string(),
+        state.into(),
+    ]
 }
 
 pub(super) fn status(grid: &Grid, detail: Detail) -> String {
@@ -87,7 +91,7 @@ pub(super) fn status(grid: &Grid, detail: Detail) -> String {
     if !notices.is_empty() {
         parts.push(format!("Notices:\n{}", indented(&notices)));
     }
-    parts.push(match grid.overview.descriptor() {
+    parts.push(match grid.overview.current_descriptor() {
         Some(descriptor) if pending.is_empty() => format!("Version {} is in place.", descriptor.version),
         _ if grid.overview.is_stuck() => format!("Stuck:\n{}", indented(&pending)),
         _ => format!("Not in place:\n{}", indented(&pending)),
