@@ -9,6 +9,8 @@ mod measure;
 mod nexmark;
 mod parallel;
 mod peers;
+#[cfg(feature = "hosts")]
+mod snapshots;
 
 fn main() {
     let cases: [(&str, fn()); _] = [
@@ -19,6 +21,8 @@ fn main() {
         ("nexmark", nexmark::run),
         #[cfg(feature = "hosts")]
         ("keyed", keyed::run),
+        #[cfg(feature = "hosts")]
+        ("snapshots", snapshots::run),
     ];
     let wanted: Vec<_> = std::env::args().skip(1).collect();
     #[cfg(feature = "hosts")]
