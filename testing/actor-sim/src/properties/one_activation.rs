@@ -1,9 +1,6 @@
 //! No two activations of one identity are alive at once. A frozen process can't stop its own, so they don't count until
 //! shortly after it has thawed.
 //!
-//! A member without a lease keeps its busy activations suspended for as long as no member that it knows has moved on. So
-//! if one has joined that it has never heard of, an activation may outlast its successor's start. It must begin no call.
-//!
 //! Support nodes have the two exceptions that their page lists: they have lost the newest view (see `lost_view`), or
 //! one of the two hosts has never heard of the other.
 
@@ -38,8 +35,6 @@ struct Overlap {
     pair: [Instance; 2],
     /// It began while the register may have led the two hosts apart.
     has_parted: bool,
-    /// A newcomer may have replaced the earlier one, which has begun no call since.
-    may_be_suspended: bool,
 }
 
 #[derive(Default)]
@@ -58,8 +53,7 @@ impl<'a> Watch<'a> {
     fn overlap(&self, time: Duration) -> Option<&Overlap> {
         let is_alive = |it: &Instance| self.alive.contains(it);
         let is_excused = |it: &Instance| self.excused_until.get(&it.process).is_some_and(|until| time <= *until);
-        let mut running = self.overlaps.iter().filter(|it| !it.may_be_suspended);
-        running.find(|it| it.pair.iter().all(is_alive) && !it.pair.iter().any(is_excused))
+        self.overlaps.iter().find(|it| it.pair.iter().all(is_alive) && !it.pair.iter().any(is_excused))
     }
 
     fn take_in(&mut self, time: Duration, event: &'a Event) {
@@ -71,13 +65,9 @@ impl<'a> Watch<'a> {
                 let overlap = |old: &Instance| Overlap {
                     pair: [*old, *new],
                     has_parted: self.lost.may_have_parted(old.process, new.process),
-                    may_be_suspended: self.has_missed_a_join(old.process, new.process),
                 };
                 self.overlaps.extend(Vec::from_iter(rivals.map(overlap)));
                 self.alive.push(*new);
-            }
-            Event::Began { by, .. } => {
-                self.overlaps.iter_mut().filter(|it| it.pair[0] == *by).for_each(|it| it.may_be_suspended = false);
             }
             Event::Deactivated(instance) => self.alive.retain(|other| other != instance),
             Event::Ended(process) => self.alive.retain(|other| other.process != *process),
@@ -86,11 +76,6 @@ impl<'a> Watch<'a> {
             Event::Saw { process, me, members, .. } => _ = self.views.insert(*process, (me, members)),
             _ => {}
         }
-    }
-
-    fn has_missed_a_join(&self, older: ProcessId, newer: ProcessId) -> bool {
-        let views = self.views.get(&older).zip(self.views.get(&newer));
-        views.is_some_and(|((_, known), (_, members))| members.iter().any(|id| !known.contains(id)))
     }
 
     fn are_strangers(&self, one: &Instance, other: &Instance) -> bool {
