@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use quorate_grid::connect::Source as _;
 use quorate_grid::connect::files::FileSource;
+use quorate_grid::connect::{ConnectError, Source as _};
 
 use crate::files::Directory;
 use crate::follower::Follower;
@@ -139,4 +139,41 @@ fn a_path_can_be_widened_but_not_narrowed() {
     assert_eq!(wide.drain().unwrap(), ["b"]);
     narrow.position = wide.position;
     assert!(narrow.step().unwrap_err().to_string().ends_with("b.log, which was read before; use a new feeder"));
+}
+
+#[test]
+fn a_busy_log_does_not_hide_the_loss_of_another() {
+    for (busy, lost) in [("a.log", "b.log"), ("b.log", "a.log")] {
+        let directory = Directory::new();
+        directory.write(busy, "first\n");
+        directory.write(lost, "truncated\n");
+        let mut follower = Follower::new(&directory, "*.log");
+        follower.drain().unwrap();
+        fs::write(directory.path(lost), "new\n").unwrap();
+        let outcome = (0..2).try_for_each(|_| {
+            directory.write(busy, "more\n");
+            follower.step().map(drop)
+        });
+        assert!(matches!(outcome, Err(ConnectError::Lost { .. })), "{outcome:?}");
+    }
+}
+
+#[test]
+fn the_last_archive_of_a_log_may_be_deleted_once_it_is_read() {
+    for restarts in [false, true] {
+        let directory = Directory::new();
+        directory.write("retired.log", "a\n");
+        let mut follower = Follower::new(&directory, "*.log");
+        follower.drain().unwrap();
+        directory.compress("retired.log", "retired.log.1.gz");
+        follower.drain().unwrap();
+        if restarts {
+            follower.stop();
+        }
+        directory.remove("retired.log.1.gz");
+        directory.write("web.log", "b\n");
+        assert_eq!(follower.drain().unwrap(), ["a", "b"]);
+        follower.stop();
+        assert_eq!(follower.drain().unwrap(), ["a", "b"]);
+    }
 }

@@ -326,3 +326,102 @@ fn random_rotations_give_each_line_once_or_a_loss() {
         }
     }
 }
+
+#[test]
+fn a_backup_is_not_read_when_its_original_moves_on() {
+    for (rotated, is_seen) in [("app.log.1", true), ("app.log.1", false), ("app.log.20250201", true)] {
+        for restarts in [false, true] {
+            let (directory, mut follower) = after_one_line();
+            let mut check = |lines: &[&str]| {
+                assert_eq!(follower.drain().unwrap(), lines, "{rotated} {is_seen} {restarts}");
+                if restarts {
+                    follower.stop();
+                }
+            };
+            directory.write("app.log.20250131", "a\n");
+            if is_seen {
+                check(&["a"]);
+            }
+            directory.write("app.log", "b\n");
+            directory.rename("app.log", rotated);
+            directory.write("app.log", "c\n");
+            check(&["a", "b", "c"]);
+            directory.compress(rotated, &format!("{rotated}.gz"));
+            check(&["a", "b", "c"]);
+            directory.compress("app.log.20250131", "app.log.20250131.gz");
+            check(&["a", "b", "c"]);
+        }
+    }
+}
+
+#[test]
+fn naming_the_rotated_files_later_repeats_nothing() {
+    let directory = Directory::new();
+    directory.append("app.log.Old", 1, "before the start\n");
+    directory.write("app.log", "first\n");
+    let mut follower = Follower::new(&directory, "app.log");
+    let days = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
+    for day in days {
+        if day != "Sun" {
+            follower.drain().unwrap();
+        }
+        directory.await_next_tick();
+        directory.rename("app.log", &format!("app.log.{day}"));
+        directory.write("app.log", format!("{day}\n"));
+    }
+    follower.expect_loss();
+    let (log, pattern) = (directory.path("app.log"), directory.path("app.log.???"));
+    follower.make = Box::new(move || FileSource::follow(&log).rotated_to(&pattern));
+    for _ in 0..2 {
+        follower.stop();
+        assert_eq!(follower.drain().unwrap(), [&["first"][..], &days[..]].concat());
+    }
+}
+
+#[test]
+fn an_archive_of_a_forgotten_file_is_not_read_again() {
+    let names: [fn(u64) -> String; 3] =
+        [|it| format!("app.log-20250131-{it}"), |it| format!("app.log.{it}"), |it| format!("app.log.{}", 99 - it)];
+    for (name, rotates) in names.iter().flat_map(|it| [(it, false), (it, true)]) {
+        let directory = Directory::new();
+        let mut follower = Follower::new(&directory, "app.log");
+        follower.drain().unwrap();
+        (10..50).for_each(|it| directory.append(&name(it), it, format!("{it}\n")));
+        directory.write("app.log", "50\n");
+        follower.drain().unwrap();
+        follower.stop();
+        follower.drain().unwrap();
+        follower.stop();
+        if rotates {
+            // An archive that is really new is read.
+            directory.rename("app.log", &name(50));
+            directory.write(&format!("{}.gz", name(51)), gzip("51\n"));
+            directory.write("app.log", "52\n");
+            follower.drain().unwrap();
+            directory.rename("app.log", &name(52));
+        }
+        directory.compress(&name(10), &format!("{}.gz", name(10)));
+        follower.expect_loss();
+        let log = directory.path("app.log");
+        follower.make = Box::new(move || FileSource::follow(&log).skip_lost());
+        follower.stop();
+        let written = Vec::from_iter((10..if rotates { 53 } else { 51 }).map(|it| it.to_string()));
+        assert_eq!(follower.drain().unwrap(), written);
+    }
+}
+
+#[test]
+fn a_long_backlog_keeps_its_order_through_a_restart_and_a_rotation() {
+    let directory = Directory::new();
+    let mut follower = Follower::new(&directory, "app.log");
+    follower.drain().unwrap();
+    follower.stop();
+    (10..30).for_each(|it| directory.append(&format!("app.log-202501{it}"), it, format!("{it}\n")));
+    directory.append("app.log", 30, "30\n");
+    follower.step().unwrap();
+    follower.stop();
+    directory.rename("app.log", "app.log-20250130");
+    directory.append("app.log-20250131", 31, "31\n");
+    directory.append("app.log", 32, "32\n");
+    assert_eq!(follower.drain().unwrap(), Vec::from_iter((10..33).map(|it| it.to_string())));
+}

@@ -30,7 +30,7 @@ pub(super) struct Logs {
     /// It never shrinks, because the clock knows them.
     partitions: u16,
     watch: Watch,
-    /// The log that reads first in the next batch.
+    /// The next batch starts with the log after this one.
     turn: usize,
     /// Whether the rotated files of a new log are from before the start.
     is_first_start: bool,
@@ -104,8 +104,11 @@ impl Logs {
             self.turn = (self.turn + 1) % self.logs.len();
             let partition = self.logs[self.turn].partition;
             let lines = match self.with_log(self.turn, Log::read) {
-                // The next read meets the error again.
-                Err(_) if !items.is_empty() => break,
+                Err(_) if !items.is_empty() => {
+                    // The next read starts with this log, and meets the error again.
+                    self.turn += self.logs.len() - 1;
+                    break;
+                }
                 lines => lines?,
             };
             caught_up[usize::from(partition)] = lines.is_none();

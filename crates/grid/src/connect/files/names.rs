@@ -50,6 +50,20 @@ pub(super) fn sortable_date(name: &str) -> Option<Vec<u64>> {
     date(name).filter(|(_, date, _)| runs(date).next().is_some_and(|it| it.len() > 2)).map(|(_, date, _)| numbers(date))
 }
 
+/// Whether `name` comes before `oldest` in a series that leads from there to `newest`. Counts can go up or down.
+pub(super) fn precedes(name: &str, oldest: &str, newest: &str) -> bool {
+    if let Some((own, oldest)) = sortable_date(name).zip(sortable_date(oldest)) {
+        return own < oldest;
+    }
+    let counts = |name: &str| (date(name).is_none() && !is_svlogd(name)).then(|| numbers(unpacked(name)));
+    let [Some(own), Some(oldest), Some(newest)] = [name, oldest, newest].map(counts) else { return false };
+    own != oldest && own.cmp(&oldest) == oldest.cmp(&newest)
+}
+
+pub(super) fn is_dated(name: &str) -> bool {
+    date(name).is_some()
+}
+
 /// Sorts files of the same time from old to new.
 pub(super) fn rank(name: &str) -> (Reverse<Option<u32>>, Vec<u64>) {
     let numbers = if is_svlogd(name) { Vec::new() } else { numbers(name) };

@@ -52,6 +52,8 @@ pub(super) struct Places {
     /// Where that leads.
     pub(super) target: PathBuf,
     pub(super) learned: Vec<Learned>,
+    /// The globs of `rotated_to` that are listed. A new one counts only after [`widen`](Self::widen).
+    pub(super) given: Vec<String>,
     pub(super) scope: Arc<Scope>,
 }
 
@@ -62,7 +64,7 @@ impl Places {
         if self.target != self.path {
             paths.extend(self.beside(&self.target, watch)?);
         }
-        for pattern in &self.scope.rotated_to {
+        for pattern in self.scope.rotated_to.iter().filter(|it| self.given.iter().any(|glob| glob == it.as_str())) {
             paths.extend(pattern.expand_with_archives(watch)?);
         }
         for Learned(glob, example) in &self.learned {
@@ -103,6 +105,12 @@ impl Places {
             is_rotated && (self.is_named() || is_matched(path)) || self.scope.pattern.is_some() && is_numbered()
         };
         Ok(children(directory_of(log))?.iter().map(|it| it.path()).filter(is_member).collect())
+    }
+
+    /// Notes the present globs of `rotated_to`. Returns whether they have changed.
+    pub(super) fn widen(&mut self) -> bool {
+        let given = self.scope.rotated_to.iter().map(|it| it.as_str().to_owned()).collect();
+        std::mem::replace(&mut self.given, given) != self.given
     }
 
     /// Notes where the log's name leads now. Returns the earlier target, if that was a different one.

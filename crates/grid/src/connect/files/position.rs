@@ -52,6 +52,15 @@ pub(super) struct LogPosition {
     pub(super) target: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) learned: Vec<Learned>,
+    /// The globs of `rotated_to` that have been listed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) given: Vec<String>,
+    /// The copies that are not read, each with its size.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) copies: Vec<(FileId, u64)>,
+    /// Where in `files` a part of a long backlog is left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) omitted_at: Option<usize>,
     /// Rotated files that were modified before this are not read. The next scan adds them to the files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) start: Option<Nanos>,

@@ -21,6 +21,8 @@ use crate::records::lines::Line;
 
 /// How many of the files that have yet to be begun are in a position, so that their deletion is noticed.
 const UNBEGUN_MAX: usize = 8;
+/// How many copies are in a position. The others are recognised only by comparing them with their originals.
+const COPIES_MAX: usize = 32;
 
 /// What the source has decided.
 #[derive(Clone, Copy)]
@@ -39,7 +41,10 @@ pub(super) struct Log {
     places: Places,
     /// From old to new.
     entries: Vec<Entry>,
+    /// Where the stored position has left entries out. The first scan finds them again.
+    omitted_at: Option<usize>,
     ignored: Vec<Found>,
+    copies: Vec<(FileId, u64)>,
     /// All files of the last listing.
     listed: BTreeSet<FileId>,
     start: Option<Nanos>,
@@ -69,7 +74,9 @@ impl Log {
         };
         Self {
             partition: stored.partition,
-            places: Places { path, target, learned, scope },
+            places: Places { path, target, learned, given: stored.given, scope },
+            omitted_at: stored.omitted_at,
+            copies: stored.copies,
             entries: stored.files.into_iter().map(Entry::stored).collect(),
             ignored: Vec::new(),
             listed: BTreeSet::new(),
@@ -104,20 +111,25 @@ impl Log {
     }
 
     pub(super) fn position(&self) -> LogPosition {
-        let (mut files, mut unbegun) = (Vec::new(), 0);
+        let (mut files, mut unbegun, mut omitted_at) = (Vec::new(), 0, self.omitted_at);
         for Entry { mark, .. } in &self.entries {
             let is_unbegun = mark.cursor.offset == 0 && !mark.is_finished();
             unbegun += usize::from(is_unbegun);
             if !is_unbegun || unbegun <= UNBEGUN_MAX || matches!(mark.state, State::Live | State::Gone) {
                 files.push(*mark);
+            } else {
+                omitted_at.get_or_insert(files.len());
             }
         }
-        let Places { path, target, learned, .. } = &self.places;
+        let Places { path, target, learned, given, .. } = &self.places;
         LogPosition {
             path: path.to_string_lossy().into_owned(),
             partition: self.partition,
             target: (target != path).then(|| target.to_string_lossy().into_owned()),
             learned: learned.clone(),
+            given: given.clone(),
+            copies: self.copies.iter().take(COPIES_MAX).copied().collect(),
+            omitted_at,
             start: self.start,
             forgotten: self.forgotten,
             files,

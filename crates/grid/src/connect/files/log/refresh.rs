@@ -74,7 +74,8 @@ impl Log {
         let (mut places, started) = (self.places.clone(), clock::now());
         let familiar = places.list(&mut Watch::start())?;
         let earlier_target = places.follow_link();
-        let mut listing = if earlier_target.is_some() { places.list(&mut Watch::start())? } else { familiar.clone() };
+        let has_new_places = places.widen() || earlier_target.is_some();
+        let mut listing = if has_new_places { places.list(&mut Watch::start())? } else { familiar.clone() };
         let mut outcome = self.compare(&listing, &familiar, rules)?;
         // A file can have had a temporary name on its way.
         for _ in 0..2 {
@@ -124,7 +125,8 @@ impl Log {
     /// `familiar` are the files in the places that were known before. Old files in new places are from before the start.
     fn compare(&mut self, listing: &[Found], familiar: &[Found], rules: Rules<'_>) -> io::Result<Outcome> {
         let familiar = BTreeSet::from_iter(familiar.iter().map(|it| it.id));
-        let newest = self.entries.iter().rfind(|it| it.mark.state != State::Gone).map(|it| it.mark.modified);
+        let unbroken = self.entries.get(..self.omitted_at.unwrap_or(usize::MAX)).unwrap_or(&self.entries);
+        let newest = unbroken.iter().rfind(|it| it.mark.state != State::Gone).map(|it| it.mark.modified);
         // The files that a glob matches at the first start are all wanted.
         let wanted = self.places.scope.pattern.as_ref().filter(|_| self.entries.is_empty());
         let is_history = |file: &Found| {
@@ -135,6 +137,9 @@ impl Log {
             contents: &mut self.contents,
             is_history: &is_history,
             is_taken: rules.is_taken,
+            copies: &self.copies,
+            omitted_at: self.omitted_at,
+            may_end: self.places.scope.pattern.is_some(),
             forgotten: self.forgotten,
             last_seen: self.last_seen,
             follows: rules.growth == Growth::Growing,
@@ -144,6 +149,11 @@ impl Log {
 
     fn accept(&mut self, places: Places, listing: &[Found], outcome: Outcome, rules: Rules<'_>) {
         (self.places, self.entries, self.ignored) = (places, outcome.entries, outcome.ignored);
+        // A source that does not follow has looked at no other files.
+        if rules.growth == Growth::Growing {
+            self.copies = self.ignored.iter().filter(|it| it.size > 0).map(|it| (it.id, it.size)).collect();
+        }
+        self.omitted_at = None;
         self.listed = listing.iter().map(|it| it.id).collect();
         self.contents.retain(listing);
         self.forgotten = self.forgotten.map(|it| Forgotten { count: outcome.forgotten, ..it });

@@ -16,6 +16,7 @@ use super::contents::{Contents, Summary, head_of_archive};
 use super::cursor::Cursor;
 use super::entry::Entry;
 use super::listing::{FileId, Found, Kind, name_of};
+use super::names;
 use super::position::{Forgotten, State};
 
 /// How long a file must be unchanged before it counts as complete. A writer can pause in the middle of a line.
@@ -29,6 +30,12 @@ pub(super) struct Scan<'a> {
     pub(super) is_history: &'a dyn Fn(&Found) -> bool,
     /// Whether a different log of the source has this file.
     pub(super) is_taken: &'a dyn Fn(FileId) -> bool,
+    /// The copies that the last scan has ignored, each with its size.
+    pub(super) copies: &'a [(FileId, u64)],
+    /// Where among the known files some unread ones are left out.
+    pub(super) omitted_at: Option<usize>,
+    /// Whether the log is one of those of a glob, which come and go.
+    pub(super) may_end: bool,
     pub(super) forgotten: Option<Forgotten>,
     /// When the known files were last seen in their places. `None` after a restart.
     pub(super) last_seen: Option<Nanos>,
@@ -73,8 +80,11 @@ impl Scan<'_> {
         let copies = self.find_copies(&entries, &fates, &mut free)?;
 
         let anchor = known.iter().rposition(|it| it.mark.state != State::Gone);
-        let mut lost_anchor = None;
+        let (mut lost_anchor, mut in_order) = (None, None);
         for (index, (entry, copy)) in entries.into_iter().zip(copies).enumerate() {
+            if Some(index) == self.omitted_at {
+                in_order = Some(outcome.entries.len());
+            }
             let is_anchor = Some(index) == anchor;
             let was_empty = known[index].mark.len == 0 && known[index].mark.modified != entry.mark.modified;
             match (fates[index], copy) {
@@ -102,7 +112,10 @@ impl Scan<'_> {
             }
         }
 
-        let new = self.admit(free, &mut outcome)?;
+        let after_omitted = in_order.map(|it| outcome.entries.len() - it);
+        let is_unrotated =
+            self.omitted_at.is_none() && anchor.is_some_and(|it| fates[it] == Fate::Live && known[it].mark.len > 0);
+        let new = self.admit(free, is_unrotated, &mut outcome)?;
         let has_older = fates.contains(&Fate::Rotated) || outcome.forgotten > 0;
         let had_older = known.iter().any(|it| !matches!(it.mark.state, State::Live | State::Gone));
         let is_replaced = had_older && !has_older && anchor.is_some_and(|it| fates[it] == Fate::Live);
@@ -112,7 +125,11 @@ impl Scan<'_> {
             None => None,
         };
         outcome.losses.extend(gap);
+        let unordered = after_omitted.map(|it| outcome.entries.len() - it);
         outcome.entries.extend(new);
+        if let Some(start) = unordered {
+            outcome.entries[start..].sort_by_cached_key(|entry| listing.iter().position(|it| it.id == entry.mark.id));
+        }
         outcome.entries.sort_by_key(|it| it.mark.state == State::Live);
         // A truncation during the scan makes its copy look new.
         if let Some(live) = outcome.entries.last_mut().filter(|it| it.mark.state == State::Live) {
@@ -122,7 +139,7 @@ impl Scan<'_> {
     }
 
     /// Sorts out the files that are no known ones, and returns those that must be read.
-    fn admit(&mut self, mut free: Vec<Found>, outcome: &mut Outcome) -> io::Result<Vec<Entry>> {
+    fn admit(&mut self, mut free: Vec<Found>, is_unrotated: bool, outcome: &mut Outcome) -> io::Result<Vec<Entry>> {
         if !self.follows {
             free.retain(|it| it.is_live() && outcome.entries.is_empty());
         }
@@ -138,10 +155,15 @@ impl Scan<'_> {
                 outcome.forgotten += 1;
             } else if file.size == 0 || self.is_duplicate(&file, outcome.entries.iter().chain(&new))? {
                 outcome.ignored.push(file);
-            } else if (self.is_history)(&file) {
+            } else if (self.is_history)(&file) || self.copies.contains(&(file.id, file.size)) {
                 history.push(self.pass(&file)?);
             } else if file.kind == Kind::Rotated && file.id.created().is_some_and(|it| it < forgotten_before) {
                 outcome.losses.push(format!("{} has changed, and is too old to be continued", file.path.display()));
+                history.push(self.pass(&file)?);
+            } else if self.may_be_forgotten(&file, is_unrotated, &outcome.entries) {
+                outcome
+                    .losses
+                    .push(format!("{} looks like an archive of a file too old to check", file.path.display()));
                 history.push(self.pass(&file)?);
             } else if let Some(summary) = self.contents.summary(&file)? {
                 new.push(Entry::new(&file, summary.len, Cursor::at_start(summary)));
@@ -155,6 +177,18 @@ impl Scan<'_> {
         outcome.entries.splice(..0, history.into_iter().rev());
         new.reverse();
         Ok(new)
+    }
+
+    /// Whether it is an archive that has a new time, but can't have come after the known files.
+    fn may_be_forgotten(&self, file: &Found, is_unrotated: bool, known: &[Entry]) -> bool {
+        if !file.is_compressed() || self.forgotten.is_none_or(|it| it.count == 0) {
+            return false;
+        }
+        let rotated = known.iter().filter(|it| it.mark.state != State::Live);
+        let mut rotated = rotated.filter_map(|it| it.path.as_deref()).map(name_of);
+        let Some(oldest) = rotated.next() else { return is_unrotated };
+        let newest = rotated.next_back().unwrap_or_else(|| oldest.clone());
+        is_unrotated || names::precedes(&name_of(&file.path), &oldest, &newest)
     }
 
     /// An entry for a file whose present lines are not read.
@@ -176,7 +210,13 @@ impl Scan<'_> {
         let is_history = (self.is_history)(file);
         for original in known.filter(|it| !it.is_compressed()) {
             let Some(path) = &original.path else { continue };
-            let is_source = original.mark.state == State::Live || name_of(&file.path).starts_with(&*name_of(path));
+            let (name, original_name) = (name_of(&file.path), name_of(path));
+            // The next file of a series can start like the last one, but is named like it and written after it.
+            let is_aside = original.mark.id.created().zip(file.id.created()).is_some_and(|(first, second)| {
+                first < second && (first..original.mark.modified).contains(&file.modified)
+                    || first <= second && names::is_dated(&name) != names::is_dated(&original_name)
+            });
+            let is_source = original.mark.state == State::Live || name.starts_with(&*original_name) || is_aside;
             let is_younger = file.id.created().zip(original.mark.id.created()).is_none_or(|(it, other)| it >= other);
             if !is_younger || is_history && file.is_compressed() || !is_source && !file.is_compressed() {
                 continue;
@@ -198,6 +238,11 @@ impl Scan<'_> {
         let is_among_new = anchor.mark.len == 0 && has_older && new.iter().any(|it| it.mark.state != State::Live);
         if is_among_new {
             return Ok(None);
+        }
+        // Nothing is added to an archive, so a log can end with one.
+        let is_complete = anchor.is_compressed() && anchor.mark.is_finished();
+        if is_complete && (self.may_end || self.was_watched()) {
+            return Ok(new.first().map(may_be_preceded));
         }
         let Some(file) = &anchor.file else { return Ok(Some(replaced(anchor))) };
         if !self.follows {
