@@ -22,6 +22,28 @@ pub(super) enum Issuers {
     Public,
 }
 
+impl Issuers {
+    /// Whether a CA above this certificate may have name constraints.
+    fn may_constrain(&self, certificate: &CertificateDer<'_>, intermediates: &[CertificateDer<'_>]) -> bool {
+        let roots = match self {
+            Self::Anybody => return false,
+            Self::Roots(roots) => roots,
+            #[cfg(feature = "mysql")]
+            Self::Public => return true,
+        };
+        let chain: Option<Vec<_>> = std::iter::once(certificate).chain(intermediates).map(|der| parse(der)).collect();
+        let Some(chain) = chain else { return true };
+        let constrains = |ca: &X509Certificate<'_>| !matches!(ca.name_constraints(), Ok(None));
+        let is_issuer = |ca: &X509Certificate<'_>| chain.iter().any(|it| it.issuer().as_raw() == ca.subject().as_raw());
+        chain.iter().any(constrains)
+            || roots.certificates().any(|der| parse(der).is_none_or(|root| is_issuer(&root) && constrains(&root)))
+    }
+}
+
+fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
+    X509Certificate::from_der(der).ok().map(|(_, certificate)| certificate)
+}
+
 /// Which servers are accepted. Each must prove that it has its certificate's key, or channel binding would be void.
 #[derive(Debug)]
 pub(super) struct Verifier {
@@ -90,7 +112,7 @@ impl ServerCertVerifier for Verifier {
             )?,
         }
         if let Some(host) = &self.host {
-            check_host(certificate, host).map_err(refused)?;
+            check_host(certificate, host, self.issuers.may_constrain(certificate, intermediates)).map_err(refused)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -120,14 +142,16 @@ impl ServerCertVerifier for Verifier {
 
 /// Follows libpq: the common name counts unless there is an alternative name of the host's kind. The certificates in
 /// PostgreSQL's manual have only a common name.
-fn check_host(certificate: &[u8], host: &str) -> Result<(), Refusal> {
-    let (_, certificate) = X509Certificate::from_der(certificate).map_err(|_| Refusal::Malformed)?;
+///
+/// Name constraints are checked only against alternative names of their own kind, so under them no other name counts.
+fn check_host(certificate: &[u8], host: &str, is_constrained: bool) -> Result<(), Refusal> {
+    let certificate = parse(certificate).ok_or(Refusal::Malformed)?;
     let alternatives = certificate.subject_alternative_name().map_err(|_| Refusal::Malformed)?;
     let address = host.parse::<IpAddr>().ok();
     let (mut names, mut has_its_kind) = (Vec::new(), false);
     for name in alternatives.iter().flat_map(|extension| &extension.value.general_names) {
         match name {
-            GeneralName::DNSName(name) => {
+            GeneralName::DNSName(name) if address.is_none() || !is_constrained => {
                 names.push((*name).to_owned());
                 has_its_kind |= address.is_none();
             }
@@ -138,7 +162,7 @@ fn check_host(certificate: &[u8], host: &str) -> Result<(), Refusal> {
             _ => {}
         }
     }
-    if !has_its_kind {
+    if !has_its_kind && !is_constrained {
         let common_name = certificate.subject().iter_common_name().next();
         names.extend(common_name.and_then(|name| name.as_str().ok()).map(str::to_owned));
     }

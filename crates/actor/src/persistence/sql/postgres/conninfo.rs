@@ -65,6 +65,17 @@ pub(super) const KEYWORDS: &[(&str, &str)] = &[
     ("user", "PGUSER"),
 ];
 
+/// The choices for which libpq refuses an empty value, instead of taking it for the default.
+const NEVER_EMPTY: [&str; 7] = [
+    "channel_binding",
+    "gssencmode",
+    "load_balance_hosts",
+    "sslcertmode",
+    "sslmode",
+    "sslnegotiation",
+    "target_session_attrs",
+];
+
 #[derive(Default)]
 pub(super) struct Conninfo(BTreeMap<&'static str, Entry>);
 
@@ -87,7 +98,8 @@ impl Conninfo {
 
     /// The value, which must be one of these.
     pub(super) fn choice(&self, keyword: &str, supported: &[&'static str]) -> Result<Option<&'static str>, SqlError> {
-        let Some(value) = self.get(keyword) else { return Ok(None) };
+        let value = self.0.get(keyword).map(|entry| &*entry.value);
+        let Some(value) = value.filter(|it| !it.is_empty() || NEVER_EMPTY.contains(&keyword)) else { return Ok(None) };
         let found = supported.iter().copied().find(|it| it.eq_ignore_ascii_case(value));
         found.map(Some).ok_or_else(|| self.refuse(keyword, format_args!("must be one of: {}", supported.join(", "))))
     }
