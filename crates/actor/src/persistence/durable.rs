@@ -68,13 +68,13 @@ impl<S: Stored + Default> Durable<S> {
     pub async fn open(&mut self, stream: impl Into<String>, epoch: Epoch) -> Result<(), PersistenceError> {
         self.versions.check()?;
         let opened = self.writer.open(stream.into(), epoch).await?;
-        self.state = read(&self.versions, self.writer.stream(), opened, UnknownFields::Log)?;
+        self.state = read(&self.versions, self.writer.stream(), opened)?;
         self.writer.confirm();
         Ok(())
     }
 
     /// Reads the state of each stream whose name starts with `prefix`, as [`open`](Self::open) would, and reports those
-    /// that fail or that would lose a field.
+    /// that fail.
     ///
     /// Run it from a new build before you deploy that. It changes no data and fences nobody off, so the old build can
     /// go on running. It fails only if the journal does, or if a migration is needless.
@@ -82,7 +82,7 @@ impl<S: Stored + Default> Durable<S> {
         let versions = &self.versions;
         versions.check()?;
         check::each_stream(self.writer.journal(), prefix, |stream, opened| async move {
-            read(versions, &stream, opened, UnknownFields::Refuse).map(|_| Source::Snapshot)
+            read(versions, &stream, opened).map(|_| Source::Snapshot)
         })
         .await
     }
@@ -114,17 +114,12 @@ impl<S: Stored + Default> Durable<S> {
     }
 }
 
-fn read<S: Stored + Default>(
-    versions: &Versions<S>,
-    stream: &str,
-    opened: Opened,
-    unknown: UnknownFields,
-) -> Result<S, PersistenceError> {
+fn read<S: Stored + Default>(versions: &Versions<S>, stream: &str, opened: Opened) -> Result<S, PersistenceError> {
     if opened.head.snapshot < opened.head.last {
         let problem = "it is an event, and only `Persistent` replays events".to_owned();
         return Err(PersistenceError::Decode { number: opened.head.snapshot + 1, problem });
     }
-    replay::snapshot(versions, stream, &opened, unknown)
+    replay::snapshot(versions, stream, &opened, UnknownFields::Refuse)
 }
 
 impl<S> fmt::Debug for Durable<S> {

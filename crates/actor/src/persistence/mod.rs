@@ -117,10 +117,13 @@
 //!
 //! A newer version can't be read either. To be able to roll back, first deploy a build that has a migration *from* it.
 //!
-//! Declare a version from the start, even if it is 1. A value then counts as unreadable if it has a field that its type
-//! would drop, for example after you rename one that has a default. Without a version, `open` replays the events if it
-//! can. Otherwise it drops the field with a warning, and only `check_stored` fails. Such fields are not seen inside
-//! internally tagged, untagged or flattened types, or in a value that has a map with compound keys.
+//! A state also counts as unreadable if it has a field that its type would drop, for example after you rename one that has
+//! a default. So does an event in a replay that replaces a snapshot. Give the field a `#[serde(alias = "..")]`, or drop it on
+//! purpose with a new version: `.version(2).migrate(1, |state: State| state)`. Such fields are not seen inside internally
+//! tagged, untagged or flattened types, or in a value that has a map with compound keys.
+//!
+//! Declare versions from the start, even if they are 1. Without them, other events may lose fields. So may a snapshot, with
+//! a warning, if all its events are kept but can't be replayed, and its type has gained no field.
 //!
 //! # One writer
 //!

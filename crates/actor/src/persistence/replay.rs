@@ -40,14 +40,15 @@ impl<S: EventSourced> Replay<S> {
         stream: &str,
         opened: &Opened,
     ) -> Result<Replayed, PersistenceError> {
-        // A field that the snapshot would lose may have been renamed, and the events then know better.
-        if opened.head.deleted == 0 && opened.head.snapshot > 0 && !self.states.is_declared() {
-            match self.run(state, journal, stream, opened, (UnknownFields::Refuse, UnknownFields::Ignore)).await {
-                Err(PersistenceError::Decode { .. } | PersistenceError::Apply { .. }) => {}
-                outcome => return outcome,
+        let outcome = self.run(state, journal, stream, opened, (UnknownFields::Refuse, UnknownFields::Ignore)).await;
+        // Only a snapshot whose events are all kept may lose a field, since they still have what it was made from.
+        let may_drop = opened.head.deleted == 0 && opened.head.snapshot > 0 && !self.states.is_declared();
+        match outcome {
+            Err(PersistenceError::Decode { .. } | PersistenceError::Apply { .. }) if may_drop => {
+                self.run(state, journal, stream, opened, (UnknownFields::LogIfRemoved, UnknownFields::Ignore)).await
             }
+            outcome => outcome,
         }
-        self.run(state, journal, stream, opened, (UnknownFields::Log, UnknownFields::Ignore)).await
     }
 
     /// Rebuilds a state only to see whether all of it can be read.
@@ -70,6 +71,8 @@ impl<S: EventSourced> Replay<S> {
     ) -> Result<Replayed, PersistenceError> {
         let last = opened.head.last;
         let mut replayed = Replayed { snapshot: self.start(state, stream, opened, in_snapshot)?, has_skipped: false };
+        // Events that were read only in part must not replace a snapshot.
+        let in_events = if replayed.snapshot < opened.head.snapshot { UnknownFields::Refuse } else { in_events };
         let mut applied = replayed.snapshot;
         while applied < last {
             let page = journal.read(stream, applied).await?;

@@ -10,6 +10,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 
+use serde_json::Value;
+
 use super::error::PersistenceError;
 use super::stored::Stored;
 use crate::failure::caught;
@@ -26,7 +28,8 @@ type Migration<T> = Box<dyn Fn(&[u8]) -> Result<T, Problem> + Send + Sync>;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum UnknownFields {
     Ignore,
-    Log,
+    /// They are dropped with a warning, unless they may have been renamed.
+    LogIfRemoved,
     Refuse,
 }
 
@@ -109,12 +112,29 @@ fn read<T: Stored>(stream: &str, bytes: &[u8], unknown: UnknownFields) -> Result
         let (_, written_only) = T::from_bytes_with_unknown_fields(&value.to_bytes()?)?;
         fields = BTreeSet::difference(&fields, &written_only).cloned().collect();
     }
-    match unknown {
-        _ if fields.is_empty() => {}
-        UnknownFields::Refuse => {
-            return Err(format!("its fields {fields:?} would be lost; give them an alias, or add a migration").into());
-        }
-        _ => tracing::warn!(stream, ?fields, "the stored state has fields that this build drops"),
+    if fields.is_empty() {
+        return Ok(value);
     }
-    Ok(value)
+    if unknown == UnknownFields::LogIfRemoved && is_part_of(&value.to_bytes()?, bytes) {
+        tracing::warn!(stream, ?fields, "the stored state has fields that this build drops");
+        return Ok(value);
+    }
+    let remedy = "give them a `#[serde(alias)]`, or declare a new version with a migration";
+    Err(format!("its fields {fields:?} would be lost; {remedy}").into())
+}
+
+/// Whether both are JSON, and the first has no field that the second lacks. A renamed field would be one.
+fn is_part_of(written: &[u8], stored: &[u8]) -> bool {
+    let parse = |bytes| quorate_json::from_slice::<Value>(bytes).ok();
+    parse(written).zip(parse(stored)).is_some_and(|(written, stored)| adds_no_field(&written, &stored))
+}
+
+fn adds_no_field(new: &Value, old: &Value) -> bool {
+    match new {
+        Value::Object(fields) => {
+            fields.iter().all(|(name, new)| old.get(name).is_some_and(|old| adds_no_field(new, old)))
+        }
+        Value::Array(items) => items.iter().enumerate().all(|(index, new)| adds_no_field(new, &old[index])),
+        _ => true,
+    }
 }

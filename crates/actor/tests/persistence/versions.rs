@@ -102,8 +102,12 @@ async fn a_renamed_field_with_a_default_is_not_lost() {
     cents.open("events", ZERO).await.unwrap();
     assert_eq!(cents.state(), Ok(&Cents { cents: 500 }));
 
+    store_500(&journal, "deleted", 0).await;
+    assert!(matches!(cents.open("deleted", ZERO).await, Err(Decode { number: 4, .. })));
+
     durable_500(&journal, "state").await;
-    let error = Durable::<Cents>::new(journal.clone()).version(1).open("state", ZERO).await.unwrap_err();
+    let error = Durable::<Cents>::new(journal.clone()).open("state", ZERO).await.unwrap_err();
+    assert_eq!(Durable::<Cents>::new(journal.clone()).version(1).open("state", ZERO).await, Err(error.clone()));
     assert!(error.to_string().contains(r#"{"total"} would be lost"#), "{error}");
     assert_eq!(Durable::<Cents>::new(journal).check_stored("state").await.unwrap().problems, [("state".into(), error)]);
 }
@@ -114,6 +118,45 @@ async fn without_a_version_a_field_can_still_be_removed() {
     journal.write("ada", ZERO, 0, Change::Append(vec![b"an event of long ago".to_vec()])).await.unwrap();
     journal.write("ada", ZERO, 1, Change::Snapshot(br#"{"total":500,"removed":1}"#.to_vec())).await.unwrap();
     let mut total = Persistent::<Total>::new(journal);
+    total.open("ada", ZERO).await.unwrap();
+    assert_eq!(total.state(), Ok(&Total { total: 500 }));
+}
+
+#[tokio::test]
+async fn events_that_would_lose_a_field_do_not_replace_a_snapshot() {
+    #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+    struct Purse {
+        #[serde(default)]
+        cents: u64,
+    }
+
+    impl EventSourced for Purse {
+        type Event = Cents;
+
+        fn apply(&mut self, event: &Cents) {
+            self.cents += event.cents;
+        }
+    }
+
+    let journal = Arc::new(MemoryJournal::new());
+    for (stream, snapshot) in [("removed", r#"{"cents":500,"note":1}"#), ("renamed", r#"{"total":500}"#)] {
+        journal.write(stream, ZERO, 0, Change::Append(vec![br#"{"total":500}"#.to_vec()])).await.unwrap();
+        journal.write(stream, ZERO, 1, Change::Snapshot(snapshot.into())).await.unwrap();
+    }
+    let mut purse = Persistent::<Purse>::new(journal);
+    purse.open("removed", ZERO).await.unwrap();
+    assert_eq!(purse.state(), Ok(&Purse { cents: 500 }));
+    let error = purse.open("renamed", ZERO).await.unwrap_err().to_string();
+    assert!(error.contains(r#"{"total"} would be lost"#), "{error}");
+}
+
+#[tokio::test]
+async fn a_migration_drops_a_field_on_purpose() {
+    let journal = Arc::new(MemoryJournal::new());
+    journal.write("ada", ZERO, 0, Change::Replace(br#"{"total":500,"removed":1}"#.to_vec())).await.unwrap();
+    let mut total = Durable::<Total>::new(journal);
+    assert!(matches!(total.open("ada", ZERO).await, Err(Decode { .. })));
+    let mut total = total.version(2).migrate(1, |state: Total| state);
     total.open("ada", ZERO).await.unwrap();
     assert_eq!(total.state(), Ok(&Total { total: 500 }));
 }
