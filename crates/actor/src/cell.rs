@@ -282,7 +282,7 @@ impl<M: Send + 'static> LocalActor for Cell<M> {
         self.inbox.is_outliving()
     }
 
-    fn stretch(&self) -> bool {
+    fn stretch(&self) -> Option<bool> {
         self.inbox.stretch()
     }
 

@@ -1,8 +1,8 @@
 //! Resolves cycles of actors that wait for room in each other's mailboxes.
 //!
 //! An actor's wait for room is listed in the same [graph](crate::ask::cycles) as a slow ask, and searches it for a way
-//! back to itself. If there is one, nobody will ever make room, so the target's mailbox is *stretched*. If that no longer
-//! helps, the wait fails. A wait outside a cycle is backpressure, and is left alone.
+//! back to itself. If there is one, nobody will ever make room, so the target's mailbox is *stretched*. The wait fails
+//! only if the target reports that it has reached its limit. A wait outside a cycle is backpressure, and is left alone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How long a search may take. It makes two round trips for each remote actor.
 const SEARCH_TIME: Duration = Duration::from_secs(2);
 
-/// How long a cycle may last in which the target can't be stretched. The other waits in it get that time to resolve it.
+/// How long a cycle may last in which the target is at its limit. The other waits in it get that time to resolve it.
 const STUCK_TIME: Duration = Duration::from_secs(2);
 
 /// Runs beside an actor's wait for room. Returns when the wait has to fail.
@@ -39,8 +39,13 @@ async fn keep_searching(recipient: Arc<dyn Recipient>, began: Instant) {
     loop {
         listing.list_under(tokio::task::try_id());
         pause = PAUSE_MAX.min(2 * pause);
-        match timeout(SEARCH_TIME, listing.own_cycle()).await.ok().flatten() {
-            Some(cycle) if timeout(SEARCH_TIME, stretch(&target)).await == Ok(true) => {
+        let cycle = timeout(SEARCH_TIME, listing.own_cycle()).await.ok().flatten();
+        let has_grown = match cycle {
+            Some(_) => timeout(SEARCH_TIME, stretch(&target)).await.ok().flatten(),
+            None => None,
+        };
+        match (cycle, has_grown) {
+            (Some(cycle), Some(true)) => {
                 if let Some(suppressed) = system.0.wait_log.admit() {
                     tracing::warn!(
                         cycle,
@@ -50,7 +55,7 @@ async fn keep_searching(recipient: Arc<dyn Recipient>, began: Instant) {
                 }
                 (pause, stuck_since) = (PAUSE_MIN, None);
             }
-            Some(cycle) if stuck_since.get_or_insert_with(Instant::now).elapsed() >= STUCK_TIME => {
+            (Some(cycle), Some(false)) if stuck_since.get_or_insert_with(Instant::now).elapsed() >= STUCK_TIME => {
                 if let Some(suppressed) = system.0.failure_log.admit() {
                     tracing::error!(
                         cycle,
@@ -60,8 +65,9 @@ async fn keep_searching(recipient: Arc<dyn Recipient>, began: Instant) {
                 }
                 return;
             }
-            Some(_) => {}
-            None => stuck_since = None,
+            // A target that can't say may have room to grow, and an ask in the cycle may yet time out.
+            (Some(_), _) => {}
+            (None, _) => stuck_since = None,
         }
         // The search does not see everything, such as a lock or a node of an earlier release.
         if began.elapsed() >= ASK_TIMEOUT
@@ -74,11 +80,11 @@ async fn keep_searching(recipient: Arc<dyn Recipient>, began: Instant) {
     }
 }
 
-/// Whether that has let a message in.
-async fn stretch(target: &Pid) -> bool {
-    let Some(actor) = locate(target) else { return false };
+/// Whether its mailbox could still grow. `None` if it needn't, or if that is unknown.
+async fn stretch(target: &Pid) -> Option<bool> {
+    let actor = locate(target)?;
     match actor.0.as_distant() {
         Some(distant) => distant.stretch().await,
-        None => actor.0.as_local().is_some_and(|it| it.stretch()),
+        None => actor.0.as_local()?.stretch(),
     }
 }

@@ -311,18 +311,19 @@ impl<M> Inbox<M> {
         senders
     }
 
-    /// Raises the limit, if senders wait and it may still grow. Returns whether it did.
-    pub(crate) fn stretch(&self) -> bool {
+    /// Raises the limit if senders wait. Returns whether it could still grow, or `None` if there was no need.
+    pub(crate) fn stretch(&self) -> Option<bool> {
         let mut state = lock(&self.state);
-        let Some(rare) = state.rare.as_mut().filter(|it| !it.waiting.is_empty() && it.stretch < STRETCH_MAX) else {
-            return false;
-        };
+        let rare = state.rare.as_mut().filter(|it| !it.waiting.is_empty())?;
+        if rare.stretch >= STRETCH_MAX {
+            return Some(false);
+        }
         rare.stretch = (STRETCH_FACTOR * rare.stretch).max(self.capacity as usize).min(STRETCH_MAX);
         let limit = self.limit(&state);
         let senders = self.admit(&mut state, limit);
         drop(state);
         senders.into_iter().for_each(Waker::wake);
-        true
+        Some(true)
     }
 
     pub(crate) fn notify(&self, terminated: Terminated) {

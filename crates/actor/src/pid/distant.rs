@@ -23,8 +23,8 @@ pub trait DistantActor: Process {
     }
 
     /// Has its node [stretch](super::LocalActor::stretch) its mailbox. Only a located actor can.
-    fn stretch(&self) -> BoxFuture<'_, bool> {
-        Box::pin(std::future::ready(false))
+    fn stretch(&self) -> BoxFuture<'_, Option<bool>> {
+        Box::pin(std::future::ready(None))
     }
 
     /// Like [`Process::watch`], but the report follows the messages for the local actor with this name.

@@ -18,8 +18,8 @@ pub trait LocalActor {
     fn task(&self) -> Option<tokio::task::Id>;
     /// Whether it waits for its children to stop.
     fn is_outliving(&self) -> bool;
-    /// Enlarges its mailbox for a while, if senders wait and it may still grow. Returns whether it did.
-    fn stretch(&self) -> bool;
+    /// Enlarges its mailbox for a while. Returns whether it could still grow, or `None` if no sender waits.
+    fn stretch(&self) -> Option<bool>;
     /// See [`Pid::status`].
     fn status(&self) -> ActorStatus;
 }

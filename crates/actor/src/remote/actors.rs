@@ -124,7 +124,7 @@ impl DistantActor for RemoteActor {
         Box::pin(async { self.remote.query_waits(&self.id).await.unwrap_or_default() })
     }
 
-    fn stretch(&self) -> BoxFuture<'_, bool> {
+    fn stretch(&self) -> BoxFuture<'_, Option<bool>> {
         Box::pin(self.remote.stretch(&self.id))
     }
 

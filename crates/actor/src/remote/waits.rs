@@ -20,9 +20,10 @@ enum Query {
     /// Answered with the id and the target of each slow ask of the actor with this name.
     #[protocol(name = "$waits")]
     Waits(Name, Reply<Vec<(u64, ActorId)>>),
-    /// Enlarges the mailbox of an actor that is part of a [deadlock](crate::deadlock). Answered with whether it grew.
+    /// Enlarges the mailbox of an actor that is part of a [deadlock](crate::deadlock). Answered with whether it could
+    /// still grow, if any sender waits for it.
     #[protocol(name = "$stretch")]
-    Stretch(Name, Reply<bool>),
+    Stretch(Name, Reply<Option<bool>>),
 }
 
 impl Remote {
@@ -46,8 +47,8 @@ impl Remote {
         Some(waits.into_iter().filter_map(located).collect())
     }
 
-    pub(super) async fn stretch(&self, actor: &ActorId) -> bool {
-        self.query(actor, Query::Stretch).await.unwrap_or(false)
+    pub(super) async fn stretch(&self, actor: &ActorId) -> Option<bool> {
+        self.query(actor, Query::Stretch).await.flatten()
     }
 
     async fn query<T>(&self, actor: &ActorId, query: fn(Name, Reply<T>) -> Query) -> Option<T> {
@@ -68,9 +69,7 @@ impl Remote {
                 reply.send(asks.iter().map(|ask| (ask.id, self.id_of(&ask.target))).collect());
             }
             Query::Stretch(name, reply) => {
-                reply.send(
-                    self.system().lookup(&name).is_some_and(|pid| pid.0.as_local().is_some_and(|it| it.stretch())),
-                );
+                reply.send(self.system().lookup(&name).and_then(|pid| pid.0.as_local()?.stretch()));
             }
         }))
     }
