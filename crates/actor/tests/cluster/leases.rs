@@ -70,6 +70,33 @@ async fn neither_an_actor_nor_its_children_run_without_a_lease_and_both_go_on_af
     shop.assert_done(0, 1_000);
 }
 
+/// Answers from a future, which it starts at the end of a long handler.
+struct Late;
+
+impl Actor for Late {
+    type Message = Job;
+
+    async fn receive(&mut self, cx: &mut Context<Self>, job: Job) -> Result<(), Failure> {
+        let Job::Count(reply) = job else { return Ok(()) };
+        sleep(4 * SECOND).await;
+        cx.reenter(sleep(SECOND / 100), |_, _, ()| {
+            reply.send(1);
+            Ok(())
+        });
+        Ok(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_future_that_a_suspended_handler_starts_afterwards_is_not_cancelled() {
+    let world = World::default();
+    let members = [world.member().await.kind(Kind::new("worker", |_| Late)).start().await.unwrap()];
+    sleep(SECOND).await;
+    let request = worker(&members[0], 0).ask(Job::Count).timeout(60 * SECOND);
+    outage(&world, &members, 10 * SECOND).await;
+    assert_eq!(request.await, Ok(1));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_member_that_alone_is_cut_off_drops_a_busy_actor_before_its_successor_starts() {
     let world = World::default();

@@ -14,6 +14,7 @@ use tracing::{info, warn};
 
 use super::Host;
 use super::inlet::Inlet;
+use super::vitals::Phase;
 use crate::pid::Signal;
 
 const CAUSE: &str = "its member lost its lease";
@@ -31,12 +32,13 @@ impl Lapse {
         warn!(activations = actors.len(), "this member has lost its lease, and stops its virtual actors");
         actors.extract_if(.., |actor| actor.is_at_rest()).for_each(|actor| host.interrupt(&*actor, CAUSE));
         for actor in &actors {
-            if actor.gate().is_shared() {
-                // A stop would cancel the work of its futures and children.
+            let is_backing_off = actor.vitals().phase == Phase::BackingOff;
+            if is_backing_off && !actor.gate().is_shared() {
+                actor.pid().stop();
+            } else {
+                // A stop would cancel the work of its futures and children, also of those that it has yet to start.
                 actor.pid().signal(Signal::HandOver);
                 actor.pid().signal(Signal::Finish);
-            } else {
-                actor.pid().stop();
             }
         }
         self.0 = actors;
