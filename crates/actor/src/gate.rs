@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker, ready};
 
@@ -20,6 +20,8 @@ pub(crate) struct Gate {
     is_closed: AtomicBool,
     /// Oldest first, so that a simulated run can be repeated.
     waiting: Mutex<BTreeMap<Option<task::Id>, Waker>>,
+    /// How many of the futures and descendants are not idle.
+    working: AtomicUsize,
 }
 
 impl Gate {
@@ -45,6 +47,11 @@ impl Gate {
         Arc::strong_count(self) > 1
     }
 
+    /// Whether the actor has a future, or a descendant that is handling a message.
+    pub(crate) fn has_work(&self) -> bool {
+        self.working.load(Relaxed) > 0
+    }
+
     #[inline]
     pub(crate) fn poll_open(&self, waker: &Waker) -> Poll<()> {
         if self.is_closed() {
@@ -58,12 +65,32 @@ impl Gate {
     }
 }
 
-/// Runs a task behind a gate, if there is one.
-pub(crate) async fn gated<F: Future>(gate: Option<Arc<Gate>>, task: F) -> F::Output {
-    let mut task = pin!(task);
+/// Counts a task as working until it is dropped.
+struct Work<'g>(&'g Gate);
+
+impl<'g> Work<'g> {
+    fn begin(gate: &'g Gate) -> Self {
+        gate.working.fetch_add(1, Relaxed);
+        Self(gate)
+    }
+}
+
+impl Drop for Work<'_> {
+    fn drop(&mut self) {
+        self.0.working.fetch_sub(1, Relaxed);
+    }
+}
+
+/// Runs a task behind a gate, if there is one. `is_idle` is asked after each poll.
+pub(crate) async fn gated<F: Future>(gate: Option<Arc<Gate>>, task: F, is_idle: impl Fn() -> bool) -> F::Output {
+    let (mut task, mut work) = (pin!(task), None);
     poll_fn(|cx| {
-        ready!(gate.as_ref().map_or(Poll::Ready(()), |gate| gate.poll_open(cx.waker())));
-        task.as_mut().poll(cx)
+        let Some(gate) = gate.as_deref() else { return task.as_mut().poll(cx) };
+        work.get_or_insert_with(|| Work::begin(gate));
+        ready!(gate.poll_open(cx.waker()));
+        let outcome = task.as_mut().poll(cx);
+        work.take_if(|_| is_idle());
+        outcome
     })
     .await
 }

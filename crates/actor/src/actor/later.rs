@@ -98,7 +98,7 @@ impl<A: Actor> Context<A> {
     fn start(&mut self, work: impl Future<Output = Sequel<A>> + Send + 'static) {
         let (sender, receiver) = oneshot::channel();
         let span = if self.cell.tracing == Tracing::Off { Span::none() } else { Span::current() };
-        let work = gated(self.gate(), work).instrument(span);
+        let work = gated(self.gate(), work, || false).instrument(span);
         let task = Task::from(self.system().spawn_task(async move {
             let sequel = guarded(|| async { Ok(work.await) }).await;
             drop(sender.send(sequel.unwrap_or_else(Sequel::Fail)));

@@ -96,7 +96,10 @@ fn spawn<A: Actor>(
     cell.runs_as(match (keeper, gate) {
         (Some(keeper), _) => system.spawn_actor_task(observed(keeper, Box::pin(run(cx)))),
         (None, None) => system.spawn_actor_task(run(cx)),
-        (None, gate) => system.spawn_actor_task(gated(gate, run(cx).boxed())),
+        (None, gate) => {
+            let own = cell.clone();
+            system.spawn_actor_task(gated(gate, run(cx).boxed(), move || own.inbox.awaits_letters()))
+        }
     });
     Ok(Address::local(cell))
 }

@@ -10,7 +10,7 @@ use quorate_actor::cluster::{ClusterBuilder, Kind};
 use quorate_actor::persistence::MemoryJournal;
 use quorate_actor::remote::Protocol;
 use quorate_actor::testkit::Probe;
-use quorate_actor::{Actor, Address, Context, Failure, Reply, System};
+use quorate_actor::{Actor, Address, Context, Failure, Props, Reply, System};
 use tokio::time::{Instant, sleep};
 
 use crate::services::members::Member;
@@ -216,6 +216,7 @@ async fn a_reminder_for_an_actor_that_can_never_be_activated_is_refused() {
 
 /// The protocol of the sleepers, as a later build calls it.
 #[derive(Protocol)]
+#[protocol(name = "Alarm")]
 enum Bell {
     Ring(String, Reply<()>),
 }
@@ -297,4 +298,44 @@ async fn a_stored_reminder_outlasts_the_renaming_of_its_protocol() {
     let new = slow_member(&world, &runs).await;
     sleep(15 * SECOND).await;
     assert_eq!((runs.load(Relaxed), new.reminders_of("sleeper", "ada").list().await), (1, Ok(Vec::new())));
+}
+
+/// Passes each reminder to a permanent child. After the text `hold`, it keeps the reply and never answers.
+struct Delegator {
+    runs: Arc<AtomicU64>,
+    child: Option<Address<Bell>>,
+    held: Vec<Reply<()>>,
+}
+
+impl Actor for Delegator {
+    type Message = Bell;
+
+    async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
+        let runs = self.runs.clone();
+        self.child = Some(cx.spawn(Props::new(move || Slow(runs.clone())))?);
+        Ok(())
+    }
+
+    async fn receive(&mut self, _: &mut Context<Self>, Bell::Ring(text, reply): Bell) -> Result<(), Failure> {
+        if text == "hold" {
+            self.runs.fetch_add(1, Relaxed);
+            self.held.push(reply);
+            return Ok(());
+        }
+        Ok(self.child.as_ref().unwrap().tell(Bell::Ring(text, reply)).await?)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_child_that_works_holds_off_a_repetition_and_not_for_ever() {
+    for (text, seconds, expected) in [("hold", 30, 2), ("100", 110, 1), ("+100", 110, 1), ("+9999", 630, 2)] {
+        let (world, runs) = (World::new(), Arc::<AtomicU64>::default());
+        let counted = runs.clone();
+        let kind = Kind::new("sleeper", move |_| Delegator { runs: counted.clone(), child: None, held: Vec::new() });
+        let kind = kind.stay_active();
+        let member = Member::start(&world.provider, |it| it.kind(kind).reminders(world.settings.clone())).await;
+        set(&member.reminders_of("sleeper", "ada"), text, Schedule::after(SECOND)).await.unwrap();
+        sleep(seconds * SECOND).await;
+        assert_eq!(runs.load(Relaxed), expected, "{text}");
+    }
 }

@@ -192,7 +192,7 @@ impl Host {
 
     fn is_busy_here(&self, name: &Name) -> bool {
         let state = lock(&self.state);
-        let is_working = state.table.hosted().get(name).is_some_and(|it| !it.actor.is_at_rest());
+        let is_working = state.table.hosted().get(name).is_some_and(|it| it.actor.is_working());
         is_working || state.table.has_backlog(name) || state.held.has_any_for(name)
     }
 

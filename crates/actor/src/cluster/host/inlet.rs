@@ -49,6 +49,11 @@ impl dyn Inlet {
     pub(super) fn is_at_rest(&self) -> bool {
         self.load().is_idle && !self.gate().is_shared()
     }
+
+    /// Whether it or one of its descendants has a handler running, or a future.
+    pub(super) fn is_working(&self) -> bool {
+        !self.load().is_idle || self.gate().has_work()
+    }
 }
 
 /// What an activation has left unhandled.

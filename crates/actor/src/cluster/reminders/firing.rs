@@ -1,4 +1,4 @@
-//! Sends a reminder that is due, and waits for its answer for as long as the actor works on it.
+//! Sends a reminder that is due, and waits for its answer while the actor works on it.
 
 use std::time::Duration;
 
@@ -13,6 +13,8 @@ use crate::{Ask, AskError, Reply};
 
 /// How long the first wait for an answer lasts. Each further one is twice as long, so few requests ever pile up.
 const FIRST_WAIT: Duration = Duration::from_secs(20);
+/// How long a busy actor holds off a repetition. It may be busy with something else for ever.
+const BUSY_TIME_MAX: Duration = Duration::from_secs(600);
 
 /// Sends it now, so that reminders go out in order. The future ends with the first answer or error.
 pub(super) fn fire(cluster: Cluster, key: Key, message: Payload) -> impl Future<Output = Result<(), AskError>> {
@@ -33,7 +35,7 @@ async fn await_answer(
     loop {
         let look = async {
             sleep(wait).await;
-            cluster.0.host.is_busy(&name_of(kind, identity)).await
+            began.elapsed() < BUSY_TIME_MAX && cluster.0.host.is_busy(&name_of(kind, identity)).await
         };
         let is_busy = tokio::select! {
             biased;

@@ -40,9 +40,9 @@
 //! - **At least once.** Once [`set`](RemindersOf::set) has returned, the reminder is sent until the actor answers it.
 //!   After an error, the pause between tries grows from half a second to a minute, and each is logged. An answer can be
 //!   lost, or come after its shard has moved, so the actor must cope with getting a reminder twice.
-//! - **A handler may take its time.** The reminder is not repeated while the actor runs a handler, or has a future or a
-//!   child. An actor without any of these that has not answered gets it again after 20 seconds, and then at doubling
-//!   intervals. An answer to any of the tries counts.
+//! - **A handler may take its time.** For 10 minutes, the reminder is not repeated while the actor or one of its children
+//!   runs a handler or has a future. An idle actor that has not answered gets it again after 20 seconds, and then at
+//!   doubling intervals. An answer to any of the tries counts.
 //! - **Never early**, by the clock of the member that keeps it. It is late while members or the journal are away.
 //! - **Missed periods are not made up for.** After an outage a periodic reminder comes once, and then in its old
 //!   rhythm.
