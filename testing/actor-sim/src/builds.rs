@@ -105,6 +105,7 @@ impl State for Count {
 
 /// [`Add`] in the second build.
 #[derive(Protocol)]
+#[protocol(name = "Add")]
 pub(crate) enum Increment {
     Tell {
         call: u64,

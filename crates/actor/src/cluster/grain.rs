@@ -114,8 +114,8 @@
 //! | argument | `#[serde(..)]` | arguments travel by name, so a new one with `#[serde(default)]` suits old callers |
 //!
 //! The kind is part of each grain's identity, and is stored with its reminders and subscriptions. So when you rename the
-//! trait, keep the kind: `#[grain(kind = "OldName")]`. Old and new builds then
-//! [understand each other](crate::remote::Protocol#changing-a-protocol).
+//! trait, keep the kind and the wire names: `#[grain(kind = "OldName")]` and `#[protocol(name = "OldNameMessage")]`. Old
+//! and new builds then [understand each other](crate::remote::Protocol#changing-a-protocol).
 //!
 //! # Tests without a cluster
 //!

@@ -123,7 +123,6 @@ mod packet;
 pub mod protoactor;
 mod protocol;
 mod registry;
-mod renames;
 mod routing;
 mod seam;
 mod services;

@@ -11,7 +11,6 @@ use super::Remote;
 use super::codec::{Codec, CodecError, Format, Payload};
 use super::name::Name;
 use super::packet::{Packet, ReplyTo};
-use super::renames::renamed_answer;
 use crate::causes::Step;
 use crate::failure::caught;
 use crate::reply::Callback;
@@ -63,12 +62,13 @@ use crate::{AskError, DeadLetter, Reply, SendError, lock};
 ///
 /// | to rename | do this |
 /// |---|---|
-/// | an enum, or the module of any protocol | nothing. An actor reads `Old.Deposit` as `New.Deposit`, also from a stored reminder, and logs that. It does not if its node has registered `Old` too, or is of release 090f572 or earlier |
+/// | a module | nothing |
+/// | an enum | keep its wire name: `#[protocol(name = "Account")]` |
 /// | a variant | keep its wire name: `#[protocol(name = "Account.Deposit")]` |
 /// | a struct | the same: `#[protocol(name = "Deposit")]`. Its name is all that tells it from other messages |
 /// | a field | `#[serde(rename = "..")]` |
 ///
-/// Declare the name of a protocol that lasts. Then no refactoring changes it, and no other enum's message can pass for it.
+/// A message with an unknown name is refused. So declare the name of a protocol that lasts: then no refactoring changes it.
 ///
 /// `#[serde(..)]` on a tuple's field, on a variant or on the enum itself would have no effect, so it does not compile:
 ///
@@ -200,11 +200,7 @@ impl<T: Send> Awaited for (&'static Codec<T>, Reply<T>) {
             Ok(payload) => payload,
             Err(error) => return finish(remote, || reply.fail(error)),
         };
-        let decode = || {
-            let upgraded = remote.upgraded(payload)?;
-            let payload = upgraded.as_ref().unwrap_or(payload);
-            codec.decode(payload).or_else(|error| codec.decode(&renamed_answer(payload, codec.name()).ok_or(error)?))
-        };
+        let decode = || codec.decode(remote.upgraded(payload)?.as_ref().unwrap_or(payload));
         match remote.attempt(Step::Answer, remote.node(), decode) {
             Some(value) => finish(remote, || reply.send(value)),
             None => finish(remote, || reply.fail(lose_answer(remote, remote.node(), codec, SendError::Undecodable))),

@@ -134,10 +134,6 @@ impl Registry {
         self.types.values()
     }
 
-    pub(super) fn knows(&self, name: &Name) -> bool {
-        self.types.contains_key(name)
-    }
-
     pub(super) fn has_upgrades(&self) -> bool {
         !self.upgrades.is_empty()
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Remote;
-use super::codec::{CodecError, Payload};
+use super::codec::CodecError;
 use super::endpoint::{self, Lane};
 use super::housekeeping::is_housekeeping;
 use super::name::{ANY_INCARNATION, Name};
@@ -77,15 +77,8 @@ impl Remote {
     fn open<M: Protocol>(&self, packet: &Packet) -> Result<(Envelope<M>, Option<Arc<Debt>>), SendError> {
         let decoded = self.attempt(Step::Decoding, &packet.target, || {
             let upgraded = self.upgraded(&packet.payload)?;
-            let payload = upgraded.as_ref().unwrap_or(&packet.payload);
-            let read = |payload: &Payload| {
-                let incoming = Incoming::new(self, packet, payload);
-                Ok((M::decode(&incoming)?, incoming.into_debt()))
-            };
-            match read(payload) {
-                Err(CodecError::Unexpected { .. }) if let Some(renamed) = self.renamed::<M>(payload) => read(&renamed),
-                outcome => outcome,
-            }
+            let incoming = Incoming::new(self, packet, upgraded.as_ref().unwrap_or(&packet.payload));
+            Ok((M::decode(&incoming)?, incoming.into_debt()))
         });
         let Some((message, debt)) = decoded else { return Err(self.refuse(packet.clone(), SendError::Undecodable)) };
         let mut envelope = Envelope::new(message);

@@ -12,14 +12,14 @@ enum Account {
 }
 
 #[derive(Debug, Protocol)]
+#[protocol(name = "Account")]
 enum BankAccount {
     Deposit(u64),
     Balance(Reply<u64>),
 }
 
 #[derive(Debug, Protocol)]
-#[protocol(name = "river.Bank")]
-enum Shore {
+enum AccountV2 {
     Balance(Reply<u64>),
 }
 
@@ -34,7 +34,7 @@ fn probe<Own: Protocol, Sent: Protocol>(node: &Remote, from: &Remote) -> (Probe<
 }
 
 #[test]
-fn a_renamed_enum_understands_its_variants_and_is_understood() {
+fn a_renamed_enum_that_keeps_its_wire_name_understands_and_is_understood() {
     with_two_nodes(async |_, a, b| {
         let (mut new, account) = probe::<BankAccount, Account>(&b, &a);
         account.tell(Account::Deposit(5)).await.unwrap();
@@ -48,15 +48,9 @@ fn a_renamed_enum_understands_its_variants_and_is_understood() {
 }
 
 #[test]
-fn a_declared_name_and_a_protocol_that_the_node_knows_are_not_taken_for_a_renamed_one() {
+fn a_message_of_an_unknown_protocol_is_refused() {
     with_two_nodes(async |_, a, b| {
-        let (_new, shore) = probe::<BankAccount, Shore>(&b, &a);
-        assert_eq!(shore.ask(Shore::Balance).await, Err(REFUSED));
-        let (_shore, account) = probe::<Shore, Account>(&b, &a);
-        assert_eq!(account.ask(Account::Balance).await, Err(REFUSED));
-
-        b.register::<Account>().unwrap();
-        let (_new, account) = probe::<BankAccount, Account>(&b, &a);
-        assert_eq!(account.ask(Account::Balance).await, Err(REFUSED));
+        let (_old, account) = probe::<Account, AccountV2>(&b, &a);
+        assert_eq!(account.ask(AccountV2::Balance).await, Err(REFUSED));
     });
 }
