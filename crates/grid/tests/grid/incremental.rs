@@ -131,4 +131,5 @@ async fn a_map_becomes_incremental_and_is_migrated() {
     let report = check_stored(&plain, &saved(), machines.journal.clone()).await.unwrap().to_string();
     assert!(report.contains("REFUSED") && report.contains("`migrate_map`"), "{report}");
     assert_eq!(deploy(&mut machines, build("inner", narrow, |it| it.entry(7).or_default()), saved()).await, Ok(503));
+    assert_eq!(layers_after(&machines, 0).await.0, 0);
 }

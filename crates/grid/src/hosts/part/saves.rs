@@ -32,7 +32,7 @@ pub(super) struct Saves {
 
 /// What has to be stored. Nothing in it is shared with the running subsystem.
 pub(in crate::hosts) struct Snapshot {
-    /// Its chain still lacks the layer.
+    /// It still has the chain of the last snapshot.
     pub(in crate::hosts) image: Image,
     pub(in crate::hosts) layer: Option<Draft>,
 }
@@ -72,9 +72,7 @@ impl Part {
         }
         let mut image = self.capture_without(|codec| codec.as_map.is_some())?;
         let layer = self.draft_layer();
-        if layer.is_some() {
-            image.chain = self.baseline.chain.clone();
-        }
+        image.chain = self.baseline.chain.clone();
         let positions = self.channels().map(|it| (it.theirs.clone(), (it.ledger.lineage, it.ledger.read))).collect();
         let saves = &mut self.saves;
         (saves.under_way, saves.ticks, saves.is_uncovered) = (Some(positions), 0, false);

@@ -30,16 +30,19 @@ async fn store(
     Snapshot { mut image, layer }: Snapshot,
     retry: Retry<'_>,
 ) -> Result<Chain, Problem> {
-    if let Some(layer) = layer {
+    let needless = if let Some(layer) = layer {
         let steps = layer.steps;
         let bytes = unblock(|| layer.encode()).await?;
         image.chain.add(retry.call(|| snapshots.add_layer(&bytes)).await?, steps);
-    }
+        image.chain.events().next().map(|oldest| oldest.start)
+    } else {
+        // Only an earlier build can have had incremental states.
+        std::mem::take(&mut image.chain).events().last().map(|newest| newest.end)
+    };
     let chain = image.chain.clone();
     let bytes = unblock(move || image.encode()).await?;
     retry.troubles.clear(retry.name, TroubleKind::State);
     retry.call(|| snapshots.save(&bytes)).await?;
-    let needless = chain.events().next().map(|oldest| oldest.start);
     if let Some(events) = needless {
         retry.call(|| snapshots.delete_layers(events)).await?;
     }
