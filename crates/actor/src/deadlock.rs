@@ -1,6 +1,6 @@
 //! Resolves cycles of actors that wait for room in each other's mailboxes.
 //!
-//! An actor's wait for room is listed in the same [graph](crate::ask::cycles) as a slow ask, and searches it for a way
+//! An actor's wait for room is listed in the same [graph](crate::cycles) as a slow ask, and searches it for a way
 //! back to itself. If there is one, nobody will ever make room, so the target's mailbox is *stretched*. The wait fails
 //! only if the target reports that it has reached its limit. A wait outside a cycle is backpressure, and is left alone.
 
@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::ask::ASK_TIMEOUT;
-use crate::ask::cycles::{Listing, locate};
+use crate::cycles::{Listing, locate};
 use crate::pid::Pid;
 use crate::recipient::Recipient;
+use crate::reply::ASK_TIMEOUT;
 
 /// The pause before each search doubles from the first of these to the second. Nearly all waits end before the first.
 const PAUSE_MIN: Duration = Duration::from_millis(50);

@@ -2,11 +2,15 @@
 
 use std::any::Any;
 use std::fmt;
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 
 use crate::detail::Detail;
 use crate::send_error::SendError;
+
+/// How long [`Address::ask`](crate::Address::ask) waits, unless it is given [a different time](Ask::timeout).
+pub const ASK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a request got no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

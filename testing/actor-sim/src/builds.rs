@@ -7,7 +7,17 @@ use quorate_actor::persistence::EventSourced;
 use quorate_actor::remote::Protocol;
 use serde::{Deserialize, Serialize};
 
-use crate::counter::Order;
+/// A message, in whichever build. A call has its number.
+pub(crate) enum Order {
+    Tell(u64),
+    /// The answer is the new count.
+    Ask(u64, Reply<u64>),
+    /// The counter fails.
+    Poison,
+    /// The counter stashes all messages for this long.
+    Pause(Duration),
+    Resume,
+}
 
 /// What a process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,8 @@ use quorate_actor::cluster::Cluster;
 use quorate_actor::{Address, AskError};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::counter::{Order, identities};
+use crate::builds::Order;
+use crate::counter::identities;
 use crate::history::{Call, Event, Identity, ProcessId};
 use crate::world::World;
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use quorate_actor::cluster::{Activation, Kind};
 use quorate_actor::persistence::{PersistenceError, Persistent};
-use quorate_actor::{Actor, Address, Context, Failure, Mailbox, Overflow, Reply};
+use quorate_actor::{Actor, Address, Context, Failure, Mailbox, Overflow};
 
-use crate::builds::{Message, State};
+use crate::builds::{Message, Order, State};
 use crate::history::{Event, Identity, Instance, ProcessId};
 use crate::journal::Store;
 use crate::plan::Variant;
@@ -32,18 +32,6 @@ const MAILBOXES: [usize; 2] = [1_024, 2];
 pub(crate) fn identities() -> Vec<Identity> {
     let of_kind = |kind| (0..IDENTITIES_PER_KIND).map(move |number| Identity { kind, number });
     of_kind(HASHED).chain(of_kind(LOCAL)).collect()
-}
-
-/// A message, in whichever [build](crate::builds). A call has its number.
-pub(crate) enum Order {
-    Tell(u64),
-    /// The answer is the new count.
-    Ask(u64, Reply<u64>),
-    /// The counter fails.
-    Poison,
-    /// The counter stashes all messages for this long.
-    Pause(Duration),
-    Resume,
 }
 
 /// What the counters of one process need.

@@ -33,7 +33,7 @@ pub(crate) const STATELESS: [&str; 3] = ["/split", "/halve", "/shift"];
 pub(crate) const GROUPS: usize = 3;
 
 /// How many keys the map of each group has at most. With these, a restore needs several layers.
-const KEYS: u64 = 500;
+const KEYS: u64 = 150;
 
 /// The states that only one of the builds has.
 pub(crate) const DISCARDED: [&str; 3] = ["/count/hash/added", "/count/tally", "/count/audit"];

@@ -7,7 +7,6 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
-use super::survey::pointee;
 use crate::lock;
 
 scoped_tls::scoped_thread_local!(static CURRENT: Settings);
@@ -105,4 +104,11 @@ pub(super) fn is_plain_only() -> bool {
 /// The names of the types that may change here.
 pub(super) fn allowed() -> BTreeSet<&'static str> {
     &*lock(&ALLOWED_IN_PROCESS) | &*Settings::current().allowed
+}
+
+/// serde looks through references and boxes.
+pub(super) fn pointee(name: &str) -> &str {
+    let inside = |pointer: &str| name.strip_prefix(pointer)?.strip_suffix('>');
+    let inner = ["alloc::boxed::Box<", "alloc::sync::Arc<"].into_iter().find_map(inside);
+    inner.or(name.strip_prefix('&')).map_or(name, pointee)
 }

@@ -6,15 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::settings;
+use super::settings::{self, pointee};
 use super::standard::is_standard;
-
-/// serde looks through references and boxes.
-pub(super) fn pointee(name: &str) -> &str {
-    let inside = |pointer: &str| name.strip_prefix(pointer)?.strip_suffix('>');
-    let inner = ["alloc::boxed::Box<", "alloc::sync::Arc<"].into_iter().find_map(inside);
-    inner.or(name.strip_prefix('&')).map_or(name, pointee)
-}
 
 pub(super) struct Survey {
     allowed: BTreeSet<&'static str>,

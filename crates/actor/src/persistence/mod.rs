@@ -186,7 +186,8 @@ pub use journal::{
 #[cfg(feature = "consul")]
 pub use kv::KvJournal;
 pub use memory::MemoryJournal;
-pub use persistent::{EventSourced, Persistent};
+pub use persistent::Persistent;
+pub use replay::EventSourced;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub use sql::{Durability, SqlJournal, SqlJournalBuilder, SqlSetupError};
 pub use stored::Stored;

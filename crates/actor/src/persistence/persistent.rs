@@ -12,22 +12,10 @@ use tokio::time::Instant;
 use super::check::{self, Source, StoredCheck};
 use super::error::PersistenceError;
 use super::journal::{Change, Head, Journal};
-use super::replay::{Replay, apply};
+use super::replay::{EventSourced, Replay, apply};
 use super::stored::Stored;
 use super::writer::Writer;
 use crate::Epoch;
-
-/// State that is the sum of its events. The default is the state before the first one.
-pub trait EventSourced: Stored + Default {
-    /// Something that has happened.
-    type Event: Stored;
-
-    /// Changes the state. This runs again at each replay, so it must depend on nothing but the state and the event,
-    /// and do nothing else. It can't refuse: check a command before you persist its event.
-    ///
-    /// If it panics on a new event, that event is not stored.
-    fn apply(&mut self, event: &Self::Event);
-}
 
 /// Holds event-sourced state for an actor. The [module](super) has an example.
 ///

@@ -2,11 +2,22 @@
 
 use super::error::PersistenceError;
 use super::journal::{Journal, Opened};
-use super::persistent::EventSourced;
 use super::stored::Stored;
 use super::versions::{UnknownFields, Versions};
 use crate::failure::caught;
 use crate::observer::{Progress, note_in_task};
+
+/// State that is the sum of its events. The default is the state before the first one.
+pub trait EventSourced: Stored + Default {
+    /// Something that has happened.
+    type Event: Stored;
+
+    /// Changes the state. This runs again at each replay, so it must depend on nothing but the state and the event,
+    /// and do nothing else. It can't refuse: check a command before you persist its event.
+    ///
+    /// If it panics on a new event, that event is not stored.
+    fn apply(&mut self, event: &Self::Event);
+}
 
 /// How this build reads its streams.
 pub(super) struct Replay<S: EventSourced> {

@@ -1,9 +1,9 @@
-//! Lets the search for a [cycle of asks](crate::ask::cycles) cross nodes: each says what its actors are waiting for.
+//! Lets the search for a [cycle of asks](crate::cycles) cross nodes: each says what its actors are waiting for.
 
 use std::time::Duration;
 
 use super::{ActorId, Name, Packet, Protocol, Remote};
-use crate::ask::cycles::slow_asks_of;
+use crate::cycles::slow_asks_of;
 use crate::pid::SlowAsk;
 use crate::{Delivery, Pid, Reply, Throttle};
 

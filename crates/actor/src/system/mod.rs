@@ -7,6 +7,7 @@ mod metrics;
 mod prometheus;
 pub(crate) mod shutdown;
 mod throttle;
+mod traces;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};

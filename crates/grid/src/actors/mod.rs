@@ -53,8 +53,8 @@ use quorate_actor::{Address, Reason, SpawnError, System};
 
 pub use self::monitor::{Load, Monitor};
 use self::worker::{Caller, Message, Setup};
-use crate::connect::Lags;
 use crate::flow::{self, ErrorKind, Feed, FlowError, Inlet, Outlet};
+use crate::picture::Lags;
 use crate::schema::{ROOT, Schema};
 use crate::system::StaticSystem;
 

@@ -19,7 +19,6 @@ mod durable;
 pub mod files;
 #[cfg(feature = "kafka")]
 pub mod kafka;
-mod lags;
 mod pauses;
 mod pipeline;
 mod reader;
@@ -31,7 +30,6 @@ use std::sync::{Arc, Mutex};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::lags::{LagEntry, Lags};
 pub use self::pipeline::Pipeline;
 use crate::flow::Failed;
 pub use crate::picture::Lag;

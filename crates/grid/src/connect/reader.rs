@@ -7,7 +7,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::{Instant, sleep};
 
 use super::pauses::Pauses;
-use super::{Batch, Blocking, ConnectError, LagEntry, Source};
+use super::{Batch, Blocking, ConnectError, Source};
+use crate::picture::LagEntry;
 use crate::time::{Progress, Time};
 use crate::{Port, Signals};
 

@@ -7,6 +7,7 @@
 //! In a Quorate cluster, the descriptor and each host's [`Status`] are under the [`Keys`] of the deployment, and add up
 //! to an [`Overview`].
 
+mod adapters;
 mod builds;
 mod change;
 pub(crate) mod descriptor;

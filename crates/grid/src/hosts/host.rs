@@ -212,6 +212,13 @@ impl Host {
         self.registration.borrow().descriptor.clone()
     }
 
+    /// An adapter for [`current_descriptor`](Self::current_descriptor).
+    #[deprecated(note = "use `current_descriptor`")]
+    #[allow(deprecated, reason = "it returns the first type")]
+    pub fn descriptor(&self) -> Option<crate::deployment::Descriptor> {
+        self.current_descriptor().map(Into::into)
+    }
+
     /// Its routers: for each instance of a subsystem that has been started, the node on which it last was.
     pub fn routers(&self) -> BTreeMap<String, String> {
         let routers = self.registration.borrow().routers.clone().into_iter();

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use super::channel::Ledger;
 use super::layers::{self, Chain};
 use super::messages::Generation;
-use super::snapshots::Stored;
 use crate::codec::from_message_pack;
 use crate::codec::states::{Encoded, FIRST_VERSION, StateCodec};
 use crate::deployment::BuildId;
@@ -64,6 +63,12 @@ pub(super) struct Image {
     pub(super) upstream: Ledger,
     /// By the callee's path.
     pub(super) downstream: BTreeMap<String, Ledger>,
+}
+
+/// An image, unless it is damaged, and the bytes of its layers.
+pub(super) struct Stored {
+    pub(super) image: Result<Image, String>,
+    pub(super) layers: Vec<Vec<u8>>,
 }
 
 /// The states of a running subsystem.

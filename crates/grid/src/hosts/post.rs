@@ -16,9 +16,9 @@ use super::messages::{Frame, Generation, Held, Route, Routers, ToHost};
 use super::readings::Reading;
 use super::troubles::Troubles;
 use crate::Descriptor;
-use crate::connect::Lags;
 use crate::deployment::{BuildId, Layout};
 use crate::lock;
+use crate::picture::Lags;
 use crate::system::StaticSystem;
 
 /// The names under which a node takes messages for its host, and frames.

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::blocking::guarded;
 use super::image::{Image, Record, States};
 use super::layers::Baseline;
-use super::worker::guarded;
 use crate::codec::states::{Decoded, StateCodec};
 use crate::deployment::{Discards, Layout};
 use crate::link::AnyState;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use quorate_actor::Epoch;
 use quorate_actor::persistence::{APPEND_BYTES_MAX, Change, Journal, Opened, PersistenceError};
 
-use super::image::Image;
+use super::image::{Image, Stored};
 use super::messages::Generation;
 
 /// How often a reader starts again because a running subsystem has replaced its snapshot.
@@ -22,12 +22,6 @@ const INSPECTIONS_MAX: usize = 10;
 pub(super) struct Snapshots {
     images: Stream,
     layers: Stream,
-}
-
-/// An image, unless it is damaged, and the bytes of its layers.
-pub(super) struct Stored {
-    pub(super) image: Result<Image, String>,
-    pub(super) layers: Vec<Vec<u8>>,
 }
 
 impl Snapshots {

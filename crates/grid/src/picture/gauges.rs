@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::lag::Lag;
-use crate::time::{END, Time};
+use crate::value::Time;
 
 /// One reading of the watermarks and the sources of a running system. Unlike [`Counters`](super::Counters), these
 /// outlast a move or a restart.
@@ -43,7 +43,11 @@ pub struct Watermark {
 
 impl Watermark {
     pub(crate) fn at(time: Time) -> Self {
-        Self { time: Some(time).filter(|it| ![Time::MIN, END].contains(it)), has_ended: time == END, ..Self::default() }
+        Self {
+            time: Some(time).filter(|it| ![Time::MIN, Time::MAX].contains(it)),
+            has_ended: time == Time::MAX,
+            ..Self::default()
+        }
     }
 
     /// `ended`, `idle` or `active`.

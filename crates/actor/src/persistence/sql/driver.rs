@@ -7,7 +7,7 @@ use std::{fmt, io};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::durability::Risk;
+use super::risk::Risk;
 
 pub(super) type Pending<'a, T> = BoxFuture<'a, Result<T, SqlError>>;
 

@@ -1,6 +1,7 @@
 //! Which settings of a server can lose an acknowledged write, and which of those are accepted.
 
 use super::driver::SqlError;
+use super::risk::{Incident, Risk};
 
 /// What an acknowledged write of a [`SqlJournal`](super::SqlJournal) must survive.
 ///
@@ -21,21 +22,6 @@ pub enum Durability {
     Any,
 }
 
-/// A setting that can lose a commit.
-#[derive(Clone)]
-pub(super) struct Risk {
-    /// A clause, such as "the server has fsync = off".
-    pub(super) cause: String,
-    pub(super) lost_in: Incident,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Incident {
-    PowerLoss,
-    Crash,
-    Failover,
-}
-
 impl Durability {
     pub(super) fn check(self, risks: &[Risk]) -> Result<(), SqlError> {
         let Some(risk) = risks.iter().find(|risk| !self.accepts(risk.lost_in)) else { return Ok(()) };
@@ -50,16 +36,5 @@ impl Durability {
             Self::Crash => incident == Incident::PowerLoss,
             Self::Any => true,
         }
-    }
-}
-
-impl std::fmt::Display for Risk {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let incident = match self.lost_in {
-            Incident::PowerLoss => "a loss of power",
-            Incident::Crash => "a crash",
-            Incident::Failover => "a failover",
-        };
-        write!(f, "{}, so {incident} can lose committed writes", self.cause)
     }
 }

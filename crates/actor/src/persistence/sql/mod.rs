@@ -19,6 +19,7 @@ mod mysql;
 mod pool;
 #[cfg(feature = "postgres")]
 mod postgres;
+mod risk;
 mod settings;
 mod tables;
 mod tls;

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom};
+use std::io::{self, ErrorKind, Read as _};
 
 use flate2::read::MultiGzDecoder;
 use serde::{Deserialize, Serialize};
 
 use super::listing::{FileId, Found, Kind};
+use super::raw::read_at;
 
 /// How many bytes each checksum covers: several lines of a log, and so several timestamps.
 pub(super) const SAMPLE_BYTES: u64 = 1_024;
-pub(super) const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// How much is unpacked at a time when it is not kept.
 const CHUNK_BYTES: u64 = 64 << 10;
 
@@ -25,14 +25,6 @@ impl Text for &File {
     fn read_at(&mut self, start: u64, len: u64) -> io::Result<Vec<u8>> {
         read_at(self, start, len)
     }
-}
-
-/// Reads `len` bytes, or up to the end.
-pub(super) fn read_at(mut file: &File, start: u64, len: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    file.seek(SeekFrom::Start(start))?;
-    file.take(len).read_to_end(&mut bytes)?;
-    Ok(bytes)
 }
 
 /// Unpacks a file from front to back: no read may start before the previous one.

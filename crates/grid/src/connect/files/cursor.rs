@@ -6,8 +6,9 @@ use std::io;
 
 use bytes::Bytes;
 
-use super::contents::{GZIP_MAGIC, SAMPLE_BYTES, Sample, Summary, Text};
+use super::contents::{SAMPLE_BYTES, Sample, Summary, Text};
 use super::endings::Endings;
+use super::raw::GZIP_MAGIC;
 use crate::records::lines::{BadLine, Line, LineProblem};
 
 /// The longest line with its ending, and the most that is read at once.

@@ -6,10 +6,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::clock::{self, Nanos};
-use super::contents::{SAMPLE_BYTES, Sample, read_at};
+use super::contents::{SAMPLE_BYTES, Sample};
 use super::cursor::Cursor;
 use super::listing::{self, FileId, Found, Kind, existing};
 use super::position::{Mark, State};
+use super::raw::read_at;
 
 #[derive(Clone, Debug)]
 pub(super) struct Entry {

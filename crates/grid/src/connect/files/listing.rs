@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::clock::{self, Nanos, SECOND};
-use super::contents::{GZIP_MAGIC, read_at};
 use super::names;
+use super::raw::{GZIP_MAGIC, read_at};
 
 /// A directory that has changed less than this ago can change again without getting a new time.
 pub(super) const TICK: Nanos = SECOND / 50;

@@ -12,6 +12,7 @@ mod names;
 mod pattern;
 mod places;
 mod position;
+mod raw;
 mod scan;
 mod sink;
 mod source;

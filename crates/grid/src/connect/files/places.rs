@@ -12,12 +12,11 @@ use std::os::unix::fs::DirEntryExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
 use super::entry::Entry;
 use super::listing::{self, Found, Watch, children, directory_of, name_of};
 use super::names::{self, is_rotation, replace_numbers, unpacked};
 use super::pattern::Pattern;
+use super::position::Learned;
 
 /// How many schemes are remembered. A log has one, unless its settings change.
 const LEARNED_MAX: usize = 4;
@@ -27,10 +26,6 @@ const DEPTH_MAX: usize = 2;
 const DIRECTORIES_MAX: usize = 1_000;
 /// As in Linux.
 const LINKS_MAX: usize = 40;
-
-/// A glob for rotated files, and the name that it was made of.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Learned(String, PathBuf);
 
 /// What the user has said about the files of all logs of a source.
 #[derive(Debug, Default)]

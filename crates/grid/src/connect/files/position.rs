@@ -7,6 +7,8 @@
 //!
 //! Version 1 has no number. It has the current file, the last 16 finished ones, and a time before which all are read.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 
 use super::clock::{Nanos, nanos};
@@ -14,7 +16,6 @@ use super::contents::Sample;
 use super::cursor::Cursor;
 use super::endings::Endings;
 use super::listing::FileId;
-use super::places::Learned;
 
 const VERSION: u32 = 2;
 
@@ -78,6 +79,10 @@ pub(super) struct Forgotten {
     /// How many still exist. If that grows, one of them is new.
     pub(super) count: usize,
 }
+
+/// A glob for rotated files, and the name that it was made of.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Learned(pub(super) String, pub(super) PathBuf);
 
 /// One file as it was last seen, and how far it has been read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

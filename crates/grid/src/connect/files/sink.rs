@@ -15,8 +15,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::contents::read_at;
 use super::listing::directory_of;
+use super::raw::read_at;
 use crate::Value;
 use crate::connect::{Checkpoint, ConnectError, Sink};
 

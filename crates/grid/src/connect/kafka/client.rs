@@ -13,9 +13,8 @@ use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use rdkafka::producer::{BaseProducer, DeliveryResult, Producer as _, ProducerContext};
 use rdkafka::{ClientConfig, ClientContext};
 
-use super::errors::is_transient;
+use super::errors::{is_rejection, is_transient};
 use super::oauth::{Failure, Native, OAuthToken, Renewed, Tokens};
-use super::transactions::is_rejection;
 use crate::lock;
 
 /// How long a request may take. It is also the default timeout of a transaction, and enough for a broker to restart.

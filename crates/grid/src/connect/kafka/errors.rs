@@ -95,3 +95,12 @@ impl Refusals {
         Err(format!("gave up after {timeout:?}: {cause}"))
     }
 }
+
+/// Whether a record has failed because of what it or its batch holds.
+pub(super) fn is_rejection(code: Code) -> bool {
+    is_too_large(code) || matches!(code, Code::InvalidRecord | Code::InvalidTimestamp)
+}
+
+pub(super) fn is_too_large(code: Code) -> bool {
+    matches!(code, Code::MessageSizeTooLarge | Code::MessageBatchTooLarge)
+}

@@ -14,7 +14,6 @@ use rdkafka::types::RDKafkaRespErr::RD_KAFKA_RESP_ERR_NO_ERROR as OK;
 use rdkafka::{Offset, TopicPartitionList};
 
 use super::client::{Consumer, TIMEOUT, partition_count};
-use super::offsets::list;
 
 /// The leader epoch of a position that has none, and so is not validated.
 pub(super) const NO_EPOCH: i32 = -1;
@@ -119,4 +118,10 @@ impl Drop for Fetcher {
 pub(super) fn epochs(list: &TopicPartitionList) -> impl Iterator<Item = i32> {
     // SAFETY: The list is borrowed, and has so many elements.
     (0..list.count()).map(|it| unsafe { sys::rd_kafka_topic_partition_get_leader_epoch((*list.ptr()).elems.add(it)) })
+}
+
+pub(super) fn list(topic: &str, offsets: impl IntoIterator<Item = Offset>) -> KafkaResult<TopicPartitionList> {
+    let mut list = TopicPartitionList::new();
+    (0..).zip(offsets).try_for_each(|(partition, offset)| list.add_partition_offset(topic, partition, offset))?;
+    Ok(list)
 }

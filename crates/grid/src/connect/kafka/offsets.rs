@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use rdkafka::Offset;
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use rdkafka::topic_partition_list::TopicPartitionListElem;
-use rdkafka::{Offset, TopicPartitionList};
 
 use super::client::Consumer;
-use super::fetcher::epochs;
+use super::fetcher::{epochs, list};
 
 /// Where each partition begins or ends. With `read_committed`, the end is before any open transaction.
 pub(super) fn offsets(
@@ -36,10 +36,4 @@ pub(super) fn offsets_with_epochs(
         _ => Err(KafkaError::OffsetFetch(Code::LeaderNotAvailable)),
     };
     Ok((found.elements().iter().map(offset).collect::<KafkaResult<_>>()?, epochs(&found).collect()))
-}
-
-pub(super) fn list(topic: &str, offsets: impl IntoIterator<Item = Offset>) -> KafkaResult<TopicPartitionList> {
-    let mut list = TopicPartitionList::new();
-    (0..).zip(offsets).try_for_each(|(partition, offset)| list.add_partition_offset(topic, partition, offset))?;
-    Ok(list)
 }

@@ -16,7 +16,7 @@ use rdkafka::{Offset, TopicPartitionList};
 
 use super::Record;
 use super::client::{Outcome, Producer, TIMEOUT};
-use super::errors::{ATTEMPTS_MAX, retry};
+use super::errors::{ATTEMPTS_MAX, is_rejection, is_too_large, retry};
 
 /// How long it waits for acknowledgements at a time. The client's own `flush` takes steps of 100 ms.
 const STEP: Duration = Duration::from_millis(2);
@@ -73,15 +73,6 @@ impl From<KafkaError> for Failure {
     fn from(error: KafkaError) -> Self {
         Self::Other(error)
     }
-}
-
-/// Whether a record has failed because of what it or its batch holds.
-pub(super) fn is_rejection(code: Code) -> bool {
-    is_too_large(code) || matches!(code, Code::InvalidRecord | Code::InvalidTimestamp)
-}
-
-fn is_too_large(code: Code) -> bool {
-    matches!(code, Code::MessageSizeTooLarge | Code::MessageBatchTooLarge)
 }
 
 impl Transactions {

@@ -15,11 +15,11 @@ use super::requests::{Action, BATCH_BYTES_MAX, Holder, POSITION_BYTES_MAX, Parce
 use super::session::Session;
 use crate::Error;
 use crate::codec::from_message_pack;
-use crate::connect::LagEntry;
 use crate::engine::Machine;
 use crate::flow::{ErrorKind, Failed, FlowError};
 use crate::hosts::items::Items;
 use crate::hosts::post::Post;
+use crate::picture::LagEntry;
 use crate::schema::{ROOT, UNHANDLED};
 use crate::signals::{FOREIGN_PORT, Signals};
 

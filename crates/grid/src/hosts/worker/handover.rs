@@ -8,7 +8,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
 
 use super::Worker;
-use super::blocking::{guarded, unblock};
+use crate::hosts::blocking::{guarded, unblock};
 use crate::hosts::channel::Track;
 use crate::hosts::demand::Demand;
 use crate::hosts::messages::{Content, Page, ParcelId, Request, Response, Want};

@@ -1,6 +1,5 @@
 //! The task of one start of a subsystem: it gets its image, runs its [`Part`], and hands its image on.
 
-mod blocking;
 mod handover;
 mod health;
 mod saving;
@@ -16,9 +15,9 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 use tracing::{error, info};
 
-pub(super) use self::blocking::guarded;
 use self::handover::Handover;
 use self::saving::Saving;
+use super::blocking::guarded;
 use super::demand::Demand;
 use super::messages::{Order, Response};
 use super::part::Part;

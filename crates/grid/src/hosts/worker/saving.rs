@@ -3,8 +3,8 @@
 use futures_util::future::BoxFuture;
 
 use super::Worker;
-use super::blocking::unblock;
 use crate::deployment::TroubleKind;
+use crate::hosts::blocking::unblock;
 use crate::hosts::layers::Chain;
 use crate::hosts::part::Snapshot;
 use crate::hosts::retry::Retry;

@@ -9,10 +9,10 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
-use super::blocking::unblock;
 use super::{LOAD_TRIES_MAX, Worker};
 use crate::Descriptor;
 use crate::codec::from_message_pack;
+use crate::hosts::blocking::unblock;
 use crate::hosts::demand::Demand;
 use crate::hosts::image::Image;
 use crate::hosts::messages::{Content, Page, Request, Response, Route, ToHost, Want};

@@ -15,7 +15,7 @@ use mysql_common::Value;
 use self::options::Options;
 use self::wire::Wire;
 use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError, in_time};
-use super::durability::{Incident, Risk};
+use super::risk::{Incident, Risk};
 use super::settings::Settings;
 
 /// The largest append, with the longest name of a stream beside each event.

@@ -26,7 +26,7 @@ use tokio_postgres::{AsyncMessage, Client, Statement};
 use self::dial::Dialer;
 use self::options::Options;
 use super::driver::{Connection, Dialect, Driver, Parameter, Pending, Row, SqlError};
-use super::durability::{Incident, Risk};
+use super::risk::{Incident, Risk};
 use super::settings::Settings;
 
 pub(super) struct Postgres {

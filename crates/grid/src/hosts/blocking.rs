@@ -21,7 +21,7 @@ pub(super) async fn unblock<T: Send + 'static>(
 }
 
 /// Turns a panic into an error.
-pub(in crate::hosts) fn guarded<T>(work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(work))
         .unwrap_or_else(|panic| Err(format!("encoding or decoding a state has panicked: {}", panic_text(&*panic))))
 }

@@ -18,12 +18,11 @@ use futures_util::future::BoxFuture;
 use tokio::task;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::ASK_TIMEOUT;
 use crate::detail::Detail;
 use crate::lock;
 use crate::pid::{Pid, SlowAsk};
 use crate::recipient::Recipient;
-use crate::reply::AskError;
+use crate::reply::{ASK_TIMEOUT, AskError};
 use crate::system::{NEVER, System};
 
 /// How many actors one search visits, and how many asks of each it follows.
@@ -70,19 +69,19 @@ impl Drop for Listing {
 }
 
 /// The rest of a slow ask's time.
-pub(super) struct Overdue {
+pub(crate) struct Overdue {
     listing: Listing,
     expiry: BoxFuture<'static, AskError>,
 }
 
 impl Overdue {
-    pub(super) fn new(target: Arc<dyn Recipient>, began: Instant, timeout: Duration) -> Self {
+    pub(crate) fn new(target: Arc<dyn Recipient>, began: Instant, timeout: Duration) -> Self {
         let (system, target) = (target.system().clone(), target.into_pid());
         let listing = Listing::new(&system, target.clone());
         Self { listing, expiry: Box::pin(expire(system, target, began, timeout.min(NEVER))) }
     }
 
-    pub(super) fn poll(&mut self, task: &mut Context<'_>) -> Poll<AskError> {
+    pub(crate) fn poll(&mut self, task: &mut Context<'_>) -> Poll<AskError> {
         self.listing.list_under(task::try_id());
         self.expiry.as_mut().poll(task)
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use super::Lag;
+use super::lag::Lag;
 use crate::lock;
 
 /// By the name of the source. There is one for each pipeline that is running, at most.
@@ -27,7 +27,7 @@ impl Lags {
 }
 
 impl LagEntry {
-    pub(super) fn set(&self, lag: Option<Lag>) {
+    pub(crate) fn set(&self, lag: Option<Lag>) {
         let mut all = lock(&self.lags.0);
         match lag {
             Some(lag) => all.insert(self.name.clone(), lag),

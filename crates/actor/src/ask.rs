@@ -1,8 +1,6 @@
 //! The wait for an answer. It costs more only as it lasts longer: first nothing, then a timer, and then a place in the
 //! search for [`cycles`].
 
-pub(crate) mod cycles;
-
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,15 +10,12 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep, sleep};
 
-use self::cycles::Overdue;
+use crate::cycles::Overdue;
 use crate::delivery::Delivery;
 use crate::explained::{Explained, log_failed_ask};
 use crate::observer;
 use crate::recipient::Recipient;
-use crate::reply::AskError;
-
-/// How long [`Address::ask`](crate::Address::ask) waits, unless it is given [a different time](Ask::timeout).
-pub const ASK_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::reply::{ASK_TIMEOUT, AskError};
 
 /// An ask is slow after this time, or after a quarter of its time-out. Nearly all are answered before.
 const SLOW_AFTER: Duration = Duration::from_millis(50);
