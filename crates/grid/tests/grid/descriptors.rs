@@ -95,10 +95,10 @@ fn hosts_of_earlier_releases_pass_all_settings_on() {
     assert!(descriptor.spares.iter().eq(["b"]));
     let mut sent = serde_json::to_value(&descriptor).unwrap();
     assert_eq!(sent["spares"], json!(["$on_poison=set_aside", "$on_restore_discard=/old", "b"]));
-    assert_eq!(serde_json::from_value::<Descriptor>(sent.clone()).unwrap(), descriptor);
+    assert_eq!(quorate_json::from_str::<Descriptor>(&sent.to_string()).unwrap(), descriptor);
 
     sent["spares"] = json!(["$on_later=yes"]);
-    let later = serde_json::from_value::<Descriptor>(sent.clone()).unwrap();
+    let later = quorate_json::from_str::<Descriptor>(&sent.to_string()).unwrap();
     assert!(later.spares.is_empty());
     assert_eq!(serde_json::to_value(later).unwrap(), sent);
 }
