@@ -200,7 +200,8 @@ impl Cluster {
         self.0.host.home(&name_of(kind, identity))
     }
 
-    /// The virtual actors that run on this member, by kind and identity.
+    /// The virtual actors that run on this member, by kind and identity. Those that are suspended, because the member
+    /// has no lease, are left out.
     pub fn activations(&self) -> Vec<ActivationStatus> {
         let status = |(name, pid, epoch): (Name, Pid, Epoch)| ActivationStatus {
             kind: kind_in(&name).to_owned(),

@@ -193,10 +193,11 @@ impl Host {
         lock(&self.state).ways.node(&Lane { name: name.clone(), hops: 0 }).map(|node| Name::clone(node))
     }
 
-    /// The activations here, in no order.
+    /// The activations that run here, in no order.
     pub(super) fn activations(&self) -> Vec<(Name, Pid, Epoch)> {
         let state = lock(&self.state);
-        state.table.hosted().iter().map(|(name, it)| (name.clone(), it.actor.pid(), it.grant.epoch)).collect()
+        let running = state.table.hosted().iter().filter(|(_, it)| !it.actor.gate().is_closed());
+        running.map(|(name, it)| (name.clone(), it.actor.pid(), it.grant.epoch)).collect()
     }
 
     pub(super) fn activations_by_kind(&self) -> BTreeMap<String, usize> {
