@@ -57,13 +57,21 @@ def copied_client(stage: Stage) -> Checks:
     yield from start_copies(stage, server, stage.client("c1"))
 
 
-def admitted_copy(stage: Stage) -> Checks:
-    """Gossip admits a copy while the original has failed. Then both are alive, and must not take turns."""
+def freeze_original(stage: Stage) -> tuple[Agent, Agent]:
+    """Starts a server and a client agent, copies the client's disk, and lets the client fail."""
     [server] = stage.servers(1)
     original = stage.client("c1")
+    # The leader can register it first. Its own first write must not be left for the moment when it thaws.
+    require(lambda: logs(original, "Synced node info"), "the original had written its node")
     copy_disk(stage, original, "copy")
     original.freeze()
     require(lambda: health(server, original) == "critical", "the original had failed")
+    return server, original
+
+
+def admitted_copy(stage: Stage) -> Checks:
+    """Gossip admits a copy while the original has failed. Then both are alive, and must not take turns."""
+    server, original = freeze_original(stage)
     copy = stage.start("copy", retry_join=[server.address])
     hold_session(copy)
     original.thaw()
@@ -73,11 +81,7 @@ def admitted_copy(stage: Stage) -> Checks:
 
 def admitted_namesake(stage: Stage) -> Checks:
     """The same with the original's name. The original comes back, and must leave the node to the copy."""
-    [server] = stage.servers(1)
-    original = stage.client("c1")
-    copy_disk(stage, original, "copy")
-    original.freeze()
-    require(lambda: health(server, original) == "critical", "the original had failed")
+    server, original = freeze_original(stage)
     copy = stage.start("copy", "-node=c1", retry_join=[server.address])
     node = lambda: server.get("/v1/catalog/node/c1")["Node"]
     require(lambda: node()["Address"] == copy.address, "the copy had the node")
