@@ -4,7 +4,6 @@ use serde::de::value::SeqDeserializer;
 use serde::de::{DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor};
 
 use super::candidates::Address;
-use super::standard::is_set;
 use super::token::{self, ESCAPE, EXTENSION, Form, NIL, Token, VERSION};
 use super::{DEPTH_MAX, Error, Result, WRAPPERS_MAX};
 
@@ -19,8 +18,6 @@ pub(crate) enum Nesting {
     ContainersAndVariants,
 }
 
-type OnSkip<'a> = &'a dyn Fn(&[u8]);
-
 pub(super) struct Reader<'a> {
     pub(super) rest: &'a [u8],
     pub(super) form: Form,
@@ -28,10 +25,6 @@ pub(super) struct Reader<'a> {
     pub(super) has_guessed: bool,
     /// Those to present as text to a type that guesses, in the order of the bytes.
     pub(super) addresses: &'a [&'a Address<'a>],
-    /// Called when a type skips a value or can hold only a part of it, with the bytes from its key on.
-    pub(super) on_skip: Option<OnSkip<'a>>,
-    /// The bytes from the last key of a map on.
-    key: &'a [u8],
     nesting: Nesting,
     depth: Depth,
 }
@@ -50,16 +43,7 @@ impl<'a> Reader<'a> {
             [ESCAPE, ..] => return Err(Error::new(&"it is damaged, or was written by a later release")),
             _ => (Form::Plain, bytes),
         };
-        Ok(Self {
-            rest,
-            form,
-            has_guessed: false,
-            addresses: &[],
-            on_skip: None,
-            key: &[],
-            nesting,
-            depth: Depth::default(),
-        })
+        Ok(Self { rest, form, has_guessed: false, addresses: &[], nesting, depth: Depth::default() })
     }
 
     /// Returns the depth to go back to.
@@ -192,17 +176,9 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
     }
 
     by_token! {
-        value: deserialize_f64 deserialize_bool deserialize_unit
+        value: deserialize_f32 deserialize_f64 deserialize_bool deserialize_unit
         deserialize_char deserialize_str deserialize_string deserialize_bytes deserialize_byte_buf
         deserialize_map deserialize_identifier
-    }
-
-    #[inline]
-    fn deserialize_f32<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
-        if let Some(on_skip) = self.on_skip.filter(|_| token::needs_f64(self.rest)) {
-            on_skip(self.key);
-        }
-        self.value(visitor)
     }
 
     fn deserialize_any<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
@@ -214,9 +190,6 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
     }
 
     fn deserialize_ignored_any<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
-        if let Some(on_skip) = self.on_skip {
-            on_skip(self.key);
-        }
         token::skip(&mut self.rest)?;
         visitor.visit_unit()
     }
@@ -249,9 +222,6 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
     /// A field may have changed from `Bytes` to `Vec<u8>`.
     #[inline]
     fn deserialize_seq<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
-        if let Some(on_skip) = self.on_skip.filter(|_| is_set::<V::Value>() && token::has_duplicates(self.rest)) {
-            on_skip(self.key);
-        }
         match self.bytes() {
             Some(bytes) => visitor.visit_seq(SeqDeserializer::new(bytes.iter().copied())),
             None => self.value(visitor),
@@ -318,7 +288,6 @@ impl<'a> MapAccess<'a> for Items<'_, 'a> {
 
     #[inline]
     fn next_key_seed<S: DeserializeSeed<'a>>(&mut self, seed: S) -> Result<Option<S::Value>> {
-        self.reader.key = self.reader.rest;
         self.next_element_seed(seed)
     }
 

@@ -1,23 +1,25 @@
-//! Notices when a type has stopped reading a field that stored data has. Journals and the grid's snapshots both use this.
+//! Notices when a type can't hold all that stored data has. Journals, reminders and the grid's snapshots all use this.
+//!
+//! The value is read, and written again. Mostly that gives the stored bytes. If not, [`comparison`] goes through both,
+//! place by place.
 
-mod buffered;
+mod comparison;
+mod nodes;
 
-use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::any::type_name;
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::buffered::Syntax;
+use self::nodes::Syntax;
 use super::reader::{Nesting, Reader};
-use super::token::{Form, Token};
+use super::standard::holds_all_it_reads;
+use super::token::{Form, NIL};
 use super::{Error, Result, check, decode, writer};
 
-/// Each costs a pass over the value, and a map that has become a struct may lose any number.
-const LOST_MAX: usize = 256;
-
-/// Like [`decode`], for data that will be replaced by what was read. It also returns the name of a field whose value
-/// would be lost that way, because `T` skips it. That happens after a field was removed or renamed.
+/// Like [`decode`], for data that will be replaced by what was read. It also returns the name of a field that would be
+/// lost that way: `T` skips it, as after the field was removed or renamed, or can hold only a part of its value.
 pub fn decode_stored<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<(T, Option<String>), Error> {
     let (value, mut lost) = from_message_pack(bytes)?;
     Ok((value, lost.pop_first()))
@@ -25,89 +27,52 @@ pub fn decode_stored<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<(T
 
 /// Returns the value, and the names of all fields that would be lost.
 pub(crate) fn from_message_pack<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<(T, BTreeSet<String>)> {
+    let value = decode::<T>(bytes)?;
+    if holds_all_it_reads(type_name::<T>()) {
+        return Ok((value, BTreeSet::new()));
+    }
     let form = Reader::new(bytes, Nesting::Containers)?.form;
-    let write = |value: &T| {
-        let mut bytes = Vec::new();
-        writer::write(value, form, &mut bytes).map(|_| bytes)
-    };
-    with_lost_fields(bytes, Syntax::MessagePack, read_message_pack, write)
+    let mut written = Vec::with_capacity(bytes.len());
+    if writer::write(&value, form, &mut written).is_ok() && is_alike(bytes, &written) {
+        return Ok((value, BTreeSet::new()));
+    }
+    let lost = lost_fields(&value, bytes, Syntax::MessagePack, form, decode);
+    Ok((value, lost))
 }
 
 /// Returns the value, and the names of all fields that would be lost.
 #[cfg(feature = "persistence")]
 pub(crate) fn from_json<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<(T, BTreeSet<String>)> {
-    let read = |bytes: &[u8]| {
-        let unobserved = |value| Read { value, skipped: BTreeMap::new(), may_hide_skips: true };
-        // serde_ignored also fails on a map whose keys are not scalars.
-        let read = quorate_json::from_slice(bytes).or_else(|_| quorate_json::from_slice(bytes).map(unobserved));
-        read.map_err(|error| Error::new(&error))
-    };
-    with_lost_fields(bytes, Syntax::Json, read, |value| serde_json::to_vec(value).map_err(|error| Error::new(&error)))
-}
-
-struct Read<T> {
-    value: T,
-    /// How often the type was seen to skip a field of each name.
-    skipped: BTreeMap<String, usize>,
-    may_hide_skips: bool,
-}
-
-fn with_lost_fields<T: Serialize + DeserializeOwned>(
-    stored: &[u8],
-    syntax: Syntax,
-    read: fn(&[u8]) -> Result<Read<T>>,
-    write: impl Fn(&T) -> Result<Vec<u8>>,
-) -> Result<(T, BTreeSet<String>)> {
-    let Read { value, skipped, may_hide_skips } = read(stored)?;
-    if skipped.is_empty() && !may_hide_skips {
+    let read = |bytes: &[u8]| quorate_json::from_slice::<T>(bytes).map_err(|error| Error::new(&error));
+    let value = read(bytes)?;
+    if serde_json::to_string(&value).is_ok_and(|written| is_alike(bytes, written.as_bytes())) {
         return Ok((value, BTreeSet::new()));
     }
-    let Ok(written) = write(&value) else { return Ok((value, skipped.into_keys().collect())) };
-    let revealing = |name: Option<&str>| {
-        let mut bytes = Vec::new();
-        writer::write_revealing(&value, Form::Extended, name, &mut bytes).ok().map(|_| bytes)
-    };
-    let mut lost = BTreeSet::new();
-    if may_hide_skips {
-        let rewrite = |bytes: &[u8]| check::reading(|| write(&read(bytes)?.value)).ok()?.ok();
-        lost = buffered::lost_fields(syntax, stored, &written, &rewrite);
-        // The type knows a field that it has left out only this time.
-        lost.retain(|name| revealing(Some(name)) == revealing(None));
-    }
-    // A type may write fields that it never reads, such as a tag or derived ones.
-    let is_never_read = |name: &str| {
-        let skips = |again: Result<Read<T>>| again.is_ok_and(|again| again.skipped.contains_key(name));
-        skips(read(&written)) || revealing(Some(name)).is_some_and(|bytes| skips(read_message_pack(&bytes)))
-    };
-    let lost_nulls = |name: &str| syntax.nulls(stored, name).saturating_sub(syntax.nulls(&written, name));
-    let is_lost = |(name, count): &(String, usize)| !is_never_read(name) && *count > lost_nulls(name);
-    lost.extend(skipped.into_iter().filter(is_lost).map(|(name, _)| name).take(LOST_MAX));
+    let lost = lost_fields(&value, bytes, Syntax::Json, Form::Extended, read);
     Ok((value, lost))
 }
 
-fn read_message_pack<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<Read<T>> {
-    let skipped = RefCell::new(BTreeMap::new());
-    let on_skip = |mut key: &[u8]| {
-        let name = if let Some(Token::Text(name)) = Token::try_read(&mut key) { name } else { "?" };
-        *skipped.borrow_mut().entry(name.to_owned()).or_default() += 1;
-    };
-    let mut reader = Reader::new(bytes, Nesting::Containers)?;
-    reader.on_skip = Some(&on_skip);
-    let value = T::deserialize(&mut reader).or_else(|_| decode(bytes))?;
-    Ok(Read { value, skipped: skipped.take(), may_hide_skips: reader.has_guessed })
+fn lost_fields<T: Serialize>(
+    value: &T,
+    stored: &[u8],
+    syntax: Syntax,
+    form: Form,
+    read: fn(&[u8]) -> Result<T>,
+) -> BTreeSet<String> {
+    // A variant that is only ever read has no outline. All its fields are then probed.
+    let outline = |value: &T| writer::write_outline(value, form).unwrap_or_else(|_| vec![NIL]);
+    let reread = |bytes: &[u8]| check::reading(|| read(bytes).map(|value| outline(&value))).ok()?.ok();
+    comparison::lost_fields(syntax, stored, &outline(value), &reread)
 }
 
-#[cfg(feature = "persistence")]
-impl<'de, T: serde::Deserialize<'de>> serde::Deserialize<'de> for Read<T> {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut skipped = BTreeMap::new();
-        let value = serde_ignored::deserialize(deserializer, |path| {
-            if let serde_ignored::Path::Map { key, .. } = path {
-                *skipped.entry(key).or_default() += 1;
-            }
-        })?;
-        Ok(Self { value, skipped, may_hide_skips: true })
-    }
+/// Whether both have the same bytes in any order, as two copies of a `HashMap` do.
+fn is_alike(one: &[u8], other: &[u8]) -> bool {
+    let counts = |bytes: &[u8]| {
+        let mut counts = [0_usize; 256];
+        bytes.iter().for_each(|byte| counts[usize::from(*byte)] += 1);
+        counts
+    };
+    one.len() == other.len() && (one == other || counts(one) == counts(other))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Which stored fields a type would lose.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use quorate_actor::encoding;
@@ -119,4 +119,148 @@ async fn a_type_that_never_reads_its_derived_fields_loses_nothing() {
     assert_eq!(lost_field::<_, Cached>(cached.clone()).await, None);
     let stored = serde_json::to_value(Tagged::Only(cached)).unwrap();
     assert_eq!(lost_field::<_, Tagged>(stored).await, None);
+}
+
+/// A field whose name the errors can give.
+#[derive(Serialize, Deserialize)]
+struct Holder<T> {
+    held: T,
+}
+
+/// Makes serde buffer the fields of `T`.
+#[derive(Serialize, Deserialize)]
+struct Buffered<T> {
+    #[serde(flatten)]
+    inner: T,
+}
+
+/// The lost field, which must be the same whether or not serde buffers the value.
+async fn lost_anywhere<Old, New>(old: impl Fn() -> Old) -> Option<String>
+where
+    Old: Serialize + DeserializeOwned,
+    New: Serialize + DeserializeOwned,
+{
+    let direct = lost_field::<_, Holder<New>>(Holder { held: old() }).await;
+    let buffered = lost_field::<_, Buffered<Holder<New>>>(Buffered { inner: Holder { held: old() } }).await;
+    assert_eq!(direct, buffered);
+    direct
+}
+
+#[tokio::test]
+async fn a_namesake_in_a_different_place_hides_no_loss() {
+    #[derive(Serialize, Deserialize)]
+    struct Derived {
+        #[serde(skip_deserializing)]
+        total: u64,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    struct Omitted {
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        total: Option<u64>,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    struct Aliased {
+        #[serde(alias = "total")]
+        sum: u64,
+    }
+
+    let two = || json!([{"total": 500}, {"total": 500}]);
+    let one = || json!([{"total": 500}, {}]);
+    let found = [
+        lost_anywhere::<_, (Cents, Derived)>(two).await,
+        lost_anywhere::<_, (Cents, Derived)>(one).await,
+        lost_anywhere::<_, (Cents, Omitted)>(one).await,
+        lost_anywhere::<_, (Cents, Aliased)>(two).await,
+    ];
+    assert_eq!(found.each_ref().map(Option::as_deref), [Some("total"); 4]);
+    assert_eq!(lost_anywhere::<_, (Aliased, Derived)>(two).await, None);
+}
+
+#[tokio::test]
+async fn each_variant_has_its_own_fields() {
+    #[derive(Serialize, Deserialize)]
+    enum External<T> {
+        #[serde(alias = "Open")]
+        Active(T),
+        Closed(Total),
+    }
+
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "type", content = "data")]
+    enum Adjacent<T> {
+        Open(T),
+        Closed(Total),
+    }
+
+    let external = || json!([{"Open": {"total": 500}}, {"Closed": {"total": 500}}]);
+    let adjacent = || json!([{"type": "Open", "data": {"total": 500}}, {"type": "Closed", "data": {"total": 500}}]);
+    assert_eq!(lost_anywhere::<_, Vec<External<Cents>>>(external).await.as_deref(), Some("total"));
+    assert_eq!(lost_anywhere::<_, Vec<External<Total>>>(external).await, None);
+    assert_eq!(lost_anywhere::<_, Vec<Adjacent<Cents>>>(adjacent).await.as_deref(), Some("total"));
+    assert_eq!(lost_anywhere::<_, Vec<Adjacent<Total>>>(adjacent).await, None);
+}
+
+#[tokio::test]
+async fn a_struct_that_is_no_longer_written_hides_no_loss() {
+    #[derive(Serialize, Deserialize)]
+    struct Sparse {
+        #[serde(skip_serializing_if = "is_zero")]
+        limit: Cents,
+    }
+
+    fn is_zero(limit: &Cents) -> bool {
+        *limit == Cents::default()
+    }
+
+    assert_eq!(lost_anywhere::<_, Sparse>(|| json!({"limit": {"total": 500}})).await.as_deref(), Some("total"));
+    assert_eq!(lost_anywhere::<_, Sparse>(|| json!({"limit": {"cents": 0}})).await, None);
+}
+
+#[tokio::test]
+async fn a_type_that_holds_less_loses_its_field() {
+    #[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
+    enum Plan {
+        #[serde(alias = "Trial")]
+        Free,
+        Paid,
+    }
+
+    let lost = [
+        lost_anywhere::<_, f32>(|| 123_456_789.25).await,
+        lost_anywhere::<_, f32>(|| (1_u64 << 24) + 1).await,
+        lost_anywhere::<_, Vec<f64>>(|| [1, u64::MAX]).await,
+        lost_anywhere::<_, BTreeSet<u8>>(|| [5, 5]).await,
+        lost_anywhere::<_, HashMap<Plan, u8>>(|| json!({"Trial": 1, "Free": 2})).await,
+    ];
+    assert_eq!(lost.each_ref().map(Option::as_deref), [Some("held"); 5]);
+    let kept = [
+        lost_anywhere::<_, f32>(|| 0.5).await,
+        lost_anywhere::<_, (f32, Total)>(|| (2_097_152.2_f32, json!({"total": 1, "gone": null}))).await,
+        lost_anywhere::<_, f64>(|| 1_u64 << 40).await,
+        lost_anywhere::<_, Vec<BTreeSet<u8>>>(|| [[7, 5], [5, 7]]).await,
+        lost_anywhere::<_, HashMap<Plan, u8>>(|| json!({"Trial": 1, "Paid": 2})).await,
+    ];
+    assert_eq!(kept.each_ref().map(Option::as_deref), [None; 5]);
+}
+
+#[tokio::test]
+async fn a_type_may_drop_what_it_has_read() {
+    #[derive(Serialize, Deserialize)]
+    struct Tidied {
+        #[serde(deserialize_with = "without_zeros")]
+        totals: BTreeMap<String, Total>,
+        #[serde(skip_serializing)]
+        #[expect(dead_code, reason = "it is only read")]
+        legacy: Total,
+    }
+
+    fn without_zeros<'de, D: serde::Deserializer<'de>>(reader: D) -> Result<BTreeMap<String, Total>, D::Error> {
+        let totals = BTreeMap::<String, Total>::deserialize(reader)?;
+        Ok(totals.into_iter().filter(|(_, it)| it.total > 0).collect())
+    }
+
+    let stored = || json!({"totals": {"ada": {"total": 0}, "bob": {"total": 1}}, "legacy": {"total": 2}});
+    assert_eq!(lost_anywhere::<_, Tidied>(stored).await, None);
 }
