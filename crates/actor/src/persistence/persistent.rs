@@ -169,10 +169,22 @@ impl<S: EventSourced> Persistent<S> {
     /// Run it from a new build before you deploy that. It changes no data and fences nobody off, so the old build can
     /// go on running. It fails only if the journal does, or if a migration is needless.
     pub async fn check_stored(&self, prefix: &str) -> Result<StoredCheck, PersistenceError> {
-        let (replay, journal) = (&self.replay, self.writer.journal());
+        self.check_states(prefix, &|_| Ok(())).await
+    }
+
+    /// Like [`check_stored`](Self::check_stored), and each state has to pass `inspect` too.
+    pub(crate) async fn check_states(
+        &self,
+        prefix: &str,
+        inspect: &(impl Fn(&S) -> Result<(), PersistenceError> + Sync),
+    ) -> Result<StoredCheck, PersistenceError> {
+        let replay = &self.replay;
+        let journal = self.writer.journal();
         replay.check()?;
         check::each_stream(journal, prefix, |stream, opened| async move {
-            let replayed = replay.try_out(journal, &stream, &opened).await?;
+            let mut state = S::default();
+            let replayed = replay.try_out(&mut state, journal, &stream, &opened).await?;
+            inspect(&state)?;
             Ok(if replayed.snapshot == opened.head.snapshot { Source::Snapshot } else { Source::AllEvents })
         })
         .await

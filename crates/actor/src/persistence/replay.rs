@@ -94,11 +94,12 @@ impl<S: EventSourced> Replay<S> {
     /// Rebuilds a state only to see whether all of it can be read.
     pub(super) async fn try_out(
         &self,
+        state: &mut S,
         journal: &dyn Journal,
         stream: &str,
         opened: &Opened,
     ) -> Result<Replayed, PersistenceError> {
-        self.run(&mut S::default(), journal, stream, opened, (UnknownFields::Refuse, UnknownFields::Refuse)).await
+        self.run(state, journal, stream, opened, (UnknownFields::Refuse, UnknownFields::Refuse)).await
     }
 
     async fn run(

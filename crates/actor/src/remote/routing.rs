@@ -77,13 +77,7 @@ impl Remote {
 
     #[inline]
     fn open<M: Protocol>(&self, packet: &Packet) -> Result<(Envelope<M>, Option<Arc<Debt>>), SendError> {
-        let decoded = self.attempt(Step::Decoding, &packet.target, || {
-            #[cfg(feature = "cluster")]
-            let _reading = packet.headers.iter().any(|(key, _)| *key == STORED).then(Reading::begin);
-            let upgraded = self.upgraded(&packet.payload)?;
-            let incoming = Incoming::new(self, packet, upgraded.as_ref().unwrap_or(&packet.payload));
-            Ok((M::decode(&incoming)?, incoming.into_debt()))
-        });
+        let decoded = self.attempt(Step::Decoding, &packet.target, || self.read_message(packet));
         let Some((message, debt)) = decoded else { return Err(self.refuse(packet.clone(), SendError::Undecodable)) };
         let mut envelope = Envelope::new(message);
         if let Some(sender) = &packet.sender {
@@ -93,6 +87,22 @@ impl Remote {
             envelope = envelope.with_header(key.as_str(), value.as_str());
         }
         Ok((envelope, debt))
+    }
+
+    #[inline(always)]
+    fn read_message<M: Protocol>(&self, packet: &Packet) -> Result<(M, Option<Arc<Debt>>), CodecError> {
+        #[cfg(feature = "cluster")]
+        let _reading = packet.headers.iter().any(|(key, _)| *key == STORED).then(Reading::begin);
+        let upgraded = self.upgraded(&packet.payload)?;
+        let incoming = Incoming::new(self, packet, upgraded.as_ref().unwrap_or(&packet.payload));
+        Ok((M::decode(&incoming)?, incoming.into_debt()))
+    }
+
+    /// Reads a stored message as its actor would, and drops it.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn check_stored<M: Protocol>(&self, payload: super::Payload) -> Result<(), Failure> {
+        let packet = Packet { headers: vec![(STORED.into(), "".into())], ..Packet::new("", payload) };
+        Ok(caught(|| self.coding(|| self.read_message::<M>(&packet).map(drop)))??)
     }
 
     /// Runs a codec, which is a user's code. An error or a panic is logged, and harms only this message.

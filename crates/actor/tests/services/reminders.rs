@@ -476,3 +476,23 @@ async fn a_reminder_that_would_lose_an_argument_is_kept() {
     // An ordinary message may still have fields that its receiver does not know.
     assert_eq!(keeper.address("till", "1").ask(|reply| OldBill::Charge { total, reply }).await, Ok(()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_check_finds_the_reminders_that_a_new_build_would_refuse() {
+    let reminders = Reminders::new(Arc::new(MemoryJournal::new()));
+    let keeper = Member::start(&World::new().provider, |member| member.reminders(reminders.clone())).await;
+    let later = Schedule::after(1_000 * SECOND);
+    let charge = |total| move |reply| OldBill::Charge { total, reply };
+    keeper.reminders_of("till", "1").set("empty", later, charge(None)).await.unwrap();
+    keeper.reminders_of("shop", "1").set("other", later, charge(Some(500))).await.unwrap();
+    assert!(reminders.check_stored::<Bill>(keeper.remote(), "till").await.unwrap().is_ok());
+
+    keeper.reminders_of("till", "2").set("rent", later, charge(Some(500))).await.unwrap();
+    assert!(reminders.check_stored::<OldBill>(keeper.remote(), "till").await.unwrap().is_ok());
+    let check = reminders.check_stored::<Bill>(keeper.remote(), "till").await.unwrap();
+    assert_eq!(check.failed, 1);
+    assert!(
+        [r#""rent" of "2""#, r#""total" would be lost"#].iter().all(|it| check.to_string().contains(it)),
+        "{check}"
+    );
+}

@@ -61,7 +61,9 @@
 //! A reminder is refused if its actor can't read it, or would skip a field that has a value, as after an argument was
 //! renamed or removed. It stays stored and is tried again, and the log names the field. To get it through, give the
 //! field its old name or a `#[serde(alias)]`, add an [upgrade](crate::remote::Registry::upgrade), or set the reminder
-//! again. The header `$stored` marks a message for this check. Protocol Buffers go by numbers, and are not checked.
+//! again. Before you deploy a build, [`Reminders::check_stored`] finds those that it would refuse.
+//!
+//! The header `$stored` marks a message for this check. Protocol Buffers go by numbers, and are not checked.
 //!
 //! # Shards
 //!
@@ -78,12 +80,12 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use self::shard::{First, Full, Shard, ShardMessage, since_1970_ms, whole_ms};
-use self::table::Key;
+use self::table::{Key, Table};
 use super::singleton::outlast_journal;
 use super::{Cluster, ClusterBuilder, Kind, name_of};
 use crate::observer::is_observed;
-use crate::persistence::Journal;
-use crate::remote::{CodecError, Protocol};
+use crate::persistence::{Journal, PersistenceError, Persistent, StoredCheck};
+use crate::remote::{CodecError, Protocol, Remote};
 use crate::system::NAME_BYTES_MAX;
 use crate::{Address, AskError, Reply};
 
@@ -125,6 +127,27 @@ impl Reminders {
     /// reminders for each one that is set or sent, so a large one is slow.
     pub fn shard_bytes_max(self, bytes: usize) -> Self {
         Self { shard_bytes_max: bytes, ..self }
+    }
+
+    /// Reads the stored reminders of one kind as its actors would, whose message type is `M`. The report has the first
+    /// reminder of each shard that they would [refuse](self#changing-a-reminders-message).
+    ///
+    /// Run it from a new build before you deploy that. `remote` only supplies the aliases and upgrades, and need not be in
+    /// a cluster. It changes no data, so the old build can go on running. It fails only if the journal does.
+    pub async fn check_stored<M: Protocol>(
+        &self,
+        remote: &Remote,
+        kind: &str,
+    ) -> Result<StoredCheck, PersistenceError> {
+        let inspect = |table: &Table| {
+            table.0.iter().filter(|(key, _)| key.kind == kind).try_for_each(|(Key { identity, name, .. }, entry)| {
+                remote.check_stored::<M>(entry.message.clone()).map_err(|failure| PersistenceError::Decode {
+                    number: entry.version,
+                    problem: format!("the reminder {name:?} of {identity:?}: {failure}"),
+                })
+            })
+        };
+        Persistent::new(self.journal.clone()).check_states(&format!("{KIND}/"), &inspect).await
     }
 }
 
