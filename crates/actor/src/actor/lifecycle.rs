@@ -173,7 +173,11 @@ impl<A: Actor> Context<A> {
                 self.cell.inbox.notify(terminated);
             }
             Signal::ReportIdle(token) => self.extras().idle_tokens.push(token),
-            Signal::Ping => self.note_progress(Progress::Pong),
+            Signal::Ping => {
+                // So that a host sees a slow actor's mailbox shrink.
+                self.cell.inbox.recount(&self.batch);
+                self.note_progress(Progress::Pong);
+            }
             Signal::Finish => self.extras().is_finishing = true,
             Signal::HandOver => self.hand_over(),
             Signal::Resume | Signal::Retry => {}

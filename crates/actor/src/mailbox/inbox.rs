@@ -311,6 +311,15 @@ impl<M> Inbox<M> {
         senders
     }
 
+    /// Stops counting the letters of the batch that the actor is done with. Otherwise that waits for the next batch.
+    pub(crate) fn recount(&self, batch: &Batch<M>) {
+        let mut state = lock(&self.state);
+        state.taken = batch.len() as u32;
+        let senders = if state.rare.is_some() { self.admit_after_turn(&mut state) } else { Vec::new() };
+        drop(state);
+        senders.into_iter().for_each(Waker::wake);
+    }
+
     /// Raises the limit if senders wait. Returns whether it could still grow, or `None` if there was no need.
     pub(crate) fn stretch(&self) -> Option<bool> {
         let mut state = lock(&self.state);
@@ -503,6 +512,10 @@ fn wake(waker: Option<Waker>) {
 pub(crate) struct Batch<M>(Option<Box<VecDeque<Letter<M>>>>);
 
 impl<M> Batch<M> {
+    fn len(&self) -> usize {
+        self.0.as_ref().map_or(0, |letters| letters.len())
+    }
+
     pub(crate) fn new() -> Self {
         Self(None)
     }

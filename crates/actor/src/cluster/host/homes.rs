@@ -113,11 +113,6 @@ impl Homes {
         self.view.natives().any(|member| member.node == node && member.keeps_order())
     }
 
-    /// Whether a member at a different address can be the home of this kind.
-    pub(super) fn has_heir(&self, kind: &str, node: &str) -> bool {
-        self.by_kind.get(kind).is_some_and(|all| all.members.iter().any(|member| member.node != node))
-    }
-
     pub(super) fn is_home(&self, name: &str, id: &str) -> bool {
         self.of(name).is_some_and(|home| home.member().id == id)
     }

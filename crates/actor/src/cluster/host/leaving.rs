@@ -16,6 +16,8 @@ use crate::{DeadLetter, SendError, Subscription, lock};
 
 /// How often a member that is leaving looks whether its work is done.
 const DRAIN_PAUSE: Duration = Duration::from_millis(10);
+/// How long a message may take from an actor that has ended to its successor's member, as a fraction of the lease.
+const PASSING_ON_DIVISOR: u32 = 8;
 /// How many ways it flushes at a time.
 const FLUSHES_MAX: usize = 1_024;
 /// How often it waits for late messages. A member that goes on sending them for so long has lost its provider.
@@ -32,13 +34,7 @@ impl Host {
     pub(in crate::cluster) async fn leave(self: &Arc<Self>, membership: &Membership) -> Result<(), MembershipError> {
         let _counting = self.count_losses();
         let began = Instant::now();
-        let homes = lock(&self.state).table.homes().clone();
-        let has_no_heir = |kind: &str| !homes.has_heir(kind, self.remote.node());
-        // While these actors can still be activated, and reach each other.
-        if membership.me().kinds.iter().any(|kind| has_no_heir(kind)) {
-            self.work_off(has_no_heir).await;
-        }
-        let begun = membership.begin_leave().await;
+        let begun = self.begin_leave(membership).await;
         if begun.is_ok() {
             self.until(|state| state.table.is_retired() && state.table.hosted().is_empty()).await;
             while_shrinking(self.limits.hold_timeout, || lock(&self.state).table.backlogs()).await;
@@ -53,6 +49,32 @@ impl Host {
         self.stop_holding();
         drop(timeout(self.limits.hold_timeout, self.until(|state| state.held.is_empty())).await);
         begun.and(left)
+    }
+
+    /// The last host of a kind first takes over from those that leave with it, and works off all their messages. Until
+    /// then the actors can still be activated, and reach each other.
+    async fn begin_leave(&self, membership: &Membership) -> Result<(), MembershipError> {
+        membership.offer_to_leave().await?;
+        let me = membership.me();
+        if me.is_leaving {
+            return Ok(());
+        }
+        if membership.view().natives().any(|member| member.is_leaving && !member.kinds.is_empty()) {
+            self.take_over(membership).await;
+        }
+        let view = membership.view();
+        self.work_off(|kind| !view.has_heir(&me, kind)).await;
+        membership.begin_leave().await
+    }
+
+    /// Waits until the members that are leaving run none of this one's actors, and have passed on their messages.
+    async fn take_over(&self, membership: &Membership) {
+        let missing = || {
+            let table = &lock(&self.state).table;
+            usize::from(table.homes().view.number < membership.view().number) + table.awaited_from_leavers()
+        };
+        while_shrinking(self.leave_hang_timeout(), missing).await;
+        sleep(membership.lease() / PASSING_ON_DIVISOR).await;
     }
 
     pub(in crate::cluster) fn delay_leave(&self) -> LeaveGuard {

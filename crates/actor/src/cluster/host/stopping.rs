@@ -50,7 +50,7 @@ impl Mover {
 struct Trend(Option<(usize, Instant)>);
 
 impl Trend {
-    /// That shows only batch by batch, so they may stand still for a while.
+    /// For a child, that shows only batch by batch, so they may stand still for a while.
     fn is_shrinking(&mut self, messages: usize) -> bool {
         self.0.take_if(|(lowest, _)| messages < *lowest);
         self.0.get_or_insert_with(|| (messages, Instant::now())).1.elapsed() < LEAVE_HANG_TIMEOUT

@@ -9,6 +9,7 @@
 //! - The number and the epoch of the view never go back. A register that has gone back is restored.
 //! - A lease starts when its read began, not when the answer came.
 //! - An id that was in a view and then wasn't is never used again.
+//! - Offers to leave never take the last host of a kind, however many are made at once.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -44,6 +45,8 @@ pub(super) enum Event {
     Discovered(Option<Vec<Member>>),
     /// The application wants the view to be read now.
     Refresh,
+    /// The application wants to be listed as leaving, if all its kinds have other hosts that are not.
+    OfferToLeave,
     /// The application wants to be listed as leaving.
     BeginLeave,
     /// The application wants to leave.
@@ -104,6 +107,7 @@ pub(super) struct Machine {
     /// No member of the view takes over our work before then, whether or not we have a lease.
     uncontested_until: Instant,
     phase: Phase,
+    offers_to_leave: bool,
     register: Register,
     detector: Detector,
     read_at: Instant,
@@ -132,6 +136,7 @@ impl Machine {
             standing: Standing { me, view: Arc::default(), lease_until: now },
             uncontested_until: now,
             phase: Phase::Joining,
+            offers_to_leave: false,
             register: Register::Unknown,
             read_at: now,
             heartbeat_at: now,
@@ -184,7 +189,8 @@ impl Machine {
             Event::Refused(node) => self.handle_refused(now, &node),
             Event::Discovered(discovered) => self.discovered = discovered,
             Event::Refresh => self.read_at = now,
-            Event::BeginLeave => self.standing.me.is_leaving = true,
+            Event::OfferToLeave if self.phase == Phase::Joined => self.offers_to_leave = true,
+            Event::OfferToLeave | Event::BeginLeave => self.standing.me.is_leaving = true,
             Event::RaiseEpoch(epoch) => self.epoch_wanted = self.epoch_wanted.max(epoch),
             Event::Leave => self.handle_leave(now),
             Event::Unblock(id) => self.block_ends.get_mut(&id).into_iter().for_each(|end| *end = now),
@@ -227,9 +233,10 @@ impl Machine {
         }
         let Standing { me, view, .. } = &self.standing;
         match (&self.phase, view.member(&me.id)) {
-            (Phase::Joining | Phase::Joined, Some(_)) => {
+            (Phase::Joining | Phase::Joined, Some(listed)) => {
                 self.phase = Phase::Joined;
                 self.detector.read(now, view);
+                self.standing.me.is_leaving |= listed.is_leaving;
                 self.renew_lease(since);
             }
             (Phase::Joined, None) => self.handle_eviction(now),
@@ -256,6 +263,7 @@ impl Machine {
 
     fn handle_eviction(&mut self, now: Instant) {
         self.incarnation.1 += 1;
+        self.standing.me.is_leaving |= self.offers_to_leave;
         let id = std::mem::replace(&mut self.standing.me.id, member_id(self.incarnation));
         let reason = self.standing.view.eviction(&id).map_or(Reason::Forgotten, |eviction| eviction.reason);
         self.standing.lease_until = self.standing.lease_until.min(now);
@@ -334,7 +342,9 @@ impl Machine {
                 if self.detector.is_first(now) {
                     self.draft_foreigners(now, &mut next);
                 }
-                next.put(me);
+                // The swap fails if a different member's offer has come first.
+                let is_leaving = me.is_leaving || (self.offers_to_leave && next.can_spare(&me));
+                next.put(Member { is_leaving, ..me });
             }
             Phase::Leaving => drop(next.remove(&me.id)),
             Phase::Blocked(_) | Phase::Left => {}

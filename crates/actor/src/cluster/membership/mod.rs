@@ -192,10 +192,13 @@ impl Membership {
     /// Marks this member as leaving, so that its actors move to others. It keeps its lease meanwhile. If it is evicted
     /// from now on, it does not return.
     pub async fn begin_leave(&self) -> Result<(), MembershipError> {
-        let is_done = |Standing { me, view, .. }: &Standing| {
-            me.is_leaving && view.member(&me.id).is_none_or(|listed| listed.is_leaving)
-        };
-        self.change("begin to leave", Event::BeginLeave, self.until(is_done)).await
+        self.change("begin to leave", Event::BeginLeave, self.until(Standing::is_listed_as_leaving)).await
+    }
+
+    /// Like [`begin_leave`](Self::begin_leave), unless this is the last host of a kind that is not leaving.
+    pub(super) async fn offer_to_leave(&self) -> Result<(), MembershipError> {
+        let is_done = |standing: &Standing| standing.is_listed_as_leaving() || !standing.view.can_spare(&standing.me);
+        self.change("begin to leave", Event::OfferToLeave, self.until(is_done)).await
     }
 
     /// Gives up the lease, and removes this member from the view and from the provider.

@@ -118,6 +118,11 @@ impl Standing {
     pub fn has_lease(&self) -> bool {
         Instant::now() < self.lease_until
     }
+
+    /// Whether it is leaving, and the view says so or lacks it.
+    pub(super) fn is_listed_as_leaving(&self) -> bool {
+        self.me.is_leaving && self.view.member(&self.me.id).is_none_or(|listed| listed.is_leaving)
+    }
 }
 
 impl View {
@@ -139,6 +144,17 @@ impl View {
     /// The evicted members that still have to stay out.
     pub fn blocks(&self) -> impl Iterator<Item = &Eviction> {
         self.evicted.iter().filter(|eviction| eviction.is_blocked)
+    }
+
+    /// Whether a member other than `host` has this kind, and is not leaving.
+    pub(in crate::cluster) fn has_heir(&self, host: &Member, kind: &str) -> bool {
+        self.natives()
+            .any(|other| other.node != host.node && !other.is_leaving && other.kinds.iter().any(|it| it == kind))
+    }
+
+    /// Whether all kinds of this member would still have a host without it.
+    pub(super) fn can_spare(&self, host: &Member) -> bool {
+        host.kinds.iter().all(|kind| self.has_heir(host, kind))
     }
 
     /// The members that `other` lacks.

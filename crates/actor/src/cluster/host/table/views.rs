@@ -140,6 +140,12 @@ impl<A: Clone> Table<A> {
         awaited.cloned().collect()
     }
 
+    /// How many reports, activations and backlogs this home still expects from members that are leaving.
+    pub(in crate::cluster::host) fn awaited_from_leavers(&self) -> usize {
+        let hosts = self.settling.awaited.iter().map(String::as_str).chain(self.placed.values().map(|it| &*it.host));
+        hosts.filter(|id| self.homes.view.member(id).is_some_and(|member| member.is_leaving)).count()
+    }
+
     pub(in crate::cluster::host) fn quiet_at(&self) -> Instant {
         self.settling.quiet_at
     }
