@@ -34,7 +34,8 @@ pin_project_lite::pin_project! {
     /// slow to say so, the time-out comes up to 5 seconds late. A [time that you set](Self::timeout) is not extended, so
     /// set one if the handler has a fallback.
     ///
-    /// An actor that can't start without its journal fails the ask with [`AskError::Activation`].
+    /// A virtual actor's request also waits while the other can't start because its journal is away. Anybody else then gets
+    /// [`AskError::Activation`].
     ///
     /// # Cycles
     /// Actors that await each other's answers in their handlers are stuck. Their asks, and those of whoever waits for

@@ -45,6 +45,8 @@ pub(crate) enum Progress<'a> {
     Replayed,
     /// Its journal has this fence. The failure would not do: the actor may wrap the error, or turn it into text.
     Fenced(Epoch),
+    /// A call of its journal has failed for no fault of the actor's.
+    JournalFailed,
     FailedToStart(&'a Failure),
     /// It waits for its restart.
     BackingOff,

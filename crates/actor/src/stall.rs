@@ -76,6 +76,13 @@ pub(crate) struct Period {
     pub(crate) length: Duration,
 }
 
+impl Period {
+    /// That of an actor which can't start without its journal. It has had none of any asker's time.
+    pub(crate) fn until_now() -> Self {
+        Self { end: Instant::now(), length: OUTAGE_TIME_MAX }
+    }
+}
+
 /// How much of one ask's time its target has spent in stalls.
 pub(crate) struct Credit {
     began: Instant,

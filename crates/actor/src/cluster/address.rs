@@ -13,6 +13,7 @@ use crate::causes::{Cause, Step};
 use crate::delivery::Delivery;
 use crate::envelope::Envelope;
 use crate::lock;
+use crate::observer::is_observed;
 use crate::pid::{DistantActor, Key, Pid, Process, Watcher};
 use crate::remote::{ActorId, Name, Packet, Protocol, VirtualActors};
 use crate::send_error::SendError;
@@ -64,10 +65,15 @@ impl<M: Protocol> Route<M> for Virtual {
     }
 
     fn send(&self, envelope: Envelope<M>) -> Delivery {
-        match self.cluster.remote().encode(self.name.clone(), envelope) {
-            Ok(packet) => self.cluster.0.host.send(packet),
-            Err(_) => Delivery::done(Err(SendError::Unencodable)),
+        let Ok(mut packet) = self.cluster.remote().encode(self.name.clone(), envelope) else {
+            return Delivery::done(Err(SendError::Unencodable));
+        };
+        if let Some(reply_to) = &mut packet.reply_to
+            && is_observed()
+        {
+            reply_to.mark_as_virtual();
         }
+        self.cluster.0.host.send(packet)
     }
 }
 

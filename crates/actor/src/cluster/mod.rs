@@ -71,14 +71,14 @@
 //! |---|---|
 //! | has to move | it works on for the [hand-over time-out](ClusterBuilder::handover_timeout). New messages to its virtual address wait for its successor, so it must not await a request to itself |
 //! | fails on a message | only that message is lost, also beyond the [limit on restarts](crate::Strategy::limit) |
-//! | fails to start | asks fail with [`AskError::Activation`](crate::AskError::Activation), which has the cause: after a second of tries, or when a [strategy](crate::Props::supervised) of your own gives up. Tells wait while it is tried again, for an hour or the [hold time-out](ClusterBuilder::hold_timeout) if that is longer |
+//! | fails to start | asks fail with [`AskError::Activation`](crate::AskError::Activation), which has the cause: after a second of tries, or when a [strategy](crate::Props::supervised) of your own gives up. Tells wait while it is tried again, for an hour or the [hold time-out](ClusterBuilder::hold_timeout) if that is longer. So do the asks of virtual actors, if its journal is to blame |
 //! | is busy while the provider is down | it is suspended, and goes on afterwards |
 //! | can't reach its journal | the write [waits](crate::persistence#when-a-write-fails), and so do its messages |
 //! | hangs | it is replaced after the [hang time-out](Kind::hang_timeout). Any member can [kill](Pid::kill) it sooner |
 //! | is fenced off by its journal | it is replaced by an activation with a [higher epoch](Membership::raise_epoch) |
 //!
-//! To stop a cluster, let its members leave one after the other. If all hosts of a kind leave at once, handlers that
-//! still run can't reach its actors, and the leave reports their messages as lost.
+//! Members may leave all at once. One host of each kind then takes over from the others, and works off all messages. If
+//! members host different kinds, stop those that send first: a kind whose last host has left can't be reached.
 //!
 //! To change the provider, stop the cluster, and start it with the new one and the same journal. Don't run both
 //! clusters at once: the journal stays consistent, but they would keep taking the actors from each other.
@@ -239,7 +239,8 @@ impl Cluster {
     }
 
     /// Hands this member's virtual actors over to the others, with their mailboxes and stashes, and leaves. Actors that no
-    /// other member can host work off their mailboxes here. It takes at least half a lease, since it passes on the
+    /// other member can host work off their mailboxes here, and can reach each other for as long as they finish a message in
+    /// each hand-over time-out. It takes at least half a lease, since it passes on the
     /// messages of members that have not noticed yet. The node and the system go on running.
     ///
     /// A handler may hold it up for 20 seconds, or 5 in a shutdown, and is then killed. A longer
@@ -251,8 +252,8 @@ impl Cluster {
     /// # Errors
     /// [`MembershipError::Lost`] if a message was neither handled nor handed over: a handler [hung](Kind::hang_timeout), a
     /// journal stayed away, a future or a child had to be cancelled, a connection broke, or nobody could take a stash.
-    /// So too if a virtual actor fails with an [`AskError`](crate::AskError) meanwhile, or sends to a kind whose hosts
-    /// are all leaving. Later calls return it too.
+    /// So too if a virtual actor fails with an [`AskError`](crate::AskError) meanwhile, or sends to a kind whose last
+    /// host has stopped taking messages. Later calls return it too.
     ///
     /// [`MembershipError::TimedOut`] if the provider can't be reached. The virtual actors are stopped all the same, and the
     /// others evict this member.

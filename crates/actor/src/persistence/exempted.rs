@@ -1,12 +1,18 @@
 //! Lets each call of a journal end while its actor is suspended, so that it gives back its connection and its locks.
 //!
 //! A write may thus land without a lease, like one that the network has delayed. The fence covers both.
+//!
+//! All calls pass here, so this is also where a host learns that a journal has failed.
 
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
+
+use super::error::PersistenceError;
 use super::journal::{Change, Head, Journal, JournalFuture, Opened};
 use crate::Epoch;
 use crate::exempt::{exempt, is_suspendable};
+use crate::observer::{Progress, note_in_task};
 
 pub(super) struct Exempted(pub(super) Arc<dyn Journal>);
 
@@ -21,7 +27,12 @@ impl Exempted {
         }
         let journal = self.0.clone();
         let stream = stream.to_owned();
-        Box::pin(exempt(Box::pin(async move { call(&*journal, &stream).await })))
+        let outcome = exempt(Box::pin(async move { call(&*journal, &stream).await }));
+        Box::pin(outcome.inspect(|outcome| {
+            if let Err(PersistenceError::Storage(_)) = outcome {
+                note_in_task(Progress::JournalFailed);
+            }
+        }))
     }
 }
 

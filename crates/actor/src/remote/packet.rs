@@ -12,6 +12,10 @@ pub(crate) const POISON: &str = "$poison";
 /// The name under which a node receives the answers to its asks.
 pub(crate) const REPLY: &str = "$reply";
 
+/// In place of [`REPLY`] if the asker is a virtual actor, which waits out outages of journals. Answers go by node and
+/// number, so earlier releases take it for the same.
+const REPLY_TO_VIRTUAL: &str = "$reply-virtual";
+
 /// What a packet costs besides its names and its body. It makes many small packets count for the memory they take.
 pub(crate) const PACKET_COST: usize = 256;
 
@@ -44,10 +48,21 @@ pub struct Packet {
 /// Where an answer goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplyTo {
-    /// Who asked. For an ask of this crate, it is the node with the name `$reply`.
+    /// Who asked. For an ask of this crate, it is the node with a name that begins with `$reply`.
     pub asker: ActorId,
     /// Tells the asker's requests apart.
     pub request: u64,
+}
+
+#[cfg_attr(not(feature = "cluster"), allow(dead_code, reason = "only a cluster has virtual actors"))]
+impl ReplyTo {
+    pub(crate) fn mark_as_virtual(&mut self) {
+        self.asker.name = Name::from_static(REPLY_TO_VIRTUAL);
+    }
+
+    pub(crate) fn is_virtual(&self) -> bool {
+        self.asker.name == REPLY_TO_VIRTUAL
+    }
 }
 
 /// A system message. It overtakes packets, and takes effect once even if the connection breaks.

@@ -4,12 +4,13 @@ use std::iter::repeat_with;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use quorate_actor::cluster::membership::MembershipError;
 use quorate_actor::cluster::reminders::{Reminders, Schedule};
-use quorate_actor::cluster::{Cluster, Kind};
-use quorate_actor::persistence::Durable;
+use quorate_actor::cluster::{Cluster, Kind, Placing};
+use quorate_actor::persistence::{Change, Durable, Journal as _};
 use quorate_actor::remote::Protocol;
-use quorate_actor::{ASK_TIMEOUT, Actor, Address, Ask, AskError, Context, Failure, Reply, SendError};
+use quorate_actor::{ASK_TIMEOUT, Actor, Address, Ask, AskError, Context, Epoch, Failure, Reply, SendError};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::members::{World, until};
@@ -29,8 +30,8 @@ enum Errand {
     Cancel(Reply<bool>),
     /// It is passed on so many times, and the last clerk saves now and then without answering.
     Dawdle(u32, Reply<()>),
-    /// Asks the next clerk after a second, and turns an error into text.
-    AskLater(Reply<()>),
+    /// Asks the next clerk after this time, and turns an error into text.
+    AskLater(Duration, Reply<()>),
 }
 
 struct Clerk {
@@ -43,7 +44,8 @@ impl Actor for Clerk {
     type Message = Errand;
 
     async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
-        Ok(self.state.open(self.identity.clone(), cx.epoch()).await?)
+        // As text, so that the host can't go by the type of the error.
+        Ok(self.state.open(self.identity.clone(), cx.epoch()).await.map_err(|error| error.to_string())?)
     }
 
     async fn receive(&mut self, _: &mut Context<Self>, errand: Errand) -> Result<(), Failure> {
@@ -65,8 +67,8 @@ impl Actor for Clerk {
                 sleep(2 * SECOND).await;
             },
             Errand::Dawdle(hops, reply) => next.ask(|it| Errand::Dawdle(hops - 1, it)).await.map(|()| reply)?,
-            Errand::AskLater(reply) => {
-                sleep(SECOND).await;
+            Errand::AskLater(delay, reply) => {
+                sleep(delay).await;
                 next.ask(|it| Errand::Save(0, it)).await.map_err(|error| error.to_string())?;
                 reply
             }
@@ -102,18 +104,28 @@ fn ask<T>(member: &Cluster, identity: usize, errand: fn(Reply<T>) -> Errand) -> 
     member.address("clerk", &identity.to_string()).ask(errand).timeout(LONG)
 }
 
+/// Returns when all of them route by the same view.
+async fn hosts(count: usize, kind: impl Fn() -> Kind<Clerk>) -> Vec<Cluster> {
+    let world = World::default();
+    let mut members = Vec::new();
+    for _ in 0..count {
+        members.push(world.member().await.kind(kind()).start().await.unwrap());
+    }
+    let homes = |member: &Cluster| Vec::from_iter((0..64).map(|it| Some(member.home("clerk", &it.to_string())?.id)));
+    let agree = |member: &Cluster| homes(member) == homes(&members[count - 1]);
+    until("all host clerks", || members.iter().all(agree)).await;
+    members
+}
+
 /// There are more of them than the search for cycles admits.
 #[tokio::test(start_paused = true)]
 async fn chains_of_asks_wait_for_the_journal_at_their_end() {
     const CHAINS: usize = 200;
-    let world = World::default();
     let journal = Flaky::new(outage(25 * CHAINS));
-    let a = world.member().await.kind(clerks(&journal)).start().await.unwrap();
-    let b = world.member().await.kind(clerks(&journal)).start().await.unwrap();
-    let homes = |member: &Cluster| Vec::from_iter((0..64).map(|it| Some(member.home("clerk", &it.to_string())?.id)));
-    until("both host clerks", || homes(&a) == homes(&b) && homes(&a).windows(2).any(|it| it[0] != it[1])).await;
+    let members = hosts(2, || clerks(&journal)).await;
+    let a = &members[0];
     let began = Instant::now();
-    for answer in Vec::from_iter((0..CHAINS).map(|chain| ask(&a, chain, |reply| Errand::Save(3, reply)))) {
+    for answer in Vec::from_iter((0..CHAINS).map(|chain| ask(a, chain, |reply| Errand::Save(3, reply)))) {
         assert_eq!(answer.await, Ok(()));
     }
     assert!(began.elapsed() > 3 * ASK_TIMEOUT);
@@ -129,20 +141,59 @@ async fn a_slow_journal_does_not_keep_an_ask_from_timing_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn members_that_leave_together_report_what_their_handlers_could_not_send() {
-    let world = World::default();
-    let journal = Flaky::new([]);
-    let a = world.member().await.kind(clerks(&journal)).start().await.unwrap();
-    let b = world.member().await.kind(clerks(&journal)).start().await.unwrap();
-    let homes = |member: &Cluster| Vec::from_iter((0..16).map(|it| Some(member.home("clerk", &it.to_string())?.id)));
-    until("both host clerks", || homes(&a) == homes(&b) && homes(&a).windows(2).any(|it| it[0] != it[1])).await;
-    for clerk in 0..16 {
-        ask(&a, clerk, |reply| Errand::Save(0, reply)).await.unwrap();
+async fn a_handler_waits_for_an_actor_that_can_not_start_without_its_journal() {
+    let placed = |kind: Kind<Clerk>| kind.placement(|it: &Placing<'_>| (it.home + 1) % it.candidates.len());
+    for placement in [|kind| kind, placed] {
+        let journal = Flaky::new([]);
+        let members = hosts(3, || placement(clerks(&journal))).await;
+        for clerk in 0..8 {
+            ask(&members[0], clerk, |reply| Errand::Save(0, reply)).await.unwrap();
+        }
+        journal.set_opens_fail(true);
+        let answers = join_all((0..80).map(|it| ask(&members[0], it % 8, |reply| Errand::Save(2, reply))));
+        sleep(10 * SECOND).await;
+        let from_outside = members[1].address("clerk", "0x").ask(|reply| Errand::Save(0, reply)).await;
+        assert!(matches!(from_outside, Err(AskError::Activation(_))), "{from_outside:?}");
+        sleep(50 * SECOND).await;
+        journal.set_opens_fail(false);
+        assert_eq!(answers.await, [Ok(()); 80]);
     }
-    let _answers = Vec::from_iter((0..16).map(|clerk| ask(&a, clerk, Errand::AskLater)));
-    sleep(SECOND / 10).await;
-    let left = tokio::join!(a.leave(), b.leave());
-    assert!(matches!(left, (Err(MembershipError::Lost { .. }), Err(MembershipError::Lost { .. }))), "{left:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handler_does_not_wait_for_an_actor_that_can_not_read_its_state() {
+    let journal = Flaky::new([]);
+    journal.write("0x", Epoch::default(), 0, Change::Replace(b"no number".into())).await.unwrap();
+    let members = hosts(1, || clerks(&journal)).await;
+    let began = Instant::now();
+    assert_eq!(ask(&members[0], 0, |reply| Errand::Save(1, reply)).await, Err(AskError::Unanswered));
+    assert!(began.elapsed() < ASK_TIMEOUT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_that_leave_together_finish_the_handlers_that_send() {
+    for count in 1..=4 {
+        let journal = Flaky::new([]);
+        let members = hosts(count, || clerks(&journal)).await;
+        for clerk in 0..16 {
+            ask(&members[0], clerk, |reply| Errand::Save(0, reply)).await.unwrap();
+        }
+        let answers =
+            join_all((0..80).map(|it| ask(&members[0], it % 16, |reply| Errand::AskLater(2 * SECOND, reply))));
+        sleep(SECOND / 10).await;
+        let left = join_all(members.iter().map(Cluster::leave)).await;
+        assert!(left.iter().all(Result::is_ok), "{left:?}");
+        assert_eq!(answers.await, [Ok(()); 80]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_host_reports_what_a_handler_sends_too_late() {
+    let journal = Flaky::new([]);
+    let members = hosts(1, || clerks(&journal)).await;
+    let _answer = ask(&members[0], 0, |reply| Errand::AskLater(15 * SECOND, reply));
+    let left = members[0].leave().await;
+    assert!(matches!(left, Err(MembershipError::Lost { .. })), "{left:?}");
 }
 
 #[tokio::test(start_paused = true)]

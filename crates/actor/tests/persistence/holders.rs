@@ -1,6 +1,7 @@
 //! `Persistent` and `Durable`, also on a journal that fails.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -45,16 +46,24 @@ pub(crate) enum Fate {
 pub(crate) struct Flaky {
     journal: MemoryJournal,
     fates: Mutex<VecDeque<Fate>>,
+    opens_fail: AtomicBool,
 }
 
 impl Flaky {
     pub(crate) fn new(fates: impl IntoIterator<Item = Fate>) -> Arc<Self> {
         Arc::new(Self { fates: Mutex::new(fates.into_iter().collect()), ..Self::default() })
     }
+
+    pub(crate) fn set_opens_fail(&self, opens_fail: bool) {
+        self.opens_fail.store(opens_fail, Relaxed);
+    }
 }
 
 impl Journal for Flaky {
     fn open<'a>(&'a self, stream: &'a str, epoch: Epoch) -> JournalFuture<'a, Opened> {
+        if self.opens_fail.load(Relaxed) {
+            return Box::pin(async { Err(Storage("it is away".into())) });
+        }
         self.journal.open(stream, epoch)
     }
 

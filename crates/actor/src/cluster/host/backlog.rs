@@ -42,6 +42,7 @@ impl Host {
         let (remains, mut vitals) = (actor.remains(&name), actor.vitals());
         vitals.phase = Phase::Ended;
         let (has_failed, cancelled) = (vitals.failure.is_some() || vitals.fence.is_some(), vitals.cancelled);
+        let lacks_journal = vitals.lacks_journal;
         drop(vitals);
         self.note_loss(remains.unencodable, format_args!("a message for {} can't be encoded", shown(&name)));
         self.note_loss(
@@ -55,6 +56,9 @@ impl Host {
         }
         let was_dismissed = state.table.hosted().get(&name).is_some_and(|it| it.is_going);
         state.table.leave_backlog(&name);
+        if lacks_journal {
+            state.lacking_journal.insert(name.clone());
+        }
         drop(state);
         let Remains { packets, has_progressed, .. } = remains;
         let paused = if has_progressed { Duration::ZERO } else { actor.vitals().paused };
@@ -176,6 +180,7 @@ impl Host {
         let mut state = lock(&self.state);
         state.table.end_backlog(name);
         state.after_backlog.remove(name);
+        state.lacking_journal.remove(name);
         self.announce_notices(&state);
     }
 }

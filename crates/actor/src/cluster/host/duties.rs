@@ -211,7 +211,11 @@ impl Host {
     }
 
     pub(in crate::cluster) fn last_stall(&self, name: &Name) -> Option<Period> {
-        lock(&self.state).table.hosted().get(name)?.actor.stall().last()
+        let state = lock(&self.state);
+        if state.lacking_journal.contains(name) {
+            return Some(Period::until_now());
+        }
+        state.table.hosted().get(name)?.actor.stall().last()
     }
 
     fn is_busy_here(&self, name: &Name) -> bool {

@@ -86,18 +86,18 @@ impl Held {
         self.queues.entry(waiting.parcel.lane.clone()).or_default().push_front(waiting);
     }
 
-    /// Takes out the requests for an actor.
-    pub(super) fn take_requests(&mut self, name: &Name) -> Vec<Packet> {
-        let is_request = |packet: &Packet| packet.reply_to.is_some() && packet.payload.type_name != FLUSH;
-        let mut requests = Vec::new();
+    /// Takes out some of the messages for an actor, but no marker.
+    pub(super) fn take_if(&mut self, name: &Name, is_wanted: impl Fn(&Packet) -> bool) -> Vec<Packet> {
+        let is_taken = |packet: &Packet| is_wanted(packet) && packet.payload.type_name != FLUSH;
+        let mut packets = Vec::new();
         for hops in 0..=HOPS_MAX {
             let Some(queue) = self.queues.get_mut(&Lane { name: name.clone(), hops }) else { continue };
-            let (taken, rest) = queue.drain(..).partition::<VecDeque<_>, _>(|it| is_request(&it.parcel.packet));
+            let (taken, rest) = queue.drain(..).partition::<VecDeque<_>, _>(|it| is_taken(&it.parcel.packet));
             *queue = rest;
-            requests.extend(taken.into_iter().map(|it| it.parcel.packet));
+            packets.extend(taken.into_iter().map(|it| it.parcel.packet));
         }
-        self.bytes -= requests.iter().map(Packet::cost).sum::<usize>();
-        requests
+        self.bytes -= packets.iter().map(Packet::cost).sum::<usize>();
+        packets
     }
 
     fn withdraw(&mut self, lane: &Lane, ticket: u64) -> Option<Parcel> {

@@ -126,7 +126,11 @@ impl<M: Send> Observer for Record<M> {
         {
             self.cluster.0.host.note_dead_letter(target, type_name, SendError::NoRoute);
         }
-        lock(&self.vitals).note(progress, self.epoch);
+        let mut vitals = lock(&self.vitals);
+        vitals.note(progress, self.epoch);
+        if vitals.lacks_journal {
+            self.stall.inherit(Period::until_now());
+        }
     }
 
     fn note_poll(&self) {

@@ -21,7 +21,7 @@ mod transfer;
 mod vitals;
 mod ways;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -95,6 +95,8 @@ struct State {
     ways: Ways,
     /// Dropping one wakes the messages that wait for that actor's backlog.
     after_backlog: HashMap<Name, watch::Sender<()>>,
+    /// The actors whose backlogs are here because they can't start without their journals.
+    lacking_journal: HashSet<Name>,
     /// The member has left. It only passes messages on.
     is_closed: bool,
 }
@@ -129,8 +131,15 @@ impl Host {
         placements: BTreeMap<String, Arc<dyn Placement>>,
     ) -> Result<(Arc<Self>, [Serving; 3]), PrefixTaken> {
         let table = Table::new(Instant::now(), placements);
-        let (kinds, held, ways, after_backlog) = Default::default();
-        let state = Mutex::new(State { table, kinds, held, ways, after_backlog, is_closed: false });
+        let state = Mutex::new(State {
+            table,
+            kinds: BTreeMap::new(),
+            held: Held::default(),
+            ways: Ways::default(),
+            after_backlog: HashMap::new(),
+            lacking_journal: HashSet::new(),
+            is_closed: false,
+        });
         let (changed, read_at, is_behind, has_notices, busy, transfers, losses, log) = Default::default();
         let host = Self {
             remote: remote.clone(),

@@ -1,4 +1,6 @@
 //! What follows an activation that got nowhere: askers learn why, and other messages wait for the next try.
+//!
+//! If the journal is to blame, the requests of virtual actors wait too. An error would make each lose its own message.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +11,7 @@ use super::Host;
 use super::backlog::Backlog;
 use super::homes::shown;
 use super::inlet::Inlet;
+use crate::remote::Packet;
 use crate::{AskError, DeadLetter, Detail, Failure, Reason, SendError, lock};
 
 /// The first and the longest pause between two activations.
@@ -56,8 +59,12 @@ impl Host {
 
     fn fail_requests(&self, Backlog { name, packets, .. }: &mut Backlog, actor_type: &str, failure: &Failure) {
         let cause = Detail::new(format_args!("{} ({actor_type}) on {}: {failure}", shown(name), self.remote.node()));
-        let held = lock(&self.state).held.take_requests(name);
-        for request in packets.extract_if(.., |packet| packet.reply_to.is_some()).chain(held) {
+        let mut state = lock(&self.state);
+        let lacks_journal = state.lacking_journal.contains(name);
+        let fails = |packet: &Packet| packet.reply_to.as_ref().is_some_and(|to| !(lacks_journal && to.is_virtual()));
+        let held = state.held.take_if(name, fails);
+        drop(state);
+        for request in packets.extract_if(.., |packet| fails(packet)).chain(held) {
             let letter = DeadLetter::new(&request.target, request.payload.type_name.to_string(), SendError::Stopped);
             self.remote.system().dead_letter(letter);
             if let Some(asker) = request.reply_to {

@@ -43,6 +43,8 @@ pub(in crate::cluster) struct Vitals {
     pub(super) starting_for: Duration,
     /// Why it could not start, unless it has since.
     pub(super) failure: Option<Failure>,
+    /// Whether its journal has failed during its last try to start, unless it has started since.
+    pub(super) lacks_journal: bool,
     /// The fence above its epoch that a journal has refused it with.
     pub(super) fence: Option<Epoch>,
     /// How many futures, and messages of its children, its end has cancelled.
@@ -99,15 +101,23 @@ impl Vitals {
     }
 
     pub(super) fn note(&mut self, progress: Progress<'_>, epoch: Epoch) {
-        if !matches!(progress, Progress::Waiting(_) | Progress::Unrouted { .. }) {
+        if !matches!(progress, Progress::Waiting(_) | Progress::Unrouted { .. } | Progress::JournalFailed) {
             self.silence = None;
         }
         match progress {
             Progress::Waiting(waker) => self.waiting = Some(waker.clone()),
-            Progress::Starting => self.phase = Phase::Starting,
-            Progress::Started => {
-                (self.phase, self.failure, self.fence, self.starting_for) = (Phase::Running, None, None, Duration::ZERO)
+            Progress::Starting => {
+                self.phase = Phase::Starting;
+                self.lacks_journal = false;
             }
+            Progress::Started => {
+                self.phase = Phase::Running;
+                self.failure = None;
+                self.lacks_journal = false;
+                self.fence = None;
+                self.starting_for = Duration::ZERO;
+            }
+            Progress::JournalFailed => self.lacks_journal |= self.phase == Phase::Starting,
             Progress::Replayed | Progress::Unrouted { .. } => {}
             Progress::Fenced(fence) => self.fence = Some(fence).filter(|fence| *fence > epoch),
             Progress::FailedToStart(failure) => self.failure = Some(failure.clone()),
