@@ -341,6 +341,8 @@ def binlogs_purged(stage: Stage, old: Database, purging: Database, behind: Datab
     wait(lambda: len(purging.run(purge, "SHOW BINARY LOGS")) == 1, "the logs are purged")
     assert stage.kill(old) is purging
     assert f"{behind} can't follow {purging}: the source has purged" in last_recovery(stage)["Steps"]
+    # Meanwhile the other observers report what they had cached before the purge.
+    stage.writers.first_row(time.monotonic() + 2)
     assert behind.channel()["Master_Port"] == old.port
     stage.count(purging, apart=(behind,))
 

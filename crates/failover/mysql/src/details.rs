@@ -35,11 +35,6 @@ pub(crate) struct Details {
 }
 
 impl Details {
-    /// Has them read with the next probe.
-    pub(crate) fn expire(&mut self) {
-        self.asked = None;
-    }
-
     /// Whether they are to be read now. If so, they won't be for a while, whatever comes of it.
     pub(crate) fn take_turn(&mut self, instance: &Instance) -> bool {
         let is_due = self.asked.is_none_or(|asked| asked.elapsed() >= FRESH) || self.emptied.take_turn(instance);

@@ -98,29 +98,31 @@ impl Mysql {
     fn kept(&self, key: &InstanceKey) -> Arc<Mutex<Kept>> {
         self.servers.lock().or_abort().entry(key.clone()).or_default().clone()
     }
+
+    /// A probe that only reads.
+    fn probe_of<'a>(&'a self, key: &'a InstanceKey, kept: &'a Mutex<Kept>) -> Probe<'a> {
+        Probe {
+            settings: &self.settings,
+            connector: &self.connector,
+            writer: None,
+            key,
+            kept,
+            reserves_connection: self.reserves_connection,
+            needs_fresh_details: false,
+        }
+    }
 }
 
 impl Databases for Mysql {
     fn probe<'a>(&'a self, key: &'a InstanceKey, heartbeat: Heartbeat) -> Call<'a, Result<Instance, ProbeError>> {
         Box::pin(async move {
-            let Self { settings, connector, writer, .. } = self;
-            let writer = writer.as_ref().filter(|_| heartbeat == Heartbeat::Write);
-            Probe {
-                settings,
-                connector,
-                writer,
-                key,
-                kept: &self.kept(key),
-                reserves_connection: self.reserves_connection,
-            }
-            .run()
-            .await
+            let writer = self.writer.as_ref().filter(|_| heartbeat == Heartbeat::Write);
+            Probe { writer, ..self.probe_of(key, &self.kept(key)) }.run().await
         })
     }
 
     fn inspect<'a>(&'a self, key: &'a InstanceKey) -> Call<'a, Result<Instance, ProbeError>> {
-        self.kept(key).lock().or_abort().details.expire();
-        self.probe(key, Heartbeat::Skip)
+        Box::pin(async move { Probe { needs_fresh_details: true, ..self.probe_of(key, &self.kept(key)) }.run().await })
     }
 
     fn remember(&self, key: &InstanceKey, address: &LastAddress) {

@@ -51,6 +51,8 @@ pub(crate) struct Probe<'a> {
     pub(crate) kept: &'a Mutex<Kept>,
     /// Whether the connection is kept even on a full server.
     pub(crate) reserves_connection: bool,
+    /// Whether the details are read even if they are cached.
+    pub(crate) needs_fresh_details: bool,
 }
 
 /// The result of an attempt.
@@ -133,7 +135,7 @@ impl Probe<'_> {
         instance.binlog_at_start = start.binlog;
 
         let mut connection = labels::read(&self.settings.labels, self.key, connection, instance, deadline).await?;
-        if binlog == Binlog::Ask && self.kept().details.take_turn(instance) {
+        if binlog == Binlog::Ask && (self.kept().details.take_turn(instance) || self.needs_fresh_details) {
             let mut details = self.kept().details.clone();
             let result = timeout_at(deadline, details.read(&mut connection, answers, instance)).await;
             self.kept().details = details;

@@ -1,6 +1,6 @@
 //! Carries out what [upkeep](quorate_topology::upkeep) asks for. Each chore has a task, so none waits for another.
 
-use quorate_topology::{AuditEntry, Chore, Picture, Task};
+use quorate_topology::{Action, AuditEntry, Chore, Picture, Task};
 use tracing::{info, warn};
 
 use super::{Controller, Reservation};
@@ -35,6 +35,19 @@ impl Controller {
         }
     }
 
+    /// What other observers say that a server has purged may be seconds old, and a move discards the relay log.
+    async fn check_new_sources(&self, Task { key, actions }: &Task) -> Result<(), Error> {
+        for action in actions {
+            let Action::Follow { source, .. } = action else { continue };
+            let replica = self.probe(key).await?;
+            if replica.needs_purged_logs_of(&*self.probe(source).await?) {
+                let message = format!("{source} has purged binary logs that it needs");
+                return Err(Error::Database { key: key.clone(), message });
+            }
+        }
+        Ok(())
+    }
+
     /// Returns whether it has succeeded.
     async fn do_chore(
         &self,
@@ -44,6 +57,7 @@ impl Controller {
     ) -> bool {
         self.metrics().chores.increment();
         let acted = async {
+            self.check_new_sources(task).await?;
             let mut notes = vec![DONE.to_owned()];
             for action in actions {
                 let outcome = match &reservation {
