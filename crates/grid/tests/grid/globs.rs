@@ -2,12 +2,16 @@
 
 use std::convert::identity;
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_grid::connect::files::FileSource;
 use quorate_grid::connect::{ConnectError, Source as _};
 
 use crate::files::Directory;
 use crate::follower::{Follower, check_steps};
+use crate::warnings::expect_warnings;
 
 fn sorted(follower: &mut Follower) -> Vec<String> {
     let mut lines = follower.drain().unwrap().to_vec();
@@ -353,5 +357,49 @@ fn a_file_that_looks_like_a_copy_is_read_if_it_goes_without_a_truncation() {
         }
         follower.stop();
         assert_eq!(follower.drain().unwrap().join(" "), lines);
+    }
+}
+
+#[test]
+fn each_log_that_is_left_out_has_one_warning() {
+    let directory = Directory::new();
+    let mut follower = Follower::new(&directory, "*.log");
+    directory.shell("echo a >a.log");
+    follower.drain().unwrap();
+    // The second was written before the start, and is moved here later.
+    let steps = [
+        ("echo b >job.log; gzip job.log", "job.log.gz"),
+        ("echo c >t; touch -t 202001010000 t; mv t late.log.1", "late.log.1"),
+    ];
+    for (step, name) in steps {
+        follower.stop();
+        directory.shell(step);
+        await_age(&directory.path(name));
+        expect_warnings(&[name], || assert_eq!(follower.drain().unwrap(), ["a"]));
+    }
+    follower.stop();
+    expect_warnings(&[], || assert_eq!(follower.drain().unwrap(), ["a"]));
+}
+
+/// Waits until the last change of a file is more than the 20 ms ago that the source allows for the clock of files.
+fn await_age(path: &Path) {
+    let metadata = fs::metadata(path).unwrap();
+    let changed = UNIX_EPOCH + Duration::new(metadata.ctime() as u64, metadata.ctime_nsec() as u32);
+    while changed.elapsed().unwrap_or_default() <= Duration::from_millis(20) {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
+#[test]
+fn a_file_that_is_skipped_has_a_warning() {
+    let odd_files = [(r"printf '\377\376a\0\n\0' >b.log", "is not text"), ("mkdir b.log", "until it can be read")];
+    for (odd, warning) in odd_files {
+        let directory = Directory::new();
+        let glob = directory.path("*.log");
+        let mut follower = Follower::of(move || FileSource::follow(&glob).skip_lost());
+        directory.shell("echo b >b.log");
+        follower.drain().unwrap();
+        directory.shell(&format!("mv b.log b.log.1; {odd}"));
+        expect_warnings(&[warning], || assert_eq!(follower.drain().unwrap(), ["b"]));
     }
 }

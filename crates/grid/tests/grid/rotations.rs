@@ -5,11 +5,12 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 
-use quorate_grid::connect::files::{FilePosition, FileSource};
+use quorate_grid::connect::files::{FilePosition, FileSource, Replacement};
 use quorate_grid::connect::{ConnectError, Lag, Source as _};
 
 use crate::files::Directory;
 use crate::follower::{Follower, check_steps, gzip};
+use crate::warnings::expect_warnings;
 
 /// A follower that has read the line "a" of `app.log`.
 fn after_one_line() -> (Directory, Follower) {
@@ -39,7 +40,7 @@ fn a_file_that_does_not_exist_yet_is_awaited() {
     follower.stop();
     directory.write("later/app.log.1", "a\n");
     directory.write("later/app.log", "b\n");
-    assert_eq!(follower.drain().unwrap(), ["a", "b"]);
+    expect_warnings(&["an empty log was rotated unseen"], || assert_eq!(follower.drain().unwrap(), ["a", "b"]));
 }
 
 #[test]
@@ -579,10 +580,12 @@ fn unpacking_an_archive_repeats_nothing() {
     }
     // This one only has the name of the archive.
     check_steps("app.log", identity, &[read[0], read[1], "mv app.log app.log.1; echo 5 >app.log"], "1 2 3 4 5");
-    for step in ["gunzip l/*.gz", "cp -r l m; rm -r l; mv m l"] {
-        let first = "mkdir l; seq 50 60 | gzip >l/app.log.2.gz; seq 3 >l/app.log";
+    let first = "mkdir l; seq 50 60 | gzip >l/app.log.2.gz; seq 3 >l/app.log";
+    for step in ["gunzip l/*.gz", "cp -rp l m; rm -r l; mv m l"] {
         check_steps("l/app.log", identity, &[first, step, "echo 4 >>l/app.log"], "1 2 3 4");
     }
+    let copied = [first, "cp -r l m; rm -r l; mv m l", "echo 4 >>l/app.log"];
+    check_steps("l/app.log", |it| it.on_replaced(Replacement::SameLog), &copied, "1 2 3 4");
 }
 
 #[test]

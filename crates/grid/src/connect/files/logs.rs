@@ -1,6 +1,6 @@
 //! The logs of one source, each of which is a partition. With a glob, they come and go.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
 use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub(super) struct Logs {
     turn: usize,
     /// Whether the rotated files of a new log are from before the start.
     is_first_start: bool,
-    /// Rotated files without a log that were written before this have had their warning, or are from before the start.
+    /// Rotated files without a log that arrived before this have had their warning, or are from before the start.
     discovered: Nanos,
     held_back: Vec<HeldBack>,
 }
@@ -247,12 +247,14 @@ impl Logs {
                 continue;
             }
             let Ok(Some(file)) = Found::rotated(&path) else { continue };
-            if period.contains(&file.modified) && !self.lists(&file) {
+            // Compressing or moving a file keeps the time of its last write.
+            let Ok(arrived) = fs::metadata(&path).map(|it| clock::changed(&it)) else { continue };
+            if period.contains(&arrived) && !self.lists(&file) {
                 tracing::warn!(
                     ?path,
                     "leaving out a file that is named like a rotated log; to read it, widen the glob"
                 );
-                self.discovered = self.discovered.max(file.modified + 1);
+                self.discovered = self.discovered.max(arrived + 1);
             }
         }
         Ok(())

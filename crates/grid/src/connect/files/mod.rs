@@ -14,11 +14,13 @@ mod pattern;
 mod places;
 mod position;
 mod raw;
+mod replacement;
 mod scan;
 mod sink;
 mod source;
 
 pub use self::position::FilePosition;
+pub use self::replacement::Replacement;
 pub use self::sink::FileSink;
 pub use self::source::FileSource;
 pub use crate::records::lines::{BadLine, Line, LineProblem};

@@ -38,11 +38,6 @@ pub(super) fn bases(name: &str) -> impl Iterator<Item = &str> {
     name.rmatch_indices(SEPARATORS).map(|(end, _)| &name[..end]).filter(|it| !it.is_empty() && is_rotation(it, name))
 }
 
-/// Whether it is a name under which people and editors keep a file that they change.
-pub(super) fn is_backup(name: &str) -> bool {
-    ["~", ".bak", ".orig"].iter().any(|ending| name.ends_with(ending))
-}
-
 /// `app.log` for `app.2.log`.
 pub(super) fn without_count(name: &str) -> Option<String> {
     let (stem, extension) = name.rsplit_once('.')?;

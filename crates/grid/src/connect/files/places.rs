@@ -20,6 +20,7 @@ use super::listing::{self, Found, Watch, children, directory_of, name_of};
 use super::names::{self, is_rotation, replace_numbers, unpacked};
 use super::pattern::Pattern;
 use super::position::{Learned, Mark};
+use super::replacement::Replacement;
 
 /// How many schemes are remembered. A log has one, unless its settings change.
 const LEARNED_MAX: usize = 4;
@@ -37,6 +38,7 @@ pub(super) struct Scope {
     pub(super) rotated_to: Vec<Pattern>,
     /// Whether matches that differ in a date or a count are different logs.
     pub(super) is_separate: bool,
+    pub(super) on_replaced: Option<Replacement>,
     pub(super) births: Births,
 }
 
@@ -121,6 +123,14 @@ impl Places {
                 || self.scope.pattern.is_some() && !self.scope.is_separate && is_numbered()
         };
         Ok(children(directory_of(log))?.iter().map(|it| it.path()).filter(is_member).collect())
+    }
+
+    /// Whether a file that the log has left may be a mere backup, such as `app.log.bak`. A rotated one has a number or
+    /// a date in its name, is in a different directory, or is named by `rotated_to`.
+    pub(super) fn may_be_backup(&self, path: &Path) -> bool {
+        let digits = |path: &Path| name_of(path).replace(|it: char| !it.is_ascii_digit(), "");
+        let is_like = |log: &PathBuf| directory_of(path) == directory_of(log) && digits(path) == digits(log);
+        (is_like(&self.path) || is_like(&self.target)) && !self.scope.rotated_to.iter().any(|it| it.covers(path))
     }
 
     /// Notes the present globs of `rotated_to`. Returns whether they have changed.

@@ -28,7 +28,7 @@ pub struct FilePosition {
     pub(super) pattern: Option<String>,
     pub(super) partitions: u16,
     pub(super) logs: Vec<LogPosition>,
-    /// Rotated files without a log that were written before this have had their warning, or are from before the start.
+    /// Rotated files without a log that arrived before this have had their warning, or are from before the start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) discovered: Option<Nanos>,
     /// Whether the source has `separate_logs`.

@@ -9,6 +9,7 @@ use super::logs::Logs;
 use super::pattern::Pattern;
 use super::places::Scope;
 use super::position::FilePosition;
+use super::replacement::Replacement;
 use crate::connect::{Batch, ConnectError, Lag, Source};
 use crate::records::lines::Line;
 
@@ -26,11 +27,14 @@ pub struct FileSource {
     growth: Growth,
     skips_lost: bool,
     is_separate: bool,
+    on_replaced: Option<Replacement>,
     logs: Option<Logs>,
 }
 
 impl FileSource {
     /// Reads a complete file, and ends. Its last line needs no ending.
+    ///
+    /// The file is known by its contents, as with [`Replacement::SameLog`], so a restart continues in a copy of it.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self {
             path: path.into(),
@@ -38,6 +42,7 @@ impl FileSource {
             growth: Growth::Complete,
             skips_lost: false,
             is_separate: false,
+            on_replaced: Some(Replacement::SameLog),
             logs: None,
         }
     }
@@ -53,7 +58,7 @@ impl FileSource {
     /// that it matches, now or later, is a partition. Files whose names differ only in a date or a count of rotations
     /// are one log, unless you call [`separate_logs`](Self::separate_logs). There can be 256 logs.
     pub fn follow(path: impl Into<PathBuf>) -> Self {
-        Self { growth: Growth::Growing, ..Self::new(path) }
+        Self { growth: Growth::Growing, on_replaced: None, ..Self::new(path) }
     }
 
     /// Adds a glob for the log's rotated files, such as `/archive/app.log-*`. It is needed if they are moved out of the
@@ -73,6 +78,15 @@ impl FileSource {
     #[must_use]
     pub fn separate_logs(self) -> Self {
         Self { is_separate: true, ..self }
+    }
+
+    /// Says what it means if a new file takes the name of a log that was not rotated.
+    ///
+    /// Without this, [`follow`](Self::follow) reads such a file from its start and logs a warning, because lines may be
+    /// repeated. If the old file is gone after a restart, that is [`Lost`](ConnectError::Lost).
+    #[must_use]
+    pub fn on_replaced(self, meaning: Replacement) -> Self {
+        Self { on_replaced: Some(meaning), ..self }
     }
 
     /// If a file was truncated, replaced or deleted before it was read to its end, logs a warning and goes on with the
@@ -123,7 +137,13 @@ impl FileSource {
         }
         let parse = |path: &PathBuf| Pattern::new(path)?.map_or_else(|| Pattern::exactly(path), Ok);
         let rotated_to = self.rotated_to.iter().map(parse).collect::<io::Result<_>>()?;
-        Ok(Scope { pattern, rotated_to, is_separate: self.is_separate, ..Scope::default() })
+        Ok(Scope {
+            pattern,
+            rotated_to,
+            is_separate: self.is_separate,
+            on_replaced: self.on_replaced,
+            ..Scope::default()
+        })
     }
 
     fn error(&self, error: io::Error) -> ConnectError {

@@ -13,6 +13,7 @@ use crate::connect::files::entry::Entry;
 use crate::connect::files::listing::{Found, TICK, Watch, existing};
 use crate::connect::files::places::Places;
 use crate::connect::files::position::{Forgotten, State};
+use crate::connect::files::replacement::Replacement;
 use crate::connect::files::scan::{Outcome, Scan, is_copy_elsewhere};
 
 /// A rotation is a few renames, so it hardly disturbs so many scans in a row. After them, the next read tries again.
@@ -114,9 +115,27 @@ impl Log {
             outcome.losses.push("a new file is dated before the oldest ones that were read".into());
         }
         std::mem::take(&mut outcome.losses).into_iter().try_for_each(|it| self.lose(it, rules))?;
+        if outcome.superseded.take().is_some_and(|old| old.path.is_none_or(|it| places.may_be_backup(&it))) {
+            self.report_replacement(rules)?;
+        }
         (self.watch, self.last_seen, self.births_seen) = (watch, Some(started), births);
         self.accept(places, &listing, outcome, rules);
         Ok(true)
+    }
+
+    /// Call it before a file is read from its start that has taken the log's name without a rotation.
+    fn report_replacement(&self, rules: Rules<'_>) -> io::Result<()> {
+        match self.places.scope.on_replaced {
+            Some(Replacement::NewLog) => {}
+            Some(Replacement::SameLog) => {
+                self.lose("the log was replaced by a file that does not continue it".into(), rules)?
+            }
+            None => tracing::warn!(
+                path = ?self.path(),
+                "the log was replaced and is read from its start, so lines may be repeated; see `on_replaced`"
+            ),
+        }
+        Ok(())
     }
 
     /// How many files the log has got since it is watched. A new target starts a new count.
@@ -177,6 +196,7 @@ impl Log {
             forgotten: self.forgotten,
             last_seen: self.last_seen,
             follows: rules.growth == Growth::Growing,
+            on_replaced: self.places.scope.on_replaced,
         };
         scan.run(&self.entries, listing)
     }

@@ -13,6 +13,7 @@ use crate::connect::files::entry::Entry;
 use crate::connect::files::listing::{Found, Kind, directory_of, name_of};
 use crate::connect::files::names;
 use crate::connect::files::position::{Mark, State};
+use crate::connect::files::replacement::Replacement;
 
 /// How long before its original's last line a copy can have been made.
 pub(in crate::connect::files) const COPY_MAX: Nanos = 60 * SECOND;
@@ -95,8 +96,13 @@ impl Scan<'_> {
 
         let mut successors = Vec::from_iter(entries.iter().map(|_| None));
         for &orphan in &orphans {
+            let mark = &entries[orphan].mark;
+            let is_newest = orphan + 1 == entries.len();
             for index in 0..free.len() {
-                if let Some(successor) = whole_copy(&entries[orphan].mark, &free[index], self.contents)? {
+                if free[index].is_live() && !(is_newest && self.may_continue_in(mark, &free[index])) {
+                    continue;
+                }
+                if let Some(successor) = whole_copy(mark, &free[index], self.contents)? {
                     successors[orphan] = Some(successor);
                     free.remove(index);
                     break;
@@ -125,6 +131,20 @@ impl Scan<'_> {
             }
         }
         Ok(successors)
+    }
+
+    /// Whether a new file with the log's name may be a copy of the last one. The same text does not show that.
+    fn may_continue_in(&self, mark: &Mark, live: &Found) -> bool {
+        let has_kept_time = clock::is_preserved(mark.modified, live.modified)
+            && live.size == mark.len
+            && live.id.created().is_none_or(|created| created > mark.modified);
+        // A position of version 1 has no times of creation, and knows its file by the contents.
+        let is_from_version_1 = mark.id.created().is_none() && live.id.created().is_some();
+        match self.on_replaced {
+            Some(Replacement::SameLog) => matches!(mark.state, State::Live | State::Gone),
+            Some(Replacement::NewLog) => mark.state == State::Live && has_kept_time,
+            None => mark.state == State::Live && (has_kept_time || is_from_version_1),
+        }
     }
 
     /// A copy that lacks the last lines, or an archive that can't be read.
@@ -167,14 +187,11 @@ fn whole_copy(mark: &Mark, file: &Found, contents: &mut Contents) -> io::Result<
         let fits = has_same_time && file.is_compressed();
         return Ok(fits.then(|| Successor { file: file.clone(), summary: None, is_certain: true }));
     }
-    // One line could be the header of each file. Without a time of creation, the contents are all that is known.
-    let is_distinctive = mark.cursor.lines() > 1 || mark.id.created().is_none();
-    let may_be_live = mark.state == State::Live && (is_distinctive || has_same_time && file.size == mark.len);
-    let is_possible = file.modified >= mark.modified - mark.modified % SECOND && (!file.is_live() || may_be_live);
+    let is_possible = file.modified >= mark.modified - mark.modified % SECOND;
     if head.len() == 0 || !is_possible || !has_samples(file, [head, tail])? {
         return Ok(None);
     }
-    let is_final = matches!(mark.state, State::Archived | State::Gone);
+    let is_final = matches!(mark.state, State::Archived | State::Gone) && !file.is_live();
     let summary = contents.summary(file)?.filter(|it| it.len == mark.len || it.len > mark.len && !is_final);
     Ok(summary.map(|it| Successor { file: file.clone(), summary: Some(it), is_certain: true }))
 }

@@ -7,7 +7,6 @@
 //! evidence is that the newest known file, the *anchor*, is still there.
 
 mod copies;
-mod edits;
 
 use std::io;
 
@@ -19,6 +18,7 @@ use super::entry::Entry;
 use super::listing::{FileId, Found, Kind, name_of};
 use super::names;
 use super::position::{Forgotten, Mark, State};
+use super::replacement::Replacement;
 
 /// How long a file must be unchanged before it counts as complete. A writer can pause in the middle of a line.
 pub(super) const GRACE: Nanos = 5 * SECOND;
@@ -42,6 +42,7 @@ pub(super) struct Scan<'a> {
     pub(super) last_seen: Option<Nanos>,
     /// False if only the known files are read.
     pub(super) follows: bool,
+    pub(super) on_replaced: Option<Replacement>,
 }
 
 #[derive(Default)]
@@ -57,6 +58,8 @@ pub(super) struct Outcome {
     pub(super) lacks_evidence: bool,
     /// The anchor, if it or its copy may be in a place that was not listed.
     pub(super) missing: Option<Entry>,
+    /// The known file that a new one with the log's name directly follows, unless it is empty or has an archive.
+    pub(super) superseded: Option<Entry>,
     /// A rotation is under way, so the scan must be repeated.
     pub(super) is_unsettled: bool,
 }
@@ -119,7 +122,9 @@ impl Scan<'_> {
         let after_omitted = in_order.map(|it| outcome.entries.len() - it);
         let is_unrotated =
             self.omitted_at.is_none() && anchor.is_some_and(|it| fates[it] == Fate::Live && known[it].mark.len > 0);
+        let newest = outcome.newest_without_archive().cloned();
         let new = self.admit(free, is_unrotated, &mut outcome)?;
+        outcome.superseded = newest.filter(|_| new.first().is_some_and(|it| it.mark.state == State::Live));
         let has_older = fates.contains(&Fate::Rotated) || !outcome.forgotten.is_empty();
         let had_older = known.iter().any(|it| !matches!(it.mark.state, State::Live | State::Gone));
         // An empty file is evidence too. It is known by nothing but its inode, so any empty archive stands for it.
@@ -141,7 +146,6 @@ impl Scan<'_> {
             None => None,
         };
         outcome.losses.extend(gap);
-        edits::warn(known, &outcome.entries, &new)?;
         let unordered = after_omitted.map(|it| outcome.entries.len() - it);
         outcome.entries.extend(new);
         if let Some(start) = unordered {
@@ -282,6 +286,18 @@ impl Scan<'_> {
 }
 
 impl Outcome {
+    /// The last of the entries, if it has text and is not merely kept open after a copy was made of it.
+    fn newest_without_archive(&self) -> Option<&Entry> {
+        let (newest, older) = self.entries.split_last()?;
+        let is_archive = |Entry { mark, .. }: &Entry| {
+            mark.state != State::Gone
+                && mark.cursor.head == newest.mark.cursor.head
+                && mark.id.created() >= newest.mark.id.created()
+        };
+        let has_archive = newest.mark.state == State::Gone && older.last().is_some_and(is_archive);
+        (newest.mark.len > 0 && !has_archive).then_some(newest)
+    }
+
     /// Deals with a file that is gone and has no copy. The loss of an anchor is reported with the gap after it.
     fn leave(&mut self, mut entry: Entry, is_anchor: bool) {
         if entry.file.is_some() || entry.mark.state == State::Gone && entry.mark.is_finished() {
@@ -333,5 +349,8 @@ fn may_be_preceded(entry: &Entry) -> String {
 
 fn replaced(entry: &Entry) -> String {
     let line = entry.mark.cursor.lines();
-    format!("the file was truncated or replaced after line {line}, and no rotated file that can be read continues it")
+    format!(
+        "the file was truncated or replaced after line {line}, and no rotated file that can be read continues it \
+         (a copy under the log's own name needs `on_replaced`)"
+    )
 }
