@@ -94,7 +94,7 @@ impl Monitor {
     /// The watermarks of the actors that have worked, and the lags of the pipelines that feed the flow.
     pub fn gauges(&self) -> Gauges {
         let watermarks = self.gauges.iter().flat_map(|(_, gauge)| lock(gauge).watermarks.clone()).collect();
-        Gauges { watermarks, sources: self.feed.lags().all() }
+        Gauges { watermarks, sources: self.feed.lags().all(), ..Gauges::default() }
     }
 
     /// The load of each actor, the outermost first.

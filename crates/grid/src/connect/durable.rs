@@ -12,7 +12,7 @@ use super::pipeline::read_and_write;
 use super::writer::{DELIVERIES_MAX, Writer};
 use super::{Blocking, Checkpoint, ConnectError, Pipeline, Source};
 use crate::Signals;
-use crate::hosts::{Deliveries, Feeder};
+use crate::hosts::{Deliveries, Feeder, Milestone};
 use crate::picture::LagEntry;
 
 /// The feeder's position.
@@ -26,14 +26,18 @@ impl<S: Source> Pipeline<S> {
     /// Like [`run`](Self::run), but continues where the last run with this [feeder](crate::hosts::Host::feeder) ended,
     /// even if that was killed. Each item is run once, and each output is written once. Needs the feature `hosts`.
     ///
-    /// To stop it, drop the future. To leave no signals for the next build, use [`until`](Self::until).
+    /// To stop it, drop the future. To leave no signals for the next build, use [`until`](Self::until). Unless it
+    /// returns `Ok`, the grid's status lists it as [dead](crate::picture::Gauges::dead_pipelines) until its feeder is
+    /// opened again.
     ///
     /// # Errors
     /// The source, a sink, the system or the feeder has failed; or a sink belongs to a different feeder, or is ahead of it.
     ///
     /// # Panics
     /// If a port is not one of this system.
-    pub async fn run_exactly_once(self, mut feeder: Feeder, deliveries: Deliveries) -> Result<(), ConnectError> {
+    pub async fn run_exactly_once(self, mut feeder: Feeder, mut deliveries: Deliveries) -> Result<(), ConnectError> {
+        let lag = &feeder.lag_entry();
+        deliveries.record(Milestone::Started).await?;
         let (mut reader, writer) = (self.reader, Blocking::new(self.writer));
         let stored = feeder.position().map(Position::<S::Position>::from_bytes).transpose().map_err(unfit)?;
         let pipeline = stored.as_ref().map_or_else(|| RandomState::new().hash_one(()), |stored| stored.pipeline);
@@ -41,7 +45,6 @@ impl<S: Source> Pipeline<S> {
 
         let newest = Checkpoint { pipeline, delivery: deliveries.last_at_opening };
         writer.call(move |writer| writer.open(Some(newest))).await?;
-        let lag = &feeder.lag_entry();
         let read = async move {
             reader.owes_count = true;
             reader.find_others(feeder.system());
@@ -57,12 +60,13 @@ impl<S: Source> Pipeline<S> {
             }
             Ok(())
         };
-        read_and_write(read, write(deliveries, writer, lag)).await
+        read_and_write(read, write(&mut deliveries, writer, lag)).await?;
+        Ok(deliveries.record(Milestone::Ended).await?)
     }
 }
 
 /// What is delivered during one commit shares the next.
-async fn write(mut deliveries: Deliveries, writer: Blocking<Writer>, lag: &LagEntry) -> Result<(), ConnectError> {
+async fn write(deliveries: &mut Deliveries, writer: Blocking<Writer>, lag: &LagEntry) -> Result<(), ConnectError> {
     let (mut waiting, mut is_open) = (Vec::new(), true);
     loop {
         if waiting.is_empty() {

@@ -124,6 +124,8 @@ impl Overview {
         lines.extend(self.gauges.sources.iter().filter(|(_, lag)| lag.stalled_seconds.is_some()).map(|(name, _)| {
             format!("pipeline {name} has stood still for over a minute; check its source, its sinks and the journal")
         }));
+        let dead = self.gauges.dead_pipelines();
+        lines.extend(dead.map(|name| format!("pipeline {name} has not ended, but no host runs it; run it again")));
         match &self.stored {
             None => lines.push("there is no descriptor in the store".into()),
             Some(Err(why)) => lines.push(format!("the descriptor in the store is invalid: {why}")),

@@ -140,11 +140,14 @@ impl Status {
     pub fn into_report(self, troubles: &[Trouble], gauges: Gauges) -> Vec<u8> {
         let mut report = Report { status: self, troubles: troubles.to_vec(), gauges };
         let json = |report: &Report<Self>| serde_json::to_vec(report).expect("a status is plain data");
-        let cuts: [fn(&mut Report<Self>); 4] = [
+        let cuts: [fn(&mut Report<Self>); 6] = [
             |it| it.status.counters.contacts.clear(),
             |it| it.status.counters.systems.clear(),
-            |it| it.gauges = Gauges::default(),
+            |it| it.gauges.watermarks.clear(),
+            |it| it.gauges.sources.clear(),
             |it| it.status.descriptor = None,
+            // The names of pipelines go last, because those that run here then look dead.
+            |it| it.gauges = Gauges::default(),
         ];
         for cut in cuts {
             match json(&report) {

@@ -21,6 +21,7 @@ use super::{gateway, readings};
 use crate::Descriptor;
 use crate::deployment::{OnPoison, Plan, Trouble, check, check_marks};
 use crate::flow::{Failed, FlowError, Inlet, Outlet};
+use crate::lock;
 use crate::picture::{Counters, Gauges};
 use crate::system::StaticSystem;
 
@@ -198,7 +199,8 @@ impl Host {
     /// The watermarks of the subsystems on this host, and the lags of the pipelines that use its feeders or its inlet.
     pub fn gauges(&self) -> Gauges {
         let watermarks = self.post.readings().into_iter().flat_map(|reading| reading.watermarks).collect();
-        Gauges { watermarks, sources: self.post.lags.all() }
+        let unfinished = lock(&self.post.unfinished_pipelines).clone();
+        Gauges { watermarks, sources: self.post.lags.all(), running: self.post.lags.names(), unfinished }
     }
 
     /// What is wrong with the subsystems of all hosts, as far as this one has heard. Only those that are

@@ -117,6 +117,7 @@ mod troubles;
 mod worker;
 
 pub use self::check_stored::{CheckError, StoredStates, check_stored};
+pub(crate) use self::feeders::Milestone;
 pub use self::feeders::{Deliveries, Delivery, Feeder};
 #[doc(hidden)]
 pub use self::fuzzing::check_bytes;

@@ -44,6 +44,8 @@ pub(super) struct Post {
     pub(super) troubles: Troubles,
     /// Those of the pipelines in this process.
     pub(super) lags: Lags,
+    /// The feeders whose pipelines have started and not ended, while the intake runs here.
+    pub(super) unfinished_pipelines: Mutex<BTreeSet<String>>,
     inboxes: Mutex<BTreeMap<(String, Generation), mpsc::Sender<Letter>>>,
     /// One for each inbox at most, with its time.
     readings: Mutex<BTreeMap<(String, Generation), (Reading, Instant)>>,
@@ -99,9 +101,19 @@ impl Post {
     }
 
     pub(super) fn new(system: StaticSystem, remote: &Remote, journal: Option<Arc<dyn Journal>>) -> Arc<Self> {
-        let (layout, build) = (Arc::new(Layout::new(system.schema())), BuildId::of(system.schema()));
-        let (remote, (guidance, troubles, lags, inboxes, readings)) = (remote.clone(), Default::default());
-        Arc::new(Self { system, layout, build, remote, journal, guidance, troubles, lags, inboxes, readings })
+        Arc::new(Self {
+            layout: Arc::new(Layout::new(system.schema())),
+            build: BuildId::of(system.schema()),
+            system,
+            remote: remote.clone(),
+            journal,
+            guidance: watch::Sender::default(),
+            troubles: Troubles::default(),
+            lags: Lags::default(),
+            unfinished_pipelines: Mutex::default(),
+            inboxes: Mutex::default(),
+            readings: Mutex::default(),
+        })
     }
 
     pub(super) fn inbox(self: &Arc<Self>, path: &str, generation: Generation) -> Inbox {

@@ -1,6 +1,6 @@
 //! How far a running system has come in event time, and how far its sources are behind.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,12 @@ pub struct Gauges {
     pub watermarks: BTreeMap<String, Watermark>,
     /// For each running pipeline whose source knows its lag: by the name of its feeder, or else by the path of its input.
     pub sources: BTreeMap<String, Lag>,
+    /// The pipelines that run on a host.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) running: BTreeSet<String>,
+    /// The pipelines with a feeder that have started and not ended. The host of the outermost system knows them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unfinished: BTreeSet<String>,
 }
 
 /// Where one verb is in [event time](crate::time).
@@ -61,14 +67,22 @@ impl Watermark {
 }
 
 impl Gauges {
-    /// Whether the system has no event time, and no source reports a lag.
+    /// Whether it has nothing about event time or pipelines.
     pub fn is_empty(&self) -> bool {
-        self.watermarks.is_empty() && self.sources.is_empty()
+        self.watermarks.is_empty() && self.sources.is_empty() && self.running.is_empty() && self.unfinished.is_empty()
+    }
+
+    /// The feeders whose pipelines have not ended, but run on no host: they have failed, were dropped, or have died
+    /// with their process. [Join](Self::join) the readings of all hosts first.
+    pub fn dead_pipelines(&self) -> impl Iterator<Item = &str> {
+        self.unfinished.difference(&self.running).map(String::as_str)
     }
 
     /// Adds the reading of a different host. Two have the same item only while it moves, and then this one's stays.
     pub fn join(&mut self, other: Self) {
         other.watermarks.into_iter().for_each(|(path, it)| _ = self.watermarks.entry(path).or_insert(it));
         other.sources.into_iter().for_each(|(name, it)| _ = self.sources.entry(name).or_insert(it));
+        self.running.extend(other.running);
+        self.unfinished.extend(other.unfinished);
     }
 }

@@ -41,7 +41,14 @@ pub(crate) struct LagEntry {
 
 impl Lags {
     pub(crate) fn entry(&self, name: &str) -> LagEntry {
+        lock(&self.0).insert(name.to_owned(), Entry::default());
         LagEntry { lags: self.clone(), name: name.to_owned() }
+    }
+
+    /// Those of all pipelines that are running, even if they know no lag.
+    #[cfg(feature = "hosts")]
+    pub(crate) fn names(&self) -> std::collections::BTreeSet<String> {
+        lock(&self.0).keys().cloned().collect()
     }
 
     pub(crate) fn all(&self) -> BTreeMap<String, Lag> {

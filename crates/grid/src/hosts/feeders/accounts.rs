@@ -1,11 +1,11 @@
 //! All that the intake must not forget, and the events that change it. Both are stored. It is pure.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::requests::{Holder, Parcel};
+use super::requests::{Holder, Milestone, Parcel};
 use crate::hosts::backlog::Backlog;
 use crate::hosts::digest::Digest;
 use crate::hosts::items::each_item;
@@ -40,6 +40,9 @@ pub(super) struct Account {
     pub(super) deliveries: VecDeque<Parcel>,
     pub(super) unanswered_bytes: usize,
     pub(super) unacknowledged_bytes: usize,
+    /// The last milestone of the holder, if that is a pipeline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pipeline: Option<Milestone>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -74,6 +77,8 @@ pub(super) enum Event {
     Acknowledged {
         name: String,
         number: u64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pipeline: Option<Milestone>,
     },
 }
 
@@ -88,7 +93,9 @@ impl Accounts {
             Event::Checkpoint(accounts) => *self = accounts,
             Event::Joined { name, holder, lineage } => {
                 self.lineage = Some(lineage);
-                self.feeders.entry(name).or_default().holder = holder;
+                let account = self.feeders.entry(name).or_default();
+                account.pipeline.take_if(|_| account.holder != holder);
+                account.holder = holder;
             }
             Event::Sent { name, calls, position } => {
                 let (account, first) = (self.feeders.get_mut(&name)?, self.calls);
@@ -111,8 +118,9 @@ impl Accounts {
                     account.deliveries.push_back(outputs);
                 }
             }
-            Event::Acknowledged { name, number } => {
+            Event::Acknowledged { name, number, pipeline } => {
                 let account = self.feeders.get_mut(&name)?;
+                account.pipeline = pipeline.or(account.pipeline);
                 while account.acknowledged < number {
                     let freed = weight(&account.deliveries.pop_front()?);
                     account.unacknowledged_bytes = account.unacknowledged_bytes.checked_sub(freed)?;
@@ -129,6 +137,12 @@ impl Accounts {
                 (batch.first..).zip(batch.calls.calls()).for_each(|(number, (path, value))| visit(number, path, value));
             }
         })
+    }
+
+    /// The feeders whose pipelines have started and not ended.
+    pub(super) fn unfinished_pipelines(&self) -> BTreeSet<String> {
+        let unfinished = self.feeders.iter().filter(|(_, account)| account.pipeline == Some(Milestone::Started));
+        unfinished.map(|(name, _)| name.clone()).collect()
     }
 
     fn answered_batches(&self) -> usize {

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use quorate_actor::cluster::membership::Membership;
 use tokio::sync::watch;
 
-use super::requests::{Action, BATCH_BYTES_MAX, Holder, POSITION_BYTES_MAX, Parcel, Response};
+use super::requests::{Action, BATCH_BYTES_MAX, Holder, Milestone, POSITION_BYTES_MAX, Parcel, Response};
 use super::session::Session;
 use crate::Error;
 use crate::codec::from_message_pack;
@@ -229,6 +229,11 @@ impl<E: From<FlowError>> Deliveries<E> {
             other => return Err(self.end.session.refusal(other).into()),
         }
         Ok(())
+    }
+
+    /// Stores a milestone of the pipeline that uses the feeder.
+    pub(crate) async fn record(&mut self, milestone: Milestone) -> Result<(), E> {
+        Ok(self.end.session.record(milestone).await?)
     }
 }
 

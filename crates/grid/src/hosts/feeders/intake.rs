@@ -25,6 +25,7 @@ use crate::hosts::retry::{FAILURE_PAUSE, OUTAGE_MAX, Retry};
 #[cfg(feature = "sabotage")]
 use crate::hosts::sabotage::Sabotage;
 use crate::hosts::troubles::Problem;
+use crate::lock;
 use crate::schema::ROOT;
 
 /// How many names a deployment may ever have. Each is part of every checkpoint.
@@ -109,12 +110,19 @@ impl<'a> Intake<'a> {
             if !events.is_empty() || responses.iter().any(|(_, it)| matches!(it, Response::Refused(_))) {
                 log.store(&events, &intake.accounts).await?;
             }
+            if events
+                .iter()
+                .any(|it| matches!(it, Event::Joined { .. } | Event::Acknowledged { pipeline: Some(_), .. }))
+            {
+                *lock(&post.unfinished_pipelines) = intake.accounts.unfinished_pipelines();
+            }
             responses.into_iter().for_each(|(reply, response)| reply.send(response));
             post.send(intake.flush()).await;
         }
     }
 
     fn new(post: &'a Post, generation: Generation, accounts: Accounts) -> Self {
+        *lock(&post.unfinished_pipelines) = accounts.unfinished_pipelines();
         let mut ledger = Ledger::new(accounts.lineage.unwrap_or((generation, FEEDERS_SERIES)));
         ledger.oldest = accounts.batches.front().map_or(accounts.calls, |batch| batch.first);
         (ledger.written, ledger.read, ledger.read_digest) = (ledger.oldest, accounts.answers, accounts.digest);
@@ -194,7 +202,7 @@ impl<'a> Intake<'a> {
     }
 
     /// `None` if the request has to wait.
-    fn respond(&mut self, Request { name, holder, action }: &Request) -> Option<Response> {
+    fn respond(&mut self, Request { name, holder, action, pipeline }: &Request) -> Option<Response> {
         let account = self.accounts.feeders.get(name);
         if let Some(other) = account.map(|it| &it.holder).filter(|it| it.term >= holder.term && *it != holder) {
             return Some(Response::Replaced(other.term));
@@ -221,7 +229,7 @@ impl<'a> Intake<'a> {
                 if number > last {
                     return Some(Response::Refused(format!("can't acknowledge delivery {number}: the last is {last}")));
                 }
-                self.record(Event::Acknowledged { name: name.clone(), number });
+                self.record(Event::Acknowledged { name: name.clone(), number, pipeline: *pipeline });
                 Some(Response::Done)
             }
         }
@@ -268,6 +276,13 @@ impl<'a> Intake<'a> {
             self.partial.insert(name.into(), bytes);
         }
         Response::Done
+    }
+}
+
+impl Drop for Intake<'_> {
+    fn drop(&mut self) {
+        // The next start reports them, on whichever host.
+        lock(&self.post.unfinished_pipelines).clear();
     }
 }
 

@@ -22,6 +22,7 @@ use tokio::time::sleep;
 pub(super) use self::check::check_log;
 pub use self::feeder::{Deliveries, Delivery, Feeder};
 use self::intake::Intake;
+pub(crate) use self::requests::Milestone;
 use self::requests::{INTAKE, ToIntake};
 use super::messages::{FEEDERS, Generation};
 use super::post::{Guidance, Post};

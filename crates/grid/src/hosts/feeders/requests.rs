@@ -29,6 +29,16 @@ pub(super) struct Request {
     pub(super) name: String,
     pub(super) holder: Holder,
     pub(super) action: Action,
+    /// Comes with an acknowledgement, because release 090f572 skips a new field but can't decode a new action.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) pipeline: Option<Milestone>,
+}
+
+/// What a pipeline stores about itself, so that its death shows.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Milestone {
+    Started,
+    Ended,
 }
 
 /// One opening of a feeder. That with the highest term has the name.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_actor::remote::Name;
 use tokio::time::sleep;
 
-use super::requests::{Action, Holder, INTAKE, Request, Response, ToIntake};
+use super::requests::{Action, Holder, INTAKE, Milestone, Request, Response, ToIntake};
 use crate::flow::{ErrorKind, FlowError};
 use crate::hosts::post::{Guidance, Post, TICK};
 use crate::hosts::troubles::stall;
@@ -24,6 +24,19 @@ pub(super) struct Session {
 impl Session {
     /// Asks until there is a response, or a subsystem is stuck.
     pub(super) async fn ask(&self, action: Action) -> Result<Response, FlowError> {
+        self.send(action, None).await
+    }
+
+    /// Stores a milestone of the pipeline that uses the feeder.
+    pub(super) async fn record(&self, milestone: Milestone) -> Result<(), FlowError> {
+        match self.send(Action::Acknowledge(0), Some(milestone)).await? {
+            Response::Done => Ok(()),
+            other => Err(self.refusal(other)),
+        }
+    }
+
+    async fn send(&self, action: Action, pipeline: Option<Milestone>) -> Result<Response, FlowError> {
+        let request = Request { name: self.name.clone(), holder: self.holder.clone(), action, pipeline };
         let stuck = async {
             loop {
                 sleep(STUCK_TIMEOUT).await;
@@ -34,7 +47,7 @@ impl Session {
         };
         tokio::select! {
             biased;
-            response = self.repeat(Request { name: self.name.clone(), holder: self.holder.clone(), action }) => response,
+            response = self.repeat(request) => response,
             stall = stuck => Err(stall),
         }
     }

@@ -126,3 +126,80 @@ async fn a_pipeline_that_is_stopped_leaves_its_windows_open() {
     pass(1_000).await;
     assert_eq!(machines.host("a").gauges().watermarks["/group@0of1/open"].open, Some(2));
 }
+
+/// What the statuses of these hosts say about pipelines.
+fn pipeline_problems(machines: &Machines, hosts: &[&str]) -> Vec<String> {
+    let status = |name: &&str| {
+        Status { node: (*name).into(), ..Status::default() }.into_report(&[], machines.host(name).gauges())
+    };
+    let statuses = Vec::from_iter(hosts.iter().map(status));
+    let mut problems = Overview::new(None, statuses.iter().map(Vec::as_slice)).pending(None);
+    problems.retain(|it| it.starts_with("pipeline"));
+    problems
+}
+
+const DEAD: &str = "pipeline log has not ended, but no host runs it; run it again";
+
+/// It does not know its lag, and fails when it is opened or has been read this often.
+struct Failing(u32);
+
+impl Failing {
+    fn count_down(&mut self) -> Result<(), ConnectError> {
+        self.0 = self.0.checked_sub(1).ok_or_else(|| ConnectError::new("the disk", "it has failed"))?;
+        Ok(())
+    }
+}
+
+impl Source for Failing {
+    type Item = Time;
+    type Position = ();
+
+    fn open(&mut self, _: Option<()>) -> Result<(), ConnectError> {
+        self.count_down()
+    }
+
+    fn read(&mut self) -> Result<(Batch<Time>, ()), ConnectError> {
+        self.count_down()?;
+        Ok((Batch { items: Vec::new(), caught_up: vec![true], is_last: false }, ()))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pipeline_that_has_failed_is_a_problem_until_it_ends_normally() {
+    for calls in [0, 3] {
+        let system = system();
+        let mut machines = Machines::start(&system, 0, &["a"]).await;
+        machines.apply(crate::stored_states::saved()).await;
+        let (feeder, deliveries) = in_time(machines.host("a").feeder("log")).await.unwrap();
+        let failing = Pipeline::new(Failing(calls), system.port("/times").unwrap());
+        in_time(failing.run_exactly_once(feeder, deliveries)).await.unwrap_err();
+        assert_eq!(pipeline_problems(&machines, &["a"]), [DEAD]);
+
+        machines.stop("a").await;
+        machines.boot("a").await;
+        machines.apply(crate::stored_states::saved()).await;
+        // A feeder without a pipeline is never a problem.
+        drop(in_time(machines.host("a").feeder("plain")).await.unwrap());
+        assert_eq!(pipeline_problems(&machines, &["a"]), [DEAD]);
+
+        let (feeder, deliveries) = in_time(machines.host("a").feeder("log")).await.unwrap();
+        in_time(pipeline(&system).until(|| true).run_exactly_once(feeder, deliveries)).await.unwrap();
+        assert_eq!(pipeline_problems(&machines, &["a"]), [""; 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pipeline_whose_process_is_gone_is_a_problem_until_its_feeder_is_opened() {
+    let system = system();
+    let mut machines = Machines::start(&system, 0, &["a", "b"]).await;
+    machines.apply(crate::stored_states::saved()).await;
+    let (feeder, deliveries) = in_time(machines.host("b").feeder("log")).await.unwrap();
+    let healthy = Pipeline::new(Failing(u32::MAX), system.port("/times").unwrap());
+    let mut running = std::pin::pin!(healthy.run_exactly_once(feeder, deliveries));
+    meanwhile(running.as_mut(), Gauges::default).await;
+    assert_eq!(pipeline_problems(&machines, &["a", "b"]), [""; 0]);
+    machines.kill("b");
+    assert_eq!(pipeline_problems(&machines, &["a"]), [DEAD]);
+    drop(in_time(machines.host("a").feeder("log")).await.unwrap());
+    assert_eq!(pipeline_problems(&machines, &["a"]), [""; 0]);
+}
