@@ -198,7 +198,7 @@ impl Host {
 
     /// The watermarks of the subsystems on this host, and the lags of the pipelines that use its feeders or its inlet.
     pub fn gauges(&self) -> Gauges {
-        let watermarks = self.post.readings().into_iter().flat_map(|reading| reading.watermarks).collect();
+        let watermarks = lock(&self.post.watermarks).values().flatten().cloned().collect();
         let unfinished = lock(&self.post.unfinished_pipelines).clone();
         Gauges { watermarks, sources: self.post.lags.all(), running: self.post.lags.names(), unfinished }
     }

@@ -21,7 +21,7 @@ use super::troubles::{Problem, Troubles};
 use crate::Descriptor;
 use crate::deployment::{BuildId, Discards, Layout};
 use crate::lock;
-use crate::picture::Lags;
+use crate::picture::{Lags, Watermark};
 use crate::system::StaticSystem;
 
 /// The names under which a node takes messages for its host, and frames.
@@ -49,6 +49,8 @@ pub(super) struct Post {
     inboxes: Mutex<BTreeMap<(String, Generation), mpsc::Sender<Letter>>>,
     /// One for each inbox at most, with its time.
     readings: Mutex<BTreeMap<(String, Generation), (Reading, Instant)>>,
+    /// The last ones of each instance, by the paths of their states. They bridge the gaps between starts that fail.
+    pub(super) watermarks: Mutex<BTreeMap<String, Vec<(String, Watermark)>>>,
 }
 
 /// What the subsystems of a host follow.
@@ -113,6 +115,7 @@ impl Post {
             unfinished_pipelines: Mutex::default(),
             inboxes: Mutex::default(),
             readings: Mutex::default(),
+            watermarks: Mutex::default(),
         })
     }
 
@@ -175,8 +178,9 @@ impl Post {
 }
 
 impl Inbox {
-    /// Publishes the numbers of its start, until this is dropped.
-    pub(super) fn report(&self, reading: Reading) {
+    /// Publishes the numbers of its start until this is dropped, and its watermarks until the instance has left.
+    pub(super) fn report(&self, mut reading: Reading) {
+        lock(&self.post.watermarks).insert(self.key.0.clone(), std::mem::take(&mut reading.watermarks));
         lock(&self.post.readings).insert(self.key.clone(), (reading, Instant::now()));
     }
 }

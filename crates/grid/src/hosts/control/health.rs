@@ -80,6 +80,10 @@ impl Control {
             }
         }
         *troubles = post.troubles.own(|name| held.iter().any(|it| it.path == if name == FEEDERS { "/" } else { name }));
+        // An instance that has failed is not held until its next start is ordered.
+        let is_here =
+            |name: &str| held.iter().any(|it| it.path == name) || troubles.iter().any(|it| it.subsystem == name);
+        lock(&post.watermarks).retain(|name, _| is_here(name));
         troubles.extend(self.failed_moves.troubles());
         troubles.sort_by_key(|it| (!it.is_stuck, it.kind));
         troubles.truncate(TROUBLES_MAX);

@@ -3,9 +3,9 @@
 use quorate_grid::actors::Actors;
 use quorate_grid::connect::{Batch, ConnectError, Lag, Pipeline, Source};
 use quorate_grid::deployment::{Overview, Status};
-use quorate_grid::hosts::OnDeath;
+use quorate_grid::hosts::{OnDeath, TroubleKind};
 use quorate_grid::picture::Gauges;
-use quorate_grid::time::{Clock, Progress, Time, Windows};
+use quorate_grid::time::{Clock, Progress, Time, Timed, Windows};
 use quorate_grid::{Builder, Descriptor, KeyHash, StaticSystem};
 
 use super::{MINUTE, NOW, SECOND, YEAR, ms};
@@ -202,4 +202,36 @@ async fn a_pipeline_whose_process_is_gone_is_a_problem_until_its_feeder_is_opene
     assert_eq!(pipeline_problems(&machines, &["a"]), [DEAD]);
     drop(in_time(machines.host("a").feeder("log")).await.unwrap());
     assert_eq!(pipeline_problems(&machines, &["a"]), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_that_is_poisoned_keeps_its_watermark_until_it_moves() {
+    let system = Builder::new("minutes");
+    let stream = system.input::<Timed<u32>>("in").crosses();
+    let (sums, rejected) = stream.partition_timed("group", 1, KeyHash::of, |group| {
+        let windows = group.window("open", Windows::tumbling(ms(MINUTE)), |_| ());
+        windows.aggregate(|divisor| 100 / divisor, |sum, more| *sum += more)
+    });
+    sums.discard();
+    rejected.discard();
+    let system = system.build().unwrap();
+    let machines = Machines::start(&system, 0, &["a", "b"]).await;
+    let on = |version, host| {
+        Descriptor::new(version, "a", OnDeath::Wait).partition("/group", [host], OnDeath::Wait).snapshots(ms(SECOND))
+    };
+    machines.apply(on(1, "b")).await;
+    let (inlet, _outlet) = machines.host("a").open();
+    let input = system.port::<Timed<u32>>("/in").unwrap();
+    inlet.send(input, Timed::Watermark(NOW)).await.unwrap();
+    pass(5_000).await;
+    inlet.send(input, Timed::Event(NOW, 0)).await.unwrap();
+    let watermark = |host| machines.host(host).gauges().watermarks.get("/group@0of1/open").and_then(|it| it.time);
+    for step in 0..1_000 {
+        pass(10).await;
+        assert_eq!(watermark("b"), Some(NOW), "step {step}");
+    }
+    assert!(machines.host("a").troubles().iter().any(|it| it.is_stuck && it.kind == TroubleKind::Poison));
+    machines.apply(on(2, "a")).await;
+    pass(10_000).await;
+    assert_eq!([watermark("a"), watermark("b")], [Some(NOW), None]);
 }
