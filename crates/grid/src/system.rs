@@ -42,6 +42,9 @@ pub(crate) struct Code {
     pub(crate) codecs: Codecs,
     /// The positions of the states that have a watermark.
     pub(crate) gauges: Vec<(usize, ReadWatermark)>,
+    /// By position, the states whose stored values depend on settings of the build.
+    #[cfg(feature = "hosts")]
+    pub(crate) refits: std::collections::BTreeMap<usize, Refit>,
     /// A lower limit for the results of one signal, in tests.
     #[cfg(feature = "hosts")]
     pub(crate) item_bytes_max: Option<usize>,
@@ -50,6 +53,10 @@ pub(crate) struct Code {
 }
 
 type ReadWatermark = Box<dyn Fn(&AnyState) -> Watermark + Send + Sync>;
+
+/// Adapts a state that was stored with this version to the build's settings. Returns what that loses, if anything.
+#[cfg(feature = "hosts")]
+type Refit = Box<dyn Fn(&AnyState, u32) -> Option<String> + Send + Sync>;
 
 type NewSlots = fn(&Owner, usize) -> Arc<dyn AnySlots>;
 

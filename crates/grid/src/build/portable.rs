@@ -9,6 +9,8 @@ use super::State;
 use crate::check::{Fault, Problem};
 use crate::codec::Codecs;
 use crate::codec::states::{FIRST_VERSION, StateCodec, read_map, read_whole, reader, typed};
+use crate::link::AnyState;
+use crate::lock;
 use crate::schema::{Schema, path_in, type_name};
 use crate::state_map::StateMap;
 
@@ -75,6 +77,14 @@ impl<S: Serialize + DeserializeOwned + Send + 'static> State<'_, S> {
             }
         }
         self.with_codec(|codec| codec.earlier_paths.push(path))
+    }
+
+    /// Has a restored value adapted to the build's settings. `refit` also gets the version that was stored. If it
+    /// returns a loss, the state is refused unless the descriptor discards it.
+    pub(crate) fn refitted(self, refit: impl Fn(&mut S, u32) -> Option<String> + Send + Sync + 'static) -> Self {
+        let refit = move |state: &AnyState, version| refit(&mut lock(typed::<S>(state)), version);
+        self.builder.0.borrow_mut().code.refits.insert(self.position, Box::new(refit));
+        self
     }
 
     fn with_codec(self, change: impl FnOnce(&mut StateCodec)) -> Self {

@@ -95,12 +95,16 @@ pub(super) fn restore(
             outcomes.entry(path.clone()).or_insert(Outcome::New);
             continue;
         };
-        let (value, outcome) = match read(codec, &record) {
+        let (value, mut outcome) = match read(codec, &record) {
             Ok(value) if record.version == codec.version => (Some(value), Outcome::Kept),
             Ok(value) => (Some(value), Outcome::Migrated(record.version)),
             Err(Loss { reason, remainder }) => (remainder, lost(path, reason)),
         };
         if let Some(value) = value {
+            let loss = system.0.code.refits.get(&position).and_then(|refit| refit(&value, record.version));
+            if let (Some(reason), Outcome::Kept | Outcome::Migrated(_)) = (loss, &outcome) {
+                outcome = lost(path, reason);
+            }
             states.values[position] = value;
         }
         if outcome == Outcome::Kept && stored_path == *path {

@@ -51,6 +51,12 @@ impl Evolution {
         self.migrations.push(Box::new(migration));
     }
 
+    /// Returns whether a state of a stored version gets here through a migration of the user's.
+    pub(super) fn is_migrated(&self) -> impl Fn(u32) -> bool + use<> {
+        let version = self.version;
+        move |stored| stored != stored_version(version) && (stored, version) != (1, 1)
+    }
+
     fn apply<'b, S: Stored>(self, builder: &'b Builder, name: &str, state: State<'b, S>) -> State<'b, S> {
         let mut state = state.version(stored_version(self.version));
         if self.version == 1 {

@@ -97,6 +97,25 @@ impl<K: Ord + Clone + Serialize, A: Clone> OpenWindows<K, A> {
         }
     }
 
+    /// Arranges stored windows for this shape. Returns whether they had a different one.
+    #[cfg(feature = "hosts")]
+    pub(super) fn refit(&mut self, shape: Shape) -> bool {
+        let differs = match (&self.sliding, shape.fixed()) {
+            (Some(sliding), wanted) => Some(sliding.shape) != wanted,
+            (None, None) => false,
+            // Any signal sets the cutoff, and leaves only sessions without `sliding`.
+            (None, Some(_)) if self.cutoff.is_some() => true,
+            // Version 1 has only the bounds, and may still have some windows of an earlier shape.
+            (None, Some(wanted)) => {
+                !self.values.is_empty() && !self.values.keys().any(|(_, bounds)| wanted.has(*bounds))
+            }
+        };
+        if differs {
+            self.reshape(shape.fixed());
+        }
+        differs
+    }
+
     #[cold]
     fn reshape(&mut self, shape: Option<Fixed>) {
         for (key, bounds, value) in self.sliding.take().into_iter().flat_map(Sliding::into_windows) {

@@ -15,6 +15,10 @@ const OVERLAP_MAX: Time = 10_000;
 /// The default bound on sliding windows grows with their overlap, up to this factor. Their results must fit into memory.
 const OVERLAP_ROOM_MAX: usize = 32;
 
+#[cfg(feature = "hosts")]
+const RESHAPED: &str = "its windows were stored with a different kind, size, step or offset, so the next results \
+                        would be partial; to accept that, give it a new `version` and `migrate`";
+
 /// How time is divided. Durations are whole milliseconds; [`build`](crate::Builder::build) reports those that are not.
 #[derive(Clone, Debug)]
 pub struct Windows(Result<Shape, String>);
@@ -115,7 +119,8 @@ impl<'b, T: Value, K: Stored + Ord> Windowed<'b, T, K> {
 
     evolution::methods!();
 
-    /// Converts the aggregates that were stored with this [version](Self::version).
+    /// Converts the aggregates that were stored with this [version](Self::version). It also lets this build change
+    /// the size or the step, which makes [some results partial](crate::guide::states#windows-joins-and-timers).
     #[cfg(feature = "hosts")]
     pub fn migrate<Old: Stored, New: Stored>(
         mut self,
@@ -175,8 +180,14 @@ impl<'b, T: Value, K: Stored + Ord> Windowed<'b, T, K> {
         let settings = Settings { shape, lateness, open_max: open_max.unwrap_or_else(|| default_open_max(shape)) };
         builder.reserve_results(settings.open_max);
         let steps = Steps { settings, value, merge, result, pass };
+        #[cfg(feature = "hosts")]
+        let is_migrated = evolution.is_migrated();
+        let state = evolution.state(builder, &name, OpenWindows::new());
+        #[cfg(feature = "hosts")]
+        let state = state
+            .refitted(move |open, version| (open.refit(shape) && !is_migrated(version)).then(|| RESHAPED.to_owned()));
         let outcomes = stream.flat_map_with(
-            evolution.state(builder, &name, OpenWindows::new()),
+            state,
             // Only the shortcut is part of the link's loop. With the rest, each event would be copied several times.
             #[inline(always)]
             move |open, signal| match signal {

@@ -2,8 +2,9 @@
 
 use std::fmt::Debug;
 
+use quorate_grid::hosts::{Outcome, TroubleKind, check_stored};
 use quorate_grid::time::{Clock, Rejected, Side, Time, Timed, Windowed, Windows, Within};
-use quorate_grid::{Builder, Contact, StaticSystem, Value};
+use quorate_grid::{Builder, Contact, Descriptor, StaticSystem, Value};
 
 use super::{MINUTE, ms};
 use crate::machines::{Machines, in_time};
@@ -34,18 +35,91 @@ async fn deploy(builds: [(Result<StaticSystem, String>, &[Time]); 2]) -> Vec<Str
     let mut machines = Machines::start(builds[0].0.as_ref().unwrap(), 0, &["a"]).await;
     let mut outputs = Vec::new();
     for (system, times) in builds {
-        machines.stop("a").await;
-        machines.system = system.unwrap();
-        machines.boot("a").await;
-        machines.apply(saved()).await;
-        let (inlet, outlet) = machines.host("a").open();
-        for time in times {
-            inlet.send(machines.system.port("/in").unwrap(), *time).await.unwrap();
-        }
-        drop(inlet);
-        outputs = in_time(outlet.collect()).await.unwrap().take(machines.system.port("/out").unwrap());
+        outputs = run(&mut machines, system.unwrap(), saved(), times).await.unwrap();
     }
     outputs
+}
+
+/// Replaces the host, and sends it events. Returns the outputs, or `None` if it is stuck.
+async fn run(
+    machines: &mut Machines,
+    system: StaticSystem,
+    descriptor: Descriptor,
+    times: &[Time],
+) -> Option<Vec<String>> {
+    machines.stop("a").await;
+    machines.system = system;
+    machines.boot("a").await;
+    machines.apply(descriptor).await;
+    let (inlet, outlet) = machines.host("a").open();
+    for time in times {
+        inlet.send(machines.system.port("/in").unwrap(), *time).await.unwrap();
+    }
+    drop(inlet);
+    Some(in_time(outlet.collect()).await.ok()?.take(machines.system.port("/out").unwrap()))
+}
+
+fn counting(windows: &Windows) -> StaticSystem {
+    build(&|stream| lines(stream.window("open", windows.clone(), |_| ()).count())).unwrap()
+}
+
+/// A host that has stored these windows with events at 1 and 11.
+async fn with_two_events(windows: &Windows) -> Machines {
+    let mut machines = Machines::start(&counting(windows), 0, &["a"]).await;
+    run(&mut machines, counting(windows), saved(), &[1, 11]).await.unwrap();
+    machines
+}
+
+async fn check(machines: &Machines, system: &StaticSystem, descriptor: &Descriptor) -> Outcome {
+    check_stored(system, descriptor, machines.journal.clone()).await.unwrap().outcomes["/open"].clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn windows_of_a_different_shape_are_refused_and_stay_as_they_are() {
+    let tumbling = Windows::tumbling(ms(20));
+    let sessions = Windows::session(ms(20));
+    let changes = [
+        (&tumbling, Windows::tumbling(ms(40))),
+        (&tumbling, Windows::sliding(ms(20), ms(10))),
+        (&tumbling, Windows::tumbling(ms(20)).offset(ms(5))),
+        (&tumbling, sessions.clone()),
+        (&sessions, tumbling.clone()),
+    ];
+    for (old, new) in changes {
+        let mut machines = with_two_events(old).await;
+        let outcome = check(&machines, &counting(&new), &saved()).await;
+        assert!(matches!(&outcome, Outcome::Refused(why) if why.contains("partial")), "{new:?}: {outcome}");
+        assert_eq!(run(&mut machines, counting(&new), saved(), &[12]).await, None);
+        assert!(machines.host("a").troubles().iter().any(|it| it.kind == TroubleKind::State));
+        let outputs = run(&mut machines, counting(old), saved(), &[12, 100]).await.unwrap();
+        assert!(outputs.len() == 1 && outputs[0].ends_with("value: 3 }"), "{outputs:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_migration_or_a_discard_allows_a_different_shape_once() {
+    let wider = Windows::tumbling(ms(40));
+    let migrating = build(&|stream| {
+        lines(stream.window("open", wider.clone(), |_| ()).version(2).migrate(1, |count: u64| count).count())
+    });
+    for (system, descriptor) in [(migrating.unwrap(), saved()), (counting(&wider), saved().discard("/open"))] {
+        let mut machines = with_two_events(&Windows::tumbling(ms(20))).await;
+        let outcome = check(&machines, &system, &descriptor).await;
+        assert!(matches!(outcome, Outcome::Migrated(_) | Outcome::Discarded(_)), "{outcome}");
+        // The next snapshot has the new shape, even if no event has come.
+        run(&mut machines, system.clone(), descriptor, &[]).await.unwrap();
+        assert_eq!(check(&machines, &system, &saved()).await, Outcome::Kept);
+        let outputs = run(&mut machines, system, saved(), &[12, 100]).await.unwrap();
+        let window = |end, value| format!("Window {{ key: (), start: 0, end: {end}, value: {value} }}");
+        assert_eq!(outputs, [window(20, 2), window(40, 1)]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sessions_go_on_with_a_different_gap() {
+    let with = |gap| Ok(counting(&Windows::session(ms(gap))));
+    let outputs = deploy([(with(20), &[1, 11]), (with(30), &[12, 100])]).await;
+    assert_eq!(outputs, ["Window { key: (), start: 1, end: 42, value: 3 }"]);
 }
 
 #[tokio::test(start_paused = true)]

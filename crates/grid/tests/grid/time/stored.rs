@@ -11,7 +11,7 @@ use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::SupportNode;
 use quorate_actor::persistence::RedbJournal;
 use quorate_actor::remote::Remote;
-use quorate_grid::hosts::{BuildId, Host, OnDeath};
+use quorate_grid::hosts::{BuildId, Host, OnDeath, Outcome, check_stored};
 use quorate_grid::time::{Clock, Progress, Time, Windows};
 use quorate_grid::{Builder, Descriptor, Runner, Signals, StaticSystem};
 use quorate_transcript::{fixtures, frozen};
@@ -74,6 +74,20 @@ fn before(system: &StaticSystem) -> Signals {
 
 /// Runs signals on a host whose journal is this file, and stores its states.
 async fn run_on(path: &str, system: &StaticSystem, first_epoch: Option<u64>, signals: Signals) -> Vec<String> {
+    run_with(descriptor(), path, system, first_epoch, signals).await
+}
+
+fn descriptor() -> Descriptor {
+    Descriptor::new(1, "a", OnDeath::Restore).snapshots(ms(HOUR))
+}
+
+async fn run_with(
+    descriptor: Descriptor,
+    path: &str,
+    system: &StaticSystem,
+    first_epoch: Option<u64>,
+    signals: Signals,
+) -> Vec<String> {
     let long = ms(HOUR);
     let settings = Settings { lease: long, suspect_after: long, change_timeout: long, ..Settings::default() };
     let journal = Arc::new(RedbJournal::at(path).await.unwrap());
@@ -82,7 +96,7 @@ async fn run_on(path: &str, system: &StaticSystem, first_epoch: Option<u64>, sig
         first_epoch.into_iter().fold(SupportNode::new([remote.node().to_string()]), SupportNode::first_epoch);
     let host = Host::builder("a", system).settings(settings).journal(journal.clone());
     let host = host.start(&remote, provider).await.unwrap();
-    host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(long)).await.unwrap();
+    host.apply(descriptor).await.unwrap();
     let (inlet, outlet) = host.open();
     inlet.send_all(signals).await.unwrap();
     drop(inlet);
@@ -170,7 +184,7 @@ async fn a_clock_that_has_believed_a_wrong_year_can_be_rewound() {
 
 /// The fixture's windows have a step of 10, and those that are open start at -10, 0, 10, 20 and 30.
 #[tokio::test]
-async fn windows_outlast_changes_of_their_shape() {
+async fn windows_outlast_changes_of_their_shape_that_the_descriptor_allows() {
     let with = |windows| {
         let mut kinds = all_kinds();
         kinds[2].1 = windows;
@@ -183,7 +197,7 @@ async fn windows_outlast_changes_of_their_shape() {
     for progress in ["/left progress", "/right progress"] {
         signals.push(tumbling.port(progress).unwrap(), Progress::End);
     }
-    let lines = run_on(&path, &tumbling, None, signals).await;
+    let lines = run_with(descriptor().discard("/"), &path, &tumbling, None, signals).await;
     std::fs::remove_file(path).unwrap();
     let expected = [
         "-10: [1, 13, 21, 3, 27]",
@@ -193,4 +207,17 @@ async fn windows_outlast_changes_of_their_shape() {
         "30: [35]",
     ];
     assert_eq!(Vec::from_iter(lines.iter().filter_map(|it| it.strip_prefix("both sliding 1 "))), expected);
+}
+
+#[tokio::test]
+async fn windows_of_a_different_size_are_refused() {
+    let mut kinds = all_kinds();
+    kinds[0].1 = Windows::tumbling(ms(80));
+    let path = copy_of_fixture("size").await;
+    let journal = Arc::new(RedbJournal::at(&path).await.unwrap());
+    let mut outcomes = check_stored(&system(&kinds), &descriptor(), journal.clone()).await.unwrap().outcomes;
+    journal.close().await;
+    std::fs::remove_file(path).unwrap();
+    outcomes.retain(|_, it| matches!(it, Outcome::Refused(_)));
+    assert_eq!(Vec::from_iter(outcomes.keys()), ["/both tumbling", "/future tumbling", "/micros tumbling"]);
 }
