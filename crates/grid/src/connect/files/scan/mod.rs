@@ -10,6 +10,7 @@ mod copies;
 
 use std::io;
 
+use self::copies::Successor;
 pub(super) use self::copies::{COPY_MAX, is_copy_elsewhere};
 use super::clock::{self, Nanos, SECOND};
 use super::contents::{Contents, Summary, head_of_archive};
@@ -76,77 +77,44 @@ enum Fate {
     Gone,
 }
 
+/// What has become of all known files.
+struct Survey<'a> {
+    known: &'a [Entry],
+    /// One for each of those.
+    fates: Vec<Fate>,
+    anchor: Option<usize>,
+    /// The anchor, if neither it nor a copy shows that no newer file was deleted.
+    lost_anchor: Option<Entry>,
+    /// Whether the position has left out some unread files.
+    has_omitted: bool,
+    /// How many of the outcome's entries come after those.
+    after_omitted: Option<usize>,
+}
+
+impl Survey<'_> {
+    /// Whether the anchor still has the log's name.
+    fn is_live(&self) -> bool {
+        self.anchor.is_some_and(|it| self.fates[it] == Fate::Live)
+    }
+
+    /// Whether it is certain that the log has not been rotated.
+    fn is_unrotated(&self) -> bool {
+        !self.has_omitted && self.is_live() && self.anchor.is_some_and(|it| self.known[it].mark.len > 0)
+    }
+}
+
 impl Scan<'_> {
     /// `listing` is sorted from old to new.
     pub(super) fn run(&mut self, known: &[Entry], listing: &[Found]) -> io::Result<Outcome> {
-        let (mut outcome, mut free) = (Outcome::default(), listing.to_vec());
-        let mut entries = known.to_vec();
-        let mut fates = entries.iter_mut().map(|it| locate(it, &mut free)).collect::<io::Result<Vec<_>>>()?;
-        free.retain(|it| !(self.is_taken)(it.id));
-        self.drop_unpacked(listing, &mut free)?;
-        let copies = self.find_copies(&entries, &fates, &mut free)?;
-
-        let anchor = known.iter().rposition(|it| it.mark.state != State::Gone);
-        let (mut lost_anchor, mut in_order) = (None, None);
-        for (index, (entry, copy)) in entries.into_iter().zip(copies).enumerate() {
-            if Some(index) == self.omitted_at {
-                in_order = Some(outcome.entries.len());
-            }
-            let is_anchor = Some(index) == anchor;
-            let was_empty = known[index].mark.len == 0 && known[index].mark.modified != entry.mark.modified;
-            match (fates[index], copy) {
-                (Fate::Live | Fate::Rotated, _) => {
-                    // An empty file has no samples that would show a truncation.
-                    if is_anchor && was_empty && fates[index] == Fate::Live {
-                        outcome.missing = Some(Entry { file: None, ..known[index].clone() });
-                    }
-                    outcome.entries.push(entry);
-                }
-                (_, Some(copy)) => {
-                    if is_anchor && !copy.is_evidence() {
-                        outcome.missing = Some(entry.clone());
-                        lost_anchor = Some(entry.clone()).filter(|it| it.file.is_some());
-                    }
-                    fates[index] = if copy.is_evidence() { Fate::Rotated } else { Fate::Gone };
-                    copy.replace(entry, &mut outcome);
-                }
-                (_, None) => {
-                    if is_anchor {
-                        (outcome.missing, lost_anchor) = (Some(entry.clone()), Some(entry.clone()));
-                    }
-                    outcome.leave(entry, is_anchor);
-                }
-            }
-        }
-
-        let after_omitted = in_order.map(|it| outcome.entries.len() - it);
-        let is_unrotated =
-            self.omitted_at.is_none() && anchor.is_some_and(|it| fates[it] == Fate::Live && known[it].mark.len > 0);
+        let mut outcome = Outcome::default();
+        let mut free = listing.to_vec();
+        let survey = self.survey(known, listing, &mut free, &mut outcome)?;
         let newest = outcome.newest_without_archive().cloned();
-        let new = self.admit(free, is_unrotated, &mut outcome)?;
+        let new = self.admit(free, survey.is_unrotated(), &mut outcome)?;
         outcome.superseded = newest.filter(|_| new.first().is_some_and(|it| it.mark.state == State::Live));
-        let has_older = fates.contains(&Fate::Rotated) || !outcome.forgotten.is_empty();
-        let had_older = known.iter().any(|it| !matches!(it.mark.state, State::Live | State::Gone));
-        // An empty file is evidence too. It is known by nothing but its inode, so any empty archive stands for it.
-        let had_empty = self.copies.iter().any(|(_, size)| *size == 0);
-        let has_empty = had_empty
-            && (listing.iter().any(|it| self.copies.contains(&(it.id, 0)))
-                || new.iter().any(|it| it.is_compressed() && it.mark.is_finished()));
-        let is_live = anchor.is_some_and(|it| fates[it] == Fate::Live);
-        let is_alone = !has_older && !has_empty;
-        let is_replaced = is_live && if had_older { !has_older } else { had_empty && is_alone && !is_unrotated };
-        let was_empty = known.iter().all(|it| it.mark.state != State::Live || it.mark.len == 0);
-        outcome.lacks_evidence = match &lost_anchor {
-            Some(_) => self.last_seen.is_some(),
-            None => is_alone && was_empty && (is_live || anchor.is_none()) && first_rotated(&new, &outcome).is_some(),
-        };
-        let gap = match lost_anchor {
-            Some(anchor) => self.gap_after(&anchor, &new, has_older, &outcome)?,
-            None if is_replaced && !self.was_watched() => first_rotated(&new, &outcome).map(may_be_preceded),
-            None => None,
-        };
-        outcome.losses.extend(gap);
-        let unordered = after_omitted.map(|it| outcome.entries.len() - it);
+        self.check_gap(&survey, &new, listing, &mut outcome)?;
+
+        let unordered = survey.after_omitted.map(|it| outcome.entries.len() - it);
         outcome.entries.extend(new);
         if let Some(start) = unordered {
             outcome.entries[start..].sort_by_cached_key(|entry| listing.iter().position(|it| it.id == entry.mark.id));
@@ -157,6 +125,72 @@ impl Scan<'_> {
             outcome.is_unsettled |= !live.update()?;
         }
         Ok(outcome)
+    }
+
+    /// Finds the known files or their copies, and moves them from `free` to the outcome.
+    fn survey<'k>(
+        &mut self,
+        known: &'k [Entry],
+        listing: &[Found],
+        free: &mut Vec<Found>,
+        outcome: &mut Outcome,
+    ) -> io::Result<Survey<'k>> {
+        let mut entries = known.to_vec();
+        let fates = entries.iter_mut().map(|it| locate(it, free)).collect::<io::Result<Vec<_>>>()?;
+        free.retain(|it| !(self.is_taken)(it.id));
+        self.drop_unpacked(listing, free)?;
+        let copies = self.find_copies(&entries, &fates, free)?;
+
+        let anchor = known.iter().rposition(|it| it.mark.state != State::Gone);
+        let mut survey = Survey {
+            known,
+            fates,
+            anchor,
+            lost_anchor: None,
+            has_omitted: self.omitted_at.is_some(),
+            after_omitted: None,
+        };
+        let mut in_order = None;
+        for (index, (entry, copy)) in entries.into_iter().zip(copies).enumerate() {
+            if Some(index) == self.omitted_at {
+                in_order = Some(outcome.entries.len());
+            }
+            outcome.carry_over(&mut survey, index, entry, copy);
+        }
+        survey.after_omitted = in_order.map(|it| outcome.entries.len() - it);
+        Ok(survey)
+    }
+
+    /// Notes whether files may have come and gone between the known ones and the new ones.
+    fn check_gap(
+        &self,
+        survey: &Survey<'_>,
+        new: &[Entry],
+        listing: &[Found],
+        outcome: &mut Outcome,
+    ) -> io::Result<()> {
+        let has_older = survey.fates.contains(&Fate::Rotated) || !outcome.forgotten.is_empty();
+        if let Some(anchor) = &survey.lost_anchor {
+            outcome.lacks_evidence = self.last_seen.is_some();
+            let gap = self.gap_after(anchor, new, has_older, outcome)?;
+            outcome.losses.extend(gap);
+            return Ok(());
+        }
+        let had_older = survey.known.iter().any(|it| !matches!(it.mark.state, State::Live | State::Gone));
+        // An empty file is evidence too. It is known by nothing but its inode, so any empty archive stands for it.
+        let had_empty = self.copies.iter().any(|(_, size)| *size == 0);
+        let has_empty = had_empty
+            && (listing.iter().any(|it| self.copies.contains(&(it.id, 0)))
+                || new.iter().any(|it| it.is_compressed() && it.mark.is_finished()));
+        let is_alone = !has_older && !has_empty;
+        let is_live = survey.is_live();
+        let is_replaced =
+            is_live && if had_older { !has_older } else { had_empty && is_alone && !survey.is_unrotated() };
+        let was_empty = survey.known.iter().all(|it| it.mark.state != State::Live || it.mark.len == 0);
+        let first = first_rotated(new, outcome);
+        outcome.lacks_evidence = is_alone && was_empty && (is_live || survey.anchor.is_none()) && first.is_some();
+        outcome.losses.extend(first.filter(|_| is_replaced && !self.was_watched()).map(may_be_preceded));
+        Ok(())
     }
 
     /// Sorts out the files that are no known ones, and returns those that must be read.
@@ -286,6 +320,37 @@ impl Scan<'_> {
 }
 
 impl Outcome {
+    /// Adds the known file with this index as it is now, or its copy.
+    fn carry_over(&mut self, survey: &mut Survey<'_>, index: usize, entry: Entry, copy: Option<Successor>) {
+        let before = &survey.known[index];
+        let is_anchor = Some(index) == survey.anchor;
+        match (survey.fates[index], copy) {
+            (fate @ (Fate::Live | Fate::Rotated), _) => {
+                // An empty file has no samples that would show a truncation.
+                let was_empty = before.mark.len == 0 && before.mark.modified != entry.mark.modified;
+                if is_anchor && was_empty && fate == Fate::Live {
+                    self.missing = Some(Entry { file: None, ..before.clone() });
+                }
+                self.entries.push(entry);
+            }
+            (_, Some(copy)) => {
+                if is_anchor && !copy.is_evidence() {
+                    self.missing = Some(entry.clone());
+                    survey.lost_anchor = Some(entry.clone()).filter(|it| it.file.is_some());
+                }
+                survey.fates[index] = if copy.is_evidence() { Fate::Rotated } else { Fate::Gone };
+                copy.replace(entry, self);
+            }
+            (_, None) => {
+                if is_anchor {
+                    self.missing = Some(entry.clone());
+                    survey.lost_anchor = Some(entry.clone());
+                }
+                self.leave(entry, is_anchor);
+            }
+        }
+    }
+
     /// The last of the entries, if it has text and is not merely kept open after a copy was made of it.
     fn newest_without_archive(&self) -> Option<&Entry> {
         let (newest, older) = self.entries.split_last()?;
