@@ -232,8 +232,8 @@ def a_dead_broker_causes_no_storm_of_connections(broker: Broker) -> None:
         broker.kill()
         broker.start()
         rate = proxy.connections / (time.monotonic() - killed)
-        # librdkafka lets each of the four clients look for a broker every 50 ms.
-        assert rate < 100, f"{rate} connections a second"
+        # Each of the four clients looks for a broker twice a second, and opens a few connections once it is back.
+        assert rate < 20, f"{rate} connections a second"
         broker.write(relay.source, "after")
         relay.expect("before", "after")
 

@@ -21,6 +21,9 @@ use crate::lock;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeouts of the attempts at a first connection, in seconds. Only between them is a wrong password noticed.
 const CONNECT_SECONDS: [u64; 6] = [1, 2, 4, 8, 15, 30];
+/// The default of `reconnect.backoff.ms`. While all brokers are down, librdkafka bootstraps again after each failure, and
+/// forgets how far it has backed off. It then connects twice in this time. A start can take half of it longer.
+const RECONNECT_MS: u64 = 1_000;
 
 /// What exactly once depends on.
 const FIXED: [(&str, &str); 6] = [
@@ -97,6 +100,12 @@ impl Kafka {
             .map_or(TIMEOUT, Duration::from_millis)
     }
 
+    /// librdkafka refuses a backoff above the user's maximum.
+    fn reconnect_ms(&self) -> u64 {
+        let max = self.settings.get("reconnect.backoff.max.ms").and_then(|it| it.parse().ok());
+        RECONNECT_MS.min(max.unwrap_or(u64::MAX))
+    }
+
     /// The settings that the way to log in adds.
     fn login(&self) -> Outcome<&'static [(&'static str, &'static str)]> {
         let mechanism = ["sasl.mechanism", "sasl.mechanisms"].into_iter().find_map(|it| self.settings.get(it));
@@ -126,6 +135,7 @@ impl Kafka {
         }
         let given = self.settings.iter().map(|(name, value)| (&**name, &**value)).filter(|it| it.0 != "group.id");
         let mut config = ClientConfig::new();
+        config.set("reconnect.backoff.ms", self.reconnect_ms().to_string());
         for (name, value) in DEFAULTS.into_iter().chain(given).chain(FIXED).chain([self.login()?, own].concat()) {
             config.set(name, value);
         }
