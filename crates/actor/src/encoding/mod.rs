@@ -60,6 +60,19 @@
 //!
 //! prost leaves out a field that equals zero, so `-0.0` arrives as `0.0`. The two are equal, so it is not refused. To keep
 //! the sign, make the field `optional`. To refuse what would lose it, use `#[protocol(protobuf_exact)]`.
+//!
+//! # What counts as lost
+//!
+//! Journals, reminders and a grid's snapshots refuse stored data if a new build would lose a part of it:
+//!
+//! | the new type | is refused |
+//! |---|---|
+//! | skips a field that has a value, unless it writes that field itself | always |
+//! | rounds a number, makes a set of numbers or strings with duplicates, or reads two keys as one variant | unless it is inside a flattened, untagged or internally tagged type |
+//! | has an `Eq`, `Ord` or `Deserialize` of your own that drops items, or reads a variant as `#[serde(other)]` | never: the same build may do that too, so it counts as your decision |
+//! | reads a negative `i128` as a `u128` | only in JSON |
+//!
+//! For a change that is not refused, declare a new version and convert the data in a migration.
 
 mod addresses;
 mod candidates;
@@ -74,6 +87,7 @@ mod standard;
 pub(crate) mod stored;
 mod survey;
 mod token;
+mod watch;
 mod writer;
 
 use std::fmt;

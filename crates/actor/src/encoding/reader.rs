@@ -1,10 +1,16 @@
 //! Reads a value in either [form](super::token). The bytes may be damaged, so all recursion is bounded.
 
-use serde::de::value::SeqDeserializer;
+use std::any::type_name;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::mem::discriminant;
+use std::str::FromStr;
+
+use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor};
 
 use super::candidates::Address;
 use super::token::{self, ESCAPE, EXTENSION, Form, NIL, Token, VERSION};
+use super::watch::Watch;
 use super::{DEPTH_MAX, Error, Result, WRAPPERS_MAX};
 
 /// serde_json's `RawValue` is written as a struct of this name, but asks for a newtype.
@@ -25,6 +31,8 @@ pub(super) struct Reader<'a> {
     pub(super) has_guessed: bool,
     /// Those to present as text to a type that guesses, in the order of the bytes.
     pub(super) addresses: &'a [&'a Address<'a>],
+    /// Only for stored data.
+    pub(super) watch: Option<Box<Watch<'a>>>,
     nesting: Nesting,
     depth: Depth,
 }
@@ -43,7 +51,28 @@ impl<'a> Reader<'a> {
             [ESCAPE, ..] => return Err(Error::new(&"it is damaged, or was written by a later release")),
             _ => (Form::Plain, bytes),
         };
-        Ok(Self { rest, form, has_guessed: false, addresses: &[], nesting, depth: Depth::default() })
+        Ok(Self { rest, form, has_guessed: false, addresses: &[], watch: None, nesting, depth: Depth::default() })
+    }
+
+    pub(super) fn watching(bytes: &'a [u8], watch: Watch<'a>) -> Result<Self> {
+        Ok(Self { watch: Some(Box::new(watch)), ..Self::new(bytes, Nesting::Containers)? })
+    }
+
+    /// `note` gets the bytes that are left.
+    #[inline]
+    fn note(&mut self, note: impl FnOnce(&mut Watch<'a>, &'a [u8])) {
+        if let Some(watch) = &mut self.watch {
+            note(watch, self.rest);
+        }
+    }
+
+    /// Takes the next value if it is a key that JSON has turned into text.
+    #[inline]
+    fn quoted_key<T: FromStr>(&mut self) -> Option<T> {
+        self.watch.as_ref().filter(|watch| watch.is_quoted_key(self.rest))?;
+        let mut rest = self.rest;
+        let Token::Text(text) = Token::try_read(&mut rest)? else { return None };
+        text.parse().ok().inspect(|_| self.rest = rest)
     }
 
     /// Returns the depth to go back to.
@@ -68,6 +97,7 @@ impl<'a> Reader<'a> {
 
     #[inline]
     fn value<V: Visitor<'a>>(&mut self, visitor: V) -> Result<V::Value> {
+        let start = self.rest;
         match Token::read(&mut self.rest)? {
             Token::Nil => visitor.visit_unit(),
             Token::Some => self.some(visitor),
@@ -85,7 +115,7 @@ impl<'a> Reader<'a> {
             Token::Text(text) => visitor.visit_borrowed_str(text),
             Token::Bytes(bytes) => visitor.visit_borrowed_bytes(bytes),
             Token::Array(length) => self.array(length, visitor),
-            Token::Map(length) => self.map(length, visitor),
+            Token::Map(length) => self.map(start, length, visitor),
             Token::Extension(kind, data) => visitor.visit_newtype_struct(Extension(Some(kind), Some(data))),
         }
     }
@@ -105,7 +135,11 @@ impl<'a> Reader<'a> {
 
     #[inline(never)]
     fn other_value<V: Visitor<'a>>(&mut self, visitor: V) -> Result<V::Value> {
-        self.value(visitor)
+        match self.quoted_key::<i128>() {
+            Some(number @ 0..) => visitor.visit_u64(number as u64),
+            Some(number) => visitor.visit_i64(number as i64),
+            None => self.value(visitor),
+        }
     }
 
     fn some<V: Visitor<'a>>(&mut self, visitor: V) -> Result<V::Value> {
@@ -124,10 +158,12 @@ impl<'a> Reader<'a> {
     }
 
     #[inline]
-    fn map<V: Visitor<'a>>(&mut self, length: usize, visitor: V) -> Result<V::Value> {
+    fn map<V: Visitor<'a>>(&mut self, start: &'a [u8], length: usize, visitor: V) -> Result<V::Value> {
+        self.note(|watch, _| watch.begin_map(type_name::<V::Value>(), start));
         let mut items = self.begin(length)?;
         let value = visitor.visit_map(&mut items)?;
         items.finish()?;
+        self.note(|watch, _| watch.end_map());
         Ok(value)
     }
 
@@ -142,6 +178,9 @@ impl<'a> Reader<'a> {
     }
 
     fn wide_integer(&mut self) -> Result<i128> {
+        if let Some(number) = self.quoted_key().or_else(|| self.quoted_key().map(u128::cast_signed)) {
+            return Ok(number);
+        }
         Token::read(&mut self.rest)?.integer().ok_or_else(|| Error::new(&"expected a 128-bit integer"))
     }
 
@@ -176,9 +215,29 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
     }
 
     by_token! {
-        value: deserialize_f32 deserialize_f64 deserialize_bool deserialize_unit
+        value: deserialize_unit
         deserialize_char deserialize_str deserialize_string deserialize_bytes deserialize_byte_buf
         deserialize_map deserialize_identifier
+    }
+
+    #[inline]
+    fn deserialize_bool<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
+        match self.quoted_key() {
+            Some(value) => visitor.visit_bool(value),
+            None => self.value(visitor),
+        }
+    }
+
+    #[inline]
+    fn deserialize_f32<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
+        self.note(Watch::note_f32);
+        self.value(visitor)
+    }
+
+    #[inline]
+    fn deserialize_f64<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
+        self.note(Watch::note_f64);
+        self.value(visitor)
     }
 
     fn deserialize_any<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
@@ -190,6 +249,7 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
     }
 
     fn deserialize_ignored_any<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
+        self.note(Watch::note_skip);
         token::skip(&mut self.rest)?;
         visitor.visit_unit()
     }
@@ -216,12 +276,18 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
     }
 
     fn deserialize_newtype_struct<V: Visitor<'a>>(self, name: &str, visitor: V) -> Result<V::Value> {
+        if name == RAW_JSON && self.watch.as_ref().is_some_and(|watch| watch.is_json) {
+            // It takes any JSON, and the caller has the real value already.
+            token::skip(&mut self.rest)?;
+            return visitor.visit_map(MapDeserializer::new([(RAW_JSON, "0")].into_iter()));
+        }
         if matches!(name, EXTENSION | RAW_JSON) { self.value(visitor) } else { visitor.visit_newtype_struct(self) }
     }
 
     /// A field may have changed from `Bytes` to `Vec<u8>`.
     #[inline]
     fn deserialize_seq<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
+        self.note(|watch, rest| watch.note_sequence(type_name::<V::Value>(), rest));
         match self.bytes() {
             Some(bytes) => visitor.visit_seq(SeqDeserializer::new(bytes.iter().copied())),
             None => self.value(visitor),
@@ -237,7 +303,13 @@ impl<'a> Deserializer<'a> for &mut Reader<'a> {
         self.value(visitor)
     }
 
-    fn deserialize_struct<V: Visitor<'a>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value> {
+    fn deserialize_struct<V: Visitor<'a>>(
+        self,
+        _: &str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value> {
+        self.note(|watch, _| watch.next_fields = fields);
         self.value(visitor)
     }
 
@@ -288,11 +360,13 @@ impl<'a> MapAccess<'a> for Items<'_, 'a> {
 
     #[inline]
     fn next_key_seed<S: DeserializeSeed<'a>>(&mut self, seed: S) -> Result<Option<S::Value>> {
+        self.reader.note(Watch::note_key);
         self.next_element_seed(seed)
     }
 
     #[inline]
     fn next_value_seed<S: DeserializeSeed<'a>>(&mut self, seed: S) -> Result<S::Value> {
+        self.reader.note(|watch, _| watch.note_value(type_name::<S::Value>()));
         seed.deserialize(&mut *self.reader)
     }
 
@@ -318,7 +392,14 @@ impl<'a> EnumAccess<'a> for Variant<'_, 'a> {
     type Variant = Self;
 
     fn variant_seed<S: DeserializeSeed<'a>>(self, seed: S) -> Result<(S::Value, Self)> {
-        Ok((seed.deserialize(&mut *self.reader)?, self))
+        let name = self.reader.rest;
+        let variant = seed.deserialize(&mut *self.reader)?;
+        // A derived `Deserialize` reads the name into an enum that has one variant for each of the type's.
+        if self.reader.watch.is_some() && type_name::<S::Value>().ends_with("__Field") {
+            let identity = BuildHasherDefault::<DefaultHasher>::new().hash_one(discriminant(&variant));
+            self.reader.note(|watch, _| watch.note_variant(name, identity));
+        }
+        Ok((variant, self))
     }
 }
 
@@ -338,8 +419,8 @@ impl<'a> VariantAccess<'a> for Variant<'_, 'a> {
         self.data()?.value(visitor)
     }
 
-    fn struct_variant<V: Visitor<'a>>(self, _: &[&str], visitor: V) -> Result<V::Value> {
-        self.data()?.value(visitor)
+    fn struct_variant<V: Visitor<'a>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value> {
+        self.data()?.deserialize_struct("", fields, visitor)
     }
 }
 

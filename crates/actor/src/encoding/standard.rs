@@ -32,22 +32,6 @@ pub(super) fn is_standard(type_name: &str) -> bool {
     type_name.split(['<', '>', '(', ')', '[', ']', ',', ';', ' ']).all(is_known)
 }
 
-/// Whether it is a standard type that has no way to skip, round or merge what it reads.
-pub(super) fn holds_all_it_reads(type_name: &str) -> bool {
-    is_standard(type_name) && !["f32", "f64", "::set::"].iter().any(|part| type_name.contains(part))
-}
-
-/// Whether it is a set or a reference to one. The standard library, `hashbrown` and `indexmap` name them alike.
-pub(super) fn is_set(type_name: &str) -> bool {
-    type_name.split('<').next().is_some_and(|path| path.contains("::set::"))
-}
-
-/// Whether serde writes the tag of an internally or adjacently tagged enum with this type. No field can be a bare `str`.
-#[inline]
-pub(super) fn is_tag(type_name: &str) -> bool {
-    type_name == "str" || type_name.ends_with("::AdjacentlyTaggedEnumVariant")
-}
-
 #[cfg(test)]
 mod tests {
     use std::any::type_name;

@@ -1,21 +1,20 @@
 //! Notices when a type can't hold all that stored data has. Journals, reminders and the grid's snapshots all use this.
 //!
-//! The value is read, and written again. Mostly that gives the stored bytes. If not, [`comparison`] goes through both,
-//! place by place.
+//! A field counts as lost only on evidence: the reader [watches](super::watch) the type skip it or narrow its value, or
+//! a [probe](buffered) shows that the type ignores it. What a type does with a value that it has read is its own affair.
 
-mod comparison;
-mod nodes;
+mod buffered;
+mod census;
+#[cfg(feature = "persistence")]
+mod from_json;
 
-use std::any::type_name;
 use std::collections::BTreeSet;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::nodes::Syntax;
-use super::reader::{Nesting, Reader};
-use super::standard::holds_all_it_reads;
-use super::token::{Form, NIL};
+use super::reader::Reader;
+use super::watch::{Owner, Watch};
 use super::{Error, Result, check, decode, writer};
 
 /// Like [`decode`], for data that will be replaced by what was read. It also returns the name of a field that would be
@@ -27,52 +26,85 @@ pub fn decode_stored<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<(T
 
 /// Returns the value, and the names of all fields that would be lost.
 pub(crate) fn from_message_pack<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<(T, BTreeSet<String>)> {
-    let value = decode::<T>(bytes)?;
-    if holds_all_it_reads(type_name::<T>()) {
-        return Ok((value, BTreeSet::new()));
-    }
-    let form = Reader::new(bytes, Nesting::Containers)?.form;
-    let mut written = Vec::with_capacity(bytes.len());
-    if writer::write(&value, form, &mut written).is_ok() && is_alike(bytes, &written) {
-        return Ok((value, BTreeSet::new()));
-    }
-    let lost = lost_fields(&value, bytes, Syntax::MessagePack, form, decode);
+    let mut reader = Reader::watching(bytes, Watch::default())?;
+    let value = T::deserialize(&mut reader).or_else(|_| decode(bytes))?;
+    let lost = lost_fields(&value, bytes, reader);
     Ok((value, lost))
 }
 
 /// Returns the value, and the names of all fields that would be lost.
 #[cfg(feature = "persistence")]
-pub(crate) fn from_json<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<(T, BTreeSet<String>)> {
-    let read = |bytes: &[u8]| quorate_json::from_slice::<T>(bytes).map_err(|error| Error::new(&error));
-    let value = read(bytes)?;
-    if serde_json::to_string(&value).is_ok_and(|written| is_alike(bytes, written.as_bytes())) {
+pub(crate) fn from_json<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<(T, BTreeSet<String>)> {
+    let value = quorate_json::from_slice::<T>(json).map_err(|error| Error::new(&error))?;
+    if serde_json::to_string(&value).is_ok_and(|written| from_json::is_alike(written.as_bytes(), json)) {
         return Ok((value, BTreeSet::new()));
     }
-    let lost = lost_fields(&value, bytes, Syntax::Json, Form::Extended, read);
+    let Some(bytes) = from_json::convert(json) else { return Ok((value, BTreeSet::new())) };
+    let mut reader = Reader::watching(&bytes, Watch::of_json(true))?;
+    // The value is the one from the JSON. If a type reads nothing else, what was seen up to there still counts.
+    drop(T::deserialize(&mut reader));
+    let lost = lost_fields(&value, &bytes, reader);
     Ok((value, lost))
 }
 
-fn lost_fields<T: Serialize>(
-    value: &T,
-    stored: &[u8],
-    syntax: Syntax,
-    form: Form,
-    read: fn(&[u8]) -> Result<T>,
-) -> BTreeSet<String> {
-    // A variant that is only ever read has no outline. All its fields are then probed.
-    let outline = |value: &T| writer::write_outline(value, form).unwrap_or_else(|_| vec![NIL]);
-    let reread = |bytes: &[u8]| check::reading(|| read(bytes).map(|value| outline(&value))).ok()?.ok();
-    comparison::lost_fields(syntax, stored, &outline(value), &reread)
+/// Turns one thing into the bytes of a value. `None` if the type fails.
+type ToBytes<'a, From> = &'a dyn Fn(&From) -> Option<Vec<u8>>;
+
+/// What the search needs of a type and its value, so that it is compiled only once.
+struct Type<'a> {
+    /// Writes the value, with nil for the fields of this name that it would leave out.
+    reveal: ToBytes<'a, str>,
+    /// Reads other bytes, and writes their value.
+    rewrite: ToBytes<'a, [u8]>,
+    /// Reads other bytes.
+    read: &'a dyn Fn(&mut Reader<'_>),
 }
 
-/// Whether both have the same bytes in any order, as two copies of a `HashMap` do.
-fn is_alike(one: &[u8], other: &[u8]) -> bool {
-    let counts = |bytes: &[u8]| {
-        let mut counts = [0_usize; 256];
-        bytes.iter().for_each(|byte| counts[usize::from(*byte)] += 1);
-        counts
+fn lost_fields<T: Serialize + DeserializeOwned>(value: &T, stored: &[u8], reader: Reader<'_>) -> BTreeSet<String> {
+    let form = reader.form;
+    let watch = reader.watch.unwrap_or_default();
+    let write = |value: &T, revealed: Option<&str>| {
+        let mut bytes = Vec::new();
+        writer::write_revealing(value, form, revealed, &mut bytes).ok().map(|_| bytes)
     };
-    one.len() == other.len() && (one == other || counts(one) == counts(other))
+    let rewrite = |bytes: &[u8]| {
+        let mut reader = Reader::watching(bytes, Watch::of_json(watch.is_json)).ok()?;
+        write(&check::reading(|| T::deserialize(&mut reader)).ok()?.ok()?, None)
+    };
+    let of_value = Type {
+        reveal: &|name| write(value, Some(name)),
+        rewrite: &rewrite,
+        read: &|reader| drop(check::reading(|| T::deserialize(reader))),
+    };
+    let is_suspect = !watch.skipped.is_empty() || !watch.buffered.is_empty();
+    let written = is_suspect.then(|| write(value, None)).flatten();
+    judge(&watch, stored, written.as_deref(), &of_value)
+}
+
+/// `written` is what the value writes, if that is needed and possible.
+fn judge(watch: &Watch<'_>, stored: &[u8], written: Option<&[u8]>, of_value: &Type<'_>) -> BTreeSet<String> {
+    let mut skipped = watch.skipped.clone();
+    // A struct may write fields that it never reads, such as a tag or derived ones.
+    let excuse = |skipped: &mut BTreeSet<(Owner, &str)>, bytes: &[u8]| {
+        let Ok(mut reader) = Reader::watching(bytes, Watch::of_written()) else { return };
+        (of_value.read)(&mut reader);
+        let never_read = reader.watch.unwrap_or_default().skipped;
+        skipped.retain(|field| !never_read.contains(field));
+    };
+    if let Some(written) = written.filter(|_| !skipped.is_empty()) {
+        excuse(&mut skipped, written);
+        for name in BTreeSet::from_iter(skipped.iter().map(|(_, name)| *name)) {
+            if let Some(revealed) = (of_value.reveal)(name).filter(|bytes| bytes.len() > written.len()) {
+                excuse(&mut skipped, &revealed);
+            }
+        }
+    }
+    let names = skipped.into_iter().map(|(_, name)| name).chain(watch.narrowed.iter().copied());
+    let mut lost = BTreeSet::from_iter(names.map(str::to_owned));
+    if let Some(written) = written.filter(|written| !watch.buffered.is_empty() && *written != stored) {
+        lost.extend(buffered::lost_fields(stored, &watch.buffered, written, of_value));
+    }
+    lost
 }
 
 #[cfg(test)]

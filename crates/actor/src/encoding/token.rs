@@ -138,59 +138,6 @@ pub(super) fn take_value<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     Some(&whole[..whole.len() - rest.len()])
 }
 
-/// What an *outline* says of a value. An outline is MessagePack that also shows what kind of type has written each
-/// part, and the fields that were left out. It is never stored or sent.
-#[derive(Clone, Copy)]
-pub(super) enum Mark {
-    /// Not a tuple.
-    Sequence,
-    Set,
-    /// Not a struct.
-    Map,
-    /// The field that tells the variants of an internally or adjacently tagged enum apart.
-    Tag,
-    Variant,
-}
-
-/// A marked value is a pair: an extension of a reserved kind, which holds the mark, and the value.
-const MARKED: [u8; 3] = [0x92, 0xd4, 0x80];
-
-impl Mark {
-    #[cold]
-    pub(super) fn put(self, bytes: &mut Vec<u8>) {
-        bytes.extend(MARKED);
-        bytes.push(1 << self as u8);
-    }
-}
-
-#[derive(Clone, Copy)]
-pub(super) struct Marks(u8);
-
-impl Marks {
-    pub(super) fn of(mut value: &[u8]) -> Self {
-        Self::take(&mut value)
-    }
-
-    /// Takes all that is around the next value: its marks, and each `Some`.
-    pub(super) fn take(rest: &mut &[u8]) -> Self {
-        let mut bits = 0;
-        loop {
-            if let Some([bit, after @ ..]) = rest.strip_prefix(&MARKED) {
-                bits |= bit;
-                *rest = after;
-            } else if let [ESCAPE, after @ ..] = rest {
-                *rest = after;
-            } else {
-                return Self(bits);
-            }
-        }
-    }
-
-    pub(super) fn has(self, mark: Mark) -> bool {
-        self.0 & (1 << mark as u8) != 0
-    }
-}
-
 #[inline]
 fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     let (first, others) = rest.split_first_chunk()?;

@@ -1,12 +1,10 @@
 //! Writes a value in either [form](super::token), and notes whether the plain one may have lost something.
 
-use std::any::type_name;
 use std::cell::Cell;
 
 use serde::{Serialize, Serializer, ser};
 
-use super::standard::{is_set, is_tag};
-use super::token::{ESCAPE, EXTENSION, Form, Header, Mark, NIL, Token, VERSION, put, put_signed, put_unsigned};
+use super::token::{ESCAPE, EXTENSION, Form, Header, NIL, Token, VERSION, put, put_signed, put_unsigned};
 use super::{Error, RECURSION_MAX, Result};
 
 /// What was noticed while a value was written.
@@ -20,22 +18,30 @@ pub(super) struct Written {
 
 #[inline]
 pub(super) fn write<T: Serialize + ?Sized>(value: &T, form: Form, bytes: &mut Vec<u8>) -> Result<Written> {
-    let mut writer = Writer::new(bytes, form);
-    value.serialize(&mut writer)?;
-    Ok(writer.written)
+    write_revealing(value, form, None, bytes)
 }
 
-/// Writes an [outline](Mark). The fields that `skip_serializing_if` leaves out are nil in it.
-pub(super) fn write_outline<T: Serialize + ?Sized>(value: &T, form: Form) -> Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    value.serialize(&mut Writer { is_outline: true, ..Writer::new(&mut bytes, form) })?;
-    Ok(bytes)
+/// Writes nil for the fields with the name `revealed` that `skip_serializing_if` leaves out.
+#[inline]
+pub(super) fn write_revealing<T: Serialize + ?Sized>(
+    value: &T,
+    form: Form,
+    revealed: Option<&str>,
+    bytes: &mut Vec<u8>,
+) -> Result<Written> {
+    if form == Form::Extended {
+        bytes.extend([ESCAPE, VERSION]);
+    }
+    let mut writer =
+        Writer { bytes, form, revealed, depth: 0, has_two_forms: Cell::new(false), written: Written::default() };
+    value.serialize(&mut writer)?;
+    Ok(writer.written)
 }
 
 struct Writer<'b> {
     bytes: &'b mut Vec<u8>,
     form: Form,
-    is_outline: bool,
+    revealed: Option<&'b str>,
     depth: u32,
     /// Whether some type has asked if it should write its text or its compact form.
     has_two_forms: Cell<bool>,
@@ -43,21 +49,6 @@ struct Writer<'b> {
 }
 
 impl<'b> Writer<'b> {
-    #[inline]
-    fn new(bytes: &'b mut Vec<u8>, form: Form) -> Self {
-        if form == Form::Extended {
-            bytes.extend([ESCAPE, VERSION]);
-        }
-        Self { bytes, form, is_outline: false, depth: 0, has_two_forms: Cell::new(false), written: Written::default() }
-    }
-
-    #[inline]
-    fn mark(&mut self, mark: Mark) {
-        if self.is_outline {
-            mark.put(self.bytes);
-        }
-    }
-
     #[inline]
     fn descend(&mut self) -> Result<()> {
         self.depth += 1;
@@ -82,7 +73,6 @@ impl<'b> Writer<'b> {
 
     #[inline]
     fn variant(&mut self, name: &str) -> Result<&mut Self> {
-        self.mark(Mark::Variant);
         Header::Map.put(self.bytes, 1)?;
         self.serialize_str(name)?;
         Ok(self)
@@ -228,7 +218,6 @@ impl<'w, 'b> Serializer for &'w mut Writer<'b> {
 
     #[inline]
     fn serialize_unit_variant(self, _: &str, _: u32, variant: &str) -> Result<()> {
-        self.mark(Mark::Variant);
         self.serialize_str(variant)
     }
 
@@ -244,19 +233,7 @@ impl<'w, 'b> Serializer for &'w mut Writer<'b> {
 
     #[inline]
     fn serialize_seq(self, length: Option<usize>) -> Result<Container<'w, 'b>> {
-        self.mark(Mark::Sequence);
         self.begin(Header::Array, length.unwrap_or(0))
-    }
-
-    #[inline]
-    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result<()> {
-        if self.is_outline && is_set(type_name::<I>()) {
-            self.mark(Mark::Set);
-        }
-        let mut items = items.into_iter();
-        let mut sequence = self.serialize_seq(Some(items.size_hint().0))?;
-        items.try_for_each(|item| ser::SerializeSeq::serialize_element(&mut sequence, &item))?;
-        sequence.finish()
     }
 
     #[inline]
@@ -277,10 +254,7 @@ impl<'w, 'b> Serializer for &'w mut Writer<'b> {
 
     #[inline]
     fn serialize_map(self, length: Option<usize>) -> Result<Container<'w, 'b>> {
-        match length {
-            Some(_) => self.mark(Mark::Map),
-            None => self.written.is_flattened = true,
-        }
+        self.written.is_flattened |= length.is_none();
         self.begin(Header::Map, length.unwrap_or(0))
     }
 
@@ -321,16 +295,13 @@ macro_rules! container {
             fn $method<T: Serialize + ?Sized>(&mut self, $($field: &str,)? value: &T) -> Result<()> {
                 $(self.writer.serialize_str($field)?;)?
                 self.count += 1;
-                if is_tag(type_name::<T>()) {
-                    self.writer.mark(Mark::Tag);
-                }
                 value.serialize(&mut *self.writer)
             }
 
             $(
                 #[inline]
                 fn skip_field(&mut self, $field: &'static str) -> Result<()> {
-                    if self.writer.is_outline { ser::$name::$method(self, $field, &()) } else { Ok(()) }
+                    if self.writer.revealed == Some($field) { ser::$name::$method(self, $field, &()) } else { Ok(()) }
                 }
             )?
 

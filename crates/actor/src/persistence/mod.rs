@@ -124,8 +124,8 @@
 //! A state also counts as unreadable if it has a field that its type would drop, for example after you rename one that has
 //! a default. So does an event in a replay that replaces a snapshot. Give the field a `#[serde(alias = "..")]`, read it in a
 //! migration, or give it up with [`drop_fields`](Persistent::drop_fields). This holds for a rollback too: a field that a later build
-//! has added stops the earlier one, unless it is `None`. A field is lost too if its new type would round a stored number,
-//! drop an item as a set does, or merge two keys. What a `Deserialize` of your own does with a value is not checked.
+//! has added stops the earlier one, unless it is `None`. The module
+//! [`encoding`](crate::encoding#what-counts-as-lost) says what else counts as a loss, and what needs a migration of yours.
 //!
 //! Declare versions from the start, even if they are 1. Without them, other events may be read in part, with a warning; their
 //! stream then gets no snapshot and keeps them. A snapshot is read

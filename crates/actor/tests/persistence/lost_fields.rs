@@ -134,13 +134,19 @@ struct Buffered<T> {
     inner: T,
 }
 
+async fn lost_in_field<Old: Serialize + DeserializeOwned, New: Serialize + DeserializeOwned>(
+    old: Old,
+) -> Option<String> {
+    lost_field::<_, Holder<New>>(Holder { held: old }).await
+}
+
 /// The lost field, which must be the same whether or not serde buffers the value.
 async fn lost_anywhere<Old, New>(old: impl Fn() -> Old) -> Option<String>
 where
     Old: Serialize + DeserializeOwned,
     New: Serialize + DeserializeOwned,
 {
-    let direct = lost_field::<_, Holder<New>>(Holder { held: old() }).await;
+    let direct = lost_in_field::<_, New>(old()).await;
     let buffered = lost_field::<_, Buffered<Holder<New>>>(Buffered { inner: Holder { held: old() } }).await;
     assert_eq!(direct, buffered);
     direct
@@ -166,16 +172,24 @@ async fn a_namesake_in_a_different_place_hides_no_loss() {
         sum: u64,
     }
 
-    let two = || json!([{"total": 500}, {"total": 500}]);
-    let one = || json!([{"total": 500}, {}]);
+    #[derive(Serialize, Deserialize)]
+    struct Account {
+        owner: String,
+        #[serde(default)]
+        cents: u64,
+    }
+
+    let two = || json!([{"owner": "ada", "total": 500}, {"total": 500}]);
+    let one = || json!([{"owner": "ada", "total": 500}, {}]);
     let found = [
-        lost_anywhere::<_, (Cents, Derived)>(two).await,
-        lost_anywhere::<_, (Cents, Derived)>(one).await,
-        lost_anywhere::<_, (Cents, Omitted)>(one).await,
-        lost_anywhere::<_, (Cents, Aliased)>(two).await,
+        lost_anywhere::<_, (Account, Derived)>(two).await,
+        lost_anywhere::<_, (Account, Derived)>(one).await,
+        lost_anywhere::<_, (Account, Omitted)>(one).await,
+        lost_anywhere::<_, (Account, Aliased)>(two).await,
+        lost_field::<_, (Cents, Derived)>(json!([{"total": 500}, {}])).await,
     ];
-    assert_eq!(found.each_ref().map(Option::as_deref), [Some("total"); 4]);
-    assert_eq!(lost_anywhere::<_, (Aliased, Derived)>(two).await, None);
+    assert_eq!(found.each_ref().map(Option::as_deref), [Some("total"); 5]);
+    assert_eq!(lost_anywhere::<_, (Aliased, Derived)>(|| json!([{"total": 500}, {"total": 500}])).await, None);
 }
 
 #[tokio::test]
@@ -184,7 +198,8 @@ async fn each_variant_has_its_own_fields() {
     enum External<T> {
         #[serde(alias = "Open")]
         Active(T),
-        Closed(Total),
+        #[serde(alias = "Closed")]
+        Done(Total),
     }
 
     #[derive(Serialize, Deserialize)]
@@ -228,19 +243,19 @@ async fn a_type_that_holds_less_loses_its_field() {
     }
 
     let lost = [
-        lost_anywhere::<_, f32>(|| 123_456_789.25).await,
-        lost_anywhere::<_, f32>(|| (1_u64 << 24) + 1).await,
-        lost_anywhere::<_, Vec<f64>>(|| [1, u64::MAX]).await,
-        lost_anywhere::<_, BTreeSet<u8>>(|| [5, 5]).await,
-        lost_anywhere::<_, HashMap<Plan, u8>>(|| json!({"Trial": 1, "Free": 2})).await,
+        lost_in_field::<_, f32>(123_456_789.25).await,
+        lost_in_field::<_, f32>((1_u64 << 24) + 1).await,
+        lost_in_field::<_, Vec<f64>>([1, u64::MAX]).await,
+        lost_in_field::<_, BTreeSet<u8>>([5, 5]).await,
+        lost_in_field::<_, HashMap<Plan, u8>>(json!({"Trial": 1, "Free": 2})).await,
     ];
     assert_eq!(lost.each_ref().map(Option::as_deref), [Some("held"); 5]);
     let kept = [
-        lost_anywhere::<_, f32>(|| 0.5).await,
-        lost_anywhere::<_, (f32, Total)>(|| (2_097_152.2_f32, json!({"total": 1, "gone": null}))).await,
-        lost_anywhere::<_, f64>(|| 1_u64 << 40).await,
-        lost_anywhere::<_, Vec<BTreeSet<u8>>>(|| [[7, 5], [5, 7]]).await,
-        lost_anywhere::<_, HashMap<Plan, u8>>(|| json!({"Trial": 1, "Paid": 2})).await,
+        lost_in_field::<_, f32>(0.5).await,
+        lost_in_field::<_, (f32, Total)>((2_097_152.2_f32, json!({"total": 1, "gone": null}))).await,
+        lost_in_field::<_, f64>(1_u64 << 40).await,
+        lost_in_field::<_, Vec<BTreeSet<u8>>>([[7, 5], [5, 7]]).await,
+        lost_in_field::<_, HashMap<Plan, u8>>(json!({"Trial": 1, "Paid": 2})).await,
     ];
     assert_eq!(kept.each_ref().map(Option::as_deref), [None; 5]);
 }
@@ -263,4 +278,78 @@ async fn a_type_may_drop_what_it_has_read() {
 
     let stored = || json!({"totals": {"ada": {"total": 0}, "bob": {"total": 1}}, "legacy": {"total": 2}});
     assert_eq!(lost_anywhere::<_, Tidied>(stored).await, None);
+}
+
+#[tokio::test]
+async fn what_a_build_has_written_is_no_loss_to_it() {
+    #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    enum Currency {
+        Eur,
+        Usd,
+    }
+
+    #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    struct Visit {
+        user: String,
+        #[serde(skip)]
+        connection: u8,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    struct State {
+        #[serde(deserialize_with = "without_zeros")]
+        balances: BTreeMap<Currency, serde_json::Value>,
+        visits: BTreeSet<Visit>,
+    }
+
+    fn without_zeros<'de, D>(reader: D) -> Result<BTreeMap<Currency, serde_json::Value>, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        let all = BTreeMap::<Currency, serde_json::Value>::deserialize(reader)?;
+        Ok(all.into_iter().filter(|(_, it)| it["cents"] != 0).collect())
+    }
+
+    let state = || State {
+        balances: [(Currency::Eur, json!({"cents": 5})), (Currency::Usd, json!({"cents": 0, "note": "x"}))].into(),
+        visits: [1, 2].map(|connection| Visit { user: "ada".into(), connection }).into(),
+    };
+    assert_eq!(lost_anywhere::<_, State>(state).await, None);
+}
+
+#[tokio::test]
+async fn a_loss_shows_among_many_aliases_and_any_keys() {
+    #[derive(Serialize, Deserialize)]
+    struct Aliased {
+        #[serde(alias = "total")]
+        cents: u64,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    struct Keyed<T> {
+        numbers: BTreeMap<i64, u128>,
+        flags: BTreeMap<bool, Box<serde_json::value::RawValue>>,
+        last: T,
+    }
+
+    let user = |number| if number == 1_500 { json!({"total": 1, "debt": 5}) } else { json!({"total": 1}) };
+    let users = BTreeMap::from_iter((0..2_000).map(|number| (format!("u{number}"), user(number))));
+    let found = lost_field::<_, Buffered<BTreeMap<String, Aliased>>>(users).await;
+    assert_eq!(found.as_deref(), Some("debt"));
+
+    let flags = [(true, serde_json::value::to_raw_value(&json!({"a": 1})).unwrap())].into();
+    let keyed = Keyed { numbers: [(-1, u128::MAX)].into(), flags, last: Total { total: 500 } };
+    assert_eq!(lost_field::<_, Keyed<Cents>>(keyed).await.as_deref(), Some("total"));
+}
+
+#[tokio::test]
+async fn a_field_that_has_moved_into_a_struct_is_lost() {
+    #[derive(Serialize, Deserialize)]
+    struct Account {
+        owner: String,
+        #[serde(default)]
+        balance: Total,
+    }
+
+    assert_eq!(lost_anywhere::<_, Account>(|| json!({"owner": "ada", "total": 500})).await.as_deref(), Some("total"));
 }
