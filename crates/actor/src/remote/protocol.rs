@@ -326,7 +326,7 @@ impl Debt {
 
     /// Whether it was open. Whoever closes it has to answer.
     #[inline]
-    fn close(&self) -> bool {
+    pub(super) fn close(&self) -> bool {
         self.is_open.swap(false, Relaxed)
     }
 

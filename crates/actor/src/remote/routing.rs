@@ -98,11 +98,15 @@ impl Remote {
         Ok((M::decode(&incoming)?, incoming.into_debt()))
     }
 
-    /// Reads a stored message as its actor would, and drops it.
+    /// Reads a stored request as its actor would, and drops it.
     #[cfg(feature = "cluster")]
     pub(crate) fn check_stored<M: Protocol>(&self, payload: super::Payload) -> Result<(), Failure> {
-        let packet = Packet { headers: vec![(STORED.into(), "".into())], ..Packet::new("", payload) };
-        Ok(caught(|| self.coding(|| self.read_message::<M>(&packet).map(drop)))??)
+        let reply_to = Some(ReplyTo { asker: super::ActorId::new(self.node(), REPLY), request: 0 });
+        let packet = Packet { headers: vec![(STORED.into(), "".into())], reply_to, ..Packet::new("", payload) };
+        let (_message, debt) = caught(|| self.coding(|| self.read_message::<M>(&packet)))??;
+        // Nobody waits for the answer.
+        debt.ok_or_else(|| Failure::new("the message has no Reply, so it would come again for ever"))?.close();
+        Ok(())
     }
 
     /// Runs a codec, which is a user's code. An error or a panic is logged, and harms only this message.

@@ -443,6 +443,12 @@ enum Bill {
     },
 }
 
+#[derive(Protocol)]
+#[protocol(name = "Bill")]
+enum ToldBill {
+    Charge { total: Option<u64> },
+}
+
 struct Till;
 
 impl Actor for Till {
@@ -486,6 +492,10 @@ async fn a_check_finds_the_reminders_that_a_new_build_would_refuse() {
     keeper.reminders_of("till", "1").set("empty", later, charge(None)).await.unwrap();
     keeper.reminders_of("shop", "1").set("other", later, charge(Some(500))).await.unwrap();
     assert!(reminders.check_stored::<Bill>(keeper.remote(), "till").await.unwrap().is_ok());
+
+    assert!(!reminders.check_stored::<Bill>(keeper.remote(), "renamed").await.unwrap().is_ok());
+    let check = reminders.check_stored::<ToldBill>(keeper.remote(), "till").await.unwrap();
+    assert!(check.to_string().contains("has no Reply"), "{check}");
 
     keeper.reminders_of("till", "2").set("rent", later, charge(Some(500))).await.unwrap();
     assert!(reminders.check_stored::<OldBill>(keeper.remote(), "till").await.unwrap().is_ok());

@@ -77,6 +77,7 @@ mod table;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, SystemTime};
 
 use self::shard::{First, Full, Shard, ShardMessage, since_1970_ms, whole_ms};
@@ -130,7 +131,8 @@ impl Reminders {
     }
 
     /// Reads the stored reminders of one kind as its actors would, whose message type is `M`. The report has the first
-    /// reminder of each shard that they would [refuse](self#changing-a-reminders-message).
+    /// reminder of each shard that they would [refuse](self#changing-a-reminders-message) or could not answer. It counts only the
+    /// shards that have reminders of this kind, so it is not ok for a kind that was renamed.
     ///
     /// Run it from a new build before you deploy that. `remote` only supplies the aliases and upgrades, and need not be in
     /// a cluster. It changes no data, so the old build can go on running. It fails only if the journal does.
@@ -139,15 +141,19 @@ impl Reminders {
         remote: &Remote,
         kind: &str,
     ) -> Result<StoredCheck, PersistenceError> {
+        let shards = AtomicU64::new(0);
         let inspect = |table: &Table| {
-            table.0.iter().filter(|(key, _)| key.kind == kind).try_for_each(|(Key { identity, name, .. }, entry)| {
+            let mut reminders = table.0.iter().filter(|(key, _)| key.kind == kind).peekable();
+            shards.fetch_add(reminders.peek().is_some().into(), Relaxed);
+            reminders.try_for_each(|(Key { identity, name, .. }, entry)| {
                 remote.check_stored::<M>(entry.message.clone()).map_err(|failure| PersistenceError::Decode {
                     number: entry.version,
                     problem: format!("the reminder {name:?} of {identity:?}: {failure}"),
                 })
             })
         };
-        Persistent::new(self.journal.clone()).check_states(&format!("{KIND}/"), &inspect).await
+        let check = Persistent::new(self.journal.clone()).check_states(&format!("{KIND}/"), &inspect).await?;
+        Ok(StoredCheck { streams: shards.into_inner().max(check.failed), ..check })
     }
 }
 
