@@ -55,6 +55,10 @@ impl Stall {
         }
     }
 
+    pub(crate) fn is_in_call(&self) -> bool {
+        lock(&self.0).calls > 0
+    }
+
     /// Notes that an actor which this one waits for was stalled then.
     pub(crate) fn inherit(&self, period: Period) {
         let mut state = lock(&self.0);

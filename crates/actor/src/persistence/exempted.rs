@@ -2,17 +2,15 @@
 //!
 //! A write may thus land without a lease, like one that the network has delayed. The fence covers both.
 //!
-//! All calls pass here, so this is also where a host learns that a journal has failed.
+//! All calls pass here, so this is also where a host learns that an actor waits for its journal, or that it has failed.
 
 use std::sync::Arc;
-
-use futures_util::FutureExt as _;
 
 use super::error::PersistenceError;
 use super::journal::{Change, Head, Journal, JournalFuture, Opened};
 use crate::Epoch;
 use crate::exempt::{exempt, is_suspendable};
-use crate::observer::{Progress, note_in_task};
+use crate::observer::{JournalCall, Progress, note_in_task};
 
 pub(super) struct Exempted(pub(super) Arc<dyn Journal>);
 
@@ -27,12 +25,14 @@ impl Exempted {
         }
         let journal = self.0.clone();
         let stream = stream.to_owned();
-        let outcome = exempt(Box::pin(async move { call(&*journal, &stream).await }));
-        Box::pin(outcome.inspect(|outcome| {
+        Box::pin(async move {
+            let _call = JournalCall::begin();
+            let outcome = exempt(Box::pin(async move { call(&*journal, &stream).await })).await;
             if let Err(PersistenceError::Storage(_)) = outcome {
                 note_in_task(Progress::JournalFailed);
             }
-        }))
+            outcome
+        })
     }
 }
 

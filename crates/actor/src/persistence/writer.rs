@@ -38,7 +38,6 @@ impl Writer {
     pub(super) async fn open(&mut self, stream: String, epoch: Epoch) -> Result<Opened, PersistenceError> {
         self.is_current = false;
         self.stream = stream;
-        let _call = JournalCall::begin();
         let opened = self.journal.open(&self.stream, epoch).await.inspect_err(|error| {
             if let PersistenceError::Fenced { fence, .. } = error {
                 note_in_task(Progress::Fenced(*fence));
@@ -68,6 +67,7 @@ impl Writer {
     /// Writes the change that was [begun](Self::begin).
     pub(super) async fn write(&mut self, change: Change) -> Result<(), PersistenceError> {
         let (journal, stream, before) = (&self.journal, &*self.stream, self.head);
+        // The pauses between attempts count too.
         let _call = JournalCall::begin();
         self.head = match self.retry_time.or_else(|| is_observed().then_some(OUTAGE_TIME_MAX)) {
             None | Some(Duration::ZERO) => journal.write(stream, before.fence, before.last, change).await?,
@@ -80,7 +80,6 @@ impl Writer {
     /// Writes a snapshot or a deletion. Stored or not, that leaves the state and its number as they are.
     pub(super) async fn compact(&mut self, change: Change) -> Result<(), PersistenceError> {
         self.check()?;
-        let _call = JournalCall::begin();
         let written = self.journal.write(&self.stream, self.head.fence, self.head.last, change).await;
         self.is_current = !matches!(written, Err(PersistenceError::Fenced { .. } | PersistenceError::Conflict { .. }));
         self.head = written?;

@@ -212,10 +212,11 @@ impl Host {
 
     pub(in crate::cluster) fn last_stall(&self, name: &Name) -> Option<Period> {
         let state = lock(&self.state);
-        if state.lacking_journal.contains(name) {
+        let actor = state.table.hosted().get(name).map(|it| &it.actor);
+        if state.lacking_journal.contains(name) || actor.is_some_and(|it| it.starts_with_journal()) {
             return Some(Period::until_now());
         }
-        state.table.hosted().get(name)?.actor.stall().last()
+        actor?.stall().last()
     }
 
     fn is_busy_here(&self, name: &Name) -> bool {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::homes::{is_users, shown};
-use super::vitals::{HangLimit, Load, Vitals};
+use super::vitals::{HangLimit, Load, Phase, Vitals};
 use crate::actor::keeper::Keeper;
 use crate::cluster::Cluster;
 use crate::gate::Gate;
@@ -51,7 +51,12 @@ pub(in crate::cluster) trait Inlet: Send + Sync {
     fn remains(&self, name: &Name) -> Remains;
 }
 
-impl dyn Inlet {
+impl dyn Inlet + '_ {
+    /// Whether its start is waiting for a call of its journal.
+    pub(super) fn starts_with_journal(&self) -> bool {
+        self.vitals().phase == Phase::Starting && self.stall().is_in_call()
+    }
+
     /// Whether it has no handler running, no future and no child.
     pub(super) fn is_at_rest(&self) -> bool {
         self.load().is_idle && !self.gate().is_shared()

@@ -148,6 +148,7 @@ impl Host {
         let mut vitals = actor.vitals();
         if vitals.phase == Phase::Starting {
             vitals.failure = Some(Failure::new(format!("it did not start within {limit:?}")));
+            vitals.lacks_journal |= actor.stall().is_in_call();
         } else if load.messages == 0 && load.is_open && !is_going {
             return;
         }
