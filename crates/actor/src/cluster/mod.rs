@@ -239,8 +239,8 @@ impl Cluster {
     }
 
     /// Hands this member's virtual actors over to the others, with their mailboxes and stashes, and leaves. Actors that no
-    /// other member can host work off their mailboxes here, and can reach each other for as long as they finish a message in
-    /// each hand-over time-out. It takes at least half a lease, since it passes on the
+    /// other member can host work off their mailboxes here, and can reach each other while their work shrinks. If it
+    /// stands still for a hand-over time-out, or they only pass messages on for 20 seconds, that ends. A leave takes at least half a lease, since it passes on the
     /// messages of members that have not noticed yet. The node and the system go on running.
     ///
     /// A handler may hold it up for 20 seconds, or 5 in a shutdown, and is then killed. A longer

@@ -32,6 +32,8 @@ enum Errand {
     Dawdle(u32, Reply<()>),
     /// Asks the next clerk after this time, and turns an error into text.
     AskLater(Duration, Reply<()>),
+    /// After 50 ms, it is passed on with its reply, so many times.
+    Relay(u32, Reply<()>),
 }
 
 struct Clerk {
@@ -71,6 +73,11 @@ impl Actor for Clerk {
                 sleep(delay).await;
                 next.ask(|it| Errand::Save(0, it)).await.map_err(|error| error.to_string())?;
                 reply
+            }
+            Errand::Relay(0, reply) => reply,
+            Errand::Relay(hops, reply) => {
+                sleep(SECOND / 20).await;
+                return Ok(next.tell(Errand::Relay(hops - 1, reply)).await?);
             }
             Errand::Set(reply) => {
                 reminders.set("call", Schedule::after(10 * LONG), Errand::Cancel).await?;
@@ -149,14 +156,31 @@ async fn a_handler_waits_for_an_actor_that_can_not_start_without_its_journal() {
         for clerk in 0..8 {
             ask(&members[0], clerk, |reply| Errand::Save(0, reply)).await.unwrap();
         }
-        journal.set_opens_fail(true);
+        journal.set_opens_fail_after(Some(Duration::ZERO));
         let answers = join_all((0..80).map(|it| ask(&members[0], it % 8, |reply| Errand::Save(2, reply))));
         sleep(10 * SECOND).await;
         let from_outside = members[1].address("clerk", "0x").ask(|reply| Errand::Save(0, reply)).await;
         assert!(matches!(from_outside, Err(AskError::Activation(_))), "{from_outside:?}");
         sleep(50 * SECOND).await;
-        journal.set_opens_fail(false);
+        journal.set_opens_fail_after(None);
         assert_eq!(answers.await, [Ok(()); 80]);
+    }
+}
+
+/// The last of these outlasts the hang time-out.
+#[tokio::test(start_paused = true)]
+async fn a_handler_waits_however_slowly_the_journal_fails() {
+    for (failing_after, outage) in [(SECOND / 2, 20 * SECOND), (10 * SECOND, 100 * SECOND), (LONG, 50 * SECOND)] {
+        let journal = Flaky::new([]);
+        let members = hosts(2, || clerks(&journal).hang_timeout(30 * SECOND)).await;
+        for clerk in 0..8 {
+            ask(&members[0], clerk, |reply| Errand::Save(0, reply)).await.unwrap();
+        }
+        journal.set_opens_fail_after(Some(failing_after));
+        let answers = join_all((0..24).map(|it| ask(&members[0], it % 8, |reply| Errand::Save(1, reply))));
+        sleep(outage).await;
+        journal.set_opens_fail_after(None);
+        assert_eq!(answers.await, [Ok(()); 24], "{failing_after:?}");
     }
 }
 
@@ -185,6 +209,33 @@ async fn members_that_leave_together_finish_the_handlers_that_send() {
         assert!(left.iter().all(Result::is_ok), "{left:?}");
         assert_eq!(answers.await, [Ok(()); 80]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_works_off_one_kind_may_become_the_last_host_of_another() {
+    for extra in 0..2 {
+        let world = World::default();
+        let journal = Flaky::new([]);
+        let mut members = Vec::new();
+        for member in 0..2 {
+            let builder = world.member().await.kind(clerks(&journal));
+            let builder = if member == extra { builder.kind(world.counters()) } else { builder };
+            members.push(builder.start().await.unwrap());
+        }
+        until("both have the view", || members.iter().all(|it| it.membership().view().members.len() == 2)).await;
+        let answers = join_all((0..160).map(|it| ask(&members[0], it % 16, |reply| Errand::Relay(2, reply))));
+        let left = join_all(members.iter().map(Cluster::leave)).await;
+        assert!(left.iter().all(Result::is_ok), "{left:?}");
+        assert_eq!(answers.await, [Ok(()); 160]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_host_waits_for_a_message_that_is_passed_on() {
+    let members = hosts(1, || clerks(&Flaky::new([]))).await;
+    let answer = ask(&members[0], 0, |reply| Errand::Relay(240, reply));
+    members[0].leave().await.unwrap();
+    assert_eq!(answer.await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,7 +1,6 @@
 //! `Persistent` and `Durable`, also on a journal that fails.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -46,7 +45,8 @@ pub(crate) enum Fate {
 pub(crate) struct Flaky {
     journal: MemoryJournal,
     fates: Mutex<VecDeque<Fate>>,
-    opens_fail: AtomicBool,
+    /// After how long an opening fails. `None` if it succeeds.
+    opens_fail_after: Mutex<Option<Duration>>,
 }
 
 impl Flaky {
@@ -54,15 +54,18 @@ impl Flaky {
         Arc::new(Self { fates: Mutex::new(fates.into_iter().collect()), ..Self::default() })
     }
 
-    pub(crate) fn set_opens_fail(&self, opens_fail: bool) {
-        self.opens_fail.store(opens_fail, Relaxed);
+    pub(crate) fn set_opens_fail_after(&self, time: Option<Duration>) {
+        *self.opens_fail_after.lock().unwrap() = time;
     }
 }
 
 impl Journal for Flaky {
     fn open<'a>(&'a self, stream: &'a str, epoch: Epoch) -> JournalFuture<'a, Opened> {
-        if self.opens_fail.load(Relaxed) {
-            return Box::pin(async { Err(Storage("it is away".into())) });
+        if let Some(time) = *self.opens_fail_after.lock().unwrap() {
+            return Box::pin(async move {
+                tokio::time::sleep(time).await;
+                Err(Storage("it is away".into()))
+            });
         }
         self.journal.open(stream, epoch)
     }

@@ -54,17 +54,21 @@ impl Host {
     /// The last host of a kind first takes over from those that leave with it, and works off all their messages. Until
     /// then the actors can still be activated, and reach each other.
     async fn begin_leave(&self, membership: &Membership) -> Result<(), MembershipError> {
-        membership.offer_to_leave().await?;
-        let me = membership.me();
-        if me.is_leaving {
-            return Ok(());
+        let mut drained = Vec::new();
+        // While it works off one kind, it may become the last host of another.
+        loop {
+            membership.offer_to_leave(&drained).await?;
+            let me = membership.me();
+            if me.is_leaving {
+                return Ok(());
+            }
+            let view = membership.view();
+            drained = me.kinds.iter().filter(|kind| !view.has_heir(&me, kind)).cloned().collect();
+            if view.natives().any(|member| member.is_leaving && !member.kinds.is_empty()) {
+                self.take_over(membership).await;
+            }
+            self.work_off(|kind| drained.iter().any(|it| it == kind)).await;
         }
-        if membership.view().natives().any(|member| member.is_leaving && !member.kinds.is_empty()) {
-            self.take_over(membership).await;
-        }
-        let view = membership.view();
-        self.work_off(|kind| !view.has_heir(&me, kind)).await;
-        membership.begin_leave().await
     }
 
     /// Waits until the members that are leaving run none of this one's actors, and have passed on their messages.
@@ -104,7 +108,16 @@ impl Host {
         };
         // For what is on the wire.
         sleep(DRAIN_PAUSE).await;
-        while_shrinking(self.limits.handover_timeout, work).await;
+        // Actors that pass messages on make progress without a fall in the total. But so does endless traffic.
+        let mut level_for = Duration::ZERO;
+        while level_for < self.leave_hang_timeout() {
+            let dispatched = lock(&self.state).dispatched;
+            if while_shrinking(self.limits.handover_timeout, &work).await || lock(&self.state).dispatched == dispatched
+            {
+                return;
+            }
+            level_for += self.limits.handover_timeout.max(DRAIN_PAUSE);
+        }
     }
 
     /// Whether messages have arrived that are not in a mailbox yet.

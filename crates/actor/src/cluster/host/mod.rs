@@ -97,6 +97,8 @@ struct State {
     after_backlog: HashMap<Name, watch::Sender<()>>,
     /// The actors whose backlogs are here because they can't start without their journals.
     lacking_journal: HashSet<Name>,
+    /// Grows with each message. It shows a leave that actors are still at work.
+    dispatched: u64,
     /// The member has left. It only passes messages on.
     is_closed: bool,
 }
@@ -138,6 +140,7 @@ impl Host {
             ways: Ways::default(),
             after_backlog: HashMap::new(),
             lacking_journal: HashSet::new(),
+            dispatched: 0,
             is_closed: false,
         });
         let (changed, read_at, is_behind, has_notices, busy, transfers, losses, log) = Default::default();
@@ -235,6 +238,7 @@ impl Host {
         if parcel.packet.payload.type_name == FLUSH {
             return Ok(self.pass_marker(state, parcel));
         }
+        state.dispatched += u64::from(parcel.packet.payload.type_name != ACTIVATE);
         let (lane, had_notices) = (&parcel.lane, state.table.has_notices());
         let decision = state.table.decide(&lane.name, &parcel.trail, Instant::now());
         if !had_notices {

@@ -9,7 +9,7 @@
 //! - The number and the epoch of the view never go back. A register that has gone back is restored.
 //! - A lease starts when its read began, not when the answer came.
 //! - An id that was in a view and then wasn't is never used again.
-//! - Offers to leave never take the last host of a kind, however many are made at once.
+//! - Offers to leave never take the last host of a kind that is not drained, however many are made at once.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -45,8 +45,8 @@ pub(super) enum Event {
     Discovered(Option<Vec<Member>>),
     /// The application wants the view to be read now.
     Refresh,
-    /// The application wants to be listed as leaving, if all its kinds have other hosts that are not.
-    OfferToLeave,
+    /// The application wants to be listed as leaving, if all its kinds but these have other hosts that are not.
+    OfferToLeave(Vec<String>),
     /// The application wants to be listed as leaving.
     BeginLeave,
     /// The application wants to leave.
@@ -107,7 +107,8 @@ pub(super) struct Machine {
     /// No member of the view takes over our work before then, whether or not we have a lease.
     uncontested_until: Instant,
     phase: Phase,
-    offers_to_leave: bool,
+    /// Set once it has offered to leave: the kinds that need no other host.
+    drained: Option<Vec<String>>,
     register: Register,
     detector: Detector,
     read_at: Instant,
@@ -136,7 +137,7 @@ impl Machine {
             standing: Standing { me, view: Arc::default(), lease_until: now },
             uncontested_until: now,
             phase: Phase::Joining,
-            offers_to_leave: false,
+            drained: None,
             register: Register::Unknown,
             read_at: now,
             heartbeat_at: now,
@@ -189,8 +190,8 @@ impl Machine {
             Event::Refused(node) => self.handle_refused(now, &node),
             Event::Discovered(discovered) => self.discovered = discovered,
             Event::Refresh => self.read_at = now,
-            Event::OfferToLeave if self.phase == Phase::Joined => self.offers_to_leave = true,
-            Event::OfferToLeave | Event::BeginLeave => self.standing.me.is_leaving = true,
+            Event::OfferToLeave(drained) if self.phase == Phase::Joined => self.drained = Some(drained),
+            Event::OfferToLeave(_) | Event::BeginLeave => self.standing.me.is_leaving = true,
             Event::RaiseEpoch(epoch) => self.epoch_wanted = self.epoch_wanted.max(epoch),
             Event::Leave => self.handle_leave(now),
             Event::Unblock(id) => self.block_ends.get_mut(&id).into_iter().for_each(|end| *end = now),
@@ -263,7 +264,7 @@ impl Machine {
 
     fn handle_eviction(&mut self, now: Instant) {
         self.incarnation.1 += 1;
-        self.standing.me.is_leaving |= self.offers_to_leave;
+        self.standing.me.is_leaving |= self.drained.is_some();
         let id = std::mem::replace(&mut self.standing.me.id, member_id(self.incarnation));
         let reason = self.standing.view.eviction(&id).map_or(Reason::Forgotten, |eviction| eviction.reason);
         self.standing.lease_until = self.standing.lease_until.min(now);
@@ -343,7 +344,7 @@ impl Machine {
                     self.draft_foreigners(now, &mut next);
                 }
                 // The swap fails if a different member's offer has come first.
-                let is_leaving = me.is_leaving || (self.offers_to_leave && next.can_spare(&me));
+                let is_leaving = me.is_leaving || self.drained.as_ref().is_some_and(|it| next.can_spare(&me, it));
                 next.put(Member { is_leaving, ..me });
             }
             Phase::Leaving => drop(next.remove(&me.id)),

@@ -195,10 +195,10 @@ impl Membership {
         self.change("begin to leave", Event::BeginLeave, self.until(Standing::is_listed_as_leaving)).await
     }
 
-    /// Like [`begin_leave`](Self::begin_leave), unless this is the last host of a kind that is not leaving.
-    pub(super) async fn offer_to_leave(&self) -> Result<(), MembershipError> {
-        let is_done = |standing: &Standing| standing.is_listed_as_leaving() || !standing.view.can_spare(&standing.me);
-        self.change("begin to leave", Event::OfferToLeave, self.until(is_done)).await
+    /// Like [`begin_leave`](Self::begin_leave), unless this is the last host of a kind that is not `drained`.
+    pub(super) async fn offer_to_leave(&self, drained: &[String]) -> Result<(), MembershipError> {
+        let is_done = |it: &Standing| it.is_listed_as_leaving() || !it.view.can_spare(&it.me, drained);
+        self.change("begin to leave", Event::OfferToLeave(drained.to_vec()), self.until(is_done)).await
     }
 
     /// Gives up the lease, and removes this member from the view and from the provider.

@@ -152,9 +152,9 @@ impl View {
             .any(|other| other.node != host.node && !other.is_leaving && other.kinds.iter().any(|it| it == kind))
     }
 
-    /// Whether all kinds of this member would still have a host without it.
-    pub(super) fn can_spare(&self, host: &Member) -> bool {
-        host.kinds.iter().all(|kind| self.has_heir(host, kind))
+    /// Whether all kinds of this member would still have a host without it, except those that need none.
+    pub(super) fn can_spare(&self, host: &Member, drained: &[String]) -> bool {
+        host.kinds.iter().all(|kind| drained.contains(kind) || self.has_heir(host, kind))
     }
 
     /// The members that `other` lacks.
