@@ -31,6 +31,7 @@ mod codec;
 pub mod connect;
 #[cfg(feature = "deployment")]
 pub mod deployment;
+mod distinct;
 mod engine;
 #[cfg(feature = "actors")]
 pub mod flow;

@@ -101,11 +101,16 @@ pub(super) fn restore(
             Err(Loss { reason, remainder }) => (remainder, lost(path, reason)),
         };
         if let Some(value) = value {
-            let loss = system.0.code.refits.get(&position).and_then(|refit| refit(&value, record.version));
+            // It can call the user's code, such as the key of a join.
+            let refit = system.0.code.refits.get(&position);
+            let loss = guarded(|| Ok(refit.and_then(|refit| refit(&value, record.version))));
+            if loss.is_ok() {
+                states.values[position] = value;
+            }
+            let loss = loss.unwrap_or_else(|problem| Some(format!("it can't be adapted to this build: {problem}")));
             if let (Some(reason), Outcome::Kept | Outcome::Migrated(_)) = (loss, &outcome) {
                 outcome = lost(path, reason);
             }
-            states.values[position] = value;
         }
         if outcome == Outcome::Kept && stored_path == *path {
             states.type_names.insert(path.clone(), record.type_name);

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,10 @@ use super::schedule::Schedule;
 use super::{END, Gauged, OPEN_MAX, Reason, Rejected, Side, Stored, Time, Timed, millis};
 use crate::picture::Watermark;
 use crate::{Contact, Value};
+
+#[cfg(feature = "hosts")]
+const REKEYED: &str = "this build gives its stored events different keys, so they could miss their partners; to accept \
+                       that, list it in `discard`";
 
 /// How close in time two events must be to form a pair. Durations are whole milliseconds.
 #[derive(Clone, Debug)]
@@ -67,7 +72,7 @@ pub struct Join<'b, L, R, K> {
     open_max: usize,
 }
 
-type KeyOf<L, R, K> = Box<dyn Fn(&Side<L, R>) -> K + Send + Sync>;
+type KeyOf<L, R, K> = Arc<dyn Fn(&Side<L, R>) -> K + Send + Sync>;
 
 /// The stream of a join's results, and the events that it has rejected.
 pub type Joined<'b, U, L, R> = (Contact<'b, Timed<U>>, Contact<'b, Rejected<Side<L, R>>>);
@@ -86,7 +91,7 @@ impl<'b, L: Stored, R: Stored> Contact<'b, Timed<Side<L, R>>> {
         left_key: impl Fn(&L) -> K + Send + Sync + 'static,
         right_key: impl Fn(&R) -> K + Send + Sync + 'static,
     ) -> Join<'b, L, R, K> {
-        let key = Box::new(move |event: &Side<L, R>| match event {
+        let key = Arc::new(move |event: &Side<L, R>| match event {
             Side::Left(left) => left_key(left),
             Side::Right(right) => right_key(right),
         });
@@ -102,7 +107,8 @@ impl<'b, L: Stored, R: Stored, K: Stored + Ord> Join<'b, L, R, K> {
 
     evolution::methods!();
 
-    /// Converts the events that were stored with this [version](Self::version).
+    /// Converts the events that were stored with this [version](Self::version). Each must
+    /// [keep its key](crate::guide::states#windows-joins-and-timers).
     #[cfg(feature = "hosts")]
     pub fn migrate<OldL: Stored, OldR: Stored>(
         mut self,
@@ -135,6 +141,13 @@ impl<'b, L: Stored, R: Stored, K: Stored + Ord> Join<'b, L, R, K> {
         builder.reserve_results(open_max);
         // After a fault, any reach will do: the system never runs.
         let reach = builder.setting(&name, within.0).unwrap_or(Reach::Window { size: 1 });
+        let empty = JoinState { watermark: Time::MIN, retracting: Retracting::NO, keys: Schedule::new(), len: 0 };
+        let state = evolution.state(builder, &name, empty);
+        #[cfg(feature = "hosts")]
+        let state = {
+            let key = key.clone();
+            state.refitted(move |all, _| all.rekey(&key).then(|| REKEYED.to_owned()))
+        };
         let step = move |all: &mut JoinState<K, L, R>, signal| {
             let mut made = Vec::new();
             match signal {
@@ -154,8 +167,7 @@ impl<'b, L: Stored, R: Stored, K: Stored + Ord> Join<'b, L, R, K> {
             }
             made
         };
-        let empty = JoinState { watermark: Time::MIN, retracting: Retracting::NO, keys: Schedule::new(), len: 0 };
-        stream.flat_map_with(evolution.state(builder, &name, empty), step).labelled("join").split()
+        stream.flat_map_with(state, step).labelled("join").split()
     }
 }
 
@@ -214,14 +226,19 @@ impl<K: Ord + Clone + Serialize, L, R> JoinState<K, L, R> {
         partners: RangeInclusive<Time>,
         mut pair: impl FnMut(Time, &L, &R),
     ) {
-        let slot = self.keys.find_or_insert(key, Default::default);
-        self.keys.wake(slot, partners.end() + 1);
         self.len += 1;
-        let (lefts, rights) = self.keys.get(slot).1;
+        let (lefts, rights) = self.rows(key, partners.end() + 1);
         match event {
             Side::Left(left) => meet((time, left), partners, (lefts, rights), pair),
             Side::Right(right) => meet((time, right), partners, (rights, lefts), |at, own, other| pair(at, other, own)),
         }
+    }
+
+    /// The events of a key that is about to get one with this expiry.
+    fn rows(&mut self, key: K, expiry: Time) -> &mut (Rows<L>, Rows<R>) {
+        let slot = self.keys.find_or_insert(key, Default::default);
+        self.keys.wake(slot, expiry);
+        self.keys.get(slot).1
     }
 
     /// Drops the events that can have no more partners. `alone` gets the left ones that had none, each with a time.
@@ -248,6 +265,31 @@ impl<K: Ord + Clone + Serialize, L, R> JoinState<K, L, R> {
 }
 
 #[cfg(feature = "hosts")]
+impl<K: Ord + Clone + Serialize, L: Clone, R: Clone> JoinState<K, L, R> {
+    /// Moves stored events to the keys that this build gives them. Returns whether any has moved.
+    ///
+    /// That is not enough for complete results: stored events don't meet again, and they stay in their key group.
+    fn rekey(&mut self, key: &KeyOf<L, R, K>) -> bool {
+        let left_key = |row: &Row<L>| key(&Side::Left(row.event.clone()));
+        let right_key = |row: &Row<R>| key(&Side::Right(row.event.clone()));
+        let has_moved = self.keys.iter().any(|(stored, (lefts, rights))| {
+            lefts.iter().map(left_key).chain(rights.iter().map(right_key)).any(|it| it.cmp(stored).is_ne())
+        });
+        if has_moved {
+            for (_, (lefts, rights)) in std::mem::replace(&mut self.keys, Schedule::new()).into_entries() {
+                lefts.into_iter().for_each(|row| insert(&mut self.rows(left_key(&row), row.expiry).0, row));
+                rights.into_iter().for_each(|row| insert(&mut self.rows(right_key(&row), row.expiry).1, row));
+            }
+        }
+        has_moved
+    }
+}
+
+fn insert<T>(rows: &mut Rows<T>, row: Row<T>) {
+    rows.insert(rows.partition_point(|it| it.time <= row.time), row);
+}
+
+#[cfg(feature = "hosts")]
 fn convert_rows<Old, T>(rows: Rows<Old>, convert: impl Fn(Old) -> T) -> Rows<T> {
     let row = |Row { time, expiry, has_partner, event }| Row { time, expiry, has_partner, event: convert(event) };
     rows.into_iter().map(row).collect()
@@ -267,8 +309,7 @@ fn meet<T, U>(
         partner.has_partner = true;
         has_partner = true;
     }
-    let row = Row { time, expiry: partners.end() + 1, has_partner, event };
-    own.insert(own.partition_point(|row| row.time <= time), row);
+    insert(own, Row { time, expiry: partners.end() + 1, has_partner, event });
 }
 
 impl<K: Ord + Clone, L, R> Gauged for JoinState<K, L, R> {

@@ -10,6 +10,7 @@ use super::marks::{Retracting, check_unit};
 use super::shape::{Bounds, Ends, Fixed, Pane, Shape};
 use super::sliding::Sliding;
 use super::{END, Gauged, Reason, Time, Window};
+use crate::distinct;
 use crate::picture::Watermark;
 
 /// The valid settings of a [`Windowed`](super::Windowed).
@@ -28,7 +29,8 @@ pub(super) struct OpenWindows<K: Ord + Clone, A> {
     cutoff: Option<Time>,
     #[serde(default)]
     retracting: Retracting,
-    /// All windows that are not in `sliding`.
+    /// All windows that are not in `sliding`. Each is also in `due` or in `kept`, so equal keys show here.
+    #[serde(deserialize_with = "distinct::map")]
     values: BTreeMap<(K, Bounds), A>,
     /// Those of them that owe a result, in the order in which they close: by end, key and start.
     due: BTreeSet<(Time, K, Time)>,
@@ -114,6 +116,20 @@ impl<K: Ord + Clone + Serialize, A: Clone> OpenWindows<K, A> {
             self.reshape(shape.fixed());
         }
         differs
+    }
+
+    /// Drops all windows if two of one key overlap, and returns whether it has. Sessions must not overlap: an event
+    /// would join them, and count what they share twice.
+    #[cfg(feature = "hosts")]
+    pub(super) fn clear_if_overlapping(&mut self) -> bool {
+        let mut neighbours = self.values.keys().zip(self.values.keys().skip(1));
+        let overlaps = neighbours.any(|((key, one), (next, other))| key.cmp(next).is_eq() && other.start < one.end);
+        if overlaps {
+            self.values.clear();
+            self.due.clear();
+            self.kept.clear();
+        }
+        overlaps
     }
 
     #[cold]

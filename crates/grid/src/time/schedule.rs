@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Time;
 use crate::KeyHash;
+use crate::distinct::{self, Distinct};
 
 /// How many keys are found without a search, if they were used recently. The table fits into the first-level cache.
 const RECENT_LEN: usize = 4_096;
@@ -24,7 +25,7 @@ pub(super) struct Schedule<K, V> {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Entry<K, V>(K, Option<Time>, V);
+pub(super) struct Entry<K, V>(K, Option<Time>, V);
 
 impl<K: Ord + Clone, V> Schedule<K, V> {
     pub(super) fn new() -> Self {
@@ -120,6 +121,11 @@ impl<K: Ord + Clone, V> Schedule<K, V> {
         Schedule { slots, entries: entries.into_iter().map(|it| it.map(entry)).collect(), free, due, recent }
     }
 
+    #[cfg(feature = "hosts")]
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.entries.iter().flatten().map(|Entry(key, _, value)| (key, value))
+    }
+
     pub(super) fn into_entries(self) -> impl Iterator<Item = (K, V)> {
         self.entries.into_iter().flatten().map(|Entry(key, _, value)| (key, value))
     }
@@ -140,14 +146,21 @@ impl<K: Serialize, V: Serialize> Serialize for Schedule<K, V> {
 
 impl<'de, K: Deserialize<'de> + Ord + Clone, V: Deserialize<'de>> Deserialize<'de> for Schedule<K, V> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut schedule = Self::new();
-        for Entry(key, due, value) in Vec::deserialize(deserializer)? {
-            if schedule.slots.contains_key(&key) {
-                return Err(serde::de::Error::custom("two of its keys are equal"));
-            }
-            let slot = schedule.search_or_insert(key, || value);
-            due.into_iter().for_each(|due| schedule.wake(slot, due));
-        }
-        Ok(schedule)
+        distinct::list(deserializer)
+    }
+}
+
+impl<K: Ord + Clone, V> Distinct for Schedule<K, V> {
+    type Item = Entry<K, V>;
+
+    fn with_room(_: usize) -> Self {
+        Self::new()
+    }
+
+    fn add(&mut self, Entry(key, due, value): Entry<K, V>) -> bool {
+        let len = self.slots.len();
+        let slot = self.search_or_insert(key, || value);
+        due.into_iter().for_each(|due| self.wake(slot, due));
+        self.slots.len() > len
     }
 }

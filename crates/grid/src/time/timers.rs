@@ -11,7 +11,7 @@ use super::marks::{Retracting, check_unit};
 use super::{END, Gauged, OPEN_MAX, Reason, Rejected, Stored, Time, Timed};
 use crate::link::parts::{self, Part};
 use crate::picture::Watermark;
-use crate::{Contact, Value};
+use crate::{Contact, Value, distinct};
 
 /// A stream with [timers](Contact::timers) that still needs its handlers.
 #[must_use = "timers need handlers"]
@@ -112,11 +112,14 @@ impl<'b, T: Value, K: Stored + Ord> Timers<'b, T, K> {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound(deserialize = "K: Deserialize<'de>, S: Deserialize<'de>"))]
 struct TimerState<K: Ord, S> {
     watermark: Time,
     #[serde(default)]
     retracting: Retracting,
+    #[serde(deserialize_with = "distinct::map")]
     states: BTreeMap<K, S>,
+    #[serde(deserialize_with = "distinct::list")]
     timers: BTreeSet<(Time, K)>,
 }
 

@@ -19,6 +19,10 @@ const OVERLAP_ROOM_MAX: usize = 32;
 const RESHAPED: &str = "its windows were stored with a different kind, size, step or offset, so the next results \
                         would be partial; to accept that, give it a new `version` and `migrate`";
 
+#[cfg(feature = "hosts")]
+const OVERLAPPING: &str = "its stored windows overlap, so they can't go on as sessions: they were sliding windows, or two \
+                           keys have become equal; give the sessions a different name";
+
 /// How time is divided. Durations are whole milliseconds; [`build`](crate::Builder::build) reports those that are not.
 #[derive(Clone, Debug)]
 pub struct Windows(Result<Shape, String>);
@@ -184,8 +188,13 @@ impl<'b, T: Value, K: Stored + Ord> Windowed<'b, T, K> {
         let is_migrated = evolution.is_migrated();
         let state = evolution.state(builder, &name, OpenWindows::new());
         #[cfg(feature = "hosts")]
-        let state = state
-            .refitted(move |open, version| (open.refit(shape) && !is_migrated(version)).then(|| RESHAPED.to_owned()));
+        let state = state.refitted(move |open, version| {
+            let is_reshaped = open.refit(shape);
+            if shape.fixed().is_none() && open.clear_if_overlapping() {
+                return Some(OVERLAPPING.to_owned());
+            }
+            (is_reshaped && !is_migrated(version)).then(|| RESHAPED.to_owned())
+        });
         let outcomes = stream.flat_map_with(
             state,
             // Only the shortcut is part of the link's loop. With the rest, each event would be copied several times.

@@ -1,10 +1,12 @@
 //! Windows, joins and timers that a new build has changed.
 
+use std::cmp::Ordering;
 use std::fmt::Debug;
 
 use quorate_grid::hosts::{Outcome, TroubleKind, check_stored};
-use quorate_grid::time::{Clock, Rejected, Side, Time, Timed, Windowed, Windows, Within};
+use quorate_grid::time::{Clock, Rejected, Side, Stored, Time, Timed, Windowed, Windows, Within};
 use quorate_grid::{Builder, Contact, Descriptor, StaticSystem, Value};
+use serde::{Deserialize, Serialize};
 
 use super::{MINUTE, ms};
 use crate::machines::{Machines, in_time};
@@ -170,6 +172,114 @@ async fn a_migrated_join_keeps_its_events_for_the_new_reach() {
     };
     let outputs = deploy([(with(2, 100), &[1]), (with(3, 1_000), &[202, 301])]).await;
     assert_eq!(outputs, ["Event(301, (11, Some(301)))"]);
+}
+
+/// A key that is stored like a time, but compares only its tens.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+struct Tens(Time);
+
+impl Ord for Tens {
+    fn cmp(&self, other: &Self) -> Ordering {
+        (self.0 / 10).cmp(&(other.0 / 10))
+    }
+}
+
+impl PartialOrd for Tens {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Tens {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Tens {}
+
+/// One system for each way in which the library stores a key.
+fn keyed<K: Stored + Ord>(key: fn(Time) -> K) -> [StaticSystem; 7] {
+    let window = |windows: Windows, lateness| {
+        build(&|stream| {
+            lines(stream.window("open", windows.clone(), move |it| key(*it)).allowed_lateness(ms(lateness)).count())
+        })
+    };
+    let timers = |on_event: fn(&mut quorate_grid::time::Context<'_, K, u8, ()>, Time)| {
+        build(&|stream| lines(stream.timers("open", move |it| key(*it)).handle(on_event, |_| {})))
+    };
+    let join = build(&|stream| {
+        let sides = stream.map(|it| it.map(Side::<Time, Time>::Left));
+        lines(sides.join("open", Within::window(ms(MINUTE)), move |it| key(*it), move |it| key(*it)).inner())
+    });
+    let systems = [
+        window(Windows::tumbling(ms(MINUTE)), 0),
+        window(Windows::tumbling(ms(10)), MINUTE),
+        window(Windows::sliding(ms(MINUTE), ms(MINUTE / 2)), 0),
+        window(Windows::session(ms(MINUTE)), 0),
+        timers(|key, _| _ = key.set_state(1)),
+        timers(|key, _| key.set_timer(MINUTE)),
+        join,
+    ];
+    systems.map(Result::unwrap)
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_that_have_become_equal_are_refused() {
+    for (number, (old, new)) in keyed(|time| time).into_iter().zip(keyed(Tens)).enumerate() {
+        let mut machines = Machines::start(&old, 0, &["a"]).await;
+        run(&mut machines, old.clone(), saved(), &[1, 11]).await.unwrap();
+        assert_eq!(check(&machines, &new, &saved()).await, Outcome::Kept, "system {number}");
+        run(&mut machines, old, saved(), &[12, 25]).await.unwrap();
+        let outcome = check(&machines, &new, &saved()).await;
+        assert!(
+            matches!(&outcome, Outcome::Refused(why) if why.contains("become equal")),
+            "system {number}: {outcome}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sliding_windows_do_not_go_on_as_sessions() {
+    let sessions = build(&|stream| {
+        let windows = stream.window("open", Windows::session(ms(30)), |_| ());
+        lines(windows.version(2).migrate(1, |count: u64| count).count())
+    });
+    let sessions = sessions.unwrap();
+    let mut machines = with_two_events(&Windows::sliding(ms(60), ms(10))).await;
+    let outcome = check(&machines, &sessions, &saved()).await;
+    assert!(matches!(&outcome, Outcome::Refused(why) if why.contains("overlap")), "{outcome}");
+    let outputs = run(&mut machines, sessions, saved().discard("/open"), &[12, 500]).await.unwrap();
+    assert_eq!(outputs, ["Window { key: (), start: 12, end: 42, value: 1 }"]);
+}
+
+/// Events before 10 are on the left.
+fn joining(version: u16, convert: fn(Time) -> Time, left_key: fn(&Time) -> Time) -> StaticSystem {
+    let system = build(&|stream| {
+        let sides = stream.map(|it| it.map(|time| if time < 10 { Side::Left(time) } else { Side::Right(time) }));
+        let join = sides.join("open", Within::interval(ms(0), ms(100)), left_key, |it| it % 10);
+        lines(join.version(version).migrate(version - 1, convert, convert).left_outer())
+    });
+    system.unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_join_whose_events_get_different_keys_needs_a_discard() {
+    let changes = [
+        (joining(3, |it| it + 1, |it| *it), "Event(52, (2, Some(52)))"),
+        (joining(2, |it| it, |it| it + 1), "Event(52, (1, Some(52)))"),
+    ];
+    for (new, pair) in changes {
+        let old = joining(2, |it| it, |it| *it);
+        let mut machines = Machines::start(&old, 0, &["a"]).await;
+        run(&mut machines, old, saved(), &[1]).await.unwrap();
+        let outcome = check(&machines, &joining(2, |it| it, |_| panic!("no key")), &saved()).await;
+        assert!(matches!(&outcome, Outcome::Refused(why) if why.contains("adapted")), "{outcome}");
+        let outcome = check(&machines, &new, &saved()).await;
+        assert!(matches!(&outcome, Outcome::Refused(why) if why.contains("different keys")), "{outcome}");
+        assert_eq!(run(&mut machines, new, saved().discard("/open"), &[52, 500]).await.unwrap(), [pair]);
+    }
 }
 
 #[test]
