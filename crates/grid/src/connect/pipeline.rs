@@ -98,10 +98,10 @@ impl<S: Source> Pipeline<S> {
     /// If a port is not one of this system.
     pub async fn run(self, inlet: Inlet, mut outlet: Outlet) -> Result<(), ConnectError> {
         let (mut reader, writer) = (self.reader, Blocking::new(self.writer));
+        let lag = &inlet.lag_entry(reader.input);
         reader.find_others(inlet.system());
         reader.open(None).await?;
         writer.call(|writer| writer.open(None)).await?;
-        let lag = &inlet.lag_entry(reader.input);
         let read = async move {
             while let Some((signals, _)) = reader.next(lag).await? {
                 inlet.send_all(signals).await?;

@@ -14,6 +14,7 @@ const STALL_SECONDS_MIN: u64 = 60;
 #[derive(Default)]
 struct Entry {
     lag: Option<Lag>,
+    /// Before the first read, when the pipeline has started.
     last_read: Option<Instant>,
     /// When the commit has begun that is under way.
     commit: Option<Instant>,
@@ -41,7 +42,8 @@ pub(crate) struct LagEntry {
 
 impl Lags {
     pub(crate) fn entry(&self, name: &str) -> LagEntry {
-        lock(&self.0).insert(name.to_owned(), Entry::default());
+        // Opening the source and the sinks can hang too.
+        lock(&self.0).insert(name.to_owned(), Entry { last_read: Some(Instant::now()), ..Entry::default() });
         LagEntry { lags: self.clone(), name: name.to_owned() }
     }
 

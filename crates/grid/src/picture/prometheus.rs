@@ -46,6 +46,7 @@ impl Gauges {
     /// | `quorate_grid_watermark_seconds`, `quorate_grid_watermark_idle` | `state` |
     /// | `quorate_grid_open_items`, `quorate_grid_outliers_total` | `state` |
     /// | `quorate_grid_source_lag_bytes`, `quorate_grid_source_lag_records`, `quorate_grid_source_stalled_seconds` | `source` |
+    /// | `quorate_grid_pipeline_up`, which is 0 for a [dead pipeline](Self::dead_pipelines) | `source` |
     ///
     /// A watermark is a timestamp, so `time() - quorate_grid_watermark_seconds` is how far it is behind. Before the first, it is 0.
     pub fn prometheus(&self, grid: &str) -> String {
@@ -69,6 +70,9 @@ impl Gauges {
         metrics.add("source_lag_records", "gauge", "Records that a source has yet to read.", sources(|it| it.records));
         let stalls = sources(|it| it.stalled_seconds);
         metrics.add("source_stalled_seconds", "gauge", "For how long a pipeline has stood still.", stalls);
+        let pipelines = self.running.union(&self.unfinished);
+        let up = pipelines.map(|it| (vec![("source", it.as_str())], u8::from(self.running.contains(it)).to_string()));
+        metrics.add("pipeline_up", "gauge", "Whether a pipeline that has not ended is running.", up);
         metrics.page.finish()
     }
 }

@@ -57,7 +57,7 @@ async fn meanwhile(running: impl Future<Output = Result<(), ConnectError>>, read
     }
 }
 
-fn assert_samples(gauges: &Gauges, source: &str) {
+fn assert_samples(gauges: &Gauges, source: &str, further: &[&str]) {
     let page = gauges.prometheus("g").replace("quorate_grid_", "").replace("grid=\"g\",", "");
     let samples = Vec::from_iter(page.lines().filter(|line| !line.starts_with('#')));
     let expected = [
@@ -68,14 +68,14 @@ fn assert_samples(gauges: &Gauges, source: &str) {
         r#"outliers_total{state="/clock"} 1"#,
         &format!(r#"source_lag_records{{source="{source}"}} 42"#),
     ];
-    assert_eq!(samples, expected);
+    assert_eq!(samples, [&expected[..], further].concat());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_monitor_has_them() {
     let (system, actors) = (system(), quorate_actor::System::new());
     let (inlet, outlet, monitor) = Actors::new(&system).detach_all().start(&actors).unwrap();
-    assert_samples(&meanwhile(pipeline(&system).run(inlet, outlet), || monitor.gauges()).await, "/times");
+    assert_samples(&meanwhile(pipeline(&system).run(inlet, outlet), || monitor.gauges()).await, "/times", &[]);
     assert!(monitor.gauges().sources.is_empty());
 }
 
@@ -94,7 +94,8 @@ async fn the_statuses_of_all_hosts_have_them() {
         });
         Overview::new(None, statuses.iter().map(Vec::as_slice)).gauges
     };
-    assert_samples(&meanwhile(pipeline(&system).run_exactly_once(feeder, deliveries), read).await, "log");
+    let gauges = meanwhile(pipeline(&system).run_exactly_once(feeder, deliveries), read).await;
+    assert_samples(&gauges, "log", &[r#"pipeline_up{source="log"} 1"#]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -112,6 +113,43 @@ async fn a_pipeline_that_stands_still_is_a_problem() {
     assert_eq!(monitor.gauges().sources["/times"].stalled_seconds, Some(61));
     let status = Status::default().into_report(&[], monitor.gauges());
     assert!(Overview::new(None, [&status[..]]).pending(None)[0].starts_with("pipeline /times has stood still"));
+}
+
+/// It says when it is being opened, and then hangs until the test ends.
+struct Hanging {
+    entered: tokio::sync::mpsc::UnboundedSender<()>,
+    end: std::sync::mpsc::Receiver<()>,
+}
+
+impl Source for Hanging {
+    type Item = Time;
+    type Position = ();
+
+    fn open(&mut self, _: Option<()>) -> Result<(), ConnectError> {
+        self.entered.send(()).unwrap();
+        self.end.recv().map_err(|_| ConnectError::new("the test", "it has ended"))
+    }
+
+    fn read(&mut self) -> Result<(Batch<Time>, ()), ConnectError> {
+        unreachable!("it never opens")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_that_hangs_while_it_opens_stands_still() {
+    let system = system();
+    let actors = quorate_actor::System::new();
+    let (inlet, outlet, monitor) = Actors::new(&system).start(&actors).unwrap();
+    let (entered, mut entries) = tokio::sync::mpsc::unbounded_channel();
+    let (_alive, end) = std::sync::mpsc::channel();
+    let pipeline = Pipeline::new(Hanging { entered, end }, system.port("/times").unwrap());
+    let mut running = std::pin::pin!(pipeline.run(inlet, outlet));
+    tokio::select! {
+        outcome = &mut running => panic!("the pipeline has ended: {outcome:?}"),
+        _ = entries.recv() => {}
+    }
+    tokio::time::advance(ms(61 * SECOND)).await;
+    assert_eq!(monitor.gauges().sources["/times"].stalled_seconds, Some(61));
 }
 
 #[tokio::test(start_paused = true)]
@@ -173,6 +211,7 @@ async fn a_pipeline_that_has_failed_is_a_problem_until_it_ends_normally() {
         let (feeder, deliveries) = in_time(machines.host("a").feeder("log")).await.unwrap();
         let failing = Pipeline::new(Failing(calls), system.port("/times").unwrap());
         in_time(failing.run_exactly_once(feeder, deliveries)).await.unwrap_err();
+        assert!(machines.host("a").gauges().prometheus("g").contains(r#"pipeline_up{grid="g",source="log"} 0"#));
         assert_eq!(pipeline_problems(&machines, &["a"]), [DEAD]);
 
         machines.stop("a").await;
@@ -185,6 +224,7 @@ async fn a_pipeline_that_has_failed_is_a_problem_until_it_ends_normally() {
         let (feeder, deliveries) = in_time(machines.host("a").feeder("log")).await.unwrap();
         in_time(pipeline(&system).until(|| true).run_exactly_once(feeder, deliveries)).await.unwrap();
         assert_eq!(pipeline_problems(&machines, &["a"]), [""; 0]);
+        assert!(!machines.host("a").gauges().prometheus("g").contains("pipeline_up"));
     }
 }
 
