@@ -58,12 +58,16 @@ impl Births {
 
 impl Watched {
     fn catch_up(&mut self) {
-        self.directories.drain(|watch, name, is_moved| {
+        let has_overflowed = self.directories.drain(|watch, name, is_moved| {
             for (log, count) in self.logs.get(&watch).into_iter().flatten() {
                 let is_new = name == log || !is_moved && unpacked(name) == name && is_rotation(log, name);
                 count.upgrade().into_iter().for_each(|count| *lock(&count) += usize::from(is_new));
             }
         });
+        if has_overflowed {
+            // Any number of births may be missing. Two are enough to show that a file can have come and gone.
+            self.logs.values().flatten().filter_map(|(_, count)| count.upgrade()).for_each(|count| *lock(&count) += 2);
+        }
     }
 }
 
@@ -100,19 +104,23 @@ mod system {
             self.0.iter().for_each(|instance| _ = inotify::remove_watch(instance, watch));
         }
 
-        /// Reports the watch and the name of each new file, and whether that has come by a rename.
-        pub(super) fn drain(&self, mut report: impl FnMut(i32, &str, bool)) {
-            let Some(instance) = &self.0 else { return };
+        /// Reports the watch and the name of each new file, and whether that has come by a rename. Returns
+        /// whether the kernel has dropped events.
+        pub(super) fn drain(&self, mut report: impl FnMut(i32, &str, bool)) -> bool {
+            let Some(instance) = &self.0 else { return false };
+            let mut has_overflowed = false;
             let mut buffer = [MaybeUninit::uninit(); 4_096];
             let mut reader = Reader::new(instance, &mut buffer);
             for _ in 0..EVENTS_MAX {
                 let Ok(event) = reader.next() else { break };
+                has_overflowed |= event.events().contains(ReadFlags::QUEUE_OVERFLOW);
                 // Deletions are watched only because the kernel would join equal events in a row.
                 let is_new = event.events().intersects(ReadFlags::CREATE | ReadFlags::MOVED_TO);
                 if let Some(name) = event.file_name().filter(|_| is_new) {
                     report(event.wd(), &name.to_string_lossy(), event.events().contains(ReadFlags::MOVED_TO));
                 }
             }
+            has_overflowed
         }
     }
 }
@@ -129,6 +137,8 @@ mod system {
 
         pub(super) fn remove(&self, _: i32) {}
 
-        pub(super) fn drain(&self, _: impl FnMut(i32, &str, bool)) {}
+        pub(super) fn drain(&self, _: impl FnMut(i32, &str, bool)) -> bool {
+            false
+        }
     }
 }

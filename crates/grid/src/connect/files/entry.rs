@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::clock::{self, Nanos};
-use super::contents::{SAMPLE_BYTES, Sample};
+use super::contents::{SAMPLE_BYTES, Sample, Summary};
 use super::cursor::Cursor;
 use super::listing::{self, FileId, Found, existing};
 use super::position::{Mark, State};
@@ -15,7 +15,7 @@ use super::raw::{read_at, text_len};
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub(super) mark: Mark,
-    /// `None` before the first scan, and when it is gone.
+    /// `None` before the first scan, and when no listing shows it.
     pub(super) path: Option<PathBuf>,
     /// Keeps a plain file readable when it is deleted.
     pub(super) file: Option<Arc<File>>,
@@ -59,6 +59,11 @@ impl Entry {
             (None, Some(path)) => listing::open(path, self.mark.id).map(Arc::new),
             (None, None) => Err(io::ErrorKind::NotFound.into()),
         }
+    }
+
+    /// A cursor after all that was seen of a plain file.
+    pub(super) fn end(&self) -> io::Result<Cursor> {
+        Summary::of(self.mark.len, &mut &*self.open()?).map(Cursor::at_end)
     }
 
     /// Notes how much a plain file has grown. Returns false if it has been truncated or overwritten.

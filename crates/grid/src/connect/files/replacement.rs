@@ -12,5 +12,7 @@ pub enum Replacement {
     NewLog,
     /// It is a later copy of the same log, as rsync makes, and is continued where the old file was left. If it does not
     /// start with the old file's text, that is [`Lost`](crate::connect::ConnectError::Lost).
+    ///
+    /// Rotated files may be replaced by copies too; see [the guide](crate::guide::connectors#following-logs).
     SameLog,
 }

@@ -53,6 +53,8 @@ pub(super) struct Log {
     forgotten: Option<Forgotten>,
     watch: Watch,
     last_seen: Option<Nanos>,
+    /// Since when scans have found a loss that a sync may yet make good.
+    doubted_since: Option<Nanos>,
     births: Option<Counter>,
     /// Their count at the last scan.
     births_seen: Option<usize>,
@@ -90,6 +92,7 @@ impl Log {
             forgotten: stored.forgotten,
             watch: Watch::default(),
             last_seen: None,
+            doubted_since: None,
             births: None,
             births_seen: None,
             contents: Contents::default(),

@@ -14,7 +14,7 @@ use crate::connect::files::listing::{Found, TICK, Watch, existing};
 use crate::connect::files::places::Places;
 use crate::connect::files::position::{Forgotten, State};
 use crate::connect::files::replacement::Replacement;
-use crate::connect::files::scan::{Outcome, Scan, is_copy_elsewhere};
+use crate::connect::files::scan::{GRACE, Outcome, Scan, is_copy_elsewhere};
 
 /// A rotation is a few renames, so it hardly disturbs so many scans in a row. After them, the next read tries again.
 const ATTEMPTS_MAX: usize = 3;
@@ -75,19 +75,21 @@ impl Log {
     fn scan(&mut self, rules: Rules<'_>) -> io::Result<bool> {
         let (mut places, started) = (self.places.clone(), clock::now());
         let births = self.count_births(rules);
+        let born = births.zip(self.births_seen).map_or(0, |(now, before)| now.saturating_sub(before));
         let familiar = places.list(&mut Watch::start())?;
         let earlier_target = places.follow_link();
         let has_new_places = places.widen() || earlier_target.is_some();
         let mut listing = if has_new_places { places.list(&mut Watch::start())? } else { familiar.clone() };
-        let mut outcome = self.compare(&listing, &familiar, rules)?;
+        let mut outcome = self.compare(&listing, &familiar, born, rules)?;
         // A file can have had a temporary name on its way.
         for _ in 0..2 {
             let Some(missing) = outcome.missing.take() else { break };
             let (contents, target) = (&mut self.contents, places.target.clone());
-            let is_copy = |file: &Found| is_copy_elsewhere(&missing.mark, &target, file, contents);
+            let is_copy =
+                |file: &Found| Ok(!outcome.is_continued && is_copy_elsewhere(&missing.mark, &target, file, contents)?);
             if places.search(&missing, earlier_target.as_deref(), is_copy)? {
                 listing = places.list(&mut Watch::start())?;
-                outcome = self.compare(&listing, &familiar, rules)?;
+                outcome = self.compare(&listing, &familiar, born, rules)?;
             }
         }
         let is_unread =
@@ -104,7 +106,6 @@ impl Log {
         if births != self.count_births(rules) {
             return Ok(false);
         }
-        let born = births.zip(self.births_seen).map_or(0, |(now, before)| now.saturating_sub(before));
         let appeared = listing.iter().filter(|it| !self.listed.contains(&it.id)).count();
         if outcome.lacks_evidence && born > appeared {
             outcome.losses.push("a file was created and deleted before it could be read".into());
@@ -114,28 +115,36 @@ impl Log {
         if self.forgotten.is_some_and(|it| !it.explains(&outcome.forgotten)) && listing.len() == familiar.len() {
             outcome.losses.push("a new file is dated before the oldest ones that were read".into());
         }
-        std::mem::take(&mut outcome.losses).into_iter().try_for_each(|it| self.lose(it, rules))?;
-        if outcome.superseded.take().is_some_and(|old| old.path.is_none_or(|it| places.may_be_backup(&it))) {
-            self.report_replacement(rules)?;
+        let is_replaced =
+            outcome.superseded.take().is_some_and(|old| old.path.is_none_or(|it| places.may_be_backup(&it)));
+        if !self.report(std::mem::take(&mut outcome.losses), is_replaced, rules)? {
+            return Ok(false);
         }
         (self.watch, self.last_seen, self.births_seen) = (watch, Some(started), births);
         self.accept(places, &listing, outcome, rules);
         Ok(true)
     }
 
-    /// Call it before a file is read from its start that has taken the log's name without a rotation.
-    fn report_replacement(&self, rules: Rules<'_>) -> io::Result<()> {
-        match self.places.scope.on_replaced {
-            Some(Replacement::NewLog) => {}
-            Some(Replacement::SameLog) => {
-                self.lose("the log was replaced by a file that does not continue it".into(), rules)?
+    /// Reports what a scan has found, before that is accepted. `is_replaced` says that a file will be read from its
+    /// start which has taken the log's name without a rotation. Returns false if a sync may be under way.
+    fn report(&mut self, mut losses: Vec<String>, is_replaced: bool, rules: Rules<'_>) -> io::Result<bool> {
+        let on_replaced = self.places.scope.on_replaced;
+        if on_replaced == Some(Replacement::SameLog) {
+            losses.extend(is_replaced.then(|| "the log was replaced by a file that does not continue it".into()));
+            let may_heal = !losses.is_empty() && rules.growth == Growth::Growing;
+            if may_heal && clock::is_within(GRACE, *self.doubted_since.get_or_insert_with(clock::now)) {
+                return Ok(false);
             }
-            None => tracing::warn!(
+        }
+        losses.into_iter().try_for_each(|it| self.lose(it, rules))?;
+        self.doubted_since = None;
+        if is_replaced && on_replaced.is_none() {
+            tracing::warn!(
                 path = ?self.path(),
                 "the log was replaced and is read from its start, so lines may be repeated; see `on_replaced`"
-            ),
+            );
         }
-        Ok(())
+        Ok(true)
     }
 
     /// How many files the log has got since it is watched. A new target starts a new count.
@@ -169,7 +178,7 @@ impl Log {
     }
 
     /// `familiar` are the files in the places that were known before. Old files in new places are from before the start.
-    fn compare(&mut self, listing: &[Found], familiar: &[Found], rules: Rules<'_>) -> io::Result<Outcome> {
+    fn compare(&mut self, listing: &[Found], familiar: &[Found], born: usize, rules: Rules<'_>) -> io::Result<Outcome> {
         let familiar = BTreeSet::from_iter(familiar.iter().map(|it| it.id));
         let unbroken = self.entries.get(..self.omitted_at.unwrap_or(usize::MAX)).unwrap_or(&self.entries);
         let newest = unbroken.iter().rfind(|it| it.mark.state != State::Gone).map(|it| it.mark.modified);
@@ -190,11 +199,13 @@ impl Log {
             contents: &mut self.contents,
             is_history: &is_history,
             is_taken: rules.is_taken,
+            may_be_backup: &|path| self.places.may_be_backup(path),
             copies: &self.copies,
             omitted_at: self.omitted_at,
             may_end: self.places.scope.pattern.is_some(),
             forgotten: self.forgotten,
             last_seen: self.last_seen,
+            has_one_birth: born == 1,
             follows: rules.growth == Growth::Growing,
             on_replaced: self.places.scope.on_replaced,
         };

@@ -32,8 +32,12 @@ impl Successor {
         self.is_certain && !self.file.is_live()
     }
 
+    pub(super) fn is_live(&self) -> bool {
+        self.file.is_live()
+    }
+
     /// Hands the cursor over. An original that is still open stays known, because its writer may not have noticed.
-    pub(super) fn replace(self, mut original: Entry, outcome: &mut Outcome) {
+    pub(super) fn replace(self, mut original: Entry, outcome: &mut Outcome) -> io::Result<()> {
         let (Mark { cursor, len: seen, .. }, file) = (original.mark, &self.file);
         let Some(summary) = self.summary else {
             let is_open = original.file.is_some();
@@ -45,19 +49,23 @@ impl Successor {
                 outcome.leave(original, false);
             }
             outcome.entries.push(entry);
-            return;
+            return Ok(());
         };
         let continues = cursor.offset <= summary.len && !original.mark.is_unmeasured();
         let next = if continues { Cursor { head: summary.head, ..cursor } } else { Cursor::at_end(summary) };
         outcome.entries.push(Entry { since: original.since, ..Entry::new(file, summary.len, next) });
-        if original.file.is_some() && !file.is_live() {
-            if continues {
+        if original.file.is_some() {
+            if file.is_live() && summary.len > seen {
+                // The copy has got its further lines from elsewhere.
+                original.mark.cursor = original.end()?;
+            } else if continues {
                 original.mark.cursor = Cursor { head: cursor.head, ..Cursor::at_end(summary) };
             }
             outcome.leave(original, false);
         } else if seen > summary.len.max(cursor.offset) {
             outcome.losses.push(format!("{} lacks lines that were written while it was made", file.path.display()));
         }
+        Ok(())
     }
 }
 
@@ -91,6 +99,11 @@ impl Scan<'_> {
         };
         let is_orphan = |it: &usize| matches!(fates[*it], Fate::Gone | Fate::Truncated) && !is_archived(&entries[*it]);
         let mut orphans = Vec::from_iter((0..entries.len()).filter(is_orphan));
+        // `rsync --backup` keeps the old copy beside the new one.
+        let is_backup = entries.last().and_then(|it| it.path.as_deref()).is_some_and(self.may_be_backup);
+        if self.is_same_log() && is_backup && fates.last() == Some(&Fate::Rotated) {
+            orphans.push(entries.len() - 1);
+        }
         // A file that has only a header fits any other, so it chooses last.
         orphans.sort_by_key(|it| Reverse((entries[*it].mark.cursor.offset, *it)));
 
@@ -99,17 +112,19 @@ impl Scan<'_> {
             let mark = &entries[orphan].mark;
             let is_newest = orphan + 1 == entries.len();
             for index in 0..free.len() {
-                if free[index].is_live() && !(is_newest && self.may_continue_in(mark, &free[index])) {
+                if free[index].is_live() && !(is_newest && self.may_continue_in(mark, fates[orphan], &free[index])) {
                     continue;
                 }
-                if let Some(successor) = whole_copy(mark, &free[index], self.contents)? {
+                if let Some(successor) = self.copy_of(mark, &free[index])?
+                    && !self.is_read_further(mark, &free[index], entries)?
+                {
                     successors[orphan] = Some(successor);
                     free.remove(index);
                     break;
                 }
             }
         }
-        orphans.retain(|it| successors[*it].is_none());
+        orphans.retain(|it| successors[*it].is_none() && fates[*it] != Fate::Rotated);
         // If the live file is still in its place, no rotated file is new, whatever its time.
         let is_unrotated = self.omitted_at.is_none()
             && entries.iter().zip(fates).zip(&successors).any(|((entry, fate), copy)| {
@@ -133,15 +148,71 @@ impl Scan<'_> {
         Ok(successors)
     }
 
+    /// A copy that has all that was seen of the original. With `SameLog`, its time does not matter.
+    fn copy_of(&mut self, mark: &Mark, file: &Found) -> io::Result<Option<Successor>> {
+        if self.is_same_log() && !mark.is_unmeasured() && (mark.cursor.head.len() > 0 || file.is_live()) {
+            same_text(mark, file, self.contents)
+        } else {
+            whole_copy(mark, file, self.contents)
+        }
+    }
+
+    /// With `SameLog`, whether more of this copy has been read as a different entry. The mark is then an outdated copy.
+    fn is_read_further(&mut self, mark: &Mark, file: &Found, entries: &[Entry]) -> io::Result<bool> {
+        for other in entries.iter().filter(|it| it.mark.cursor.offset > mark.cursor.offset) {
+            if self.is_same_log() && other.mark.state != State::Gone && self.copy_of(&other.mark, file)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// With `SameLog`, takes out of `free` the rotated files whose text is in a known or a later one. A sync that is
+    /// half done has such a file under its old and its new name.
+    pub(super) fn drop_twins(&mut self, free: &mut Vec<Found>, outcome: &mut Outcome) -> io::Result<()> {
+        let mut kept = Vec::new();
+        for index in (0..free.len()).rev() {
+            let file = &free[index];
+            let is_forgotten = self.forgotten.is_some_and(|it| file.modified < it.before);
+            if file.is_live() || file.size == 0 || is_forgotten || (self.is_history)(file) {
+                continue;
+            }
+            let summary = self.contents.summary(file)?;
+            match self.original_of(file, &outcome.entries)? {
+                Some(len) if summary.is_some_and(|it| len > 0 && it.len > len) => {
+                    outcome.losses.push(format!("{} continues a file that is still there", file.path.display()));
+                }
+                None if !summary.map_or(Ok(false), |it| is_contained(it, &kept, &outcome.entries))? => {
+                    kept.extend(summary)
+                }
+                _ => outcome.ignored.push(free.remove(index)),
+            }
+        }
+        Ok(())
+    }
+
+    /// The length of the longest listed one of these entries whose whole text the file starts with.
+    fn original_of(&mut self, file: &Found, entries: &[Entry]) -> io::Result<Option<u64>> {
+        let mut longest = None;
+        for entry in entries.iter().filter(|it| it.path.is_some()) {
+            let is_sampled = entry.mark.is_finished() || entry.is_compressed();
+            let cursor = if is_sampled { entry.mark.cursor } else { entry.end()? };
+            if self.copy_of(&Mark { cursor, ..entry.mark }, file)?.is_some() {
+                longest = longest.max(Some(entry.mark.len));
+            }
+        }
+        Ok(longest)
+    }
+
     /// Whether a new file with the log's name may be a copy of the last one. The same text does not show that.
-    fn may_continue_in(&self, mark: &Mark, live: &Found) -> bool {
+    fn may_continue_in(&self, mark: &Mark, fate: Fate, live: &Found) -> bool {
         let has_kept_time = clock::is_preserved(mark.modified, live.modified)
             && live.size == mark.len
             && live.id.created().is_none_or(|created| created > mark.modified);
         // A position of version 1 has no times of creation, and knows its file by the contents.
         let is_from_version_1 = mark.id.created().is_none() && live.id.created().is_some();
         match self.on_replaced {
-            Some(Replacement::SameLog) => matches!(mark.state, State::Live | State::Gone),
+            Some(Replacement::SameLog) => matches!(mark.state, State::Live | State::Gone) || fate == Fate::Rotated,
             Some(Replacement::NewLog) => mark.state == State::Live && has_kept_time,
             None => mark.state == State::Live && (has_kept_time || is_from_version_1),
         }
@@ -156,7 +227,7 @@ impl Scan<'_> {
         }
         if file.kind == Kind::Opaque {
             let is_certain = clock::is_preserved(mark.modified, file.modified) && !original.is_compressed();
-            let is_open = original.file.is_some() && mark.state != State::Gone;
+            let is_open = original.file.is_some() && original.path.is_some();
             let fits = is_certain && mark.is_finished() || is_open && (is_certain || file.modified >= mark.modified);
             return Ok(fits.then(|| Successor { file: file.clone(), summary: None, is_certain }));
         }
@@ -176,9 +247,19 @@ impl Scan<'_> {
     }
 }
 
-/// A copy that has all that was seen of the original.
+/// Whether a text equals one of these others, or is the start of a plain file that is listed.
+fn is_contained(text: Summary, others: &[Summary], entries: &[Entry]) -> io::Result<bool> {
+    for entry in entries.iter().filter(|it| it.path.is_some() && !it.is_compressed()) {
+        if (1..=entry.mark.len).contains(&text.len) && text.is_start_of(&mut &*entry.open()?)? {
+            return Ok(true);
+        }
+    }
+    Ok(others.contains(&text))
+}
+
+/// A copy that has all that was seen of the original, and is not dated before it.
 fn whole_copy(mark: &Mark, file: &Found, contents: &mut Contents) -> io::Result<Option<Successor>> {
-    let Cursor { head, tail, .. } = mark.cursor;
+    let head = mark.cursor.head;
     let has_same_time = clock::is_preserved(mark.modified, file.modified);
     if mark.is_unmeasured() {
         if has_same_time && head.len() > 0 {
@@ -188,7 +269,12 @@ fn whole_copy(mark: &Mark, file: &Found, contents: &mut Contents) -> io::Result<
         return Ok(fits.then(|| Successor { file: file.clone(), summary: None, is_certain: true }));
     }
     let is_possible = file.modified >= mark.modified - mark.modified % SECOND;
-    if head.len() == 0 || !is_possible || !has_samples(file, [head, tail])? {
+    if head.len() > 0 && is_possible { same_text(mark, file, contents) } else { Ok(None) }
+}
+
+/// A file that has all that was seen of the original.
+fn same_text(mark: &Mark, file: &Found, contents: &mut Contents) -> io::Result<Option<Successor>> {
+    if !has_samples(file, [mark.cursor.head, mark.cursor.tail])? {
         return Ok(None);
     }
     let is_final = matches!(mark.state, State::Archived | State::Gone) && !file.is_live();

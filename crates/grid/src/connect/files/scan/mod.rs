@@ -5,10 +5,14 @@
 //!
 //! Going on to a new file needs evidence that none came between. Loggers delete their oldest files first, so the
 //! evidence is that the newest known file, the *anchor*, is still there.
+//!
+//! With [`Replacement::SameLog`], a sync replaces the files one by one, so each can be missing or there twice for a while.
+//! A copy is then recognised by its contents alone, and a rotated file that is missing stays known.
 
 mod copies;
 
 use std::io;
+use std::path::Path;
 
 use self::copies::Successor;
 pub(super) use self::copies::{COPY_MAX, is_copy_elsewhere};
@@ -32,6 +36,8 @@ pub(super) struct Scan<'a> {
     pub(super) is_history: &'a dyn Fn(&Found) -> bool,
     /// Whether a different log of the source has this file.
     pub(super) is_taken: &'a dyn Fn(FileId) -> bool,
+    /// Whether a name shows no rotation, like `app.log.bak`.
+    pub(super) may_be_backup: &'a dyn Fn(&Path) -> bool,
     /// The copies that the last scan has ignored, each with its size.
     pub(super) copies: &'a [(FileId, u64)],
     /// Where among the known files some unread ones are left out.
@@ -41,6 +47,8 @@ pub(super) struct Scan<'a> {
     pub(super) forgotten: Option<Forgotten>,
     /// When the known files were last seen in their places. `None` after a restart.
     pub(super) last_seen: Option<Nanos>,
+    /// Whether the [births](super::births) show that exactly one file was created since then.
+    pub(super) has_one_birth: bool,
     /// False if only the known files are read.
     pub(super) follows: bool,
     pub(super) on_replaced: Option<Replacement>,
@@ -59,6 +67,8 @@ pub(super) struct Outcome {
     pub(super) lacks_evidence: bool,
     /// The anchor, if it or its copy may be in a place that was not listed.
     pub(super) missing: Option<Entry>,
+    /// Whether a copy with the log's name continues the anchor, so that no other copy is of interest.
+    pub(super) is_continued: bool,
     /// The known file that a new one with the log's name directly follows, unless it is empty or has an archive.
     pub(super) superseded: Option<Entry>,
     /// A rotation is under way, so the scan must be repeated.
@@ -85,6 +95,9 @@ struct Survey<'a> {
     anchor: Option<usize>,
     /// The anchor, if neither it nor a copy shows that no newer file was deleted.
     lost_anchor: Option<Entry>,
+    is_same_log: bool,
+    /// Whether rotated files that are missing stay known, because a sync may bring them back.
+    keeps_missing: bool,
     /// Whether the position has left out some unread files.
     has_omitted: bool,
     /// How many of the outcome's entries come after those.
@@ -110,6 +123,9 @@ impl Scan<'_> {
         let mut free = listing.to_vec();
         let survey = self.survey(known, listing, &mut free, &mut outcome)?;
         let newest = outcome.newest_without_archive().cloned();
+        if self.is_same_log() && self.follows {
+            self.drop_twins(&mut free, &mut outcome)?;
+        }
         let new = self.admit(free, survey.is_unrotated(), &mut outcome)?;
         outcome.superseded = newest.filter(|_| new.first().is_some_and(|it| it.mark.state == State::Live));
         self.check_gap(&survey, &new, listing, &mut outcome)?;
@@ -147,6 +163,8 @@ impl Scan<'_> {
             fates,
             anchor,
             lost_anchor: None,
+            is_same_log: self.is_same_log(),
+            keeps_missing: self.is_same_log() && self.follows && !listing.is_empty(),
             has_omitted: self.omitted_at.is_some(),
             after_omitted: None,
         };
@@ -155,7 +173,7 @@ impl Scan<'_> {
             if Some(index) == self.omitted_at {
                 in_order = Some(outcome.entries.len());
             }
-            outcome.carry_over(&mut survey, index, entry, copy);
+            outcome.carry_over(&mut survey, index, entry, copy)?;
         }
         survey.after_omitted = in_order.map(|it| outcome.entries.len() - it);
         Ok(survey)
@@ -309,9 +327,16 @@ impl Scan<'_> {
         if let Some(first) = first_rotated(new, all) {
             return Ok(Some(may_be_preceded(first)));
         }
+        if self.has_one_birth {
+            return Ok(None);
+        }
         let vacated = clock::changed(&file.metadata()?).max(self.last_seen.unwrap_or_default());
         let is_late = |next: &&Entry| next.mark.id.created().unwrap_or_else(clock::now) - vacated > LIFETIME_MIN;
         Ok(new.last().filter(is_late).map(may_be_preceded))
+    }
+
+    fn is_same_log(&self) -> bool {
+        self.on_replaced == Some(Replacement::SameLog)
     }
 
     fn was_watched(&self) -> bool {
@@ -321,11 +346,21 @@ impl Scan<'_> {
 
 impl Outcome {
     /// Adds the known file with this index as it is now, or its copy.
-    fn carry_over(&mut self, survey: &mut Survey<'_>, index: usize, entry: Entry, copy: Option<Successor>) {
+    fn carry_over(
+        &mut self,
+        survey: &mut Survey<'_>,
+        index: usize,
+        mut entry: Entry,
+        copy: Option<Successor>,
+    ) -> io::Result<()> {
         let before = &survey.known[index];
         let is_anchor = Some(index) == survey.anchor;
+        if survey.fates[index] == Fate::Rotated && copy.is_some() {
+            // A backup is still listed, so it must stay known.
+            entry.file = Some(entry.open()?);
+        }
         match (survey.fates[index], copy) {
-            (fate @ (Fate::Live | Fate::Rotated), _) => {
+            (fate @ (Fate::Live | Fate::Rotated), None) => {
                 // An empty file has no samples that would show a truncation.
                 let was_empty = before.mark.len == 0 && before.mark.modified != entry.mark.modified;
                 if is_anchor && was_empty && fate == Fate::Live {
@@ -333,13 +368,25 @@ impl Outcome {
                 }
                 self.entries.push(entry);
             }
+            (_, Some(copy)) if survey.is_same_log && copy.is_live() => {
+                // If the original turns up under a rotated name, the new file is no copy after all.
+                if is_anchor {
+                    self.missing = Some(entry.clone());
+                    self.is_continued = entry.mark.len > 0;
+                }
+                survey.fates[index] = Fate::Live;
+                copy.replace(entry, self)?;
+            }
             (_, Some(copy)) => {
                 if is_anchor && !copy.is_evidence() {
                     self.missing = Some(entry.clone());
                     survey.lost_anchor = Some(entry.clone()).filter(|it| it.file.is_some());
                 }
                 survey.fates[index] = if copy.is_evidence() { Fate::Rotated } else { Fate::Gone };
-                copy.replace(entry, self);
+                copy.replace(entry, self)?;
+            }
+            (_, None) if survey.keeps_missing && !is_anchor && may_return(&entry) => {
+                self.entries.push(Entry { path: None, ..entry });
             }
             (_, None) => {
                 if is_anchor {
@@ -349,6 +396,7 @@ impl Outcome {
                 self.leave(entry, is_anchor);
             }
         }
+        Ok(())
     }
 
     /// The last of the entries, if it has text and is not merely kept open after a copy was made of it.
@@ -359,7 +407,9 @@ impl Outcome {
                 && mark.cursor.head == newest.mark.cursor.head
                 && mark.id.created() >= newest.mark.id.created()
         };
-        let has_archive = newest.mark.state == State::Gone && older.last().is_some_and(is_archive);
+        // A copy that is longer has left the cursor beyond the end.
+        let has_longer_copy = newest.mark.cursor.offset > newest.mark.len;
+        let has_archive = newest.mark.state == State::Gone && (has_longer_copy || older.iter().any(is_archive));
         (newest.mark.len > 0 && !has_archive).then_some(newest)
     }
 
@@ -398,6 +448,13 @@ fn locate(entry: &mut Entry, free: &mut Vec<Found>) -> io::Result<Fate> {
     }
     *entry = moved;
     Ok(if free.remove(index).is_live() { Fate::Live } else { Fate::Rotated })
+}
+
+/// Whether it is a rotated file that would be recognised, and loses no lines by being missing.
+fn may_return(entry: &Entry) -> bool {
+    matches!(entry.mark.state, State::Rotated | State::Archived)
+        && (entry.mark.cursor.head.len() > 0 || entry.is_compressed())
+        && (entry.mark.is_finished() || entry.file.is_some())
 }
 
 /// The oldest new file with lines that is not the one being written.
