@@ -253,6 +253,22 @@ fn a_sync_can_bring_rotated_files_in_any_order() {
 }
 
 #[test]
+fn a_longer_copy_may_come_long_after_its_original_has_gone() {
+    let histories: [&[&str]; 2] = [
+        &[": >t; mv t app.log", "gzip </dev/null >app.log.1.gz", "seq 4 | gzip >app.log.2.gz"],
+        &["rm app.log", "seq 4 >app.log.1", ": >app.log"],
+    ];
+    for steps in histories {
+        let (directory, mut follower) = after_three_lines(same_log);
+        for step in steps {
+            directory.shell(step);
+            follower.step().unwrap();
+        }
+        assert_eq!(follower.drain().unwrap(), ["4"], "{steps:?}");
+    }
+}
+
+#[test]
 fn a_writer_that_still_has_the_replaced_file_loses_no_lines() {
     type Configure = fn(FileSource) -> FileSource;
     let cases: [(Configure, &str, &str); 4] = [

@@ -116,7 +116,7 @@ impl Scan<'_> {
                     continue;
                 }
                 if let Some(successor) = self.copy_of(mark, &free[index])?
-                    && !self.is_read_further(mark, &free[index], entries)?
+                    && !self.is_outdated(mark, &free[index], entries)?
                 {
                     successors[orphan] = Some(successor);
                     free.remove(index);
@@ -151,16 +151,19 @@ impl Scan<'_> {
     /// A copy that has all that was seen of the original. With `SameLog`, its time does not matter.
     fn copy_of(&mut self, mark: &Mark, file: &Found) -> io::Result<Option<Successor>> {
         if self.is_same_log() && !mark.is_unmeasured() && (mark.cursor.head.len() > 0 || file.is_live()) {
-            same_text(mark, file, self.contents)
+            // A file that has gone here may have grown where it was copied from.
+            let state = if mark.state == State::Gone { State::Rotated } else { mark.state };
+            same_text(&Mark { state, ..*mark }, file, self.contents)
         } else {
             whole_copy(mark, file, self.contents)
         }
     }
 
-    /// With `SameLog`, whether more of this copy has been read as a different entry. The mark is then an outdated copy.
-    fn is_read_further(&mut self, mark: &Mark, file: &Found, entries: &[Entry]) -> io::Result<bool> {
-        for other in entries.iter().filter(|it| it.mark.cursor.offset > mark.cursor.offset) {
-            if self.is_same_log() && other.mark.state != State::Gone && self.copy_of(&other.mark, file)?.is_some() {
+    /// With `SameLog`, whether the mark is that of an outdated copy, so that the file belongs to a different entry.
+    fn is_outdated(&mut self, mark: &Mark, file: &Found, entries: &[Entry]) -> io::Result<bool> {
+        for other in entries.iter().map(|it| &it.mark).filter(|it| it.len > 0) {
+            let rank = |mark: &Mark| (mark.state != State::Gone, mark.cursor.offset);
+            if self.is_same_log() && rank(other) > rank(mark) && self.copy_of(other, file)?.is_some() {
                 return Ok(true);
             }
         }

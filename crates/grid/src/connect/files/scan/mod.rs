@@ -127,7 +127,9 @@ impl Scan<'_> {
             self.drop_twins(&mut free, &mut outcome)?;
         }
         let new = self.admit(free, survey.is_unrotated(), &mut outcome)?;
-        outcome.superseded = newest.filter(|_| new.first().is_some_and(|it| it.mark.state == State::Live));
+        // The copy that a sync owes can come after other rotated files.
+        let next = if self.is_same_log() { new.last() } else { new.first() };
+        outcome.superseded = newest.filter(|_| next.is_some_and(|it| it.mark.state == State::Live));
         self.check_gap(&survey, &new, listing, &mut outcome)?;
 
         let unordered = survey.after_omitted.map(|it| outcome.entries.len() - it);
