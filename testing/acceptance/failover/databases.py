@@ -80,6 +80,11 @@ def worded(statement: str) -> str:
     return statement
 
 
+def install_mysql(flavor: str) -> None:
+    """Needs the network, so a scenario can't call it."""
+    subprocess.run([ACCEPTANCE / "lib/conda", CONDA.with_name(flavor), CONDA_PACKAGES[flavor]], check=True)
+
+
 def make_template(work: pathlib.Path) -> pathlib.Path:
     """Installs the program, and returns a data directory to copy."""
     data = work / "template/data"
@@ -88,7 +93,7 @@ def make_template(work: pathlib.Path) -> pathlib.Path:
         subprocess.run([ACCEPTANCE / "lib/install", "mariadb-server"], check=True)
         command = ["mariadb-install-db", "--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"]
     else:
-        subprocess.run([ACCEPTANCE / "lib/conda", CONDA, CONDA_PACKAGES[FLAVOR]], check=True)
+        install_mysql(FLAVOR)
         command = [CONDA / "bin/mysqld", "--no-defaults", "--initialize-insecure", f"--basedir={CONDA}"]
     command += ["--user=root", f"--datadir={data}", SMALL_LOG]
     subprocess.run(command, check=True, capture_output=True, timeout=DISK_SECONDS_MAX)

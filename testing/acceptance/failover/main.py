@@ -30,7 +30,7 @@ import reports  # noqa: F401
 import restarts  # noqa: F401
 import routes  # noqa: F401
 import scenarios  # noqa: F401
-from databases import IS_MARIADB, make_template, topology
+from databases import IS_MARIADB, install_mysql, make_template, topology
 from lib import network
 from server import ACCEPTANCE, DIE_WITH_PARENT, ServerError, exit_on_sigterm
 from stage import SCENARIOS, Stage
@@ -109,6 +109,8 @@ def main() -> int:
         return 0
     subprocess.run([ACCEPTANCE / "lib/install", "haproxy", "bind9-dnsutils", "iproute2", "mariadb-backup", "rsync"], check=True)
     names, work = arguments.only or list(SCENARIOS), pathlib.Path(tempfile.mkdtemp(prefix="failover-"))
+    if "last-step-of-upgrade" in names:
+        install_mysql("mysql-9")
     os.environ["KEEP_LOGS"] = "1" * arguments.keep
     try:
         failed = play_all(names, work)

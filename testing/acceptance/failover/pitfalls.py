@@ -8,9 +8,9 @@ import time
 import manual
 import pymysql
 from commands import Operator
-from databases import CONDA, CONDA_PACKAGES, FLAVOR, IS_MARIADB, IS_MYSQL_8, Database, wait, worded
+from databases import CONDA, FLAVOR, IS_MARIADB, IS_MYSQL_8, Database, wait, worded
 from scenarios import at
-from server import ACCEPTANCE, QUORATE_BIN
+from server import QUORATE_BIN
 from stage import ALIAS, Stage, call, scenario
 
 AN_HOUR_MS = 3_600_000
@@ -201,7 +201,9 @@ def replica_locked_out(stage: Stage, old: Database, replica: Database, other: Da
     other.kill()
     stage.writers.stop(old)
     wait(lambda: replica.ids() == old.ids(), "the replica catches up")
-    replica.run("STOP SLAVE", "CHANGE MASTER TO MASTER_PASSWORD = 'wrong', MASTER_CONNECT_RETRY = 1", "START SLAVE")
+    # By default, MySQL gives up after ten tries. A replica that has stopped trying can't confirm the primary's death.
+    tries = "" if IS_MARIADB else ", MASTER_RETRY_COUNT = 86400"
+    replica.run("STOP SLAVE", f"CHANGE MASTER TO MASTER_PASSWORD = 'wrong', MASTER_CONNECT_RETRY = 1{tries}", "START SLAVE")
     stage.writers.write(old, 1000)
     stage.api("POST", f"refresh/{at(old)}")
     stage.strike(old, old.kill)
@@ -417,12 +419,10 @@ def favourite_is_behind(stage: Stage, old: Database, other: Database, favourite:
 @scenario(applies=FLAVOR == "mysql")
 def last_step_of_upgrade(stage: Stage, old: Database, new: Database, other: Database) -> None:
     """From 8.4 to 9.6. The old primary rejoins when it is upgraded too."""
-    home = CONDA.with_name("mysql-9")
-    subprocess.run([ACCEPTANCE / "lib/conda", home, CONDA_PACKAGES[home.name]], check=True)
 
     def upgrade(database: Database) -> None:
-        database.home = home
-        database.restart(f"--basedir={home}", "--read-only")
+        database.home = CONDA.with_name("mysql-9")
+        database.restart(f"--basedir={database.home}", "--read-only")
 
     for replica in new, other:
         upgrade(replica)
