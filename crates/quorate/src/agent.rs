@@ -62,7 +62,7 @@ use quorate_config::Configuration;
 
 /// How many requests to reload may wait; any more are answered with an error.
 const RELOADS_WAITING: usize = 4;
-/// The same for requests to leave. The first one is enough.
+/// How many requests to leave may wait. The first one is enough.
 const LEAVES_WAITING: usize = 1;
 
 /// How long the process waits for other threads on exit.

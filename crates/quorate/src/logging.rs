@@ -195,7 +195,7 @@ fn lost_message(count: u64) -> String {
     format!("{count} lines of the log were lost here: they could not be written in time")
 }
 
-/// The same as a line.
+/// Formats the message about lost lines as a log line.
 fn lost_lines(count: u64, is_json: bool) -> String {
     let fields = Fields { message: lost_message(count), others: Vec::new() };
     Entry { time: now(), level: WARNS_OF_LOSS, target: OWN, fields }.line(is_json)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use libfuzzer_sys::fuzz_target;
 use quorate_protocol::message::decode_reply;
-use quorate_protocol::{FederationReply, Update};
+use quorate_protocol::{FederationReply, Reply, Update};
 use quorate_state::{Changes, Command, FederationOperation, Feed, Operation, State};
 
 fn apply(state: &mut State, operation: FederationOperation) {
@@ -16,8 +16,8 @@ fn apply(state: &mut State, operation: FederationOperation) {
 }
 
 fuzz_target!(|bytes: &[u8]| {
-    let Ok(Ok(reply)) = decode_reply(bytes) else { return };
-    let Some(FederationReply::Pull(delta)) = reply.into_federation() else { return };
+    let Ok(Ok(Reply::Federation(reply))) = decode_reply(bytes) else { return };
+    let FederationReply::Pull(delta) = *reply else { return };
     for feed in [Feed::Acls, Feed::Config, Feed::Keys("config/".into())] {
         let mut state = State::new();
         let (datacenter, incarnation) = Default::default();

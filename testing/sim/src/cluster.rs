@@ -147,7 +147,7 @@ impl Cluster {
         }
     }
 
-    /// The same for the node only. Its machine still answers, and refuses connections.
+    /// Crashes a node as a power loss would, but leaves its machine up, so connections are refused.
     pub async fn kill(&mut self, position: usize) {
         self.lose_power(position).await;
         self.network.switch_on(self.machines[position].address, Arc::new(AtomicBool::new(true)));

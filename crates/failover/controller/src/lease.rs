@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_node::Handle;
-use quorate_protocol::{Answer, Ask, Body, Caller, Consistency, Proposal, Query, Reply, Request};
+use quorate_protocol::{Caller, Consistency, LEASE_PREFIX, Proposal, Query, calls};
 use quorate_state::{
     KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
 };
@@ -126,9 +126,10 @@ impl Lease {
         let caller = node.agent_caller();
         let session = match read(node, &caller, &self.database).await? {
             Some(Entry { holder: Some(session), ttl, flags: stored }) => {
-                let Reply::Session(Some(_)) = serve(node, &caller, Body::RenewSession(session)).await? else {
+                let renewal = calls::renew_session(session).by(caller.clone());
+                if node.call(renewal).await.map_err(Error::cluster)?.is_none() {
                     return Err(Error::cluster("its session has ended"));
-                };
+                }
                 if ttl == self.ttl && stored == flags {
                     return Ok(());
                 }
@@ -239,16 +240,14 @@ pub(crate) async fn problem(node: &Handle, database: &InstanceKey) -> Result<Opt
 }
 
 fn key_name(database: &InstanceKey) -> String {
-    format!("{}{database}", quorate_node::LEASE_PREFIX)
+    format!("{LEASE_PREFIX}{database}")
 }
 
 async fn read(node: &Handle, caller: &Caller, database: &InstanceKey) -> Result<Option<Entry>, Error> {
     let query = Query::Key(key_name(database).as_str().into());
-    let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
-    let Reply::Answered(answered) = serve(node, caller, Body::Ask(ask)).await? else {
-        return Err(Error::cluster("its key could not be read"));
-    };
-    let Answer::Key(Some(entry)) = &answered.answer.answer else { return Ok(None) };
+    let call = calls::read(query, Consistency::Default).by(caller.clone());
+    let answered = node.call(call).await.map_err(Error::cluster)?;
+    let Some(entry) = answered.content().key().map_err(Error::cluster)? else { return Ok(None) };
     let ttl = std::str::from_utf8(&entry.value).ok().and_then(|text| text.parse().ok()).map(Duration::from_millis);
     Ok(Some(Entry {
         holder: entry.session,
@@ -258,14 +257,7 @@ async fn read(node: &Handle, caller: &Caller, database: &InstanceKey) -> Result<
 }
 
 async fn propose(node: &Handle, caller: &Caller, operation: Operation, term: Option<u64>) -> Result<Response, Error> {
-    match serve(node, caller, Body::Propose(Proposal { operation, term })).await? {
-        Reply::Written(response) => Ok(response),
-        _ => Err(Error::cluster("a write got the answer to something else")),
-    }
-}
-
-async fn serve(node: &Handle, caller: &Caller, body: Body) -> Result<Reply, Error> {
-    node.serve(Request::by(caller.clone(), body)).await.reply().await.map_err(Error::cluster)
+    node.call(calls::propose(Proposal { operation, term }).by(caller.clone())).await.map_err(Error::cluster)
 }
 
 #[cfg(test)]

@@ -14,7 +14,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The same for equal plans, on all servers of one release. It is no secret, and grants nothing.
+    /// Identifies the plan: equal plans have equal ids on all servers of one release. The id is no secret, and grants
+    /// nothing.
     pub fn id(&self) -> String {
         format!("{:016x}", BuildHasherDefault::<DefaultHasher>::default().hash_one(self))
     }

@@ -42,7 +42,7 @@ impl Answer {
         Self::error_with(message, ())
     }
 
-    /// The same with details.
+    /// The envelope of a failure, with details.
     pub(crate) fn error_with(message: impl Display, details: impl Serialize) -> Self {
         let envelope = Envelope { code: "ERROR", message: message.to_string(), details };
         Self::bare(envelope).with_status(StatusCode::INTERNAL_SERVER_ERROR)

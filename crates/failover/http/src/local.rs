@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use hyper::{HeaderMap, StatusCode};
 use quorate_failover::Failover;
 use quorate_node::Handle;
-use quorate_protocol::{Body, Caller, Govern, PoolRequest, Refusal, Reply, Request, Role, Server, Status};
+use quorate_protocol::{Body, Caller, Govern, PoolRequest, Refusal, Reply, Request, Role, Server, Status, calls};
 use quorate_topology::{InstanceKey, Listing, Refused};
 use serde_json::{Value, json};
 
@@ -39,8 +39,9 @@ impl<'a> Here<'a> {
         let node = failover.node();
         let leads = node.leads();
         // A check must never wait.
-        let healthy_members = match leads.then(|| ask(node, Body::Servers).now_or_never()).flatten() {
-            Some(Ok(Reply::Servers(all))) => all.into_iter().filter(|it| it.healthy).map(|it| it.address).collect(),
+        let servers = leads.then(|| node.call(calls::servers().by(Caller::itself())).now_or_never()).flatten();
+        let healthy_members = match servers {
+            Some(Ok(all)) => all.into_iter().filter(|it| it.healthy).map(|it| it.address).collect(),
             _ => Vec::new(),
         };
         Self { failover, status: node.status(), leads, is_healthy: node.readiness().is_ok(), healthy_members, headers }

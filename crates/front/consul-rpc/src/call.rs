@@ -50,7 +50,7 @@ impl Call {
         Self { client, ..self }
     }
 
-    /// The same for a different caller.
+    /// A copy of this call that acts for a different caller.
     pub(crate) fn by(&self, caller: Caller) -> Self {
         Self { caller, ..self.clone() }
     }
@@ -123,7 +123,7 @@ impl Call {
         self.exchange_once(request).await
     }
 
-    /// The same with arguments that are complete and encoded.
+    /// Calls a method that changes something, with arguments that are already complete and encoded.
     pub(crate) async fn write_encoded(&self, method: &'static str, arguments: &[u8]) -> Result<Returned, Error> {
         let request = message::request(method, &Encoded(arguments));
         self.exchange_once(request).await

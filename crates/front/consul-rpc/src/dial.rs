@@ -17,7 +17,7 @@ use crate::message::{self, Returned};
 
 /// How long a server may take to accept a connection. One lost packet fits in, and there is time left for other servers.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The same for the TLS handshake. When a server dies, the others have many to do.
+/// How long the TLS handshake may take. When a server dies, the others have many handshakes to do.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a request for a certificate may take. Consul itself waits 7 s for a leader.
 const INSECURE_TIMEOUT: Duration = Duration::from_secs(15);

@@ -6,7 +6,7 @@
 use std::fmt::Display;
 
 use quorate_base::msgpack::Malformed;
-use quorate_protocol::{ForeignError, ReadError, Refusal};
+use quorate_protocol::{Denial, ForeignError, ReadError, Refusal};
 
 /// What each server that forwarded a call puts before its error.
 const FORWARDED: &str = "rpc error making call: ";
@@ -105,8 +105,8 @@ impl Error {
         }
     }
 
-    /// The same error for a call that servers may forward to the primary datacenter. They don't say whether it was that
-    /// or their own leader that they could not reach, and an absent primary must not count as a local outage.
+    /// Blames a failure to forward on the primary datacenter, for calls that servers may send there. They don't say
+    /// whether the primary or their own leader was unreachable, and an absent primary must not count as a local outage.
     pub(crate) fn via_primary(self) -> Self {
         match self {
             Self::Server(text) if text.starts_with(NOT_FORWARDED) => Refusal::Remote(text).into(),
@@ -149,17 +149,17 @@ fn is_interruption(text: &str) -> bool {
 
 /// The refusal for an error that is final.
 fn refusal(text: String) -> Refusal {
-    let same_as_ours = [Refusal::unknown_token(), Refusal::AclsDisabled, Refusal::NoPath, Refusal::connect_disabled()];
+    let same_as_ours = [Refusal::unknown_token(), Refusal::AclsDisabled, Refusal::NoPath, Refusal::ConnectDisabled];
     if let Some(refusal) = same_as_ours.into_iter().find(|refusal| text.ends_with(&refusal.to_string())) {
         refusal
     } else if text.contains("Permission denied") || text.contains("ACL not found") {
-        Refusal::Denied(text)
+        Refusal::Denied(Denial::from_text(text))
     } else if text.starts_with("Remote DC has no server currently reachable") {
         Refusal::Remote(text)
     } else if text.starts_with("rpc: can't find ") {
         Refusal::Other(format!("the release of Consul's servers does not support this request: {text}"))
     } else {
-        Refusal::Other(text)
+        Refusal::from_text(text)
     }
 }
 
@@ -184,9 +184,9 @@ mod tests {
             ("raft apply failed: leadership lost while committing log", "Lost"),
             ("rpc error making call: EOF", "Lost"),
             ("failed to decompress snapshot: unexpected EOF", "Refused(Other"),
-            ("Unknown check 'No cluster leader'", "Refused(Other"),
+            ("Unknown check 'No cluster leader'", "Refused(NothingToRemove"),
             ("Permission denied: token lacks permission 'key:write' on \"No cluster leader\"", "Refused(Denied"),
-            ("token does not exist: ACL not found", "Refused(Denied(\"ACL not found\""),
+            ("token does not exist: ACL not found", "Refused(Denied(UnknownToken"),
             ("ACL support disabled", "Refused(AclsDisabled"),
             ("No path to datacenter", "Refused(NoPath"),
         ] {

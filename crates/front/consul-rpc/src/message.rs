@@ -74,7 +74,7 @@ impl Returned {
         Ok(Self { answer, header_bytes, _charge: None })
     }
 
-    /// The same, charged for as long as it is held, if it is long.
+    /// Adds a long answer to `charge`, which is released when the answer is dropped.
     pub(crate) fn charged(self, mut charge: Charge) -> Result<Self, Error> {
         if self.len() >= COUNTED_BYTES_MIN {
             charge.add(self.len()).map_err(Refusal::from)?;

@@ -59,7 +59,7 @@ impl<'s> Finder<'s, '_> {
         answer
     }
 
-    /// The same for a name in a different datacenter, or in all of them.
+    /// Answers a query for a name in a different datacenter, or in all of them.
     fn in_remote(&mut self, datacenter: &str, rest: &str, kind: Rtype) -> Answer<'s> {
         let there = self.enter(datacenter, rest);
         let silent = self.silent.iter().filter(|_| datacenter == ALL);

@@ -19,7 +19,7 @@ pub(crate) struct Instance<'s> {
     pub(crate) datacenter: Option<&'s String>,
 }
 
-/// The same, with ownership.
+/// A healthy instance that owns its node and service.
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
     pub(crate) node: Arc<Node>,
@@ -86,7 +86,7 @@ pub(crate) fn in_service<'s>(
     instances.map(|(node, service, status)| Instance { node, service, status, datacenter: None }).collect()
 }
 
-/// The same, with ownership.
+/// The healthy instances of a service, as owned values. [`in_service`] says which ones count as healthy.
 pub(crate) fn found_in_service(
     state: &State,
     reach: Reach,

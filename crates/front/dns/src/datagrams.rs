@@ -84,7 +84,7 @@ impl Datagrams {
         }
     }
 
-    /// The same without waiting for buffer space, for a thread that also serves others.
+    /// Sends an answer without waiting for buffer space, for a thread that also serves other clients.
     pub(crate) fn send_now(&self, bytes: &[u8], peer: &Peer) -> io::Result<usize> {
         self.send_message(bytes, peer, MsgFlags::MSG_DONTWAIT)
     }

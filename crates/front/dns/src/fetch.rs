@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_node::{Gathered, Handle};
 use quorate_protocol::{
-    Answer, Ask, Body, Caller, Consistency, Execute, Execution, HealthQuery, Query, Refusal, Reply, Request, Tags,
+    Answer, Ask, Body, Caller, Consistency, Execute, Execution, HealthQuery, Query, Refusal, Request, Tags, calls,
 };
 use quorate_state::fold;
 
@@ -19,9 +19,7 @@ pub(crate) async fn fetch(node: &Handle, caller: Caller, name: &RemoteName, sett
     match tokio::time::timeout(TIMEOUT, ask(node, caller, name, settings)).await {
         Ok(Ok(fetched)) => fetched,
         Ok(Err(Refusal::NoPath)) => Fetched::default(),
-        Ok(Err(refusal)) if refusal.needs_newer_format() && matches!(name.subject, RemoteSubject::Mesh(_)) => {
-            Fetched::default()
-        }
+        Ok(Err(Refusal::NeedsNewerFormat(_))) if matches!(name.subject, RemoteSubject::Mesh(_)) => Fetched::default(),
         failure => {
             tracing::debug!(?name, ?failure, "a different datacenter did not answer");
             Fetched { missing: vec![name.datacenter.clone()], ..Fetched::default() }
@@ -34,24 +32,21 @@ async fn ask(node: &Handle, caller: Caller, name: &RemoteName, settings: &Settin
         if settings.allow_stale { Consistency::Stale(Some(settings.max_stale)) } else { Consistency::Default };
     let gathered = match body(&name.subject, consistency) {
         Body::Datacenters => {
-            let reply = node.serve(Request::local(Body::Datacenters)).await.reply().await?;
-            let exists =
-                *name.datacenter == *ALL || matches!(reply, Reply::Datacenters(all) if all.contains(&name.datacenter));
+            let all = node.call(calls::datacenters()).await?;
+            let exists = *name.datacenter == *ALL || all.contains(&name.datacenter);
             return Ok(Fetched { exists, ..Fetched::default() });
         }
         Body::Ask(ask) if *name.datacenter == *ALL => node.ask_everywhere(caller, None, ask).await?,
-        body => match node.serve(Request::by(caller, body).to(&name.datacenter)).await.reply().await? {
-            Reply::Answered(answered) => {
-                Gathered { answers: vec![(name.datacenter.clone(), answered)], missing: Vec::new() }
-            }
-            _ => return Err(Refusal::wrong_reply()),
-        },
+        body => {
+            let reply = node.serve(Request::by(caller, body).to(&name.datacenter)).await.reply().await?;
+            Gathered { answers: vec![(name.datacenter.clone(), reply.into_answered()?)], missing: Vec::new() }
+        }
     };
     let mut fetched =
         Fetched { missing: gathered.missing.into_iter().map(|(name, _)| name).collect(), ..Fetched::default() };
     let translates = |datacenter: &str| settings.translates_addresses && node.is_remote(datacenter);
     for (datacenter, answered) in gathered.answers {
-        let mut found = match (&answered.answer.answer, &name.subject) {
+        let mut found = match (answered.content(), &name.subject) {
             // Servers also match nodes by the beginning of their id.
             (Answer::NodeServices(Some(it)), RemoteSubject::Node(name))
                 if fetched.node.is_none() && fold(&it.node.name) == fold(name) =>

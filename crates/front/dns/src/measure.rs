@@ -14,7 +14,7 @@ use crate::respond::Asked;
 pub(crate) struct Metrics {
     /// The times of questions about names, in milliseconds.
     domain_query: Sample,
-    /// The same for reverse lookups.
+    /// The times of reverse lookups, in milliseconds.
     ptr_query: Sample,
     /// Questions that were answered from a state older than five seconds.
     pub(crate) stale_queries: Counter,

@@ -260,7 +260,7 @@ pub(crate) enum Target<'a> {
     Address(IpAddr),
     /// A node's name in this datacenter. Thin references keep all records small.
     NodeIn(&'a String, &'a String),
-    /// The same for an address.
+    /// `HEXIP.addr.DC` for the given datacenter.
     AddressIn(IpAddr, &'a String),
     /// A label of the zone.
     InZone(&'static str),

@@ -35,7 +35,7 @@ pub(crate) enum Owner<'a> {
     Zone,
     /// The target of the answer with this index.
     Target(usize),
-    /// The same, where a different answer with the same target already has this record.
+    /// The target of the answer with this index, when a different answer with that target already has this record.
     TargetAgain(usize),
     /// The target of the record with this index in the authority section.
     NameServer(usize),

@@ -52,7 +52,7 @@ pub(crate) fn translate_node(node: &mut Arc<Node>) {
     use_wan(&mut own.address, &mut own.tagged_addresses, |address| address);
 }
 
-/// The same for instances.
+/// Puts the WAN addresses of instances where answers look for addresses.
 pub(crate) fn translate_instances(found: &mut Execution) {
     for instance in &mut found.instances {
         let (is_node_moved, port) = (

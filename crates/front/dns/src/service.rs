@@ -14,7 +14,7 @@ use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_base::panics::{OrAbort as _, Panicked, contain, contain_call};
 use quorate_node::{AgentToken, Handle, View};
-use quorate_protocol::{Answer, Body, Caller, Consistency, Execute, Refusal, Reply, Request};
+use quorate_protocol::{Caller, Consistency, Execute, Refusal, calls};
 
 use crate::fetch::fetch;
 use crate::foreign::Foreign;
@@ -296,19 +296,14 @@ impl Service {
         client: IpAddr,
         consistency: Consistency,
     ) -> Result<Executed, Refusal> {
-        let request = Request::by(self.0.caller(), Body::Execute(Box::new(for_client(execute, client)), consistency));
-        if let Reply::Answered(answered) = self.0.node.serve(request).await.reply().await?
-            && let Answer::Execution(found) = &answered.answer.answer
+        let call = calls::execute(Box::new(for_client(execute, client)), consistency).by(self.0.caller());
+        let answered = self.0.node.call(call).await?;
+        let mut found = answered.content().execution()?.clone();
+        if let Some(remote) = found.as_mut().filter(|it| it.datacenter.is_some() && zone.settings.translates_addresses)
         {
-            let mut found = found.clone();
-            if let Some(remote) =
-                found.as_mut().filter(|it| it.datacenter.is_some() && zone.settings.translates_addresses)
-            {
-                translate_instances(Arc::make_mut(remote));
-            }
-            return Ok(Executed { name: execute.name.clone(), found });
+            translate_instances(Arc::make_mut(remote));
         }
-        Err(Refusal::Other("the node gave the wrong kind of reply".to_owned()))
+        Ok(Executed { name: execute.name.clone(), found })
     }
 
     fn recursors<'a>(&'a self, zone: &'a Zone) -> Recursors<'a> {
@@ -351,7 +346,7 @@ impl Service {
     }
 }
 
-/// The same request, with the sender's address unless the packet named a subnet.
+/// Copies the request and fills in the sender's address, unless the packet named a subnet.
 fn for_client(execute: &Execute, client: IpAddr) -> Execute {
     Execute { address: execute.address.or(Some(client)), ..execute.clone() }
 }

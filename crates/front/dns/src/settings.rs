@@ -17,8 +17,8 @@ pub struct Settings {
     pub translates_addresses: bool,
     /// How long answers about nodes may be cached, in seconds. With Consul's default of 0, resolvers ask every time.
     pub node_ttl_seconds: u32,
-    /// The same for services, by name. A key may end in `*` to match a prefix. Exact names win over prefixes, and
-    /// longer prefixes over shorter ones. The default is 0.
+    /// How long answers about services may be cached, in seconds, by name. A key may end in `*` to match a prefix.
+    /// Exact names win over prefixes, and longer prefixes over shorter ones. The default is 0.
     pub service_ttl_seconds: BTreeMap<String, u32>,
     /// Whether instances with warnings are left out as well. Critical ones always are.
     pub only_passing: bool,

@@ -13,11 +13,12 @@ use crate::remote::{Fetched, RemoteName};
 pub trait Source {
     /// A state that has everything about a service. `None` if that is not known yet.
     fn service(&self, name: &str) -> Option<&State>;
-    /// The same with a number that changes whenever that state may differ although its indices don't.
+    /// A state that has everything about a service, and its edition: a number that changes whenever the state may
+    /// differ although its indices don't.
     fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
         Some((self.service(name)?, 0))
     }
-    /// The same for the proxies and the native instances of a service.
+    /// A state that has the proxies and the native instances of a service, and its edition.
     fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)>;
     /// One of those two.
     fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// How many questions about the zone may be pending. Each may hold several sockets.
 const ZONE_MAX: usize = 512;
-/// The same per client.
+/// How many queries about the zone may be pending for one client.
 const ZONE_PER_CLIENT_MAX: usize = ZONE_MAX / 4 * 3;
 
 /// How many questions may wait for other datacenters. That is several times a link's budget, so one slow datacenter

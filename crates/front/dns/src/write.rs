@@ -245,7 +245,7 @@ struct Writer<'w> {
     out: &'w mut Vec<u8>,
     /// The positions of the names in the data of the answers, by index.
     targets: Vec<Option<usize>>,
-    /// The same for the authority section.
+    /// The positions of the names in the data of the authority section, by index.
     name_servers: Vec<Option<usize>>,
 }
 

@@ -147,15 +147,14 @@ struct Asker {
 
 impl Asker {
     async fn reply(&self, reply: Result<NodeReply, protocol::Refusal>) -> Reply {
-        let answered = match reply {
-            Ok(NodeReply::Answered(answered)) => answered,
-            Ok(other) => return self.refusal(unexpected(&other)),
+        let answered = match reply.and_then(NodeReply::into_answered) {
+            Ok(answered) => answered,
             Err(protocol::Refusal::NoPath) if self.form == Form::Summary(SummaryForm::FederationState) => {
                 return reply::empty(hyper::StatusCode::NOT_FOUND);
             }
             Err(refusal) => return self.refusal(refusal.into()),
         };
-        if self.form.lacks_query(&answered.answer.answer) {
+        if self.form.lacks_query(answered.content()) {
             let mut reply = self.refusal(Refused::not_found("Query not found"));
             // The index must not go back when a query is deleted.
             reply.headers_mut().insert(reply::INDEX, HeaderValue::from(answered.answer.index));
@@ -165,7 +164,7 @@ impl Asker {
             Ok(rendered) => self.send(&answered, &rendered).await,
             Err(refused) => self.refusal(refused),
         };
-        if !answered.is_shared && answered.answer.answer.entries() > FREED_HERE_MAX {
+        if !answered.is_shared && answered.content().entries() > FREED_HERE_MAX {
             self.server.node.host().tasks.spawn_blocking(Box::new(move || drop(answered)));
         }
         reply
@@ -263,10 +262,4 @@ impl Asker {
     fn refusal(&self, refused: Refused) -> Reply {
         refused.into_query_reply(self.form.extra_headers().shows_on_error)
     }
-}
-
-/// The node gave a reply that does not belong to the request.
-pub(crate) fn unexpected(reply: &NodeReply) -> Refused {
-    tracing::error!(?reply, "internal error: the node gave the wrong kind of reply");
-    Refused::internal("internal error: the node gave the wrong kind of reply")
 }

@@ -107,7 +107,7 @@ async fn discard(mut body: RequestBody, settings: &Settings) -> bool {
 /// Otherwise a byte now and then would hold memory for as long as the client likes.
 const BYTES_PER_SECOND_MIN: u64 = 16 << 10;
 
-/// The same for an archive: one of 100 MB takes half an hour at most.
+/// The minimum transfer rate for an archive. At this rate, 100 MB take less than half an hour.
 const ARCHIVE_BYTES_PER_SECOND_MIN: u64 = 64 << 10;
 
 /// How fast a body arrives, or is read by the client.
@@ -139,7 +139,7 @@ impl Pace {
         Self { bytes_per_second_min: ARCHIVE_BYTES_PER_SECOND_MIN, ..Self::new(stall_timeout) }
     }
 
-    /// The same pace, with a limit on the whole transfer.
+    /// Sets a timeout for the whole transfer.
     pub(crate) fn within(self, timeout: Option<Duration>) -> Self {
         Self { timeout, ..self }
     }

@@ -11,9 +11,7 @@ use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
 use quorate_node::{AgentToken, Migrator};
 use quorate_protocol as protocol;
-use quorate_protocol::{
-    Access, Caller, Consistency, FederationReply, FederationRequest, Permissions, Resource, Served,
-};
+use quorate_protocol::{Access, Caller, Consistency, Permissions, Refusal, Resource, Served, calls};
 
 use crate::audit::Operations;
 use crate::body::RequestBody;
@@ -143,17 +141,28 @@ impl Call {
     }
 
     /// Asks this node on its own behalf, for parts of an answer that the caller may read as a whole.
-    pub(crate) async fn ask_itself(&self, body: protocol::Body) -> Result<protocol::Reply, Refused> {
-        let request = protocol::Request { client: self.peer, ..protocol::Request::by(Caller::itself(), body) };
-        Ok(self.server.node.serve(request).await.reply().await?)
+    pub(crate) async fn ask_itself<R>(&self, request: protocol::Call<R>) -> Result<R, Refused> {
+        Ok(self.server.node.call(request.by(Caller::itself()).charged_to(self.peer)).await?)
     }
 
-    /// Asks the node on behalf of the client, in the datacenter that the query names.
+    /// Asks on behalf of the client, in the datacenter that the query names, and waits for the reply.
+    pub(crate) async fn ask<R>(&self, request: protocol::Call<R>) -> Result<R, Refused> {
+        let (request, reader) = request.split();
+        Ok(reader.read(self.serve(request.body).await.reply().await?)?)
+    }
+
+    /// Asks a datacenter on behalf of the client, and waits for the reply. An empty name means this datacenter.
+    pub(crate) async fn ask_in<R>(&self, datacenter: &str, request: protocol::Call<R>) -> Result<R, Refusal> {
+        let (request, reader) = request.split();
+        reader.read(self.serve_in(datacenter, request.body).await.reply().await?)
+    }
+
+    /// Hands the client's request to the node, for the datacenter that the query names. The reply may come later.
     pub(crate) async fn serve(&self, body: protocol::Body) -> Served {
         self.serve_in(&self.parameters.first("dc"), body).await
     }
 
-    /// The same in a datacenter that the body names; empty for this one.
+    /// Hands the client's request to the node, for the given datacenter. An empty name means this one.
     pub(crate) async fn serve_in(&self, datacenter: &str, body: protocol::Body) -> Served {
         if let Some(operations) = self.head.extensions.get::<Operations>() {
             operations.note(&self.server.node, datacenter, &body);
@@ -179,8 +188,8 @@ impl Call {
         }
         match node.serve(request).await {
             // Other nodes should treat it as stopped, but people should not read that it is.
-            Served::Now(Err(protocol::Refusal::NotRead(protocol::ReadError::Stopped(reason)))) => {
-                Served::Now(Err(protocol::Refusal::Other(reason)))
+            Served::Now(Err(Refusal::NotRead(protocol::ReadError::Stopped(reason)))) => {
+                Served::Now(Err(Refusal::Other(reason)))
             }
             served => served,
         }
@@ -198,41 +207,34 @@ impl Call {
     }
 
     /// Asks a datacenter about the federation. Servers of older releases answer like those without a WAN pool.
-    pub(crate) async fn ask_federation(
-        &self,
-        datacenter: &str,
-        request: FederationRequest,
-    ) -> Result<Option<FederationReply>, protocol::Refusal> {
-        match self.serve_in(datacenter, request.into()).await.reply().await {
-            Err(protocol::Refusal::Other(_)) if self.server.node.has_older_servers() => Err(protocol::Refusal::NoPath),
-            reply => reply.map(protocol::Reply::into_federation),
+    pub(crate) async fn ask_federation<R>(&self, datacenter: &str, request: protocol::Call<R>) -> Result<R, Refusal> {
+        let (request, reader) = request.split();
+        match self.serve_in(datacenter, request.body).await.reply().await {
+            // Older servers send all of these as plain text.
+            Err(
+                Refusal::ConnectDisabled
+                | Refusal::NeedsNewerFormat(_)
+                | Refusal::NothingToRemove(_)
+                | Refusal::Unsendable(_)
+                | Refusal::RateLimited(_)
+                | Refusal::Other(_),
+            ) if self.server.node.has_older_servers() => Err(Refusal::NoPath),
+            reply => reader.read(reply?),
         }
     }
 
     /// This datacenter, then the others by distance.
     pub(crate) async fn datacenters(&self) -> Result<Vec<Box<str>>, Refused> {
-        match self.serve_in("", protocol::Body::Datacenters).await.reply().await? {
-            protocol::Reply::Datacenters(names) => Ok(names),
-            other => Err(protocol::unexpected_reply(&other).into()),
-        }
-    }
-
-    /// Asks something that never waits.
-    pub(crate) async fn serve_now(&self, body: protocol::Body) -> Result<protocol::Reply, Refused> {
-        Ok(self.serve(body).await.reply().await?)
+        Ok(self.ask_in("", calls::datacenters()).await?)
     }
 
     /// Answers a query without waiting, as fresh as the request asks for.
     pub(crate) async fn read(&self, query: protocol::Query) -> Result<protocol::Answered, Refused> {
-        let ask = protocol::Ask { query, consistency: self.options()?.consistency, wait: None, near: None };
-        match self.serve_now(protocol::Body::Ask(ask)).await? {
-            protocol::Reply::Answered(answered) => Ok(answered),
-            other => Err(protocol::unexpected_reply(&other).into()),
-        }
+        self.ask(calls::read(query, self.options()?.consistency)).await
     }
 
     /// The permissions that the servers of the requested datacenter give a caller.
-    pub(crate) async fn permissions_at_servers(&self, caller: &Caller) -> Result<Permissions, protocol::Refusal> {
+    pub(crate) async fn permissions_at_servers(&self, caller: &Caller) -> Result<Permissions, Refusal> {
         match self.remote_datacenter() {
             Some(datacenter) => self.server.node.permissions_in(&datacenter, caller).await,
             None => self.server.node.cluster_permissions(caller).await,
@@ -263,7 +265,7 @@ impl Call {
         Options::of(&self.parameters, &self.head.headers)
     }
 
-    /// The same for queries about services and nodes, whose answers may be older if the agent is configured so.
+    /// The options of a query about services or nodes. The agent may be configured to allow stale answers to these.
     pub(crate) fn discovery_options(&self) -> Result<Options, Refused> {
         if !self.parameters.first("sameness-group").is_empty() {
             return Err(Refused::bad_request(
@@ -294,7 +296,7 @@ impl Call {
         self.refuse_partition()
     }
 
-    /// The same where namespaces are ignored.
+    /// Refuses a request that names a partition, which only Consul Enterprise has. Namespaces are ignored.
     pub(crate) fn refuse_partition(&self) -> Result<(), Refused> {
         if !self.parameters.first("partition").is_empty() {
             return Err(Refused::bad_request(

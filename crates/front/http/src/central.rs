@@ -1,6 +1,6 @@
 //! `?merge-central-config`: proxies in the catalog, with the central defaults of their destinations merged in.
 
-use quorate_protocol::{Ask, Body, Request, Served, Waiting};
+use quorate_protocol::{Ask, Body, Refusal, Request, Served, Waiting};
 
 use crate::call::Call;
 use crate::older_servers::serve_or_nothing;
@@ -21,7 +21,7 @@ pub(crate) async fn serve(call: &Call, ask: Ask) -> Served {
         Box::pin(async move { node.serve(request).await.reply().await })
     };
     match call.server.node.ask_with_defaults(ask.clone(), Box::new(send)).await {
-        Served::Now(Err(refusal)) if refusal.needs_newer_format() => serve_or_nothing(call, ask).await,
+        Served::Now(Err(Refusal::NeedsNewerFormat(_))) => serve_or_nothing(call, ask).await,
         served => served,
     }
 }

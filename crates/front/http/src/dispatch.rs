@@ -412,7 +412,7 @@ impl CommonHeaders {
         }
     }
 
-    /// The same, on a different thread if it takes long.
+    /// Compresses the reply if appropriate. A large body is compressed on a different thread.
     async fn compress_long(self, server: &Shared, reply: Reply) -> Reply {
         let Some(bytes) = self.to_compress(&reply).filter(|bytes| bytes.len() >= gzip::LONG_BYTES).cloned() else {
             return self.compress(reply);

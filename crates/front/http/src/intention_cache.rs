@@ -11,7 +11,7 @@ use std::time::Duration;
 use quorate_base::panics::OrAbort as _;
 use quorate_mesh::{ConfigQuery, Rules};
 use quorate_node::Handle;
-use quorate_protocol::{Answer, Ask, Body, Caller, Consistency, Query, ReadError, Refusal, Reply, Request, Wait};
+use quorate_protocol::{Ask, Caller, Consistency, Query, ReadError, Refusal, Wait, calls};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
@@ -137,8 +137,7 @@ impl IntentionCache {
 
 /// Whether the servers have decided that this caller gets no rules.
 fn is_final(refusal: &Refusal) -> bool {
-    (matches!(refusal, Refusal::Denied(_)) && !refusal.is_unconfirmed_token())
-        || *refusal == Refusal::connect_disabled()
+    refusal.is_lasting_denial() || *refusal == Refusal::ConnectDisabled
 }
 
 fn evict(table: &mut HashMap<Key, Cached>) {
@@ -159,12 +158,8 @@ async fn ask(
     wait: Option<Wait>,
 ) -> Result<(Arc<str>, u64), Refusal> {
     let query = Query::from(ConfigQuery::Rules(key.1.clone()));
-    let request = Request::by(key.0.clone(), Body::Ask(Ask { query, consistency, wait, near: None }));
-    let Reply::Answered(answered) = node.serve(request).await.reply().await? else {
-        return Err(Refusal::wrong_reply());
-    };
-    let Answer::Json(json) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
-    Ok((json.clone(), answered.answer.index))
+    let answered = node.call(calls::ask(Ask { query, consistency, wait, near: None }).by(key.0.clone())).await?;
+    Ok((answered.content().json()?.clone(), answered.answer.index))
 }
 
 async fn parse(node: &Handle, json: Arc<str>) -> Result<Arc<Rules>, Refusal> {

@@ -41,7 +41,7 @@ impl LargeAnswers {
         Ok(self.count_written(body))
     }
 
-    /// The same for the answer to a write, which is never refused.
+    /// Counts a large answer for as long as it exists, even over the memory limit: the answer to a write must be sent.
     pub(crate) fn count_written(&self, body: Bytes) -> Bytes {
         if body.len() < COUNTED_BYTES_MIN {
             return body;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hyper::Method;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry, Sample};
 use quorate_node::Handle;
-use quorate_protocol::{Body, Caller, PoolReply, PoolRequest, Reply, Request, Role, StatusFreshness};
+use quorate_protocol::{Caller, Role, StatusFreshness, calls};
 use tokio::time::Instant;
 
 /// A route and one of its methods, as metrics name them.
@@ -188,23 +188,22 @@ impl ServerGauges {
     }
 
     async fn refresh(&self, node: &Handle) {
-        let ask = |body| async { node.serve(Request::by(Caller::itself(), body)).await.reply().await };
         // Consul's servers report these themselves, and counting through them would mean listing everything.
         if !node.uses_foreign_servers()
-            && let Ok(Reply::Counts(counts)) = ask(Body::Counts).await
+            && let Ok(counts) = node.call(calls::counts().by(Caller::itself())).await
         {
             self.kv_entries.set(counts.keys as f64);
             self.nodes.set(counts.nodes as f64);
             self.services.set(counts.services as f64);
             self.service_instances.set(counts.instances as f64);
         }
-        if let Ok(Reply::Status(status)) = ask(Body::Status(StatusFreshness::Local)).await {
+        if let Ok(status) = node.call(calls::status(StatusFreshness::Local).by(Caller::itself())).await {
             self.servers.set(status.servers.len() as f64);
             self.is_leader.set(if status.role == Role::Leader { 1.0 } else { 0.0 });
             self.applied_index.set(status.progress.applied.map_or(0.0, |at| at.index as f64));
             self.last_index.set(status.progress.last_log.map_or(0.0, |at| at.index as f64));
         }
-        if let Ok(Reply::Pool(PoolReply::Statistics(pool))) = ask(Body::Pool(PoolRequest::Statistics)).await {
+        if let Ok(pool) = node.call(calls::pool_statistics().by(Caller::itself())).await {
             self.clients.set(pool.clients as f64);
         }
     }

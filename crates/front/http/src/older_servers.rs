@@ -1,7 +1,7 @@
 //! Servers of a release without a mesh can't be asked about its config entries and instances. Clients are told that
 //! there are none.
 
-use quorate_protocol::{Ask, Body, FilterText, Query, Request, Served};
+use quorate_protocol::{Ask, Body, FilterText, Query, Refusal, Request, Served};
 
 use crate::call::Call;
 
@@ -12,11 +12,11 @@ pub(crate) async fn serve_or_nothing(call: &Call, ask: Ask) -> Served {
         Request { datacenter: call.parameters.first("dc").into(), caller: call.caller(), client: call.peer, body };
     let node = call.server.node.clone();
     match call.serve(Body::Ask(ask)).await {
-        Served::Now(Err(refusal)) if refusal.needs_newer_format() => node.serve(instead).await,
+        Served::Now(Err(Refusal::NeedsNewerFormat(_))) => node.serve(instead).await,
         Served::Now(reply) => Served::Now(reply),
         Served::Later(waiting) => Served::Later(Box::pin(async move {
             match waiting.await {
-                Err(refusal) if refusal.needs_newer_format() => node.serve(instead).await.reply().await,
+                Err(Refusal::NeedsNewerFormat(_)) => node.serve(instead).await.reply().await,
                 reply => reply,
             }
         })),

@@ -82,8 +82,8 @@ pub(crate) enum Form {
     Checks,
     /// Instances with their checks.
     Health,
-    /// The same for a client whose `?passing` is not a boolean. Consul notices only after the query, so this answer has
-    /// query headers.
+    /// The error for a health query whose `?passing` is not a boolean. Consul notices only after running the query, so
+    /// this answer has query headers.
     HealthInvalidPassing,
     /// The services behind a gateway, of which there are none.
     GatewayServices,

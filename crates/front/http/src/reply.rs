@@ -187,7 +187,7 @@ impl Refused {
         reply
     }
 
-    /// The same for a query. On some routes, Consul sends an index even with an error.
+    /// The error reply to a query. On some routes, Consul sends an index even with an error.
     pub(crate) fn into_query_reply(self, shows_freshness: bool) -> Reply {
         let mut reply = self.into_reply();
         if shows_freshness && !reply.headers().contains_key(header::RETRY_AFTER) {

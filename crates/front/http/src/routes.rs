@@ -56,11 +56,10 @@ use std::sync::LazyLock;
 
 use hyper::{Method, StatusCode};
 use quorate_base::account::NoRoom;
-use quorate_node::RequestLimits;
-use quorate_protocol::{Access, Body, Proposal, ProposeError, ReadError, Refusal, Reply, Resource};
+use quorate_protocol::{Access, ProposeError, RateLimited, ReadError, Refusal, Resource, calls};
 use quorate_state::{Operation, Response};
 
-use crate::ask::{self, Ask};
+use crate::ask::Ask;
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 
@@ -87,8 +86,8 @@ pub enum Needs {
     Sees(Resource),
     /// This one, for the agent's own name. It is checked before the handler, which asks nobody who would refuse.
     Own(Resource, Access),
-    /// The same for what concerns the whole cluster. A client agent has the servers decide, even if it doesn't enforce
-    /// ACLs itself.
+    /// This permission, for something that concerns the whole cluster. It is checked before the handler runs. A client
+    /// agent lets the servers decide, even if it doesn't enforce ACLs itself.
     Cluster(Resource, Access),
 }
 
@@ -221,14 +220,7 @@ fn exactly(pattern: &str) -> Option<&'static Route> {
 
 /// Commits an operation in the datacenter that the request names, and returns the state's response.
 async fn propose(call: &Call, operation: Operation) -> Result<Response, Refused> {
-    written(call.serve_now(Body::Propose(Proposal { operation, term: None })).await?)
-}
-
-fn written(reply: Reply) -> Result<Response, Refused> {
-    match reply {
-        Reply::Written(response) => Ok(response),
-        other => Err(ask::unexpected(&other)),
-    }
+    call.ask(calls::commit(operation)).await
 }
 
 /// Checks the response to a command that has no result.
@@ -254,12 +246,12 @@ impl From<Refusal> for Refused {
             Refusal::NoRoom(error) => error.into(),
             Refusal::Busy(error) => Self::overloaded(error.to_string()),
             Refusal::LinkBusy(text) => Self::overloaded(text),
-            Refusal::Other(text) if text == RequestLimits::RETRY_ELSEWHERE => Self::overloaded(text),
-            Refusal::Other(text) if text == RequestLimits::RETRY_LATER => {
-                Self { status: StatusCode::SERVICE_UNAVAILABLE, text: text.into() }
+            Refusal::RateLimited(limited @ RateLimited::RetryElsewhere) => Self::overloaded(limited.to_string()),
+            Refusal::RateLimited(limited @ RateLimited::RetryLater) => {
+                Self { status: StatusCode::SERVICE_UNAVAILABLE, text: limited.to_string().into() }
             }
             Refusal::TooCostly(text) => Self::bad_request(text),
-            Refusal::Denied(text) => Self::forbidden(text),
+            Refusal::Denied(denial) => Self::forbidden(denial.to_string()),
             off @ Refusal::AclsDisabled => Self { status: StatusCode::UNAUTHORIZED, text: off.to_string().into() },
             other => Self::internal(other.to_string()),
         }

@@ -50,7 +50,7 @@ pub(super) fn read_path(path: &Path, format: Format, findings: &mut Findings) ->
     read_values(path, format, findings).into_iter().map(|(file, values)| layer::of(&file, values)).collect()
 }
 
-/// The same files, each with its values as they are.
+/// Reads a file, or all files in a directory, and returns the raw values of each file that can be read.
 pub(super) fn read_values(path: &Path, format: Format, findings: &mut Findings) -> Vec<(PathBuf, quorate_hcl::Object)> {
     let files = match files_of(path) {
         Ok(files) => files,

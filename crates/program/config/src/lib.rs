@@ -92,7 +92,7 @@ pub fn read(sources: Sources, machine: &network::Machine) -> Result<Configuratio
     read_for(Purpose::Start, sources, machine)
 }
 
-/// The same for a purpose other than a start.
+/// Reads and interprets the configuration for a given purpose, which need not be a start.
 pub fn read_for(purpose: Purpose, sources: Sources, machine: &network::Machine) -> Result<Configuration, ConfigError> {
     let mut findings = Findings::default();
     if let Some(extra) = sources.extra.first() {

@@ -17,7 +17,7 @@ pub struct Machine {
     pub hostname: String,
     /// The address from which it reaches other networks over IPv4.
     pub outbound_v4: Option<Ipv4Addr>,
-    /// The same over IPv6.
+    /// The address from which it reaches other networks over IPv6.
     pub outbound_v6: Option<Ipv6Addr>,
     /// The addresses of its interfaces, which templates choose from.
     pub interfaces: Vec<InterfaceAddress>,

@@ -155,7 +155,7 @@ pub struct Addresses {
     pub advertise: IpAddr,
     /// The address that is advertised to other datacenters.
     pub advertise_wan: IpAddr,
-    /// The same by family; the last of each counts.
+    /// The addresses advertised to other datacenters, by IP family. The last of each family counts.
     wan_by_family: Vec<IpAddr>,
     /// Where HTTP is served; nowhere if the port is disabled.
     pub http: Vec<SocketAddr>,

@@ -36,7 +36,7 @@ pub(super) fn at_top(path: &str) -> String {
     did_you_mean(nearest_of(&lower, keys::all().map(|key| key.path).chain(groups)).map(str::to_owned))
 }
 
-/// The same about a key of a block.
+/// The end of a message about an unknown key in a block; empty if no known key is similar.
 pub(super) fn in_block(block: &str, fields: &[Field], key: &str) -> String {
     let lower = key.to_ascii_lowercase();
     let near = || nearest_of(&lower, fields.iter().map(|field| field.name));

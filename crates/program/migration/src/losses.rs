@@ -35,7 +35,7 @@ pub(crate) struct Survey {
     pub(crate) obstacles: Vec<String>,
     /// The names of what would be lost, by description.
     named: BTreeMap<&'static str, BTreeSet<String>>,
-    /// The same for entries that can only be counted.
+    /// How many unnamed entries would be lost, by description.
     counted: BTreeMap<&'static str, u64>,
     /// The failed members that only Consul knows.
     unseen: Vec<String>,

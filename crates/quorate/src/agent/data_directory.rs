@@ -51,7 +51,7 @@ pub(super) fn gossip_directory(directory: &Path) -> PathBuf {
     directory.join("gossip")
 }
 
-/// The same for the WAN pool.
+/// The members and keys of the WAN pool in the data directory.
 pub(super) fn wan_directory(directory: &Path) -> PathBuf {
     gossip_directory(directory).join("wan")
 }

@@ -9,7 +9,7 @@ use quorate_base::Host;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_http::tls::Tls;
 use quorate_node::Handle;
-use quorate_protocol::{Body, Caller, ClusterHealth, Reply, Request};
+use quorate_protocol::{Caller, ClusterHealth, calls};
 use rustix::process::{Resource, getrlimit};
 
 use quorate_config::definitions::{SNAPSHOT_CHECK, SNAPSHOT_SERVICE};
@@ -190,9 +190,9 @@ impl Autopilot {
 
     /// A cluster whose leader does not answer is not healthy.
     async fn ask_leader(&self) -> ClusterHealth {
-        let reply = async { self.node.serve(Request::by(Caller::itself(), Body::Servers)).await.reply().await };
+        let reply = self.node.call(calls::servers().by(Caller::itself()));
         match tokio::time::timeout(ASK_INTERVAL, reply).await {
-            Ok(Ok(Reply::Servers(servers))) => ClusterHealth::of(&servers),
+            Ok(Ok(servers)) => ClusterHealth::of(&servers),
             _ => ClusterHealth::default(),
         }
     }

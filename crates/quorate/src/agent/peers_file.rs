@@ -72,8 +72,8 @@ fn parse(text: &str, own: NodeId) -> anyhow::Result<BTreeMap<NodeId, Peer>> {
     Ok(peers)
 }
 
-/// The same for all servers with this list, in whatever order it is and whatever they have been through. A server that
-/// continues alone has nobody to agree with, and gets a different id at each recovery.
+/// Derives the cluster's id. All servers with this list get the same one, whatever its order and their past. A server
+/// that continues alone has nobody to agree with, and gets a different id at each recovery.
 fn cluster_id(peers: &BTreeMap<NodeId, Peer>, earlier_recoveries: u64) -> NodeId {
     let mut hash = ring::digest::Context::new(&ring::digest::SHA256);
     if peers.len() == 1 {

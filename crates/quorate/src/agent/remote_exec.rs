@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_agent::run::{Guard, Running, output_pipe};
 use quorate_node::Handle;
-use quorate_protocol::{Answer, Ask, Body, Consistency, Event, Proposal, Query, Reply, Request};
+use quorate_protocol::{Consistency, Event, Query, calls};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response, SessionReference};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe::Receiver;
@@ -87,11 +87,9 @@ impl RemoteExec {
     async fn read(&self, order: &Order) -> Result<Job, String> {
         for consistency in [Consistency::STALE, Consistency::Default] {
             let query = Query::Key(order.key(JOB).as_str().into());
-            let ask = Ask { query, consistency, wait: None, near: None };
-            let reply = self.node.serve(Request::by(self.node.agent_caller(), Body::Ask(ask))).await.reply().await;
-            if let Reply::Answered(answered) = reply.map_err(|refusal| refusal.to_string())?
-                && let Answer::Key(Some(entry)) = &answered.answer.answer
-            {
+            let call = calls::read(query, consistency).by(self.node.agent_caller());
+            let answered = self.node.call(call).await.map_err(|refusal| refusal.to_string())?;
+            if let Some(entry) = answered.content().key().map_err(|refusal| refusal.to_string())? {
                 return quorate_json::from_slice(&entry.value)
                     .map_err(|error| format!("the job can't be read: {error}"));
             }
@@ -193,9 +191,8 @@ impl Report<'_> {
         let verb = KeyVerb::Lock(KeyValue { value: value.into(), flags: 0 }, session);
         let key = self.order.key(&format!("{}/{key}", self.name));
         let operation = Operation::Key(KeyOperation { key: key.as_str().into(), verb });
-        let body = Body::Propose(Proposal { operation, term: None });
-        match self.node.serve(Request::by(self.node.agent_caller(), body)).await.reply().await {
-            Ok(Reply::Written(Response::Flag(true))) => Ok(()),
+        match self.node.call(calls::commit(operation).by(self.node.agent_caller())).await {
+            Ok(Response::Flag(true)) => Ok(()),
             Ok(_) => Err("nobody waits for it any more".to_owned()),
             Err(refusal) => Err(refusal.to_string()),
         }

@@ -17,7 +17,7 @@ use quorate_base::{Host, MemoryDisk};
 use quorate_consul_rpc::{ConsulPort, ConsulServers};
 use quorate_http::{Local, Server};
 use quorate_node::{Cluster, Config, Handle};
-use quorate_protocol::{Body, Consistency, NodeId, Reply, Request, StatusFreshness};
+use quorate_protocol::{Consistency, NodeId, StatusFreshness, calls};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -297,13 +297,12 @@ async fn start_node(
 /// Says how much the data directory held. A server can't know that before there is a leader, because only the leader
 /// knows how much of the log is committed.
 async fn say_what_was_recovered(node: Handle) {
-    let status = || Request::local(Body::Status(StatusFreshness::After(Consistency::Default)));
-    while node.serve(status()).await.reply().await.is_err() {
+    while node.call(calls::status(StatusFreshness::After(Consistency::Default))).await.is_err() {
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
-    let counts = node.serve(Request::local(Body::Counts)).await.reply().await;
+    let counts = node.call(calls::counts()).await;
     let index = node.status().progress.applied.map_or(0, |at| at.index);
-    if let Ok(Reply::Counts(counts)) = counts {
+    if let Ok(counts) = counts {
         let (keys, nodes, services) = (counts.keys, counts.nodes, counts.instances);
         info!(index, keys, nodes, services, "recovered the data");
     }

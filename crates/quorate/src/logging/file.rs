@@ -38,7 +38,7 @@ impl LogFile {
         Self::with_mode(settings, PRIVATE, now)
     }
 
-    /// The same with these permissions for its files.
+    /// Continues the newest file, or else begins one. New files get these permissions.
     pub(super) fn with_mode(settings: LogFileSettings, mode: u32, now: Duration) -> io::Result<Self> {
         // A directory may allow writing without listing.
         let newest = existing(&settings.path).ok().and_then(|mut files| files.pop());

@@ -142,7 +142,7 @@ impl Agent {
         Ok(agent)
     }
 
-    /// The same agent, used on behalf of a client, whose permissions apply and whose address belongs in the log.
+    /// A handle that acts on behalf of a client: the client's permissions apply, and its address is logged.
     pub fn for_client(&self, client: Option<IpAddr>, permissions: Permissions) -> Self {
         Self { inner: self.inner.clone(), client, permissions }
     }

@@ -10,8 +10,7 @@ use std::time::Duration;
 use quorate_mesh::ConfigQuery;
 use quorate_node::{AgentToken, Handle};
 use quorate_protocol::{
-    Answer, Answered, Ask, Body, Caller, Consistency, NodeEntries, Permissions, Proposal, ProposeError, Query, Refusal,
-    Reply, Request, Wait,
+    Answered, Ask, Caller, Consistency, Denial, NodeEntries, Permissions, ProposeError, Query, Refusal, Wait, calls,
 };
 use quorate_state::{CheckStatus, Index, MEMBERSHIP_CHECK, Node, Operation, Response, Secret};
 use tokio::sync::watch;
@@ -70,14 +69,13 @@ impl NodeCatalog {
     }
 
     async fn propose(&self, caller: Caller, operation: Operation) -> Outcome {
-        let body = Body::Propose(Proposal { operation, term: None });
-        match self.0.serve(Request::by(caller, body)).await.reply().await {
-            Ok(Reply::Written(Response::Refused(refusal))) => Outcome::Refused(refusal.to_string()),
+        match self.0.call(calls::commit(operation).by(caller)).await {
+            Ok(Response::Refused(refusal)) => Outcome::Refused(refusal.to_string()),
             Ok(_) => Outcome::Applied,
-            Err(refusal) if refusal.is_unconfirmed_token() => Outcome::Failed(refusal.to_string()),
-            Err(Refusal::Denied(reason)) => Outcome::Denied(reason),
+            Err(Refusal::Denied(Denial::UnconfirmedToken(reason))) => Outcome::Failed(reason),
+            Err(Refusal::Denied(denial)) => Outcome::Denied(denial.to_string()),
             // Without the right to the node, removing a missing entry is an error. Either way, it is gone.
-            Err(refusal) if refusal.is_nothing_to_remove() => Outcome::Applied,
+            Err(Refusal::NothingToRemove(_)) => Outcome::Applied,
             // It would be as large next time.
             Err(error @ Refusal::NotWritten(ProposeError::TooLarge { .. })) => Outcome::Refused(error.to_string()),
             Err(error) => Outcome::Failed(error.to_string()),
@@ -91,10 +89,7 @@ impl NodeCatalog {
 
     async fn answer(&self, caller: Caller, query: Query, wait: Option<Wait>) -> Result<Answered, Refusal> {
         let ask = Ask { query, consistency: Consistency::Default, wait, near: None };
-        match self.0.serve(Request::by(caller, Body::Ask(ask))).await.reply().await? {
-            Reply::Answered(answered) => Ok(answered),
-            _ => Err(Refusal::wrong_reply()),
-        }
+        self.0.call(calls::ask(ask).by(caller)).await
     }
 
     /// Who owns an entry that was registered with this token.
@@ -110,7 +105,7 @@ impl NodeCatalog {
     async fn require_unused_id(&self, name: &str) -> Result<(), String> {
         let query = Query::NodeChecks { node: self.0.id().to_string().into(), filter: Default::default() };
         let answered = self.ask(self.0.agent_caller(), query, None).await?;
-        let Answer::Checks(checks) = &answered.answer.answer else { return Err(Refusal::wrong_reply().to_string()) };
+        let checks = answered.content().checks().map_err(|refusal| refusal.to_string())?;
         let mut of_others = checks.iter().filter(|check| !check.node.eq_ignore_ascii_case(name));
         match of_others.find(|check| check.id == MEMBERSHIP_CHECK && check.status == CheckStatus::Passing) {
             Some(check) => Err(format!("the live node {:?} has this node's id", check.node)),
@@ -122,17 +117,14 @@ impl NodeCatalog {
     async fn node(&self, name: &str) -> Result<Option<Arc<Node>>, String> {
         let query = Query::Nodes { meta: Default::default(), filter: Default::default() };
         let answered = self.ask(self.0.agent_caller(), query, None).await?;
-        let Answer::Nodes(nodes) = &answered.answer.answer else { return Err(Refusal::wrong_reply().to_string()) };
+        let nodes = answered.content().nodes().map_err(|refusal| refusal.to_string())?;
         Ok(nodes.iter().find(|node| node.name.eq_ignore_ascii_case(name)).cloned())
     }
 
     /// The entries of a node, with their index.
     async fn entries(&self, caller: Caller, node: &str) -> Result<(Index, NodeEntries), Refusal> {
         let answered = self.answer(caller, Query::NodeEntries(node.into()), None).await?;
-        match &answered.answer.answer {
-            Answer::NodeEntries(entries) => Ok((answered.answer.index, entries.clone())),
-            _ => Err(Refusal::wrong_reply()),
-        }
+        Ok((answered.answer.index, answered.content().node_entries()?.clone()))
     }
 }
 
@@ -145,7 +137,7 @@ impl Catalog for NodeCatalog {
                 Ok((index, NodeEntries { node, services, checks })) => {
                     NodeView { index, node, services, checks, ..NodeView::default() }
                 }
-                Err(refusal) if refusal.is_unsendable() => {
+                Err(Refusal::Unsendable(_)) => {
                     NodeView { is_too_large: true, node: catalog.node(&name).await?, ..NodeView::default() }
                 }
                 Err(refusal) => return Err(refusal.to_string()),
@@ -218,10 +210,7 @@ impl Catalog for NodeCatalog {
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
             let found = catalog.answer(caller, query, wait).await?.answer;
-            match &found.answer {
-                Answer::Json(defaults) => Ok((found.index, defaults.clone())),
-                _ => Err(Refusal::wrong_reply()),
-            }
+            Ok((found.index, found.answer.json()?.clone()))
         })
     }
 

@@ -47,8 +47,8 @@ pub struct Settings {
     /// them are for runs that take less than a second. The others wait for their turn. Too few delay checks, too many
     /// exhaust processes, files (about three each) and memory.
     pub commands_max: usize,
-    /// The same for runs that open connections. A hundred targets a second that hang take a thousand slots at a
-    /// time-out of 10 s; too many exhaust files (one or two each).
+    /// How many runs that open connections may be active concurrently. A hundred targets a second that hang take a
+    /// thousand slots at a time-out of 10 s; too many exhaust files (one or two each).
     pub connections_max: usize,
     /// The shortest interval of a check; shorter ones are raised to this. 1 s, as in Consul.
     pub interval_min: Duration,

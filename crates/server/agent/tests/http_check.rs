@@ -221,7 +221,7 @@ async fn an_endless_body_is_not_read_forever() {
 #[tokio::test]
 async fn secrets_are_sent_only_to_the_host_in_the_definition() {
     let other = Server::start(&[("/", OK)]).await;
-    // The same machine by another name.
+    // `localhost` is this machine too, but under a different name.
     let elsewhere: &'static str =
         format!("HTTP/1.1 302 Found\r\nLocation: http://localhost:{}/\r\n\r\n", other.address.port()).leak();
     let server = Server::start(Box::leak(Box::new([("/", elsewhere)]))).await;

@@ -40,7 +40,7 @@ impl ConfigWriter {
     ) -> Result<Configured, Refusal> {
         self.role.lead(wait).await?;
         if !self.local.connect {
-            return Err(Refusal::connect_disabled());
+            return Err(Refusal::ConnectDisabled);
         }
         let _permit = self.queue.take().await?;
         let _writing = self.writing.lock().await;
@@ -71,7 +71,7 @@ impl ConfigWriter {
                 Response::Flag(true) => {}
                 Response::Flag(false) => return Ok(None),
                 Response::Refused(quorate_state::Refusal::NotPrimary) => return Err(Refusal::NotPrimary),
-                Response::Refused(refusal) => return Err(Refusal::Other(refusal.to_string())),
+                Response::Refused(refusal) => return Err(refusal.into()),
                 other => return Err(unexpected(&other)),
             }
         }

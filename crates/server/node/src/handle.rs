@@ -17,8 +17,8 @@ use quorate_base::account::{Charge, NoRoom};
 use quorate_base::{Account, Host};
 use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
 use quorate_protocol::{
-    Access, Ask, Body, Caller, ClusterHealth, Consistency, Execute, Execution, ForeignServer, Permissions, Presence,
-    Proposal, ProposeError, Refusal, Reply, Request, Resource, Served, Status, Waiting, unexpected_reply,
+    Access, Ask, Body, Call, Caller, ClusterHealth, Consistency, Execute, Execution, ForeignServer, Permissions,
+    Presence, ProposeError, Refusal, Request, Resource, Served, Status, Waiting, calls,
 };
 use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response, Token};
 
@@ -45,6 +45,11 @@ impl Handle {
         self.0.serve(request, self.0.leader_wait())
     }
 
+    /// Serves a request, and waits for its reply.
+    pub fn call<R>(&self, call: Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+        self.0.call(call)
+    }
+
     /// Answers another node's encoded request.
     pub fn serve_bytes<'a>(&'a self, request: &'a [u8], from: Asker) -> BoxFuture<'a, Bytes> {
         Box::pin(serve_bytes(&self.0, request, from))
@@ -52,13 +57,8 @@ impl Handle {
 
     /// Commits an operation and gives the state's answer. For callers inside the node and for tests of it.
     pub async fn propose(&self, operation: Operation) -> Result<Response, ProposeError> {
-        match self
-            .serve(Request::by(Caller::itself(), Body::Propose(Proposal { operation, term: None })))
-            .await
-            .reply()
-            .await
-        {
-            Ok(Reply::Written(response)) => Ok(response),
+        match self.call(calls::commit(operation).by(Caller::itself())).await {
+            Ok(response) => Ok(response),
             Err(Refusal::NotWritten(error)) => Err(error),
             other => Err(ProposeError::Stopped {
                 reason: format!("an operation was answered {other:?}"),
@@ -69,11 +69,7 @@ impl Handle {
 
     /// Sends a message to the leader's controller and returns its answer, within five seconds. Only a server may.
     pub async fn ask_controller(&self, message: Bytes) -> Result<Bytes, Refusal> {
-        let asked = async { self.serve(Request::by(Caller::itself(), Body::Control(message))).await.reply().await };
-        match within_answer_time(asked).await?? {
-            Reply::Control(answer) => Ok(answer),
-            other => Err(unexpected_reply(&other)),
-        }
+        within_answer_time(self.call(calls::control(message).by(Caller::itself()))).await?
     }
 
     /// Asks all datacenters in parallel. A wait ends when [the sum of their indices](Gathered::index) changes.

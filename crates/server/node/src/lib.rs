@@ -85,7 +85,7 @@ pub use self::guests::ForeignPort;
 pub use self::handle::Handle;
 pub use self::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::leader::{Controller, Duty, FailoverGateway, Leader};
-pub use self::limits::{LEASE_PREFIX, RequestLimits};
+pub use self::limits::RequestLimits;
 pub use self::migrator::{MigrationError, Migrator};
 pub use self::node::Asker;
 pub use self::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};

@@ -81,20 +81,13 @@ fn append(delta: &mut Delta, page: Delta) {
     }
 }
 
-fn into_delta(reply: Result<Reply, Refusal>) -> Result<Delta, Refusal> {
-    match reply?.into_federation() {
-        Some(FederationReply::Pull(delta)) => Ok(delta),
-        _ => Err(Refusal::wrong_reply()),
-    }
-}
-
 /// Sends the answer to a pull.
 pub(crate) async fn send(
     stream: &mut CallStream,
     reply: Result<Reply, Refusal>,
     format: Format,
 ) -> Result<(), CallError> {
-    let delta = match into_delta(reply) {
+    let delta = match reply.and_then(Reply::into_delta) {
         Ok(delta) => delta,
         Err(refusal) => return stream.send(with_length(&message::encode_reply(&Err(refusal), format))).await,
     };
@@ -136,7 +129,7 @@ impl PageReader {
     async fn read_all(mut self, host: &Host) -> Result<Result<Reply, Refusal>, CallError> {
         let mut whole = None;
         while let Some(page) = self.next().await? {
-            match (into_delta(decode(host, page).await), &mut whole) {
+            match (decode(host, page).await.and_then(Reply::into_delta), &mut whole) {
                 (Err(refusal), _) => return Ok(Err(refusal)),
                 (Ok(page), Some(delta)) => append(delta, page),
                 (Ok(page), None) => whole = Some(page),

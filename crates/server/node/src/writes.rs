@@ -71,7 +71,7 @@ impl Writes {
         }
         match self.role.commit(&txn.to_operation(), None, wait).await? {
             Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
-            Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
+            Response::Refused(refusal) => Err(refusal.into()),
             other => Err(unexpected(&other)),
         }
     }

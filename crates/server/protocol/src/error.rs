@@ -5,6 +5,7 @@ pub use quorate_consensus::Outcome;
 use quorate_consensus::{Member, NodeId};
 
 use crate::archive::ArchiveError;
+use crate::codec::NeedsNewerFormat;
 
 /// Why a write was not answered by the state.
 pub use quorate_consensus::ProposeError;
@@ -66,77 +67,95 @@ pub enum Refusal {
     #[error("{0}")]
     TooCostly(String),
     /// The caller's token is unknown, or lacks a permission. Nothing was changed.
-    #[error("{0}")]
-    Denied(String),
+    #[error(transparent)]
+    Denied(Denial),
     /// The request is about ACLs, which are switched off.
     #[error("ACL support disabled")]
     AclsDisabled,
-    /// Anything else, as a message for the client.
+    /// The server has no service identities. Clients look for these words, which are Consul's.
+    #[error("Connect must be enabled in order to use this endpoint")]
+    ConnectDisabled,
+    /// The request could not be sent or stored, because some server is of an older release.
+    #[error("{0}")]
+    NeedsNewerFormat(String),
+    /// The service or check doesn't exist, and the caller may not write its node.
+    #[error("{0}")]
+    NothingToRemove(String),
+    /// A server has the answer, but it doesn't fit into a message.
+    #[error("{0}")]
+    Unsendable(String),
+    /// The request is over a server's rate limit. Nothing was changed.
+    #[error(transparent)]
+    RateLimited(RateLimited),
+    /// Anything else, as a message for the client. No code may depend on its text.
     #[error("{0}")]
     Other(String),
 }
 
-const UNKNOWN: &str = "Unknown ";
-/// How the error for an answer that is too long begins.
-const UNSENDABLE: &str = "the leader's answer can't be sent to the server that asked";
+/// Why a caller was denied. Clients look for the first words, which are Consul's.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Denial {
+    /// The token doesn't exist or has expired.
+    #[error("ACL not found")]
+    UnknownToken,
+    /// A permission is lacking only because nobody could confirm the token. That may pass at any moment.
+    #[error("{0}")]
+    UnconfirmedToken(String),
+    /// Any other reason.
+    #[error("{0}")]
+    Other(String),
+}
 
-/// Consul's accessor for a token that nobody could confirm.
-pub(crate) const UNCONFIRMED: &str = "primary-dc-down";
+/// What to do about a request that is over a rate limit. Clients look for these words, which are Consul's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RateLimited {
+    /// A different server may accept it.
+    #[error("rate limit exceeded, try again later or against a different server")]
+    RetryElsewhere,
+    /// It is a write, and the leader has refused it.
+    #[error("rate limit exceeded for operation that can only be performed by the leader, try again later")]
+    RetryLater,
+}
+
+impl Denial {
+    /// Rewrites the message, and keeps whether the denial may pass.
+    pub fn reworded(self, reword: impl FnOnce(&Self) -> String) -> Self {
+        match self {
+            Self::UnconfirmedToken(_) => Self::UnconfirmedToken(reword(&self)),
+            Self::UnknownToken | Self::Other(_) => Self::Other(reword(&self)),
+        }
+    }
+}
 
 impl Refusal {
-    /// The error for a caller that lacks a permission. Clients look for its beginning, which is Consul's.
+    /// The error for a caller that lacks a permission.
     pub fn denied(reason: impl std::fmt::Display) -> Self {
-        Self::Denied(format!("Permission denied: {reason}"))
+        Self::Denied(Denial::Other(format!("Permission denied: {reason}")))
     }
 
-    /// The same where the reason would give away a name that the caller may not see.
+    /// Denies without a reason, where that would give away a name that the caller may not see.
     pub fn denied_without_reason() -> Self {
-        Self::Denied("Permission denied".to_owned())
+        Self::Denied(Denial::Other("Permission denied".to_owned()))
     }
 
-    /// The error for a token that doesn't exist or has expired, in Consul's words.
+    /// The error for a token that doesn't exist or has expired.
     pub fn unknown_token() -> Self {
-        Self::Denied("ACL not found".to_owned())
+        Self::Denied(Denial::UnknownToken)
     }
 
-    /// Whether a permission is lacking only because nobody could confirm the token. That may pass at any moment.
-    pub fn is_unconfirmed_token(&self) -> bool {
-        matches!(self, Self::Denied(reason) if reason.contains(&format!("AccessorID '{UNCONFIRMED}'")))
+    /// Whether the caller was denied, and would be denied again.
+    pub fn is_lasting_denial(&self) -> bool {
+        matches!(self, Self::Denied(Denial::UnknownToken | Denial::Other(_)))
     }
 
     /// The error for removing a service or a check that doesn't exist, by a caller that may not write its node.
     pub fn nothing_to_remove(kind: &str, id: &str) -> Self {
-        Self::Other(format!("{UNKNOWN}{kind} ID '{id}'"))
-    }
-
-    /// Whether it is that error.
-    pub fn is_nothing_to_remove(&self) -> bool {
-        matches!(self, Self::Other(reason) if reason.starts_with(UNKNOWN))
-    }
-
-    /// The error for an answer that doesn't fit into a message.
-    pub(crate) fn unsendable(reason: impl std::fmt::Display) -> Self {
-        Self::Other(format!("{UNSENDABLE}: {reason}"))
-    }
-
-    /// Whether a server has the answer, but can't send it.
-    pub fn is_unsendable(&self) -> bool {
-        matches!(self, Self::Other(reason) if reason.starts_with(UNSENDABLE))
-    }
-
-    /// The error of a server without service identities. Clients look for these words, which are Consul's.
-    pub fn connect_disabled() -> Self {
-        Self::Other("Connect must be enabled in order to use this endpoint".to_owned())
+        Self::NothingToRemove(format!("Unknown {kind} ID '{id}'"))
     }
 
     /// Whether the servers refused because they have no service identities: those are off, or the servers are too old.
     pub fn is_without_mesh(&self) -> bool {
-        *self == Self::connect_disabled() || self.needs_newer_format()
-    }
-
-    /// Whether the request could not be sent or stored, because some server is of an older release.
-    pub fn needs_newer_format(&self) -> bool {
-        matches!(self, Self::Other(reason) if reason.starts_with("this needs format "))
+        matches!(self, Self::ConnectDisabled | Self::NeedsNewerFormat(_))
     }
 
     /// The error for something that Consul's servers can't do.
@@ -150,6 +169,7 @@ impl Refusal {
     }
 
     /// The error for a reply of the wrong kind. It is not logged, because it may hold keys.
+    #[cold]
     pub fn wrong_reply() -> Self {
         Self::Other("a server gave an answer that does not belong to the request".to_owned())
     }
@@ -157,6 +177,12 @@ impl Refusal {
     /// The error while the node is shutting down.
     pub fn stopping() -> Self {
         Self::NotRead(ReadError::Stopped("it is shutting down".to_owned()))
+    }
+}
+
+impl From<NeedsNewerFormat> for Refusal {
+    fn from(error: NeedsNewerFormat) -> Self {
+        Self::NeedsNewerFormat(error.to_string())
     }
 }
 

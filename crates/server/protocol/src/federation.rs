@@ -11,50 +11,104 @@ use uuid::Uuid;
 
 use crate::execute::Execute;
 use crate::replication::{Delta, Pull};
+use crate::request::{Answered, Need, Reply, requests};
 use crate::{Consistency, Holder, KeyRequest};
 
-/// A request about several datacenters. Each is answered by the [`FederationReply`] of the same name, or else by
-/// `Done`.
-#[derive(Clone, Debug, PartialEq)]
-pub enum FederationRequest {
-    /// From a remote server, with the fingerprint of the last reply. Answered by `Done` if that still holds.
-    Heartbeat(u64),
-    /// The federation, and the links of the server that answers.
-    Overview,
-    /// The state of this datacenter's copies, from its leader.
-    Replication,
-    /// The WAN coordinates of all servers.
-    Coordinates,
-    /// Lists or changes the gossip keys of a server's LAN pool, or of the WAN pool.
-    Keys {
-        /// Whether it is about the WAN pool.
-        is_wan: bool,
-        /// What to do.
-        request: KeyRequest,
-        /// How many other members relay each response.
-        relay_factor: u8,
-    },
-    /// Runs a prepared query of a different datacenter, without failing over. Answered like
-    /// [`Body::Execute`](crate::Body::Execute).
-    Execute(Box<PreparedQuery>, Box<Execute>, Consistency),
-    /// From a secondary: the rules that the caller's global token has in this datacenter.
-    Resolve(String),
-    /// From a secondary: what has changed in a feed.
-    Pull(Pull),
-    /// From a secondary: [`State::last_acl_deletion`](quorate_state::State::last_acl_deletion).
-    LastDeletion,
-    /// From a secondary: tokens that an earlier primary has deleted.
-    Revoke(Vec<Revocation>),
-    /// From a secondary whose replication token is refused: whether that was deleted.
-    IsRevoked(Revocation),
-    /// Changes the federation, in the primary.
-    Amend(Amendment),
-    /// Makes this datacenter the primary, with the help of the current one.
-    Promote,
-    /// Makes it the primary without asking.
-    ForcePromote,
-    /// Lets replication overwrite what this datacenter has.
-    Accept(Feed),
+requests! {
+    /// A request about several datacenters. As in Consul, coordinates and the state of replication are public.
+    #[derive(Clone, Debug, PartialEq)]
+    pub enum FederationRequest {
+        /// From a remote server, with the fingerprint of the last reply. The reply is `None` if that still holds.
+        Heartbeat(fingerprint: u64) => {
+            call: heartbeat -> Option<Heartbeat> = reply @ (Reply::Done | Reply::Federation(_)) => Heartbeat::of(reply)?,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// The federation, if there is one, and the links of the server that answers.
+        Overview => {
+            call: federation_overview -> (Option<Arc<Federation>>, Vec<LinkStatus>)
+                = FederationReply::Overview(federation, links) in Federation => (federation, links),
+            rules: Rules::new(Idempotent, Unlimited, Data, Server(Consistency::STALE), Need::OPERATOR_READ),
+        }
+        /// The state of this datacenter's copies, from its leader. What names entries is filtered.
+        Replication => {
+            call: replication -> Vec<ReplicationStatus> = FederationReply::Replication(copies) in Federation => copies,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::CheckedLater),
+        }
+        /// The WAN coordinates of all servers, by datacenter.
+        Coordinates => {
+            call: wan_coordinates -> BTreeMap<String, Vec<NodeCoordinate>>
+                = FederationReply::Coordinates(all) in Federation => all,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// Lists or changes the gossip keys of a server's LAN pool, or of the WAN pool.
+        Keys {
+            /// Whether it is about the WAN pool.
+            is_wan: bool,
+            /// What to do.
+            request: KeyRequest,
+            /// How many other members relay each response.
+            relay_factor: u8,
+        } => {
+            call: keys_at_server -> KeyReport = FederationReply::Keys(report) in Federation => report,
+            rules: Rules::new(Idempotent, Unlimited, Data, Server(Consistency::STALE), request.need()),
+        }
+        /// Runs a prepared query of a different datacenter, without failing over.
+        Execute(query: Box<PreparedQuery>, execute: Box<Execute>, consistency: Consistency) => {
+            call: execute_remotely -> Answered = Reply::Answered(answered) => answered,
+            rules: Rules::new(Idempotent, Unlimited, Data, Server(*consistency), Need::CheckedLater),
+        }
+        /// From a secondary: the rules that the caller's global token has in this datacenter. With them come its grants,
+        /// the revocation that would end it, and the lineage of the primary's ACLs.
+        Resolve(datacenter: String) => {
+            call: resolve_for -> (Holder, Box<Grants>, Revocation, Option<Uuid>)
+                = FederationReply::Resolve(holder, grants, revocation, lineage) in Federation
+                => (holder, grants, revocation, lineage),
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// From a secondary: what has changed in a feed.
+        Pull(pull: Pull) => {
+            call: pull -> Delta = FederationReply::Pull(delta) in Federation => delta,
+            rules: Rules::new(Idempotent, Unlimited, Data, Server(Consistency::Default), Need::Feed(pull)),
+        }
+        /// From a secondary: [`State::last_acl_deletion`](quorate_state::State::last_acl_deletion).
+        LastDeletion => {
+            call: last_deletion -> Index = FederationReply::LastDeletion(index) in Federation => index,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// From a secondary: tokens that an earlier primary has deleted.
+        Revoke(tokens: Vec<Revocation>) => {
+            call: revoke -> () = Reply::Done => (),
+            rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::ACL_WRITE),
+        }
+        /// From a secondary whose replication token is refused: whether that was deleted.
+        IsRevoked(token: Revocation) => {
+            call: is_revoked -> bool = FederationReply::IsRevoked(is_revoked) in Federation => is_revoked,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// Changes the federation, in the primary.
+        Amend(amendment: Amendment) => {
+            call: amend -> () = Reply::Done => (),
+            rules: Rules::new(Write, Unlimited, Data, Leader, amendment.need()),
+        }
+        /// Makes this datacenter the primary, with the help of the current one.
+        Promote => {
+            call: promote -> () = Reply::Done => (),
+            rules: Rules::new(Write, Unlimited, Data, Leader, Need::OperatorAndAcl),
+        }
+        /// Makes this datacenter the primary without asking.
+        ForcePromote => {
+            call: force_promote -> () = Reply::Done => (),
+            rules: Rules::new(Write, Unlimited, Data, Leader, Need::OperatorAndAcl),
+        }
+        /// Lets replication overwrite what this datacenter has.
+        Accept(feed: Feed) => {
+            call: accept -> () = Reply::Done => (),
+            rules: match feed {
+                Feed::Keys(prefix) => Rules::new(Write, Unlimited, Data, Leader, Need::OperatorAndKeys(prefix)),
+                Feed::Acls | Feed::Config => Rules::new(Write, Unlimited, Data, Leader, Need::OperatorAndAcl),
+            },
+        }
+    }
 }
 
 /// A change to the federation.
@@ -72,6 +126,18 @@ pub enum Amendment {
     StopReplicating(Key),
     /// Become part of the federation with this id.
     Merge(Uuid),
+}
+
+impl Amendment {
+    fn need(&self) -> Need<'_> {
+        match self {
+            Self::Remove(_) | Self::Readmit(_) => Need::OPERATOR_WRITE,
+            Self::Replicate(OwnedPrefix { prefix, .. }) | Self::StopReplicating(prefix) => {
+                Need::OperatorAndKeys(prefix)
+            }
+            Self::HandOver(_) | Self::Merge(_) => Need::OperatorAndAcl,
+        }
+    }
 }
 
 /// The reply to a [`FederationRequest`].
@@ -111,6 +177,11 @@ pub struct Heartbeat {
 }
 
 impl Heartbeat {
+    fn of(reply: Reply) -> Option<Option<Self>> {
+        let Reply::Federation(reply) = reply else { return Some(None) };
+        if let FederationReply::Heartbeat(heartbeat) = *reply { Some(Some(heartbeat)) } else { None }
+    }
+
     /// Differs between different heartbeats. Releases may compute it differently, which only costs bytes.
     pub fn fingerprint(&self) -> u64 {
         let version = self.federation.as_ref().map(|it| (it.id, it.epoch, &it.primary, it.revision));
@@ -168,24 +239,4 @@ pub struct ReplicationStatus {
     pub is_failing: bool,
     /// Some of what it would delete or overwrite, if it is waiting for consent.
     pub conflicts: Vec<String>,
-}
-
-impl FederationRequest {
-    /// Whether it does no harm to carry it out twice.
-    pub(crate) fn repeats_safely(&self) -> bool {
-        match self {
-            Self::Heartbeat(_)
-            | Self::Overview
-            | Self::Replication
-            | Self::Coordinates
-            | Self::Keys { .. }
-            | Self::Execute(..)
-            | Self::Resolve(_)
-            | Self::Pull(_)
-            | Self::LastDeletion
-            | Self::IsRevoked(_)
-            | Self::Revoke(_) => true,
-            Self::Amend(_) | Self::Promote | Self::ForcePromote | Self::Accept(_) => false,
-        }
-    }
 }

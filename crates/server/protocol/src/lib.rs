@@ -1,7 +1,8 @@
 //! What a node can be asked and what it answers, and the bytes of both. This is all that a front end or a remote server
 //! needs.
 //!
-//! - A [`Request`] has a [`Caller`] and a [`Body`]. It gets a [`Reply`] or a [`Refusal`].
+//! - A [`Request`] has a [`Caller`] and a [`Body`]. It gets a [`Reply`] or a [`Refusal`]. Each kind is
+//!   declared once, with its [`Rules`] and with a function in [`calls`] that knows the type of its reply.
 //! - A [`Query`] is a read as a value. An [`Evaluator`] answers it on a given state, within the caller's
 //!   [`Permissions`].
 //! - [`message`] encodes requests and replies between nodes, [`codec`] commands and records in the log and in
@@ -45,7 +46,7 @@ pub mod validate;
 pub use caller::Caller;
 pub use certificates::{Applicant, CaRequest, CertificateNames, ForeignRegistrar, Grant, LocalKey};
 pub use config::{Configured, Site};
-pub use error::{Busy, Outcome, ProposeError, ReadError, Refusal, RestoreError, TooManyWatches};
+pub use error::{Busy, Denial, Outcome, ProposeError, RateLimited, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};
 pub use execute::Execute;
 pub use federation::{
@@ -70,13 +71,24 @@ pub use quorate_gossip::KeyReport;
 pub use quorate_mesh::{ConfigQuery, ConfigRequest, IntentionId};
 pub use replication::{Delta, Pull, Update};
 pub use request::{
-    AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
-    StatusFreshness, Wait,
+    AclRequest, Answered, Archive, Ask, AskEvents, Body, Call, CheckedBy, Effect, Govern, LEASE_PREFIX, Limit, Login,
+    LoginOutcome, LoginStep, Need, Proposal, Reply, ReplyReader, Request, Rules, Scope, StatusFreshness, Wait,
 };
-pub use retry::{Effect, Retry, is_write};
-pub use served::{Served, Waiting, unexpected, unexpected_reply};
-pub use service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots};
+pub use retry::Retry;
+pub use served::{Served, Waiting, unexpected};
+pub use service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots, Signed};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
 pub use tags::{ForeignServer, Member as PoolMember, Presence, Tags as PoolTags};
 pub use txn::{InvalidStep, Txn, TxnAnswer};
 pub use upgrade::{FORMAT_AUTOMATIC_MAX, Upgrade, UpgradeStage};
+
+/// One function for each request, whose result knows the type of the reply.
+pub mod calls {
+    pub use crate::certificates::calls::*;
+    pub use crate::federation::calls::*;
+    pub use crate::pool::calls::*;
+    pub use crate::pool::keys_by_pool;
+    pub use crate::request::calls::*;
+    pub use crate::request::{commit, read};
+    pub use crate::service_ca::calls::*;
+}

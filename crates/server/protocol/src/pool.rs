@@ -3,36 +3,68 @@
 use quorate_base::Coordinate;
 use quorate_gossip::{KeyReport, Statistics};
 
+use crate::permissions::{Access, Resource};
+use crate::request::{Call, Need, Reply, requests};
 use crate::tags::Member;
 
-/// A request to the gossip pool.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PoolRequest {
-    /// The members, including those that recently left or failed.
-    Members,
-    /// The member with this name. Answered like the above.
-    Member(String),
-    /// The agent's gossip statistics.
-    Statistics,
-    /// Joins the pool that these addresses belong to, each `host` or `host:port`.
-    Join(Vec<String>),
-    /// The same request to a server's WAN pool. Without one it is refused with
-    /// [`Refusal::NoPath`](crate::Refusal::NoPath).
-    Wan(Box<Self>),
-    /// Marks a failed member as having left.
-    ForceLeave {
-        /// Its name.
-        node: String,
-        /// Whether to forget it altogether.
-        prune: bool,
-    },
-    /// Changes or lists the keys that encrypt gossip, on all members.
-    Keys {
-        /// What to do.
-        request: KeyRequest,
-        /// How many other members relay each response, in addition to the direct reply.
-        relay_factor: u8,
-    },
+requests! {
+    /// A request to the gossip pool.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub enum PoolRequest {
+        /// The members, including those that recently left or failed, and whether some were left out by ACLs.
+        Members => {
+            call: members -> (Vec<Member>, bool)
+                = Reply::Pool(PoolReply::Members(members, is_filtered)) => (members, is_filtered),
+            rules: Rules::new(Write, Unlimited, Cluster, Agent, Need::CheckedLater),
+        }
+        /// The member with this name.
+        Member(name: String) => {
+            call: member -> Option<Member> = Reply::Pool(PoolReply::Members(mut members, _)) => members.pop(),
+            rules: Rules::new(Write, Unlimited, Cluster, Agent, Need::CheckedLater),
+        }
+        /// The agent's gossip statistics.
+        Statistics => {
+            call: pool_statistics -> PoolStatistics = Reply::Pool(PoolReply::Statistics(statistics)) => *statistics,
+            rules: Rules::new(Write, Unlimited, Cluster, Agent, Need::ThisAgent(Access::Read)),
+        }
+        /// Joins the pool that these addresses belong to, each `host` or `host:port`. The reply says how many answered.
+        Join(addresses: Vec<String>) => {
+            call: join -> usize = Reply::Pool(PoolReply::Joined(count)) => count,
+            rules: Rules::new(Write, Unlimited, Cluster, Agent, Need::ThisAgent(Access::Write)),
+        }
+        /// Sends a request to a server's WAN pool: see [`Call::in_wan_pool`]. Without such a pool it is refused with
+        /// [`Refusal::NoPath`](crate::Refusal::NoPath).
+        Wan(request: Box<Self>) => {
+            rules: Rules { checked_by: Agent, ..request.rules() },
+        }
+        /// Marks a failed member as having left.
+        ForceLeave {
+            /// Its name.
+            node: String,
+            /// Whether to forget it altogether.
+            prune: bool,
+        } => {
+            call: force_leave -> () = Reply::Pool(PoolReply::Done) => (),
+            rules: Rules::new(Write, Unlimited, Cluster, AgentOrServer, Need::OPERATOR_WRITE),
+        }
+        /// Changes or lists the keys that encrypt gossip, on all members.
+        Keys {
+            /// What to do.
+            request: KeyRequest,
+            /// How many other members relay each response, in addition to the direct reply.
+            relay_factor: u8,
+        } => {
+            call: keys -> KeyReport = Reply::Pool(PoolReply::Keys(report)) => report,
+            rules: Rules::new(Write, Unlimited, Cluster, RemoteServer, request.need()),
+        }
+    }
+}
+
+/// [`keys`](calls::keys) for an agent that uses Consul's servers, which report on each pool.
+pub fn keys_by_pool(request: KeyRequest, relay_factor: u8) -> Call<Vec<PoolKeys>> {
+    Call::new(PoolRequest::Keys { request, relay_factor }, |reply| {
+        if let Reply::Pool(PoolReply::KeysByPool(pools)) = reply { Some(pools) } else { None }
+    })
 }
 
 /// A request about the keys that encrypt gossip. Keys are in base64.
@@ -48,6 +80,12 @@ pub enum KeyRequest {
     Remove(String),
 }
 
+impl KeyRequest {
+    pub(crate) fn need(&self) -> Need<'static> {
+        Need::Permission(Resource::Keyring, if *self == Self::List { Access::Read } else { Access::Write }, "")
+    }
+}
+
 /// A reply from the gossip pool.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PoolReply {
@@ -61,7 +99,7 @@ pub enum PoolReply {
     Done,
     /// What the members said about their keys.
     Keys(KeyReport),
-    /// The same from a foreign server. Asked about the WAN pool, it includes the pools of all datacenters.
+    /// The reports that a Consul server has gathered. Asked about the WAN pool, it includes those of all datacenters.
     KeysByPool(Vec<PoolKeys>),
 }
 

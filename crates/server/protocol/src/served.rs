@@ -27,12 +27,6 @@ impl Served {
     }
 }
 
-/// The error for a server's reply that doesn't match the request.
-pub fn unexpected_reply(reply: &Reply) -> Refusal {
-    tracing::error!(?reply, "a server gave an answer that does not belong to the request");
-    Refusal::wrong_reply()
-}
-
 /// The error for a response from the state that doesn't match the command.
 pub fn unexpected(response: &Response) -> Refusal {
     tracing::error!(?response, "the state gave an answer that does not belong to the command");

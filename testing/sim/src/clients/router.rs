@@ -101,7 +101,7 @@ pub(super) async fn serve(node: &Node, body: Body) -> Option<Result<Reply, Refus
     serve_by(node, Caller::anonymous(), body).await
 }
 
-/// The same for any caller.
+/// Sends a request to a node on behalf of a caller. `None` if its machine crashes first.
 pub(super) async fn serve_by(node: &Node, caller: Caller, body: Body) -> Option<Result<Reply, Refusal>> {
     let handle = node.handle.clone();
     node.run(async move { handle.serve(Request::by(caller, body)).await.reply().await }).await

@@ -99,7 +99,7 @@ async fn expect(router: &mut Router, caller: &Caller, expected: Verdict) {
         let verdict = match timeout(TIMEOUT, serve_by(&node, caller.clone(), body)).await {
             Ok(Some(Ok(_))) => Verdict::Allowed,
             Ok(Some(Err(refusal))) if refusal == Refusal::unknown_token() => Verdict::Unknown,
-            Ok(Some(Err(Refusal::Denied(reason)))) if !reason.contains("primary-dc-down") => Verdict::Denied,
+            Ok(Some(Err(refusal))) if refusal.is_lasting_denial() => Verdict::Denied,
             _ => continue,
         };
         if verdict != expected {

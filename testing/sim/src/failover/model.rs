@@ -61,7 +61,7 @@ pub(super) struct Database {
     pub(super) failures: u8,
     pub(super) rule: PromotionRule,
     pub(super) log: Vec<Transaction>,
-    /// The same as a set.
+    /// The transactions in `log`, as a set.
     pub(super) committed: BTreeSet<Transaction>,
     /// All that has ever reached its relay log.
     pub(super) received: BTreeSet<Transaction>,
@@ -158,7 +158,7 @@ impl Databases {
         self.all[number].takes_writes().then(|| self.commit_own(number))
     }
 
-    /// The same for a client that may ignore `read_only`. Only MySQL has `super_read_only`.
+    /// Commits a transaction for a client that may ignore `read_only`. Only MySQL has `super_read_only`.
     pub(super) fn write_privileged(&mut self, number: usize) -> Option<Transaction> {
         let server = &self.all[number];
         let is_allowed =

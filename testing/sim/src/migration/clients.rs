@@ -139,7 +139,7 @@ impl<'a> Clients<'a> {
         Ok(())
     }
 
-    /// The same at Quorate's servers. They may refuse, but whatever they answer must be true.
+    /// Sends requests straight to Quorate's servers. They may refuse, but whatever they answer must be true.
     pub(super) async fn bypass_to_quorate(&self) -> Result<(), Violation> {
         for key in (0..u64::MAX).map(|number| format!("quorate/{number}")) {
             sleep(PAUSE).await;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_node::{Handle, View};
-use quorate_protocol::{Body, Caller, Consistency, Proposal, Reply, Request};
+use quorate_protocol::{Caller, Consistency, Proposal, calls};
 use quorate_state::{DocumentChange, Index, Operation, Response, State, TxnOperation};
 use quorate_topology::{ClusterId, Refused, Registry};
 use tokio::sync::{Notify, watch};
@@ -118,14 +118,13 @@ impl Controller {
     async fn commit(&self, mut change: DocumentChange, key_steps: usize) -> Result<(), Error> {
         loop {
             let proposal = Proposal { operation: Operation::Documents(change.clone().into()), term: Some(self.0.term) };
-            let served = self.node().serve(Request::by(Caller::itself(), Body::Propose(proposal))).await;
-            match served.reply().await.map_err(Error::cluster)? {
-                Reply::Written(Response::Flag(true)) => return Ok(()),
-                Reply::Written(Response::Refused(refusal)) if change.steps.len() > key_steps => {
+            match self.node().call(calls::propose(proposal).by(Caller::itself())).await.map_err(Error::cluster)? {
+                Response::Flag(true) => return Ok(()),
+                Response::Refused(refusal) if change.steps.len() > key_steps => {
                     warn!(%refusal, "the catalog refuses the names of database servers");
                     change.steps.truncate(key_steps);
                 }
-                Reply::Written(Response::Refused(refusal)) => return Err(Error::cluster(refusal)),
+                Response::Refused(refusal) => return Err(Error::cluster(refusal)),
                 _ => return Err(Error::cluster("the data was changed meanwhile; try again")),
             }
         }

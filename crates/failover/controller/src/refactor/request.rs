@@ -11,7 +11,7 @@ use regex::RegexSet;
 pub enum Refactoring {
     /// Moves it below any server, by the best method.
     Relocate(InstanceKey, InstanceKey),
-    /// The same for its replicas.
+    /// Moves its replicas below any server, by the best method.
     RelocateReplicas(InstanceKey, InstanceKey, Option<RegexSet>),
     /// Moves it below the source of its source.
     MoveUp(InstanceKey),
@@ -21,7 +21,7 @@ pub enum Refactoring {
     MoveBelow(InstanceKey, InstanceKey),
     /// Moves it below any server, but only by GTID.
     MoveByGtid(InstanceKey, InstanceKey),
-    /// The same for its replicas.
+    /// Moves its replicas below any server, but only by GTID.
     MoveReplicasByGtid(InstanceKey, InstanceKey, Option<RegexSet>),
     /// Points it at its source again, under that server's present name. With a different server, this relocates it.
     Repoint(InstanceKey, Option<InstanceKey>),
@@ -29,7 +29,7 @@ pub enum Refactoring {
     RepointReplicas(InstanceKey, Option<RegexSet>),
     /// Moves its replicas below the most advanced of them. That one comes first in the result. It need not answer.
     Regroup(InstanceKey),
-    /// The same, but only by GTID.
+    /// Regroups its replicas below the most advanced of them, but only by GTID.
     RegroupByGtid(InstanceKey),
     /// Lets it change places with its source, which must not be a primary.
     TakeSource(InstanceKey),

@@ -153,7 +153,7 @@ impl<'a, A: Access> Work<'a, A> {
         self.channel(key).await
     }
 
-    /// The same, but the applier first finishes the relay log.
+    /// Stops both threads once the applier has finished the relay log, and returns the channel as it is then.
     pub(super) async fn drain(&self, key: &InstanceKey, channel: &str) -> Result<Channel, Error> {
         self.act(key, Action::StopReceiver(channel.to_owned())).await?;
         self.wait(key, "applied its relay log", |instance| match instance.channel() {

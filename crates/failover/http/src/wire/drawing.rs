@@ -20,7 +20,7 @@ const INDENT_LEVELS_MAX: usize = 32;
 pub(crate) enum Layout {
     /// In brackets.
     Plain,
-    /// The same, followed by its tags.
+    /// In brackets, followed by the server's tags.
     WithTags,
     /// In columns.
     Table,

@@ -21,7 +21,7 @@ use crate::yamux::Answer;
 
 /// Where an error is cut off, since it may quote a request. The call's own charge must cover it.
 const ERROR_CHARACTERS_MAX: usize = 2_000;
-/// The same for the name of a method.
+/// Where a method's name is cut off when it is quoted.
 const NAME_CHARACTERS_MAX: usize = 100;
 
 /// What a connection may be used for.

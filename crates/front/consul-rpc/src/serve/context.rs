@@ -9,8 +9,7 @@ use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_node::{Asker, Handle};
 use quorate_protocol::{
-    Answer, Answered, Ask, Body, BoxFuture, Caller, Consistency, Freshness, Proposal, Query, Refusal, Reply, Request,
-    Wait, is_write, unexpected_reply,
+    Answer, Answered, Ask, Body, BoxFuture, Caller, Consistency, Freshness, Query, Refusal, Reply, Request, Wait, calls,
 };
 use quorate_state::{Operation, Response};
 
@@ -98,7 +97,7 @@ impl Context {
         Self { call: Arc::new(call), options: Options::default() }
     }
 
-    /// The same call with the datacenter, the token and the query options of these arguments.
+    /// A copy of this context that takes its datacenter, token and query options from the arguments.
     pub(crate) fn with_options(&self, arguments: &Value<'_>) -> Self {
         let consistency = match ["RequireConsistent", "AllowStale"].map(|name| field(arguments, name).is_true()) {
             [true, _] => Consistency::Consistent,
@@ -128,7 +127,7 @@ impl Context {
         self.with(Options { wait: None, ..self.options.clone() })
     }
 
-    /// The same call, but not a stale one.
+    /// A copy of this context that reads with the default consistency, so never stale data.
     pub(crate) fn fresh(&self) -> Self {
         self.with(Options { consistency: Consistency::Default, ..self.options.clone() })
     }
@@ -197,8 +196,16 @@ impl Context {
 
 /// Asking the node.
 impl Context {
+    /// Sends a request with this context's caller and datacenter, and returns its typed reply.
+    pub(crate) fn send<R>(&self, call: quorate_protocol::Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+        let (request, reader) = call.split();
+        let served = self.serve(request.body);
+        async move { reader.read(served.await?) }
+    }
+
+    /// Sends a request and returns its reply unchecked. Not generic, so that there is one copy of its code.
     pub(crate) fn serve(&self, body: Body) -> BoxFuture<'_, Result<Reply, Refusal>> {
-        let (writes, waits) = (is_write(&body), matches!(body, Body::Ask(Ask { wait: Some(_), .. })));
+        let (writes, waits) = (body.is_write(), matches!(body, Body::Ask(Ask { wait: Some(_), .. })));
         let request = Request { client: Some(self.address()), ..Request::by(self.caller().clone(), body) };
         let served = self.node().serve_foreign(request.to(self.datacenter()), self.asker());
         match (writes, waits) {
@@ -213,7 +220,7 @@ impl Context {
         self.ask_sorted(query, None)
     }
 
-    /// The same, sorted by the distance from the call's source.
+    /// Answers a query like [`Self::ask`], and sorts the answer by distance from the call's source.
     pub(crate) fn ask_near(&self, query: Query) -> BoxFuture<'_, Result<Answered, Refusal>> {
         self.ask_sorted(query, self.near())
     }
@@ -228,13 +235,7 @@ impl Context {
     }
 
     pub(crate) fn propose(&self, operation: Operation) -> BoxFuture<'_, Result<Response, Refusal>> {
-        let served = self.serve(Body::Propose(Proposal { operation, term: None }));
-        Box::pin(async {
-            match served.await? {
-                Reply::Written(response) => Ok(response),
-                other => Err(unexpected_reply(&other)),
-            }
-        })
+        Box::pin(self.send(calls::commit(operation)))
     }
 
     /// Makes the result of a query from its own fields, a long one on another thread.
@@ -263,13 +264,7 @@ impl Context {
     }
 
     fn ask_sorted(&self, query: Query, near: Option<Box<str>>) -> BoxFuture<'_, Result<Answered, Refusal>> {
-        let served = self.serve(Body::Ask(Ask { query, consistency: self.consistency(), wait: self.wait(), near }));
-        Box::pin(async {
-            match served.await? {
-                Reply::Answered(answered) => Ok(answered),
-                other => Err(unexpected_reply(&other)),
-            }
-        })
+        Box::pin(self.send(calls::ask(Ask { query, consistency: self.consistency(), wait: self.wait(), near })))
     }
 
     async fn count_write(&self, served: BoxFuture<'_, Result<Reply, Refusal>>) -> Result<Reply, Refusal> {

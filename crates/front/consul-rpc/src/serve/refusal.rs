@@ -1,7 +1,6 @@
 //! Puts refusals into Consul's words. Its agents decide by any part of the text whether to repeat a call, and which
 //! status to give their own clients.
 
-use quorate_node::RequestLimits;
 use quorate_protocol::{ProposeError, ReadError, Refusal, Retry};
 
 const NO_LEADER: &str = "No cluster leader";
@@ -36,15 +35,15 @@ fn is_for_next_server(refusal: &Refusal) -> bool {
 }
 
 fn is_overload(refusal: &Refusal) -> bool {
-    match refusal {
+    matches!(
+        refusal,
         Refusal::NoRoom(_)
-        | Refusal::Busy(_)
-        | Refusal::LinkBusy(_)
-        | Refusal::NotRead(ReadError::TooManyWatches(_))
-        | Refusal::NotWritten(ProposeError::Overloaded { .. }) => true,
-        Refusal::Other(text) => [RequestLimits::RETRY_ELSEWHERE, RequestLimits::RETRY_LATER].contains(&text.as_str()),
-        _ => false,
-    }
+            | Refusal::Busy(_)
+            | Refusal::LinkBusy(_)
+            | Refusal::RateLimited(_)
+            | Refusal::NotRead(ReadError::TooManyWatches(_))
+            | Refusal::NotWritten(ProposeError::Overloaded { .. })
+    )
 }
 
 #[cfg(test)]

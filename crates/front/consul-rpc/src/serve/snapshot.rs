@@ -8,7 +8,7 @@ use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_base::network::Stream;
 use quorate_node::{Asker, Restore};
-use quorate_protocol::{Access, Archive, Body, Consistency, Refusal, Reply, Resource, RestoreError, unexpected_reply};
+use quorate_protocol::{Access, Archive, Consistency, Refusal, Resource, RestoreError, calls};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
@@ -64,10 +64,7 @@ async fn carry_out(
     charge.add(PIECE_BYTES)?;
     let operation = field(request, "Op").signed();
     match u8::try_from(operation) {
-        Ok(SAVE) => match context.serve(Body::Save(context.consistency())).await? {
-            Reply::Archive(archive) => Ok(Some(archive)),
-            other => Err(unexpected_reply(&other)),
-        },
+        Ok(SAVE) => context.send(calls::save(context.consistency())).await.map(Some),
         Ok(RESTORE) => restore(&context, stream, start).await.map(|()| None),
         _ => Err(Refusal::Other(format!("{operation} is not an operation on snapshots"))),
     }

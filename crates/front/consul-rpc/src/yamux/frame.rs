@@ -95,7 +95,7 @@ pub struct FrameReader {
     header: [u8; HEADER_BYTES],
     /// How many bytes of the current frame's header have arrived.
     header_bytes: usize,
-    /// The same for its body.
+    /// How many bytes of the current frame's body have arrived.
     body_bytes: usize,
 }
 

@@ -343,7 +343,7 @@ impl<F: Framing> Session<F> {
         self.streams.remove(&id).inspect(|stream| self.buffered_bytes -= stream.answer.len())
     }
 
-    /// The same with an outcome for its call, if that has none yet.
+    /// Forgets a stream, and reports the outcome of its call if that is still pending.
     fn end(&mut self, id: StreamId, failure: Option<Failure>) {
         let Some(stream) = self.remove(id) else { return };
         let outcome = match (stream.phase, failure) {

@@ -37,7 +37,7 @@ pub(crate) fn start(settings: Settings) -> Running {
     start_on([127, 0, 0, 1].into(), settings)
 }
 
-/// The same on a different address.
+/// Starts a node on its own thread, with DNS on this address.
 pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
     let metrics = Registry::new(0);
     let (handles, handle) = mpsc::channel();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_api::acl::Time;
 use quorate_base::panics::OrAbort as _;
 use quorate_node::{AgentToken, Generations, Handle};
-use quorate_protocol::{AclQuery, Answer, Ask, Body, Caller, Consistency, Query, Reply, Request};
+use quorate_protocol::{AclQuery, Caller, Consistency, Query, calls};
 use quorate_state::{AclEntry, Token};
 use serde::Serialize;
 use tokio::sync::oneshot;
@@ -98,11 +98,8 @@ impl Identities {
 
     async fn look_up(&self, caller: Caller) -> Option<Auth> {
         let query = Query::Acl(AclQuery::OwnToken);
-        let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
-        let reply = self.node.serve(Request::by(caller, Body::Ask(ask))).await.reply().await;
-        let Ok(Reply::Answered(answered)) = reply else { return None };
-        let Answer::Acl(entries) = &answered.answer.answer else { return None };
-        let Some(AclEntry::Token(token)) = entries.first() else { return None };
+        let answered = self.node.call(calls::read(query, Consistency::Default).by(caller)).await.ok()?;
+        let Some(AclEntry::Token(token)) = answered.content().acl().ok()?.first() else { return None };
         Some(Auth::of(token))
     }
 

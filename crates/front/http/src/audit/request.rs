@@ -15,7 +15,7 @@ use crate::redact::{PatternLength, Redactor, Tokens};
 
 /// A longer path is cut. With the next two limits, this keeps a few huge requests from filling the log's queue.
 const PATH_BYTES_MAX: usize = 2_048;
-/// The same for every other text.
+/// Any text other than the path is cut at this length.
 const TEXT_BYTES_MAX: usize = 256;
 /// How many values of a repeated parameter are shown. Routes refuse more tags and more metadata than this.
 const VALUES_MAX: usize = 64;

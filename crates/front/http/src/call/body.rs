@@ -84,7 +84,7 @@ impl Call {
         self.server.decode(body, decode).await
     }
 
-    /// The same for a body that has a namespace in Consul Enterprise.
+    /// Reads and decodes a JSON body. If it has a `Namespace` field, the error says that this needs Consul Enterprise.
     pub(crate) async fn take_without_namespace<T: DeserializeOwned + Send + 'static>(
         &mut self,
         failed: &'static str,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
-use quorate_protocol::{PoolMember, PoolReply, PoolRequest, PoolStatistics, Role, Status};
+use quorate_protocol::{PoolMember, PoolStatistics, Role, Status, calls};
 
 use super::pool::ask_wan;
 use super::status::own_status;
@@ -40,7 +40,7 @@ pub(super) async fn stats(
             let status = own_status(call).await?;
             let is_first = member.is_some_and(|member| member.tags.contains_key("bootstrap"));
             parts.push(("consul", server(call, &status, is_first, call.datacenters().await?.len())));
-            if let Some(PoolReply::Statistics(wan)) = ask_wan(call, PoolRequest::Statistics).await? {
+            if let Some(wan) = ask_wan(call, calls::pool_statistics()).await? {
                 parts.push(("serf_wan", serf(&wan)));
             }
             parts.push(("raft", raft(&status, call.server.node.last_contact())));

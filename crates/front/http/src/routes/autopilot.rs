@@ -5,16 +5,13 @@ use std::collections::BTreeMap;
 use hyper::StatusCode;
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
-use quorate_protocol::{
-    Answer, Body, ClusterHealth, Consistency, Placement, PoolMember, Presence, Query, Reply, ServerHealth,
-};
+use quorate_protocol::{ClusterHealth, Consistency, Placement, PoolMember, Presence, Query, ServerHealth, calls};
 use quorate_state::{Autopilot, Operation, Response, Stamp};
 use serde::Serialize;
 
 use super::autopilot_zones::{Zone, optimistic_failure_tolerance, read_replicas, zones};
 use super::pool::member_named;
 use super::{Action, HandlerFuture};
-use crate::ask;
 use crate::call::Call;
 use crate::date;
 use crate::go;
@@ -27,15 +24,9 @@ pub(super) const HEALTH: Action = Action::Do(|call| Box::pin(health(call)) as Ha
 pub(super) const STATE: Action = Action::Do(|call| Box::pin(state(call)) as HandlerFuture);
 
 async fn get(call: Call) -> Result<Outcome, Refused> {
-    let consistency = call.options()?.consistency;
-    let ask = quorate_protocol::Ask { query: Query::Autopilot, consistency, wait: None, near: None };
-    match call.serve_now(Body::Ask(ask)).await? {
-        Reply::Answered(answered) => match &answered.answer.answer {
-            Answer::Autopilot(Some(set)) => Ok(Outcome::Ready(call.json(&views::autopilot(set)))),
-            _ => Ok(Outcome::Ready(call.json(&views::autopilot(&Autopilot::default())))),
-        },
-        other => Err(ask::unexpected(&other)),
-    }
+    let answered = call.read(Query::Autopilot).await?;
+    let set = answered.content().autopilot()?.clone().unwrap_or_default();
+    Ok(Outcome::Ready(call.json(&views::autopilot(&set))))
 }
 
 async fn put(mut call: Call) -> Result<Outcome, Refused> {
@@ -74,10 +65,7 @@ type Known = (ServerHealth, Option<PoolMember>);
 /// The health of the cluster and of each server.
 async fn servers(call: &Call) -> Result<(ClusterHealth, Vec<Known>), Refused> {
     call.options()?;
-    let servers = match call.serve_now(Body::Servers).await? {
-        Reply::Servers(servers) => servers,
-        other => return Err(ask::unexpected(&other)),
-    };
+    let servers = call.ask(calls::servers()).await?;
     let (together, mut known) = (ClusterHealth::of(&servers), Vec::new());
     for server in servers {
         let member = match call.remote_datacenter() {
@@ -212,19 +200,12 @@ fn view(
 
 /// The metadata of a node in the catalog.
 async fn metadata(call: &Call, node: &str) -> Result<BTreeMap<String, String>, Refused> {
-    let query = Query::NodeEntries(node.into());
-    let ask = quorate_protocol::Ask { query, consistency: Consistency::STALE, wait: None, near: None };
-    let reply = match call.remote_datacenter() {
-        Some(_) => call.serve_now(Body::Ask(ask)).await?,
-        None => call.ask_itself(Body::Ask(ask)).await?,
+    let request = calls::read(Query::NodeEntries(node.into()), Consistency::STALE);
+    let answered = match call.remote_datacenter() {
+        Some(_) => call.ask(request).await?,
+        None => call.ask_itself(request).await?,
     };
-    match reply {
-        Reply::Answered(answered) => match &answered.answer.answer {
-            Answer::NodeEntries(entries) => Ok(entries.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default()),
-            _ => Ok(BTreeMap::new()),
-        },
-        other => Err(ask::unexpected(&other)),
-    }
+    Ok(answered.content().node_entries()?.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default())
 }
 
 #[cfg(test)]

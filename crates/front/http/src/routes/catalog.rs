@@ -2,7 +2,7 @@
 
 use hyper::header::{AGE, HeaderValue};
 use quorate_api as api;
-use quorate_protocol::{Body, Proposal, Query};
+use quorate_protocol::{Query, calls};
 use quorate_state::{Operation, Reach};
 
 use super::{Action, HandlerFuture, narrowing, registration};
@@ -101,9 +101,7 @@ async fn propose(
     timer: fn(&Timers) -> &Timer,
 ) -> Result<Outcome, Refused> {
     let _timer = timer(&call.server.timers).start();
-    let body = Body::Propose(Proposal { operation, term: None });
-    let reply = call.serve_in(datacenter, body).await.reply().await?;
-    super::done(super::written(reply)?)?;
+    super::done(call.ask_in(datacenter, calls::commit(operation)).await?)?;
     Ok(Outcome::Ready(call.json(&true)))
 }
 

@@ -2,7 +2,7 @@
 
 use hyper::Method;
 use quorate_mesh::{ConfigQuery, ConfigRequest, Entry, Kind, chain_options};
-use quorate_protocol::{Configured, Refusal, Reply};
+use quorate_protocol::{Configured, calls};
 use serde_json::{Value, json};
 
 use super::Action;
@@ -35,9 +35,7 @@ pub(super) async fn write(
 ) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     call.server.requests.increment();
-    let Reply::Configured(done) = call.serve_now(request.into()).await? else {
-        return Err(Refusal::wrong_reply().into());
-    };
+    let done = call.ask(calls::configure(request.into())).await?;
     let mut reply = call.json(&show(&done));
     show_warnings(&mut reply, &done.warnings);
     for warning in &done.warnings {

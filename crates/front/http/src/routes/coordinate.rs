@@ -2,14 +2,12 @@
 
 use hyper::StatusCode;
 use quorate_api as api;
-use quorate_protocol::{
-    Answer, Body, Consistency, FederationReply, FederationRequest, Proposal, Query, Refusal, Reply,
-};
+use quorate_protocol::{Consistency, Query, Refusal, calls};
 use quorate_state::{NodeCoordinate, Operation};
 
 use super::status::servers_status;
 use super::{Action, HandlerFuture};
-use crate::ask::{self, Ask};
+use crate::ask::Ask;
 use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
@@ -42,11 +40,10 @@ fn segment(call: &Call) -> Option<Box<str>> {
 }
 
 async fn datacenters(call: Call) -> Result<Outcome, Refused> {
-    let all = match call.ask_federation("", FederationRequest::Coordinates).await {
+    let all = match call.ask_federation("", calls::wan_coordinates()).await {
         Err(Refusal::NoPath) => return own_servers(call).await,
         reply => reply?,
     };
-    let Some(FederationReply::Coordinates(all)) = all else { return Err(Refusal::wrong_reply().into()) };
     let shown = all.iter().map(|(name, servers)| api::DatacenterCoordinates {
         datacenter: name.into(),
         area_id: WIDE_AREA.into(),
@@ -72,13 +69,8 @@ async fn own_servers(call: Call) -> Result<Outcome, Refused> {
 /// The coordinate of a node in the default segment, as far as this server knows.
 async fn coordinate_of(call: &Call, node: &str) -> Result<Option<api::Coordinate>, Refused> {
     let query = Query::NodeCoordinate { node: node.into(), segment: Some("".into()) };
-    let ask = quorate_protocol::Ask { query, consistency: Consistency::STALE, wait: None, near: None };
-    match call.ask_itself(Body::Ask(ask)).await {
-        Ok(Reply::Answered(answered)) => match &answered.answer.answer {
-            Answer::Coordinates(found) => Ok(found.first().map(|found| found.coordinate.into())),
-            _ => Ok(None),
-        },
-        Ok(other) => Err(ask::unexpected(&other)),
+    match call.ask_itself(calls::read(query, Consistency::STALE)).await {
+        Ok(answered) => Ok(answered.content().coordinates()?.first().map(|found| found.coordinate.into())),
         // As in Consul, anybody may ask for the servers. A client agent may be refused their coordinates.
         Err(refused) if refused.status == StatusCode::FORBIDDEN => Ok(None),
         Err(refused) => Err(refused),
@@ -97,7 +89,6 @@ async fn update(mut call: Call) -> Result<Outcome, Refused> {
         Ok(NodeCoordinate { node: body.node, segment: body.segment, coordinate, modified: 0 })
     });
     let operation = Operation::UpdateCoordinates(vec![update.map_err(Refused::internal)?]);
-    let proposal = Body::Propose(Proposal { operation, term: None });
-    super::done(super::written(call.serve_in(&datacenter, proposal).await.reply().await?)?)?;
+    super::done(call.ask_in(&datacenter, calls::commit(operation)).await?)?;
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }

@@ -6,9 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use hyper::StatusCode;
 use quorate_api::federation as api;
-use quorate_protocol::{
-    Amendment, FederationReply, FederationRequest, LinkState, LinkStatus, Refusal, ReplicationStatus,
-};
+use quorate_protocol::{self as protocol, Amendment, LinkState, LinkStatus, ReplicationStatus, calls};
 use quorate_state::{Feed, Key, OwnedPrefix, parse_id};
 
 use super::{Action, HandlerFuture};
@@ -31,8 +29,7 @@ pub(super) const STOP_REPLICATING: Action =
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 async fn list(call: Call) -> Result<Outcome, Refused> {
-    let reply = call.serve_now(FederationRequest::Overview.into()).await?.into_federation();
-    let Some(FederationReply::Overview(federation, links)) = reply else { return Err(Refusal::wrong_reply().into()) };
+    let (federation, links) = call.ask(calls::federation_overview()).await?;
     let datacenters = join_all(links.into_iter().map(|link| datacenter(&call, link))).await;
     let id = federation.as_ref().map(|it| it.id.to_string()).unwrap_or_default();
     let federation = Arc::unwrap_or_clone(federation.unwrap_or_default());
@@ -52,11 +49,11 @@ async fn datacenter(
     call: &Call,
     LinkStatus { datacenter: name, state, servers, round_trip }: LinkStatus,
 ) -> api::Datacenter {
-    let replication =
-        match tokio::time::timeout(REPORT_TIMEOUT, call.ask_federation(&name, FederationRequest::Replication)).await {
-            Ok(Ok(Some(FederationReply::Replication(copies)))) => Some(copies.into_iter().map(copy).collect()),
-            _ => None,
-        };
+    let replication = match tokio::time::timeout(REPORT_TIMEOUT, call.ask_federation(&name, calls::replication())).await
+    {
+        Ok(Ok(copies)) => Some(copies.into_iter().map(copy).collect()),
+        _ => None,
+    };
     let (link, error) = match state {
         LinkState::Local => ("local", None),
         LinkState::Up => ("up", None),
@@ -97,7 +94,7 @@ fn text(prefix: &Key) -> String {
 }
 
 async fn promote(call: Call) -> Result<Outcome, Refused> {
-    let request = if switch(&call, "force")? { FederationRequest::ForcePromote } else { FederationRequest::Promote };
+    let request = if switch(&call, "force")? { calls::force_promote() } else { calls::promote() };
     change(&call, &name(&call)?, request).await
 }
 
@@ -108,15 +105,15 @@ async fn accept(call: Call) -> Result<Outcome, Refused> {
         (false, false, prefix @ [_, ..]) => Feed::Keys(prefix.into()),
         _ => return Err(Refused::bad_request("Must specify one of ?acls, ?config-entries and ?prefix")),
     };
-    change(&call, &call.parameters.first("dc"), FederationRequest::Accept(feed)).await
+    change(&call, &call.parameters.first("dc"), calls::accept(feed)).await
 }
 
 fn amend(call: Call, parse: fn(&Call) -> Result<Amendment, Refused>) -> HandlerFuture {
-    Box::pin(async move { change(&call, &call.parameters.first("dc"), FederationRequest::Amend(parse(&call)?)).await })
+    Box::pin(async move { change(&call, &call.parameters.first("dc"), calls::amend(parse(&call)?)).await })
 }
 
-async fn change(call: &Call, datacenter: &str, request: FederationRequest) -> Result<Outcome, Refused> {
-    call.serve_in(datacenter, request.into()).await.reply().await?;
+async fn change(call: &Call, datacenter: &str, request: protocol::Call<()>) -> Result<Outcome, Refused> {
+    call.ask_in(datacenter, request).await?;
     let (method, path, client) = (&call.head.method, call.head.uri.path(), ClientAddress(call.peer));
     tracing::info!(%method, path, %client, "federation changed over HTTP");
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))

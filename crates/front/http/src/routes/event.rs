@@ -6,10 +6,9 @@
 use bytes::Bytes;
 use hyper::header::HeaderValue;
 use quorate_api as api;
-use quorate_protocol::{AskEvents, Body, Event, EventList, Refusal, Reply as NodeReply, Request, Served, Wait};
+use quorate_protocol::{AskEvents, Event, EventList, Refusal, Served, Wait, calls};
 
 use super::{Action, HandlerFuture};
-use crate::ask;
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused, Reply};
 use crate::stream::ClientAddress;
@@ -38,7 +37,7 @@ async fn fire(mut call: Call) -> Result<Outcome, Refused> {
     };
     let reply = call.json(&view(&event));
     let (name, id) = (event.name.clone(), event.id);
-    call.serve_now(Body::Fire(event)).await?;
+    call.ask(calls::fire(event)).await?;
     tracing::info!(name, %id, client = %ClientAddress(call.peer), "user event fired");
     Ok(Outcome::Ready(reply))
 }
@@ -60,19 +59,19 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
     let is_waiting = options.index > 0 && !call.server.is_draining();
     let wait = is_waiting.then(|| Wait { seen: options.index, at_most: call.server.longest_wait(options.wait) });
-    let body = Body::Events(AskEvents { name: (&*call.parameters.first("name")).into(), wait });
+    let events = calls::events(AskEvents { name: (&*call.parameters.first("name")).into(), wait });
     // Each agent has its own events, so the datacenter is ignored.
-    let request = Request { datacenter: "".into(), caller: call.caller(), client: call.peer, body };
+    let (request, reader) = events.by(call.caller()).charged_to(call.peer).split();
+    let read = move |reply| reader.read(reply);
     Ok(match call.server.node.serve(request).await {
-        Served::Now(reply) => Outcome::Ready(listed(&call, reply)),
-        Served::Later(waiting) => Outcome::Parked(Box::pin(async move { listed(&call, waiting.await) })),
+        Served::Now(reply) => Outcome::Ready(listed(&call, reply.and_then(read))),
+        Served::Later(waiting) => Outcome::Parked(Box::pin(async move { listed(&call, waiting.await.and_then(read)) })),
     })
 }
 
-fn listed(call: &Call, reply: Result<NodeReply, Refusal>) -> Reply {
+fn listed(call: &Call, reply: Result<EventList, Refusal>) -> Reply {
     let EventList { index, events, is_filtered } = match reply {
-        Ok(NodeReply::Events(list)) => list,
-        Ok(other) => return ask::unexpected(&other).into_reply(),
+        Ok(list) => list,
         Err(refusal) => return Refused::from(refusal).into_reply(),
     };
     let views: Vec<_> = events.iter().map(view).collect();

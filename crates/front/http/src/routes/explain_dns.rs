@@ -2,7 +2,7 @@
 
 use quorate_dns::{Excluded, Explanation, Visibility, Zone};
 use quorate_node::AgentToken;
-use quorate_protocol::{Answer, HealthQuery, Query, Refusal};
+use quorate_protocol::{HealthQuery, Query, Refusal};
 use serde_json::{Value, json};
 
 use super::{Action, HandlerFuture};
@@ -18,7 +18,7 @@ async fn explain(call: Call) -> Result<Outcome, Refused> {
     let query =
         HealthQuery { service: service.as_str().into(), tags, only_passing: false, is_imported: false, meta, filter };
     let answered = call.read(Query::Health(query.into())).await?;
-    let Answer::Health(instances) = answered.answer.answer.clone() else { return Err(Refusal::wrong_reply().into()) };
+    let instances = answered.content().health()?.to_vec();
     let zone =
         Zone::new(call.server.in_force().terms.dns.clone()).map_err(|error| Refused::internal(error.to_string()))?;
     let datacenter = call.remote_datacenter().unwrap_or_else(|| call.server.node.datacenter().into());

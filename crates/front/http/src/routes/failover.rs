@@ -5,11 +5,10 @@ use std::str::FromStr;
 
 use hyper::StatusCode;
 use quorate_failover_http::v1::{Answered, Change, Read, Request};
-use quorate_protocol::{Access, Body, Caller, Reply, Resource, is_write};
+use quorate_protocol::{Access, Body, Caller, Refusal, Reply, Resource};
 
 use super::table::{Entry, get, post};
 use super::{Action, HandlerFuture, Needs};
-use crate::ask;
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused};
 
@@ -47,7 +46,7 @@ fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFut
         let request = parse(&call)?;
         let answered = match send(&call, request.to_body()).await.map_err(unavailable)? {
             Reply::Control(answer) => request.outcome(&answer),
-            other => return Err(ask::unexpected(&other)),
+            _ => return Err(Refusal::wrong_reply().into()),
         };
         let Answered { body, age_ms } = answered.map_err(|it| Refused { status: it.status, text: it.text.into() })?;
         let parsed = call.pretty().then(|| quorate_json::value(&body).ok()).flatten();
@@ -60,7 +59,7 @@ fn serve(call: Call, parse: fn(&Call) -> Result<Request, Refused>) -> HandlerFut
 
 /// A change needs the client's own token. The agent's default token would open it to everybody who reaches the port.
 async fn send(call: &Call, body: Body) -> Result<Reply, Refused> {
-    let caller = if is_write(&body) { Caller::with_token(&call.token()) } else { call.caller() };
+    let caller = if body.is_write() { Caller::with_token(&call.token()) } else { call.caller() };
     let request =
         quorate_protocol::Request { datacenter: call.parameters.first("dc").into(), caller, client: call.peer, body };
     Ok(call.server.node.serve(request).await.reply().await?)

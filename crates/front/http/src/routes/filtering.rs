@@ -76,7 +76,7 @@ pub(super) async fn produce<T: Send + 'static>(
     call.server.node.offload_if_long(is_long, move || make(&server, pretty)).await?
 }
 
-/// The same for a JSON list, of which entries may have been left out because the caller may not read them.
+/// Answers with a JSON list, encoded on a different thread if it is long. A header says whether ACLs hid any entries.
 pub(super) async fn own_answer(
     call: &Call,
     is_long: bool,

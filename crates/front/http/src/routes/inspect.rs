@@ -1,7 +1,7 @@
 //! `/v1/search/`, `/v1/acl/explain` and `/v1/acl/login-methods`, which a server answers from its state.
 
 use quorate_protocol::inspect::{AccessQuery, Inspect, Inspected, KeyMatch, KeySearch, Lock, MatchedRule, Subject};
-use quorate_protocol::{Access, AclQuery, Answer, Body, Query, Refusal, Reply, Resource};
+use quorate_protocol::{Access, AclQuery, Query, Resource, calls};
 use quorate_state::{AclEntry, AclId};
 use serde_json::{Value, json};
 
@@ -56,17 +56,15 @@ async fn subject(call: &Call) -> Result<Option<Subject>, Refused> {
         text => text.parse().map_err(|_| Refused::bad_request("The accessor must be a UUID"))?,
     };
     let answered = call.read(Query::Acl(AclQuery::Entry(AclId::Token(accessor)))).await?;
-    let Answer::Acl(entries) = &answered.answer.answer else { return Err(Refusal::wrong_reply().into()) };
-    let [AclEntry::Token(token)] = &entries[..] else { return Err(Refused::not_found("No token has this accessor")) };
+    let entries = answered.content().acl()?;
+    let [AclEntry::Token(token)] = entries else { return Err(Refused::not_found("No token has this accessor")) };
     Ok(Some(Subject { accessor, grants: token.grants.clone(), expires_ms: token.expires_ms() }))
 }
 
 async fn answer(call: Call, inspect: Inspect) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    match call.serve_now(Body::Inspect(inspect.into(), call.options()?.consistency)).await? {
-        Reply::Inspected(found, freshness) => call.json_offloaded(freshness, move || render(&found)).await,
-        _ => Err(Refusal::wrong_reply().into()),
-    }
+    let (found, freshness) = call.ask(calls::inspect(inspect.into(), call.options()?.consistency)).await?;
+    call.json_offloaded(freshness, move || render(&found)).await
 }
 
 fn render(found: &Inspected) -> Value {

@@ -1,7 +1,7 @@
 //! `connect/intentions`: single intentions, by id or by their two ends.
 
 use quorate_mesh::{ConfigQuery, ConfigRequest, Intention, IntentionId};
-use quorate_protocol::{Answer, Configured, Refusal};
+use quorate_protocol::Configured;
 use serde_json::{Value, json};
 
 use super::Action;
@@ -57,7 +57,7 @@ async fn check(call: Call) -> Result<Outcome, Refused> {
         return Err(Refused::internal(format!("unsupported SourceType: {}", go_quoted(&other))));
     }
     let answered = call.read(query.into()).await?;
-    let Answer::Json(json) = &answered.answer.answer else { return Err(Refusal::wrong_reply().into()) };
+    let json = answered.content().json()?;
     Ok(Outcome::Ready(reply::json(ConfigForm::Derived.render(json, &[], call.pretty())?)))
 }
 

@@ -5,12 +5,10 @@
 
 use futures_util::future::join_all;
 use quorate_api as api;
-use quorate_protocol::{
-    FederationReply, FederationRequest, KeyReport, KeyRequest, PoolKeys, PoolReply, PoolRequest, Refusal,
-};
+use quorate_protocol::{KeyReport, KeyRequest, PoolKeys, Refusal, calls};
 
 use super::agent_services::done;
-use super::pool::{ask_pool, unexpected};
+use super::pool::ask_pool;
 use super::{Action, HandlerFuture};
 use crate::call::{Call, DECODE_FAILED};
 use crate::go;
@@ -93,7 +91,7 @@ async fn ask(
     is_local_only: bool,
 ) -> Result<Vec<(Pool, KeyReport)>, Refused> {
     let outcomes = match call.server.node.uses_foreign_servers() {
-        true => ask_foreign_server(call, PoolRequest::Keys { request, relay_factor }, is_local_only).await?,
+        true => ask_foreign_server(call, request, relay_factor, is_local_only).await?,
         false => ask_each_pool(call, request, relay_factor, is_local_only).await?,
     };
     let failures: Vec<String> = outcomes.iter().flat_map(|(pool, outcome)| failures(pool, outcome)).collect();
@@ -106,12 +104,16 @@ async fn ask(
 type Outcomes = Vec<(Pool, Result<KeyReport, String>)>;
 
 /// One of Consul's servers asks all pools itself.
-async fn ask_foreign_server(call: &Call, request: PoolRequest, is_local_only: bool) -> Result<Outcomes, Refused> {
+async fn ask_foreign_server(
+    call: &Call,
+    request: KeyRequest,
+    relay_factor: u8,
+    is_local_only: bool,
+) -> Result<Outcomes, Refused> {
     let outcome = |PoolKeys { datacenter, is_wan, report }| (Pool { datacenter: datacenter.into(), is_wan }, report);
-    match ask_pool(call, if is_local_only { request } else { PoolRequest::Wan(request.into()) }).await? {
-        PoolReply::KeysByPool(pools) => Ok(pools.into_iter().map(outcome).collect()),
-        other => Err(unexpected(&other)),
-    }
+    let request = calls::keys_by_pool(request, relay_factor);
+    let pools = ask_pool(call, if is_local_only { request } else { request.in_wan_pool() }).await?;
+    Ok(pools.into_iter().map(outcome).collect())
 }
 
 async fn ask_each_pool(
@@ -121,9 +123,8 @@ async fn ask_each_pool(
     is_local_only: bool,
 ) -> Result<Outcomes, Refused> {
     let own = |is_wan| Pool { datacenter: call.server.node.datacenter().into(), is_wan };
-    let local = match ask_pool(call, PoolRequest::Keys { request: request.clone(), relay_factor }).await {
-        Ok(PoolReply::Keys(report)) => Ok(report),
-        Ok(other) => return Err(unexpected(&other)),
+    let local = match ask_pool(call, calls::keys(request.clone(), relay_factor)).await {
+        Ok(report) => Ok(report),
         Err(refused) if refused.status == hyper::StatusCode::FORBIDDEN => return Err(refused),
         Err(refused) => Err(refused.text.into_owned()),
     };
@@ -147,13 +148,9 @@ async fn ask_through_server(
     request: KeyRequest,
     relay_factor: u8,
 ) -> Option<(Pool, Result<KeyReport, String>)> {
-    match call
-        .ask_federation(&pool.datacenter, FederationRequest::Keys { is_wan: pool.is_wan, request, relay_factor })
-        .await
-    {
-        Ok(Some(FederationReply::Keys(report))) => Some((pool, Ok(report))),
+    match call.ask_federation(&pool.datacenter, calls::keys_at_server(pool.is_wan, request, relay_factor)).await {
         Err(Refusal::NoPath) if pool.is_wan => None,
-        other => Some((pool, Err(other.err().unwrap_or_else(Refusal::wrong_reply).to_string()))),
+        outcome => Some((pool, outcome.map_err(|refusal| refusal.to_string()))),
     }
 }
 

@@ -5,7 +5,7 @@
 //! - What lists their parts is empty. The node is asked all the same, so that these reads have an index and wait like
 //!   any other.
 
-use quorate_protocol::{self as protocol, Body, Consistency, FilterText, Query};
+use quorate_protocol::{Consistency, FilterText, Query, calls};
 
 use super::{Action, HandlerFuture};
 use crate::ask::Ask;
@@ -24,8 +24,7 @@ pub(super) const SHARED_SERVICES: Action = Action::Ask(|call| ask_for_nothing(ca
 
 /// Whether the servers of the requested datacenter are known to have `connect`.
 pub(super) async fn is_enabled(call: &Call) -> bool {
-    let ask = protocol::Ask { query: Query::ServiceRoots, consistency: Consistency::STALE, wait: None, near: None };
-    call.serve_now(Body::Ask(ask)).await.is_ok()
+    call.ask(calls::read(Query::ServiceRoots, Consistency::STALE)).await.is_ok()
 }
 
 async fn virtual_ip(call: Call) -> Result<Outcome, Refused> {

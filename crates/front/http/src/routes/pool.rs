@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_filter::AGENT_MEMBERS;
-use quorate_protocol::{Body, PoolMember, PoolReply, PoolRequest, PoolStatistics, Presence, Refusal, Reply};
+use quorate_protocol::{self as protocol, PoolMember, PoolStatistics, Presence, Refusal, calls};
 
 use super::agent_services::done;
 use super::filtering::{Filtering, own_answer};
 use super::{Action, HandlerFuture};
-use crate::ask;
 use crate::call::Call;
 use crate::encode;
 use crate::reply::{Outcome, Refused};
@@ -23,48 +22,26 @@ pub(super) const FORCE_LEAVE: Action = Action::Do(|call| Box::pin(force_leave(ca
 const MANY: usize = 500;
 
 /// Asks this agent's pool, whatever datacenter the query names.
-pub(super) async fn ask_pool(call: &Call, request: PoolRequest) -> Result<PoolReply, Refused> {
-    match call.serve_in("", Body::Pool(request)).await.reply().await? {
-        Reply::Pool(reply) => Ok(reply),
-        other => Err(ask::unexpected(&other)),
-    }
+pub(super) async fn ask_pool<R>(call: &Call, request: protocol::Call<R>) -> Result<R, Refused> {
+    Ok(call.ask_in("", request).await?)
 }
 
 /// Asks this server's WAN pool; `None` if there is none.
-pub(super) async fn ask_wan(call: &Call, request: PoolRequest) -> Result<Option<PoolReply>, Refused> {
-    match call.serve_in("", Body::Pool(PoolRequest::Wan(request.into()))).await.reply().await {
-        Ok(Reply::Pool(reply)) => Ok(Some(reply)),
-        Ok(other) => Err(ask::unexpected(&other)),
+pub(super) async fn ask_wan<R>(call: &Call, request: protocol::Call<R>) -> Result<Option<R>, Refused> {
+    match call.ask_in("", request.in_wan_pool()).await {
         Err(Refusal::NoPath) => Ok(None),
-        Err(refusal) => Err(refusal.into()),
-    }
-}
-
-/// The pool gave a reply that does not belong to the request.
-pub(super) fn unexpected(reply: &PoolReply) -> Refused {
-    tracing::error!(?reply, "internal error: the gossip pool gave the wrong kind of reply");
-    Refused::internal("internal error: the gossip pool gave the wrong kind of reply")
-}
-
-/// The members in a reply, and whether some were left out.
-fn members_in(reply: Reply) -> Result<(Vec<PoolMember>, bool), Refused> {
-    match reply {
-        Reply::Pool(PoolReply::Members(members, is_filtered)) => Ok((members, is_filtered)),
-        other => Err(ask::unexpected(&other)),
+        reply => Ok(Some(reply?)),
     }
 }
 
 /// The member with this name, as part of an answer that the caller may read.
 pub(super) async fn member_named(call: &Call, name: &str) -> Result<Option<PoolMember>, Refused> {
-    Ok(members_in(call.ask_itself(Body::Pool(PoolRequest::Member(name.to_owned()))).await?)?.0.pop())
+    call.ask_itself(calls::member(name.to_owned())).await
 }
 
 /// What gossip does, in numbers.
-pub(super) async fn statistics(call: &Call) -> Result<Box<PoolStatistics>, Refused> {
-    match ask_pool(call, PoolRequest::Statistics).await? {
-        PoolReply::Statistics(statistics) => Ok(statistics),
-        other => Err(unexpected(&other)),
-    }
+pub(super) async fn statistics(call: &Call) -> Result<PoolStatistics, Refused> {
+    ask_pool(call, calls::pool_statistics()).await
 }
 
 /// A member as clients see it.
@@ -108,11 +85,10 @@ async fn members(call: Call) -> Result<Outcome, Refused> {
     }
     let mut filtering = Filtering::of(&call, &AGENT_MEMBERS, Refused::from).await?;
     let reply = match is_wan {
-        true => ask_wan(&call, PoolRequest::Members).await?,
-        false => Some(ask_pool(&call, PoolRequest::Members).await?),
+        true => ask_wan(&call, calls::members()).await?,
+        false => Some(ask_pool(&call, calls::members()).await?),
     };
-    let Some(reply) = reply else { return Ok(Outcome::Ready(call.json(&()))) };
-    let (members, is_filtered) = members_in(Reply::Pool(reply))?;
+    let Some((members, is_filtered)) = reply else { return Ok(Outcome::Ready(call.json(&()))) };
     own_answer(&call, members.len() > MANY, is_filtered, move |_, pretty| {
         let mut passing = Vec::new();
         for member in members.iter().map(view) {
@@ -125,17 +101,15 @@ async fn members(call: Call) -> Result<Outcome, Refused> {
     .await
 }
 
-/// Changes the LAN pool or the WAN pool. The errors begin like Consul's.
-async fn change(call: &Call, is_wan: bool, request: PoolRequest) -> Result<PoolReply, Refused> {
+/// Changes the LAN pool or the WAN pool. The errors begin like Consul's; `action` names what a client agent can't do.
+async fn change<R>(call: &Call, is_wan: bool, request: protocol::Call<R>, action: &str) -> Result<R, Refused> {
     if !is_wan {
         return ask_pool(call, request).await;
     }
-    let without = match request {
-        _ if call.server.node.is_server() => "WAN Federation is disabled: give this server a free ports.serf_wan",
-        PoolRequest::Join(_) => "Must be a server to join WAN cluster",
-        _ => "Must be a server to force-leave a node from the WAN cluster",
-    };
-    ask_wan(call, request).await?.ok_or_else(|| Refused::internal(without))
+    ask_wan(call, request).await?.ok_or_else(|| match call.server.node.is_server() {
+        true => Refused::internal("WAN Federation is disabled: give this server a free ports.serf_wan"),
+        false => Refused::internal(format!("Must be a server to {action}")),
+    })
 }
 
 async fn join(call: Call) -> Result<Outcome, Refused> {
@@ -143,10 +117,8 @@ async fn join(call: Call) -> Result<Outcome, Refused> {
 
     let address = call.rest_text().into_owned();
     tracing::info!(address, client = %ClientAddress(call.peer), "join requested over HTTP");
-    match change(&call, !call.parameters.first("wan").is_empty(), PoolRequest::Join(vec![address])).await? {
-        PoolReply::Joined(_) => Ok(done()),
-        other => Err(unexpected(&other)),
-    }
+    change(&call, !call.parameters.first("wan").is_empty(), calls::join(vec![address]), "join WAN cluster").await?;
+    Ok(done())
 }
 
 async fn force_leave(call: Call) -> Result<Outcome, Refused> {
@@ -154,8 +126,7 @@ async fn force_leave(call: Call) -> Result<Outcome, Refused> {
 
     let (node, prune) = (call.rest_text().into_owned(), call.parameters.has("prune"));
     tracing::info!(node, prune, client = %ClientAddress(call.peer), "force-leave requested over HTTP");
-    match change(&call, call.parameters.has("wan"), PoolRequest::ForceLeave { node, prune }).await? {
-        PoolReply::Done => Ok(done()),
-        other => Err(unexpected(&other)),
-    }
+    let request = calls::force_leave(node, prune);
+    change(&call, call.parameters.has("wan"), request, "force-leave a node from the WAN cluster").await?;
+    Ok(done())
 }

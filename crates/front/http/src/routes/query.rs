@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use hyper::StatusCode;
 use quorate_api::query as api;
-use quorate_protocol::{Answer, Body, Execute, Proposal, Query, Reply};
+use quorate_protocol::{self as protocol, Body, Execute, Query, Reply, calls};
 use quorate_state::{Operation, PreparedQuery, Refusal, SessionId, parse_id, validate_query};
 use uuid::Uuid;
 
@@ -40,19 +40,16 @@ async fn create(mut call: Call) -> Result<Outcome, Refused> {
     let id = call.server.node.host().random.uuid();
     let operation = Operation::QueryCreate(checked(&call, sent, id).await?);
     call.server.requests.increment();
-    let id = created_id(call.serve_now(Body::Propose(Proposal { operation, term: None })).await?, id)?;
+    let (request, reader) = calls::commit(operation).split();
+    let id = match call.serve(request.body).await.reply().await? {
+        // Consul's servers choose the id themselves.
+        Reply::Answered(answered) => match answered.content().queries()? {
+            [query] => query.id,
+            _ => return Err(protocol::Refusal::wrong_reply().into()),
+        },
+        reply => super::done(reader.read(reply)?).map(|()| id)?,
+    };
     Ok(Outcome::Ready(call.json(&api::Created { id: id.to_string() })))
-}
-
-/// The id of a new query. Consul's servers choose their own.
-fn created_id(reply: Reply, proposed: Uuid) -> Result<Uuid, Refused> {
-    if let Reply::Answered(answered) = &reply
-        && let Answer::Queries(created) = &answered.answer.answer
-        && let [query] = &created[..]
-    {
-        return Ok(query.id);
-    }
-    super::done(super::written(reply)?).map(|()| proposed)
 }
 
 async fn update(mut call: Call) -> Result<Outcome, Refused> {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_api as api;
-use quorate_protocol::{Access, Body, Consistency, Govern, Refusal, Reply, Resource, Server, ServerHealth};
+use quorate_protocol::{Access, Consistency, Govern, Refusal, Resource, Server, ServerHealth, calls};
 use serde::Serialize;
 
 use super::agent_services::done;
@@ -46,8 +46,8 @@ async fn health(call: &Call, consistency: Consistency) -> Vec<ServerHealth> {
     if matches!(consistency, Consistency::Stale(_)) {
         return Vec::new();
     }
-    match tokio::time::timeout(HEALTH_TIMEOUT, call.serve_now(Body::Servers)).await {
-        Ok(Ok(Reply::Servers(servers))) => servers,
+    match tokio::time::timeout(HEALTH_TIMEOUT, call.ask(calls::servers())).await {
+        Ok(Ok(servers)) => servers,
         _ => Vec::new(),
     }
 }
@@ -105,7 +105,7 @@ async fn remove(call: Call) -> Result<Outcome, Refused> {
     let server = server(&call, name, &call.parameters.first(name)).await?;
     let client = ClientAddress(call.peer);
     tracing::info!(server = server.name, id = %server.id, %client, "removal of a server requested over HTTP");
-    call.serve_now(Body::Govern(Govern::Remove(server.id))).await?;
+    call.ask(calls::govern(Govern::Remove(server.id))).await?;
     Ok(done())
 }
 
@@ -115,6 +115,6 @@ async fn transfer(call: Call) -> Result<Outcome, Refused> {
         id => Some(server(&call, "id", id).await?.id),
     };
     tracing::info!(?to, client = %ClientAddress(call.peer), "transfer of leadership requested over HTTP");
-    call.serve_now(Body::Govern(Govern::TransferLeadership(to))).await?;
+    call.ask(calls::govern(Govern::TransferLeadership(to))).await?;
     Ok(Outcome::Ready(call.json(&api::LeaderTransfer { success: true })))
 }

@@ -6,10 +6,7 @@ use futures_util::future::BoxFuture;
 use hyper::StatusCode;
 use hyper::header::{AGE, CONTENT_TYPE, HeaderValue};
 use quorate_node::{IdentityRequest, Leaf};
-use quorate_protocol::{
-    Access, Answer, Ask, Body, Query, Refusal, Reply as NodeReply, Request, Resource, ServiceCaReply, ServiceCaRequest,
-    ServiceRoots, Wait,
-};
+use quorate_protocol::{Access, Ask, Query, Resource, ServiceRoots, Wait, calls};
 use quorate_state::{Secret, ServiceCaConfig, ServiceRoot};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -48,13 +45,12 @@ async fn roots(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
     };
     let ask = Ask { query: Query::ServiceRoots, consistency: call.options()?.consistency, wait, near: None };
     // Roots are public, so not even an unknown token is refused.
-    let request = Request { client: call.peer, ..Request::local(Body::Ask(ask)) }.to(&call.parameters.first("dc"));
-    let answered = match call.server.node.serve(request).await.reply().await {
-        Ok(NodeReply::Answered(answered)) => answered,
-        Ok(_) => return Err(Refusal::wrong_reply().into()),
+    let request = calls::ask(ask).charged_to(call.peer).to(&call.parameters.first("dc"));
+    let answered = match call.server.node.call(request).await {
+        Ok(answered) => answered,
         Err(refusal) => return Ok(Refused::from(refusal).into_query_reply(true)),
     };
-    let Answer::ServiceRoots(roots) = &answered.answer.answer else { return Err(Refusal::wrong_reply().into()) };
+    let roots = answered.content().service_roots()?;
     if roots.roots.is_empty() {
         return Ok(Refused::internal(quorate_ca::Error::Uninitialized.to_string()).into_query_reply(true));
     }
@@ -96,9 +92,7 @@ fn identity_request(call: &Call, wait: Option<Wait>) -> IdentityRequest {
 }
 
 async fn configuration(call: Call) -> Result<Outcome, Refused> {
-    let request = Body::ServiceCa(Box::new(ServiceCaRequest::Configuration(call.options()?.consistency)));
-    let NodeReply::ServiceCa(reply) = call.serve_now(request).await? else { return Err(Refusal::wrong_reply().into()) };
-    let ServiceCaReply::Configuration(config) = *reply else { return Err(Refusal::wrong_reply().into()) };
+    let config = call.ask(calls::ca_configuration(call.options()?.consistency)).await?;
     Ok(Outcome::Ready(call.json(&json!({
         "Provider": config.provider,
         "Config": quorate_json::value(&config.settings.exposed).unwrap_or_default(),
@@ -131,7 +125,7 @@ async fn configure(mut call: Call) -> Result<Outcome, Refused> {
     let settings = config.map_or(Value::Null, |given| quorate_ca::normalized(given.into_iter().collect()).into());
     let settings = Secret { exposed: settings.to_string() };
     let config = ServiceCaConfig { provider, settings, force_without_cross_signing, create_index, modify_index };
-    call.serve_now(Body::ServiceCa(Box::new(ServiceCaRequest::Configure(config)))).await?;
+    call.ask(calls::configure_ca(config)).await?;
     tracing::info!(client = %ClientAddress(call.peer), "the services' CA was configured over HTTP");
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }

@@ -3,13 +3,13 @@
 use quorate_api::session::LockDelay;
 use quorate_api::{ServiceCheck, SessionCreate, SessionCreated};
 use quorate_base::duration::GoDuration;
-use quorate_protocol::{Body, Consistency, Query, Reply, validate};
+use quorate_protocol::{Consistency, Query, calls, validate};
 use quorate_state::{
     MEMBERSHIP_CHECK, Operation, Response, ServiceCheckReference, Session, SessionId, SessionReference, Stamp,
 };
 
 use super::{Action, HandlerFuture};
-use crate::ask::{self, Ask};
+use crate::ask::Ask;
 use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
 use crate::reply::{Outcome, Refused};
@@ -143,10 +143,7 @@ async fn renew(call: Call) -> Result<Outcome, Refused> {
     let name = call.named(MISSING_SESSION)?;
     let _timer = call.server.timers.session_renew.start();
     let session = match session_named(&call, name.clone()).await? {
-        Some(id) => match call.serve_now(Body::RenewSession(id)).await? {
-            Reply::Session(session) => session,
-            other => return Err(ask::unexpected(&other)),
-        },
+        Some(id) => call.ask(calls::renew_session(id)).await?,
         None => None,
     };
     match session {
@@ -159,9 +156,7 @@ async fn renew(call: Call) -> Result<Outcome, Refused> {
 async fn session_named(call: &Call, name: String) -> Result<Option<SessionId>, Refused> {
     let id = SessionReference(name).id();
     if id.is_none() {
-        let query = Query::Session(None);
-        let nothing = quorate_protocol::Ask { query, consistency: Consistency::Default, wait: None, near: None };
-        call.serve_now(Body::Ask(nothing)).await?;
+        call.ask(calls::read(Query::Session(None), Consistency::Default)).await?;
     }
     Ok(id)
 }

@@ -7,11 +7,10 @@ use flate2::write::GzDecoder;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use quorate_node::Restore;
-use quorate_protocol::{Archive, Body, Consistency, Reply, RestoreError};
+use quorate_protocol::{Archive, Consistency, RestoreError, calls};
 use tokio::sync::mpsc;
 
 use super::{Action, HandlerFuture};
-use crate::ask;
 use crate::body::Pace;
 use crate::call::Call;
 use crate::reply::{self, CutShort, Outcome, Refused};
@@ -22,10 +21,8 @@ pub(super) const PUT: Action = Action::Do(|call| Box::pin(restore(call)) as Hand
 
 async fn save(call: Call) -> Result<Outcome, Refused> {
     let consistency = if call.parameters.has("stale") { Consistency::STALE } else { Consistency::Default };
-    match call.serve_now(Body::Save(consistency)).await? {
-        Reply::Archive(archive) => Ok(send(&call, archive)),
-        other => Err(ask::unexpected(&other)),
-    }
+    let archive = call.ask(calls::save(consistency)).await?;
+    Ok(send(&call, archive))
 }
 
 /// Answers with an archive.

@@ -3,10 +3,9 @@
 //! The two checks are for proxies and orchestration. They say what this server knows, and never wait.
 
 use hyper::StatusCode;
-use quorate_protocol::{Body, Consistency, Reply, Status, StatusFreshness};
+use quorate_protocol::{Consistency, Status, StatusFreshness, calls};
 
 use super::{Action, HandlerFuture};
-use crate::ask;
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused};
 
@@ -16,26 +15,18 @@ pub(super) const LEADER_CHECK: Action = Action::Do(|call| Box::pin(leader_check(
 pub(super) const RAFT_HEALTH: Action = Action::Do(|call| Box::pin(raft_health(call)) as HandlerFuture);
 
 /// What this node knows about its own cluster, whatever datacenter the query names. A client agent knows nothing.
-pub(super) async fn own_status(call: &Call) -> Result<Box<Status>, Refused> {
-    status_in(call.serve_in("", Body::Status(StatusFreshness::Local)).await.reply().await?)
+pub(super) async fn own_status(call: &Call) -> Result<Status, Refused> {
+    Ok(call.ask_in("", calls::status(StatusFreshness::Local)).await?)
 }
 
 /// The status from a server in this datacenter: this node, or any server if this is a client agent.
-pub(super) async fn servers_status(call: &Call) -> Result<Box<Status>, Refused> {
-    let any_server = Body::Status(StatusFreshness::After(Consistency::STALE));
-    status_in(call.serve_in("", any_server).await.reply().await?)
+pub(super) async fn servers_status(call: &Call) -> Result<Status, Refused> {
+    Ok(call.ask_in("", calls::status(StatusFreshness::After(Consistency::STALE))).await?)
 }
 
 /// What the datacenter named by the query knows.
-pub(super) async fn cluster_status(call: &Call, consistency: Consistency) -> Result<Box<Status>, Refused> {
-    status_in(call.serve_now(Body::Status(StatusFreshness::After(consistency))).await?)
-}
-
-fn status_in(reply: Reply) -> Result<Box<Status>, Refused> {
-    match reply {
-        Reply::Status(status) => Ok(status),
-        other => Err(ask::unexpected(&other)),
-    }
+pub(super) async fn cluster_status(call: &Call, consistency: Consistency) -> Result<Status, Refused> {
+    call.ask(calls::status(StatusFreshness::After(consistency))).await
 }
 
 async fn leader(call: Call) -> Result<Outcome, Refused> {

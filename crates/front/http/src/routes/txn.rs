@@ -7,12 +7,11 @@ use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use quorate_api as api;
 use quorate_api::go_json;
-use quorate_protocol::{Body, Freshness, InvalidStep, Reply as NodeReply, Txn, TxnAnswer, validate};
+use quorate_protocol::{Freshness, InvalidStep, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
 use serde::{Serialize, Serializer};
 
 use super::{Action, HandlerFuture, registration};
-use crate::ask;
 use crate::call::Call;
 use crate::encode;
 use crate::go::go_quoted;
@@ -36,10 +35,7 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let server = call.server.clone();
     let timers = &server.timers;
     let _timer = if reads_only { timers.txn_read.start() } else { timers.txn_apply.start() };
-    let answer = match call.serve_now(Body::Txn(txn)).await? {
-        NodeReply::Txn(answer) => answer,
-        other => return Err(ask::unexpected(&other)),
-    };
+    let answer = call.ask(calls::txn(txn)).await?;
     send(&mut call, answer, reads_only).await
 }
 

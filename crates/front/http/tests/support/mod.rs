@@ -85,12 +85,12 @@ pub(crate) async fn start(settings: Settings) -> Running {
     start_on(settings, Terms::default()).await
 }
 
-/// The same with different terms.
+/// Starts a node and its server with these terms, and waits until it is ready.
 pub(crate) async fn start_on(settings: Settings, terms: Terms) -> Running {
     start_bounded(settings, terms, 512 << 20).await
 }
 
-/// The same with a limit on the memory that clients can make it hold.
+/// Starts a node and its server with a limit on the memory that clients can make it hold.
 pub(crate) async fn start_bounded(settings: Settings, terms: Terms, account_bytes_max: usize) -> Running {
     start_on_host(settings, terms, account_bytes_max, Host::real()).await
 }
@@ -118,7 +118,7 @@ fn cluster_of_one(host: &Host) -> ClusterConfig {
     }
 }
 
-/// The same on a different host.
+/// Starts a node and its server on the given host, and waits until it is ready.
 pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_bytes_max: usize, host: Host) -> Running {
     let network = MemoryNetwork::new(1).switch_on([127, 0, 0, 1].into(), Arc::new(AtomicBool::new(true)));
     let host = Host { network, ..host };

@@ -44,12 +44,12 @@ impl Failure {
         Self { text: text.into(), code, is_multiline: false }
     }
 
-    /// The same failure, whose message keeps its line breaks.
+    /// Keeps the line breaks in the message.
     pub(crate) fn multiline(self) -> Self {
         Self { is_multiline: true, ..self }
     }
 
-    /// The same failure with a changed message.
+    /// Rewrites the message.
     pub(super) fn reworded(self, change: impl FnOnce(&str) -> String) -> Self {
         Self { text: change(&self.text), ..self }
     }
@@ -150,12 +150,12 @@ pub(super) fn data(argument: OsString) -> Result<Vec<u8>, Failure> {
     load(argument).map_err(|problem| Failure::new(format!("Error! {problem}")))
 }
 
-/// The same, decoded as text.
+/// The [`data`] that an argument stands for, decoded as text.
 pub(super) fn text_data(argument: OsString) -> Result<String, Failure> {
     text_file::decode(&data(argument)?).map_err(Failure::of("Error! Cannot read the data"))
 }
 
-/// The same with a plain error. The caller says what the error belongs to.
+/// Loads the text that an argument stands for. The error has no prefix, so the caller can add its own context.
 pub(super) fn load_text(argument: &str) -> Result<String, String> {
     text_file::decode(&load(argument.into())?).map_err(|error| format!("{argument}: {error}"))
 }

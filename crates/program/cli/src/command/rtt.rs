@@ -49,7 +49,7 @@ async fn between_nodes(client: &Client, one: &str, other: &str) -> Result<Pair, 
     Ok((in_it(&of_one), in_it(&of_other)))
 }
 
-/// The same for names that end with the datacenter. Both must be known in the same area.
+/// The coordinates of two servers, whose names end with the datacenter. Both must be known in the same area.
 async fn between_servers(client: &Client, one: &str, other: &str) -> Result<Pair, Failure> {
     let parts = |name: &str| match name.rsplit_once('.') {
         Some((node, datacenter)) => Ok((node.to_owned(), datacenter.to_owned())),

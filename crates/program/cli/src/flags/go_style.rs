@@ -22,7 +22,7 @@ pub(crate) enum Misuse {
 }
 
 impl Misuse {
-    /// The same text for a program with this name. The official container image of Consul looks for `consul members` in the
+    /// Puts this program name into the text. The official container image of Consul looks for `consul members` in the
     /// help to find out whether `members` is a command.
     pub(crate) fn under(self, program: &str) -> Self {
         // In the help, paths such as /etc/quorate are never followed by a space.

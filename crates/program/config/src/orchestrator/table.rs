@@ -33,7 +33,7 @@ pub(super) enum Fate {
     Widened(&'static str, &'static str),
     /// It changes nothing, and a warning says why.
     NoEffect(&'static str),
-    /// The same, unless it has this value, which is what Quorate does anyway.
+    /// It changes nothing. A warning says why, unless it has this value, which is what Quorate does anyway.
     NoEffectUnless(bool, &'static str),
     /// The agent doesn't start unless it is false, 0 or empty.
     Refused(&'static str),

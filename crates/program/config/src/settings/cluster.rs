@@ -152,7 +152,7 @@ impl Resolver<'_> {
         self.members(path)
     }
 
-    /// The same, whether or not this agent can have company in its own datacenter.
+    /// The members that a setting lists, even if this agent is always alone in its own datacenter.
     pub(super) fn members(&self, path: &str) -> Vec<String> {
         self.texts(path)
             .into_iter()

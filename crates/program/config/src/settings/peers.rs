@@ -21,7 +21,7 @@ pub struct PeerSettings {
     /// How long a request waits for the cluster to have a leader; 7 s by default. If this is shorter than an election,
     /// clients see each change of leader.
     pub leader_wait: Duration,
-    /// The same for reads: just under a second, unless `leader_wait` is configured.
+    /// How long a read waits for a leader: just under a second, unless `leader_wait` is configured.
     pub read_wait: Duration,
     /// The rate limit on a client agent's requests to servers; unlimited by default.
     pub request_rate: Option<RequestRate>,

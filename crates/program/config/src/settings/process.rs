@@ -71,7 +71,7 @@ impl SyslogFacility {
 pub struct TelemetrySettings {
     /// `host:port` of a statsd, over UDP.
     pub statsd: Option<String>,
-    /// The same of a DogStatsD, which takes tags.
+    /// `host:port` of a DogStatsD, over UDP. It takes tags.
     pub dogstatsd: Option<String>,
     /// The tags of each metric, `name:value`, with DogStatsD.
     pub dogstatsd_tags: Vec<String>,

@@ -63,7 +63,7 @@ impl Plan {
         }
     }
 
-    /// The same, but returns the first failure.
+    /// Waits for the next new answer. Returns the first failure instead of retrying.
     pub async fn next(&mut self) -> Result<NewAnswer, String> {
         loop {
             let asked = self.question.ask(&self.client, &self.query).await;

@@ -29,7 +29,8 @@ impl Agent {
         (services, is_filtered)
     }
 
-    /// The same for checks. All services are left in, to look up those of the checks.
+    /// The checks that the client may read, and whether to report that there are others. All services are left in, so
+    /// that a check's service can be looked up.
     pub fn checks(&self) -> (Entries, bool) {
         let mut entries = self.look(Machine::entries);
         let is_filtered =

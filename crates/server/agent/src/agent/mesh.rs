@@ -24,7 +24,7 @@ impl Agent {
     pub(super) async fn for_sidecar(&self, parent: &ServiceDefinition, sidecar: &Sidecar) -> Result<Self, AgentError> {
         self.look(|machine| self.may_register_service(machine, parent))?;
         let error = |refusal: Refusal| match refusal {
-            Refusal::Denied(reason) => AgentError::Denied(reason),
+            Refusal::Denied(denial) => AgentError::Denied(denial.to_string()),
             _ if refusal.is_without_mesh() => DefinitionError(format!("Connect.SidecarService: {NO_MESH}")).into(),
             _ => AgentError::Servers(refusal.to_string()),
         };

@@ -41,7 +41,7 @@ impl Tail {
         String::from_utf8_lossy(&[front, back].concat()).into_owned()
     }
 
-    /// The same, after a line that says how much was cut, if anything was.
+    /// The kept output as text. If anything was cut, a first line says how much.
     pub fn summary(&self) -> String {
         if self.total <= self.bytes_max as u64 {
             return self.text();

@@ -29,7 +29,7 @@ pub(crate) fn check(json: &str) -> AgentCheckDefinition {
     go_json::from_slice(json.as_bytes()).expect("a definition")
 }
 
-/// The same, ready to run.
+/// A check from the body of a request, validated and ready to run.
 pub(crate) fn runnable(json: &str) -> CheckDefinition {
     CheckDefinition::try_from(check(json)).expect("a valid definition")
 }
@@ -171,9 +171,7 @@ impl Catalog for Memory {
     }
 
     fn find_mesh(&self) -> BoxFuture<Result<(), Refusal>> {
-        Box::pin(std::future::ready(
-            self.look(|held| held.has_mesh).then_some(()).ok_or_else(Refusal::connect_disabled),
-        ))
+        Box::pin(std::future::ready(self.look(|held| held.has_mesh).then_some(()).ok_or(Refusal::ConnectDisabled)))
     }
 
     fn defaults(&self, _: &DefaultsQuery, seen: Index) -> BoxFuture<Result<(Index, Arc<str>), Refusal>> {

@@ -2,26 +2,25 @@
 
 use std::sync::Arc;
 
-use quorate_protocol::{
-    AclQuery, Answer, Ask, Body, Caller, Consistency, FederationReply, FederationRequest, Holder, Origin, Query,
-    Refusal, Reply, Request,
-};
+use quorate_protocol::{AclQuery, Answered, Call, Caller, Consistency, Holder, Origin, Query, Refusal, calls};
 use quorate_state::{ANONYMOUS_SECRET, AclEntry, Feed, Grants, Revocation, State, Token};
 
 use super::Acl;
+use super::secondary::Resolution;
 use super::tokens::AgentToken;
 use crate::wan::Link;
 
 impl Acl {
-    /// What a primary of ours would reply to [`FederationRequest::Resolve`].
-    pub(super) async fn resolve_in_foreign(&self, link: &Link, caller: &Caller) -> Result<Reply, Refusal> {
+    /// What a primary of ours would reply to [`calls::resolve_for`].
+    pub(super) async fn resolve_in_foreign(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
         let caller = Caller::with_token(caller.token().unwrap_or(ANONYMOUS_SECRET));
         let own = query(link, caller.clone(), Query::Acl(AclQuery::OwnToken), Consistency::Default);
-        let token = token_in(link.ask(own).await?).filter(|it| !it.is_local).ok_or_else(Refusal::unknown_token)?;
+        let token = token_in(own.via(|request| link.ask(request)).await?);
+        let token = token.filter(|it| !it.is_local).ok_or_else(Refusal::unknown_token)?;
         let (rules, origin) = tokio::try_join!(self.foreign_rules(link, caller, &token), origin_of(link))?;
         let holder =
             Holder { accessor: token.accessor, expires_ms: token.expires_ms(), rules, allows_by_default: false };
-        Ok(FederationReply::Resolve(holder, token.grants.clone().into(), Revocation::of(&token), Some(origin.0)).into())
+        Ok((holder, token.grants.clone().into(), Revocation::of(&token), Some(origin.0)))
     }
 
     /// Consul shows a token only those of its policies that count in the primary, so asking as the token comes last.
@@ -32,13 +31,11 @@ impl Acl {
         }
         let replication = self.for_remote(self.tokens.get(AgentToken::Replication));
         let expand = query(link, replication, Query::Acl(AclQuery::Expanded(token.accessor)), Consistency::Default);
-        let entries = match link.ask(expand).await.map(entries_in) {
+        let entries = match expand.via(|request| link.ask(request)).await.map(entries_in) {
             Err(Refusal::Denied(_)) => {
-                let resolve = Request::by(caller, FederationRequest::Resolve(datacenter.to_owned()).into());
-                return match link.ask(resolve.to(&link.datacenter)).await?.into_federation() {
-                    Some(FederationReply::Resolve(holder, ..)) => Ok(holder.rules),
-                    _ => Err(Refusal::wrong_reply()),
-                };
+                let resolve = calls::resolve_for(datacenter.to_owned()).by(caller).to(&link.datacenter);
+                let (holder, ..) = resolve.via(|request| link.ask(request)).await?;
+                return Ok(holder.rules);
             }
             Ok(entries) if entries.is_empty() => return Err(Refusal::unknown_token()),
             entries => entries?,
@@ -64,31 +61,27 @@ pub(crate) async fn origin_of(link: &Link) -> Result<Origin, Refusal> {
         Err(Refusal::AclsDisabled) => {}
         Err(refusal) => return Err(refusal),
     }
-    match link.send(query(link, Caller::anonymous(), Query::ServiceRoots, Consistency::Consistent)).await {
-        Ok(Reply::Answered(answered)) => match &answered.answer.answer {
-            Answer::ServiceRoots(roots) => Ok(Origin::of_ca(&roots.cluster_id)),
-            _ => Err(Refusal::wrong_reply()),
-        },
-        Ok(_) => Err(Refusal::wrong_reply()),
-        Err(refusal) if refusal == Refusal::connect_disabled() => Ok(Origin::UNKNOWN),
+    let roots = query(link, Caller::anonymous(), Query::ServiceRoots, Consistency::Consistent);
+    match link.call(roots).await {
+        Ok(answered) => Ok(Origin::of_ca(&answered.content().service_roots()?.cluster_id)),
+        Err(Refusal::ConnectDisabled) => Ok(Origin::UNKNOWN),
         Err(refusal) => Err(refusal),
     }
 }
 
 /// A caller's token, as the primary has it now.
 pub(crate) async fn token_of(link: &Link, caller: Caller) -> Result<Option<Arc<Token>>, Refusal> {
-    link.send(query(link, caller, Query::Acl(AclQuery::OwnToken), Consistency::Consistent)).await.map(token_in)
+    link.call(query(link, caller, Query::Acl(AclQuery::OwnToken), Consistency::Consistent)).await.map(token_in)
 }
 
-fn query(link: &Link, caller: Caller, query: Query, consistency: Consistency) -> Request {
-    Request::by(caller, Body::Ask(Ask { query, consistency, wait: None, near: None })).to(&link.datacenter)
+fn query(link: &Link, caller: Caller, query: Query, consistency: Consistency) -> Call<Answered> {
+    calls::read(query, consistency).by(caller).to(&link.datacenter)
 }
 
-fn entries_in(reply: Reply) -> Vec<AclEntry> {
-    let Reply::Answered(answered) = reply else { return Vec::new() };
-    if let Answer::Acl(entries) = &answered.answer.answer { entries.clone() } else { Vec::new() }
+fn entries_in(answered: Answered) -> Vec<AclEntry> {
+    answered.content().acl().unwrap_or_default().to_vec()
 }
 
-fn token_in(reply: Reply) -> Option<Arc<Token>> {
-    if let AclEntry::Token(token) = entries_in(reply).pop()? { Some(token) } else { None }
+fn token_in(answered: Answered) -> Option<Arc<Token>> {
+    if let AclEntry::Token(token) = entries_in(answered).pop()? { Some(token) } else { None }
 }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use quorate_auth::{Identity, Meta, Method, Started};
-use quorate_protocol::{Busy, Caller, Login, LoginStep, Refusal, Reply, bytes_of};
+use quorate_protocol::{Busy, Caller, Denial, Login, LoginStep, Refusal, Reply, bytes_of};
 use quorate_state::{AclEntry, AclId, AclOperation, AuthMethod, BindingRule, Grants, Token};
 
 use super::AclWriter;
@@ -20,7 +20,8 @@ impl AclWriter {
     pub(crate) async fn log_in(&self, login: &Login, wait: LeaderWait) -> Result<Reply, Refusal> {
         check_size(login)?;
         let leader = self.lead(wait).await?;
-        let unknown = || Refusal::Denied(format!("ACL not found: auth method {:?} not found", login.method));
+        let unknown =
+            || Refusal::Denied(Denial::Other(format!("ACL not found: auth method {:?} not found", login.method)));
         let (stored, method) = self.auth_method(&login.method)?.ok_or_else(unknown)?;
         let (identity, description) = match &login.step {
             LoginStep::Bearer(token) => (

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use quorate_protocol::{
-    ACLS_TAG, Access, Ask, Bearer, Body, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, Query, Refusal,
-    Reply, Request, Resource, StatusFreshness, Waiting, unexpected_reply,
+    ACLS_TAG, Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, Query, Refusal, Reply,
+    Request, Resource, StatusFreshness, Waiting, calls,
 };
 use quorate_state::ANONYMOUS_TOKEN;
 use tokio::time::Instant;
@@ -95,8 +95,7 @@ impl Acl {
         self.find_server().await?;
         if self.is_cluster_closed() {
             // This query needs just that permission, and servers of all releases know it.
-            let ask = Ask { query: Query::Autopilot, consistency, wait: None, near: None };
-            self.role.router().ask(Request::by(caller.clone(), Body::Ask(ask))).await?;
+            self.role.router().call(calls::read(Query::Autopilot, consistency).by(caller.clone())).await?;
         }
         Ok(())
     }
@@ -104,8 +103,7 @@ impl Acl {
     /// Waits until this client agent has found a server. Before that, it can't know whether they enforce ACLs.
     async fn find_server(&self) -> Result<(), Refusal> {
         if self.role.router().route().target().is_none() {
-            let status = Request::local(Body::Status(StatusFreshness::After(Consistency::STALE)));
-            self.role.router().ask(status).await?;
+            self.role.router().call(calls::status(StatusFreshness::After(Consistency::STALE))).await?;
         }
         Ok(())
     }
@@ -162,14 +160,13 @@ impl Acl {
         let here = move |request: Request| -> Waiting {
             Box::pin(async move { acl.holder(&request.caller, wait).await.map(Reply::Holder) })
         };
-        let reply =
-            self.role.router().forward(Request::by(caller.clone(), Body::Resolve), None, wait).or_here(here).await;
+        let resolve = calls::resolve().by(caller.clone());
+        let reply = resolve.via(|request| self.role.router().forward(request, None, wait).or_here(here)).await;
         if let Some(client) = self.role.client() {
             client.lookups.set_failing(matches!(reply, Err(Refusal::NotRead(_))));
         }
         match reply {
-            Ok(Reply::Holder(holder)) => Ok(Some(holder)),
-            Ok(other) => Err(unexpected_reply(&other)),
+            Ok(holder) => Ok(Some(holder)),
             Err(Refusal::AclsDisabled) => Ok(None),
             Err(refusal) => {
                 if let Refusal::Denied(_) = refusal {

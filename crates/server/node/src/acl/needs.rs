@@ -4,19 +4,17 @@
 //! A write needs permission for what it names and for what it would replace. Consul skips the second in a few places:
 //! for checks, for services in transactions, and for a node that is renamed by its id. We don't.
 //!
-//! No match here has a wildcard arm: a new kind of request doesn't compile until it says what it needs.
+//! No match here has a wildcard arm: a new query or operation doesn't compile until it says what it needs.
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use quorate_protocol::Access::{List, Read, Write};
-use quorate_protocol::inspect::Inspect;
 use quorate_protocol::{
-    AclQuery, Amendment, Body, CaRequest, ConfigQuery, DefaultPolicy, FederationRequest, KeyRequest, Permissions,
-    PoolRequest, Pull, Query, Refusal, Resource, ServiceCaRequest, SummaryQuery,
+    Access, AclQuery, ConfigQuery, DefaultPolicy, Need, Permissions, Pull, Query, Refusal, Resource, SummaryQuery,
 };
 use quorate_state::{
     ANONYMOUS_TOKEN, CatalogVerb, Check, Deregistration, Feed, Key, KeyOperation, KeyVerb, Node, Operation,
-    OwnedPrefix, PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+    PreparedQuery, Registration, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -25,48 +23,28 @@ use super::Acl;
 type Decision = Result<(), Refusal>;
 
 impl Acl {
-    /// Whether permissions cover a request.
-    pub(super) fn check_body(&self, permissions: &Permissions, body: &Body) -> Decision {
+    /// Whether permissions cover what a request needs.
+    pub(super) fn check(&self, permissions: &Permissions, need: Need<'_>) -> Decision {
         let state = self.store.published();
-        let check = Needs { permissions, state: &state };
-        match body {
-            Body::Propose(proposal) => check.operation(&proposal.operation),
-            Body::Ask(ask) => self.check_query(permissions, &ask.query),
-            Body::RenewSession(id) => check.session(*id),
-            Body::Fire(event) => permissions.require(Resource::Event, Write, &event.name),
-            Body::Save(_) | Body::Acl(_) => permissions.require(Resource::Acl, Write, ""),
-            Body::Ca(CaRequest::Sign(applicant)) => check.node(&applicant.names.node),
-            Body::Govern(_) | Body::Ca(CaRequest::Rotate) => permissions.require(Resource::Operator, Write, ""),
-            Body::Servers | Body::Failover(Read, _) => permissions.require(Resource::Operator, Read, ""),
-            Body::Failover(..) => permissions.require(Resource::Operator, Write, ""),
-            Body::ReportCoordinate(report) => check.node(&report.node),
-            Body::Federation(request) => check_federation(permissions, request),
-            Body::ServiceCa(request) => match &**request {
-                ServiceCaRequest::SignLeaf { service, .. } => permissions.require(Resource::Service, Write, service),
-                // Even for reading, because the configuration may hold a key.
-                ServiceCaRequest::Configuration(_)
-                | ServiceCaRequest::Configure(_)
-                | ServiceCaRequest::SignIntermediate { .. } => permissions.require(Resource::Operator, Write, ""),
-            },
-            Body::Pool(request) => check_pool(permissions, request, self.local.name()),
-            Body::Inspect(inspect, _) => match &**inspect {
-                Inspect::Access(query) if query.subject.is_some() => permissions.require(Resource::Acl, Read, ""),
-                // Keys and locks are filtered.
-                Inspect::Access(_) | Inspect::LoginMethods | Inspect::Keys(_) | Inspect::Locks => Ok(()),
-            },
+        let needs = Needs { permissions, state: &state };
+        let operator = || permissions.require(Resource::Operator, Write, "");
+        match need {
+            Need::Nothing | Need::CheckedLater => Ok(()),
+            Need::Forbidden => Err(Refusal::denied_without_reason()),
+            Need::Permission(resource, access, name) => permissions.require(resource, access, name),
+            Need::ThisAgent(access) => permissions.require(Resource::Agent, access, self.local.name()),
+            Need::Node(name) => needs.node(name),
+            Need::Session(id) => needs.session(id),
+            Need::Operation(operation) => needs.operation(operation),
+            Need::Query(query) => self.check_query(permissions, query),
             // It would reach the log without any write permission.
-            Body::Txn(txn) if txn.writes && txn.is_understood() && !txn.operations.iter().any(writes) => {
+            Need::Txn(txn) if txn.writes && txn.is_understood() && !txn.operations.iter().any(writes) => {
                 Err(Refusal::denied("a transaction that only reads can't be sent as a write"))
             }
-            // These are checked step by step, or filtered, while they are answered.
-            Body::Txn(_) | Body::Events(_) | Body::Explain(..) | Body::Execute(..) => Ok(()),
-            Body::Status(_) | Body::Counts | Body::Datacenters | Body::ReadIndex(_) | Body::Resolve => Ok(()),
-            // What it needs depends on the entry, so it is checked while that is read.
-            Body::Config(_) => Ok(()),
-            Body::Login(_) | Body::Logout => Ok(()),
-            Body::Ca(CaRequest::Roots | CaRequest::Introduce(..)) => Ok(()),
-            // No rule grants this.
-            Body::Control(_) => Err(Refusal::denied_without_reason()),
+            Need::Txn(_) => Ok(()),
+            Need::Feed(pull) => reads_feed(permissions, pull),
+            Need::OperatorAndKeys(prefix) => operator().and_then(|()| all_keys(permissions, Write, prefix)),
+            Need::OperatorAndAcl => operator().and_then(|()| permissions.require(Resource::Acl, Write, "")),
         }
     }
 
@@ -99,9 +77,9 @@ impl Acl {
                 }
                 Some(_) | None => Ok(()),
             },
-            Query::ServiceRoots if !self.local.connect => Err(Refusal::connect_disabled()),
+            Query::ServiceRoots if !self.local.connect => Err(Refusal::ConnectDisabled),
             Query::ServiceRoots => Ok(()),
-            Query::Config(query) if query.needs_connect() && !self.local.connect => Err(Refusal::connect_disabled()),
+            Query::Config(query) if query.needs_connect() && !self.local.connect => Err(Refusal::ConnectDisabled),
             Query::Config(query) => {
                 if let ConfigQuery::Rules(_) = **query {
                     self.require_intentions()?;
@@ -209,54 +187,20 @@ fn writes(step: &TxnOperation) -> bool {
     }
 }
 
-fn check_pool(permissions: &Permissions, request: &PoolRequest, agent: &str) -> Decision {
-    match request {
-        PoolRequest::Members | PoolRequest::Member(_) => Ok(()),
-        PoolRequest::Wan(request) => check_pool(permissions, request, agent),
-        PoolRequest::Statistics => permissions.require(Resource::Agent, Read, agent),
-        PoolRequest::Join(_) => permissions.require(Resource::Agent, Write, agent),
-        PoolRequest::ForceLeave { .. } => permissions.require(Resource::Operator, Write, ""),
-        PoolRequest::Keys { request: KeyRequest::List, .. } => permissions.require(Resource::Keyring, Read, ""),
-        PoolRequest::Keys { .. } => permissions.require(Resource::Keyring, Write, ""),
+fn all_keys(permissions: &Permissions, access: Access, prefix: &Key) -> Decision {
+    match permissions.allows_all_under(Resource::Key, access, prefix.as_bytes()) {
+        true => Ok(()),
+        false => Err(permissions.lacks(Resource::Key, access, prefix.as_bytes())),
     }
 }
 
-fn check_federation(permissions: &Permissions, request: &FederationRequest) -> Decision {
-    let under = |access, prefix: &Key| match permissions.allows_all_under(Resource::Key, access, prefix.as_bytes()) {
-        true => Ok(()),
-        false => Err(permissions.lacks(Resource::Key, access, prefix.as_bytes())),
-    };
-    let operator = || permissions.require(Resource::Operator, Write, "");
+/// A copy is never filtered: what is left out would be deleted. With `acl:write`, one could take a snapshot anyway.
+fn reads_feed(permissions: &Permissions, pull: &Pull) -> Decision {
     let acl = |access| permissions.require(Resource::Acl, access, "");
-    match request {
-        FederationRequest::Heartbeat(_)
-        | FederationRequest::Coordinates
-        | FederationRequest::Replication
-        | FederationRequest::Resolve(_)
-        | FederationRequest::LastDeletion
-        | FederationRequest::IsRevoked(_)
-        | FederationRequest::Execute(..) => Ok(()),
-        FederationRequest::Overview => permissions.require(Resource::Operator, Read, ""),
-        FederationRequest::Keys { request, .. } => {
-            permissions.require(Resource::Keyring, if *request == KeyRequest::List { Read } else { Write }, "")
-        }
-        // A copy is never filtered: what is left out would be deleted. With `acl:write`, one could take a snapshot
-        // anyway.
-        FederationRequest::Pull(Pull { feed: Feed::Keys(prefix), .. }) => acl(Write).or_else(|_| under(Read, prefix)),
-        FederationRequest::Pull(Pull { feed: Feed::Config, .. }) => {
-            acl(Write).or_else(|_| reads_all_config(permissions))
-        }
-        FederationRequest::Pull(pull) => acl(if pull.wants_tokens { Write } else { Read }),
-        FederationRequest::Revoke(_) => acl(Write),
-        FederationRequest::Amend(Amendment::Remove(_) | Amendment::Readmit(_)) => operator(),
-        FederationRequest::Amend(
-            Amendment::Replicate(OwnedPrefix { prefix, .. }) | Amendment::StopReplicating(prefix),
-        )
-        | FederationRequest::Accept(Feed::Keys(prefix)) => operator().and_then(|()| under(Write, prefix)),
-        FederationRequest::Amend(Amendment::HandOver(_) | Amendment::Merge(_))
-        | FederationRequest::Promote
-        | FederationRequest::ForcePromote
-        | FederationRequest::Accept(Feed::Acls | Feed::Config) => operator().and_then(|()| acl(Write)),
+    match &pull.feed {
+        Feed::Keys(prefix) => acl(Write).or_else(|_| all_keys(permissions, Read, prefix)),
+        Feed::Config => acl(Write).or_else(|_| reads_all_config(permissions)),
+        Feed::Acls => acl(if pull.wants_tokens { Write } else { Read }),
     }
 }
 

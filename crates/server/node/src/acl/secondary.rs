@@ -7,9 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_protocol::{
-    Caller, Consistency, DefaultPolicy, FederationReply, FederationRequest, Held, Holder, Refusal, Reply, Request,
-};
+use quorate_protocol::{Caller, Consistency, DefaultPolicy, FederationReply, Held, Holder, Refusal, calls};
 use quorate_state::{ANONYMOUS_TOKEN, Feed, Revocation, Token, Topic};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
@@ -25,6 +23,9 @@ use crate::wan::Link;
 
 /// How long a local client waits for the primary at most.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The reply to [`calls::resolve_for`].
+pub(super) type Resolution = (Holder, Box<quorate_state::Grants>, Revocation, Option<Uuid>);
 
 type Known = (Arc<Held>, Arc<Resolved>);
 
@@ -191,9 +192,7 @@ impl Acl {
                 self.cache.forget(&secret);
             }
         });
-        let Some(FederationReply::Resolve(holder, grants, revocation, lineage)) = reply?.into_federation() else {
-            return Err(Refusal::wrong_reply());
-        };
+        let (holder, grants, revocation, lineage) = reply?;
         if self.store.published().is_revoked(&revocation) {
             return Err(Refusal::unknown_token());
         }
@@ -203,13 +202,13 @@ impl Acl {
         self.learn_resolved(caller, Resolved { holder, grants: *grants, had_copies, revocation, asked, index }).await
     }
 
-    async fn send_resolve(&self, link: &Link, caller: &Caller) -> Result<Reply, Refusal> {
+    async fn send_resolve(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
         if link.is_foreign() {
             return Box::pin(self.resolve_in_foreign(link, caller)).await;
         }
-        let request = Request::by(caller.clone(), FederationRequest::Resolve(self.local.datacenter.clone()).into());
         // A primary that has just handed over still has the tokens, so this names it.
-        link.ask(request.to(&link.datacenter)).await
+        let resolve = calls::resolve_for(self.local.datacenter.clone()).by(caller.clone()).to(&link.datacenter);
+        resolve.via(|request| link.ask(request)).await
     }
 
     async fn learn_resolved(self: &Arc<Self>, caller: &Caller, resolved: Resolved) -> Result<Known, Refusal> {

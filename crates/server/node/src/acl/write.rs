@@ -21,7 +21,7 @@ pub(crate) async fn commit(leader: Leading<'_>, operation: AclOperation) -> Writ
         Response::Acl(entry) => Ok(Some(entry)),
         Response::Done => Ok(None),
         Response::Refused(quorate_state::Refusal::NotPrimary) => Err(Refusal::NotPrimary),
-        Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
+        Response::Refused(refusal) => Err(refusal.into()),
         other => Err(unexpected(&other)),
     }
 }

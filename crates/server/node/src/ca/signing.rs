@@ -170,7 +170,7 @@ impl Ca {
         let roots = std::iter::once(Root { certificate, trusted_until_ms }).chain(retired).collect();
         let operation = Operation::SetCa(BuiltInCa { roots, key, revision: old.revision + 1 }.into());
         match leader.commit(&operation).await? {
-            Response::Refused(refusal) => return Err(Refusal::Other(refusal.to_string())),
+            Response::Refused(refusal) => return Err(refusal.into()),
             Response::Flag(true) => {
                 info!(serial = %serial.simple(), "new CA root is active")
             }

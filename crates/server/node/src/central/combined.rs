@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::select_all;
 use quorate_mesh::ConfigQuery;
-use quorate_protocol::{Answer, Answered, Ask, Consistency, Query, Refusal, Reply, Wait, Waiting};
+use quorate_protocol::{Answered, Ask, Consistency, Query, Refusal, Wait, Waiting};
 use quorate_state::Index;
 
 use crate::handle::Handle;
@@ -61,10 +61,7 @@ impl Reads {
     }
 
     pub(super) async fn json(&mut self, query: ConfigQuery) -> Result<Arc<str>, Refusal> {
-        match &self.ask(query.into()).await?.answer.answer {
-            Answer::Json(json) => Ok(json.clone()),
-            _ => Err(Refusal::wrong_reply()),
-        }
+        self.ask(query.into()).await?.content().json().cloned()
     }
 
     /// Waits until one of the answers changes or the time is up, and starts over.
@@ -76,9 +73,8 @@ impl Reads {
     }
 
     async fn send(&self, query: Query, wait: Option<Wait>) -> Result<Answered, Refusal> {
-        match (self.sender)(Ask { query, consistency: self.consistency, wait, near: self.near.clone() }).await? {
-            Reply::Answered(answered) => Ok(answered),
-            _ => Err(Refusal::wrong_reply()),
-        }
+        (self.sender)(Ask { query, consistency: self.consistency, wait, near: self.near.clone() })
+            .await?
+            .into_answered()
     }
 }

@@ -13,7 +13,7 @@ use quorate_consensus::{BoxFuture, NodeId, StartError};
 use quorate_gossip::Gossip;
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
 use quorate_protocol::tags::{MIXED_WAN_PORT, PoolKind, Standing, WAN_PORT};
-use quorate_protocol::{Body, Caller, Govern, Refusal, Request};
+use quorate_protocol::{Caller, Govern, Refusal, calls};
 use quorate_state::Course;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
@@ -394,7 +394,7 @@ async fn retire(node: &Handle) -> Result<(), Refusal> {
         return Ok(());
     }
     server.hand_over().await;
-    node.serve(Request::by(Caller::itself(), Body::Govern(Govern::Remove(node.id())))).await.reply().await.map(drop)
+    node.call(calls::govern(Govern::Remove(node.id())).by(Caller::itself())).await
 }
 
 impl Cluster {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_mesh::Entry;
-use quorate_protocol::{Answer, Ask, Body, Caller, ConfigQuery, ConfigRequest, Consistency, Refusal, Reply, Request};
+use quorate_protocol::{Caller, ConfigQuery, ConfigRequest, Consistency, Refusal, Reply, calls};
 use quorate_state::{FORMAT_OF_MESH, Feed, Index, State, Topic};
 use tokio::time::Instant;
 
@@ -21,7 +21,7 @@ impl Datacenters {
     /// The primary, if a change of config entries has to go there.
     pub(super) async fn primary_of_config(&self, wait: LeaderWait) -> Result<Option<String>, Refusal> {
         if !self.local.connect {
-            return Err(Refusal::connect_disabled());
+            return Err(Refusal::ConnectDisabled);
         }
         self.catch_up(Consistency::Default, wait).await?;
         let deadline = Instant::now() + FORMAT_WAIT;
@@ -42,9 +42,7 @@ impl Datacenters {
             *index = self.index_in_primary(link, &caller, (kind, name), *index).await?;
         }
         let deletes = matches!(change, ConfigRequest::Delete { .. } | ConfigRequest::DeleteIntention(_));
-        let Reply::Configured(mut outcome) = link.ask(Request::by(caller, change.into())).await? else {
-            return Err(Refusal::wrong_reply());
-        };
+        let mut outcome = calls::configure(change.into()).by(caller).via(|request| link.ask(request)).await?;
         let has_it = |state: &State| match state.cursor(&Feed::Config) {
             // The primary may have moved since, and its indices mean nothing any more.
             _ if self.local.remote_primary(state) != Some(&link.datacenter) => true,
@@ -75,17 +73,9 @@ impl Datacenters {
         let Some(cursor) = state.cursor(&Feed::Config).filter(|it| is_current && it.source == link.datacenter) else {
             return Ok(NO_INDEX);
         };
-        let ask = Ask {
-            query: ConfigQuery::Entry { kind, name }.into(),
-            consistency: Consistency::Default,
-            wait: None,
-            near: None,
-        };
-        let Reply::Answered(answered) = link.ask(Request::by(caller.clone(), Body::Ask(ask))).await? else {
-            return Err(Refusal::wrong_reply());
-        };
-        let Answer::Json(entry) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
-        let entry = quorate_json::value(&**entry).unwrap_or_default();
+        let read = calls::read(ConfigQuery::Entry { kind, name }.into(), Consistency::Default).by(caller.clone());
+        let answered = read.via(|request| link.ask(request)).await?;
+        let entry = quorate_json::value(&**answered.content().json()?).unwrap_or_default();
         Ok(entry["ModifyIndex"].as_u64().filter(|_| answered.answer.index <= cursor.index).unwrap_or(NO_INDEX))
     }
 }

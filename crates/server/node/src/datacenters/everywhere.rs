@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
-use quorate_protocol::{Answered, ReadError, Refusal, Reply, Wait, Waiting, unexpected_reply};
+use quorate_protocol::{Answered, ReadError, Refusal, Reply, Wait, Waiting};
 use quorate_state::Index;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -78,9 +78,9 @@ async fn gather_from(names: Vec<Box<str>>, ask: AskIn<'_>) -> Gathered {
     let asked: Vec<_> = names.iter().map(|name| timeout(TIMEOUT, ask(name, None))).collect();
     let mut gathered = Gathered::default();
     for (name, reply) in names.into_iter().zip(join_all(asked).await) {
-        match reply.unwrap_or_else(|_| Err(Refusal::Remote(format!("datacenter {name:?} did not answer in time")))) {
-            Ok(Reply::Answered(answered)) => gathered.answers.push((name, answered)),
-            Ok(other) => gathered.missing.push((name, unexpected_reply(&other))),
+        let late = |_| Err(Refusal::Remote(format!("datacenter {name:?} did not answer in time")));
+        match reply.unwrap_or_else(late).and_then(Reply::into_answered) {
+            Ok(answered) => gathered.answers.push((name, answered)),
             Err(refusal) => gathered.missing.push((name, refusal)),
         }
     }

@@ -18,14 +18,13 @@ mod replication;
 mod requests;
 
 pub use self::everywhere::Gathered;
-pub(crate) use self::primary::may_need_primary;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use quorate_base::metrics::Registry;
 use quorate_protocol::{
-    Answered, Ask, Body, Caller, Permissions, Refusal, Reply, Request, Served, Waiting, unexpected_reply,
+    Answered, Ask, Body, BoxFuture, Call, Caller, Permissions, Refusal, Reply, Request, Served, Waiting, calls,
 };
 use quorate_state::{Federation, FederationOperation, Operation, State, Topic};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -118,11 +117,18 @@ impl Datacenters {
         }))
     }
 
+    /// Has a different datacenter answer a request, and reads the reply.
+    pub(crate) fn call<R>(self: &Arc<Self>, call: Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+        call.via(move |request| -> BoxFuture<'_, _> {
+            Box::pin(async move { self.forward(request).await.reply().await })
+        })
+    }
+
     /// This datacenter, then the others by distance. Without servers, a client agent goes by what it heard last.
     pub(crate) async fn names(&self) -> Vec<Box<str>> {
         if let Some(client) = self.role.client().filter(|client| client.router.route().target().is_some())
-            && let Ok(Ok(Reply::Datacenters(names))) =
-                timeout(client.router.timeouts().read_wait, client.router.ask(Request::local(Body::Datacenters))).await
+            && let Ok(Ok(names)) =
+                timeout(client.router.timeouts().read_wait, client.router.call(calls::datacenters())).await
         {
             self.names.store(Some(Arc::new((names, Instant::now()))));
         }
@@ -148,9 +154,8 @@ impl Datacenters {
         datacenter: &str,
         caller: &Caller,
     ) -> Result<Permissions, Refusal> {
-        let holder = match self.forward(Request::by(caller.clone(), Body::Resolve).to(datacenter)).await.reply().await {
-            Ok(Reply::Holder(holder)) => Some(holder),
-            Ok(other) => return Err(unexpected_reply(&other)),
+        let holder = match self.call(calls::resolve().by(caller.clone()).to(datacenter)).await {
+            Ok(holder) => Some(holder),
             Err(Refusal::AclsDisabled) => None,
             Err(refusal) => return Err(refusal),
         };

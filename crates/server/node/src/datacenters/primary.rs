@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use quorate_protocol::{
-    AclQuery, AclRequest, Ask, Body, Consistency, FederationReply, FederationRequest, LinkState, Query, ReadError,
-    Refusal, Reply, Request, Served,
+    AclQuery, AclRequest, Ask, Body, Consistency, LinkState, Query, ReadError, Refusal, Reply, Request, Served, calls,
 };
 use quorate_state::{ANONYMOUS_TOKEN, AclEntry, AclId, Feed, State, Token, Topic};
 use tokio::time::Instant;
@@ -13,14 +12,6 @@ use super::{Datacenters, REPLICATION_WAIT, not_copied};
 use crate::AgentToken;
 use crate::route::{LeaderWait, next_try};
 use crate::wan::Link;
-
-/// Whether the primary datacenter may have to answer a request.
-pub(crate) fn may_need_primary(body: &Body) -> bool {
-    matches!(
-        body,
-        Body::Acl(_) | Body::Config(_) | Body::Login(_) | Body::Logout | Body::Ask(Ask { query: Query::Acl(_), .. })
-    )
-}
 
 impl Datacenters {
     /// The primary, if a request has to go there. The refusals are Consul's.
@@ -157,10 +148,7 @@ impl Datacenters {
         let index = if let Reply::Acl(Some(entry)) = written {
             entry.stamp().modified
         } else {
-            let reply = link.send(Request::local(FederationRequest::LastDeletion.into()).to(&link.datacenter)).await;
-            let Ok(Some(FederationReply::LastDeletion(index))) = reply.map(Reply::into_federation) else {
-                return false;
-            };
+            let Ok(index) = link.call(calls::last_deletion().to(&link.datacenter)).await else { return false };
             index
         };
         let has_it = |state: &State| {

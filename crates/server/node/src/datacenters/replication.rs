@@ -3,9 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use quorate_protocol::{
-    Caller, Delta, FederationReply, FederationRequest, Pull, Refusal, ReplicationStatus, Reply, Request, Update,
-};
+use quorate_protocol::{Caller, Delta, Pull, Refusal, ReplicationStatus, Update, calls};
 use quorate_state::{
     ANONYMOUS_TOKEN, Change, Cursor, FederationOperation, Feed, Index, Operation, Response, Revocation, State, Topic,
 };
@@ -143,20 +141,16 @@ impl Replicator<'_> {
 
     async fn fetch(&self, link: &Link, pull: Pull) -> Result<Delta, Refusal> {
         let caller = self.caller();
-        match link
-            .send(Request::by(caller.clone(), FederationRequest::Pull(pull).into()).to(&self.source))
-            .await
-            .map(Reply::into_federation)
-        {
-            Ok(Some(FederationReply::Pull(delta))) => Ok(delta),
-            Ok(_) => Err(Refusal::wrong_reply()),
+        match link.call(calls::pull(pull).by(caller.clone()).to(&self.source)).await {
             Err(Refusal::Denied(reason)) => {
                 if self.pull.feed == Feed::Acls {
                     self.revoke_if_deleted(link, &caller).await?;
                 }
-                Err(Refusal::Denied(format!("{reason} (acl.tokens.replication, in {:?})", self.source)))
+                Err(Refusal::Denied(
+                    reason.reworded(|it| format!("{it} (acl.tokens.replication, in {:?})", self.source)),
+                ))
             }
-            Err(refusal) => Err(refusal),
+            outcome => outcome,
         }
     }
 
@@ -246,8 +240,7 @@ impl Replicator<'_> {
             let lineage = self.node.store.published().lineage(&Feed::Acls);
             has_deleted(link, caller, lineage).await?
         } else {
-            let reply = link.send(Request::local(FederationRequest::IsRevoked(token).into()).to(&self.source)).await?;
-            reply.into_federation() == Some(FederationReply::IsRevoked(true))
+            link.call(calls::is_revoked(token).to(&self.source)).await?
         };
         if is_deleted && self.node.store.published().has_read_only_acls() {
             self.leader.propose(&Operation::Federation(FederationOperation::Revoke(vec![token]).into())).await?;
@@ -274,15 +267,12 @@ impl Replicator<'_> {
 
     async fn report_revocations(&self, link: &Link, caller: Caller, tokens: &[Revocation]) -> Result<(), Refusal> {
         for tokens in tokens.chunks(PAGE_BYTES / size_of::<Revocation>()) {
-            match link
-                .send(Request::by(caller.clone(), FederationRequest::Revoke(tokens.to_vec()).into()).to(&self.source))
-                .await
-            {
+            match link.call(calls::revoke(tokens.to_vec()).by(caller.clone()).to(&self.source)).await {
                 // A token that only copies policies may not write.
                 Err(refusal @ Refusal::Denied(_)) if !self.pull.wants_tokens => {
                     tracing::warn!(%refusal, count = tokens.len(), "could not report deleted tokens to the primary");
                 }
-                reply => drop(reply?),
+                outcome => outcome?,
             }
         }
         Ok(())
@@ -301,7 +291,7 @@ impl Replicator<'_> {
             match self.leader.propose(&Operation::Federation(copy.into())).await? {
                 Response::Flag(true) if rest.is_empty() => break,
                 Response::Flag(true) => {}
-                Response::Refused(refusal) => return Err(Refusal::Other(refusal.to_string())),
+                Response::Refused(refusal) => return Err(refusal.into()),
                 _ => return Err(Refusal::Other("the data here changed while it was being copied".to_owned())),
             }
         }

@@ -5,9 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
-use quorate_protocol::{
-    Answer, Ask, Body, Caller, Consistency, Freshness, Query, Refusal, Reply, Request, ServiceRoots, Wait,
-};
+use quorate_protocol::{Ask, Caller, Consistency, Freshness, Query, Refusal, ServiceRoots, Wait, calls};
 use quorate_state::Index;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -93,12 +91,10 @@ impl Roots {
 
     async fn ask(&self, datacenter: &str, consistency: Consistency, wait: Option<Wait>) -> Result<KnownRoots, Refusal> {
         let caller = if datacenter.is_empty() { Caller::itself() } else { Caller::anonymous() };
-        let request = Request::by(caller, Body::Ask(Ask { query: Query::ServiceRoots, consistency, wait, near: None }));
-        let reply = self.node.serve(request.to(datacenter), self.node.leader_wait()).await.reply().await?;
-        let Reply::Answered(answered) = reply else { return Err(Refusal::wrong_reply()) };
-        let Answer::ServiceRoots(roots) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
+        let ask = Ask { query: Query::ServiceRoots, consistency, wait, near: None };
+        let answered = self.node.call(calls::ask(ask).by(caller).to(datacenter)).await?;
         Ok(KnownRoots {
-            roots: ServiceRoots::clone(roots),
+            roots: answered.content().service_roots()?.clone(),
             index: answered.answer.index,
             freshness: answered.freshness,
             lost_since: Mutex::default(),
@@ -122,7 +118,7 @@ async fn keep_current(roots: Weak<Roots>, datacenter: Box<str>, copy: watch::Sen
             Ok(new) if !new.roots.roots.is_empty() && (new.index, &new.roots) != (old.index, &old.roots) => {
                 copy.send_replace(Arc::new(new));
             }
-            Err(refusal) if refusal == Refusal::NoPath || refusal == Refusal::connect_disabled() => {
+            Err(Refusal::NoPath | Refusal::ConnectDisabled) => {
                 roots.followed().remove(&datacenter);
                 return;
             }

@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_ca::{Certificate, Key, KeyKind};
-use quorate_protocol::{Body, Caller, LocalKey, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest};
-use quorate_state::Index;
+use quorate_protocol::{Caller, LocalKey, Refusal, Signed, calls};
 use tokio::time::{sleep, timeout};
 
 use super::roots::Roots;
@@ -28,7 +27,7 @@ pub(super) struct Applicant {
 
 pub(super) async fn new_leaf(node: &Arc<Node>, roots: &Arc<Roots>, applicant: &Applicant) -> Result<Leaf, Refusal> {
     let key = Key::generate(KeyKind::P256).map_err(refused)?;
-    let (chain, roots_index) = sign(node, applicant, &key).await?;
+    let Signed { chain, roots_index } = sign(node, applicant, &key).await?;
     let mut roots = roots.follow(&applicant.datacenter).await?;
     _ = timeout(ROOTS_WAIT, roots.wait_for(|roots| roots.index >= roots_index)).await;
     let (certificate, now_ms) = (Certificate::read(&chain).map_err(refused)?, node.local.host.wall.now_ms());
@@ -38,26 +37,15 @@ pub(super) async fn new_leaf(node: &Arc<Node>, roots: &Arc<Roots>, applicant: &A
     Ok(Leaf { chain, key: key.pem, certificate, index: now_ms })
 }
 
-async fn sign(node: &Arc<Node>, applicant: &Applicant, key: &Key) -> Result<(String, Index), Refusal> {
-    let sign = ServiceCaRequest::SignLeaf {
-        service: applicant.service.clone(),
-        public_key: key.public.clone(),
-        private_key: LocalKey(key.pem.clone()),
-    };
-    let request = Request::by(applicant.caller.clone(), Body::ServiceCa(Box::new(sign))).to(&applicant.datacenter);
+async fn sign(node: &Arc<Node>, applicant: &Applicant, key: &Key) -> Result<Signed, Refusal> {
+    let sign = calls::sign_leaf(applicant.service.clone(), key.public.clone(), LocalKey(key.pem.clone()));
+    let sign = sign.by(applicant.caller.clone()).to(&applicant.datacenter);
     let mut pauses_ms = PAUSES_MS.into_iter();
     loop {
-        let reply = node.serve(request.clone(), node.leader_wait()).await.reply().await?;
-        let Reply::ServiceCa(reply) = reply else { return Err(Refusal::wrong_reply()) };
-        match (*reply, pauses_ms.next()) {
-            (ServiceCaReply::Signed { chain, roots_index }, _) => return Ok((chain, roots_index)),
-            (ServiceCaReply::RateLimited, Some(ms)) => {
-                sleep(Duration::from_millis(ms - node.local.host.random.below(ms / 2))).await;
-            }
-            (ServiceCaReply::RateLimited, None) => {
-                return Err(Refusal::LinkBusy("Rate limit reached, try again later".to_owned()));
-            }
-            (ServiceCaReply::Configuration(_), _) => return Err(Refusal::wrong_reply()),
+        match (node.call(sign.clone()).await?, pauses_ms.next()) {
+            (Some(signed), _) => return Ok(signed),
+            (None, Some(ms)) => sleep(Duration::from_millis(ms - node.local.host.random.below(ms / 2))).await,
+            (None, None) => return Err(Refusal::LinkBusy("Rate limit reached, try again later".to_owned())),
         }
     }
 }

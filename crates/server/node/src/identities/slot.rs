@@ -76,7 +76,7 @@ impl Slot {
                 (self.leaf, self.failure, self.retry_ms) = (Some(Arc::new(Leaf { index, ..leaf })), None, 0);
             }
             Err(refusal) => {
-                if matches!(refusal, Refusal::Denied(_)) && !refusal.is_unconfirmed_token() {
+                if refusal.is_lasting_denial() {
                     self.leaf = None;
                 }
                 self.retry_ms = (2 * self.retry_ms).clamp(RETRY_MS_MIN, RETRY_MS_MAX);

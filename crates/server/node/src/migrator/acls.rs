@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 use quorate_acl::DefaultPolicy;
 use quorate_protocol::migration::RaftPeer;
-use quorate_protocol::{Body, Caller, ForeignError, Refusal, Reply, Request, message, unexpected_reply};
+use quorate_protocol::{Caller, ForeignError, Holder, Refusal, calls, message};
 use quorate_state::FORMAT_OF_MIGRATION;
 use tokio::time::{Instant, timeout};
 
@@ -31,7 +31,7 @@ impl Migrator {
     }
 
     async fn compare_with_consul(&self, server: &RaftPeer) -> Result<(), String> {
-        let asked = self.consul.ask(&self.consul_server(server.address), Request::local(Body::Resolve));
+        let asked = calls::resolve().via(|request| self.consul.ask(&self.consul_server(server.address), request));
         let reply = match timeout(TIMEOUT, asked).await {
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(ForeignError::Refused(refusal))) => Err(refusal),
@@ -54,20 +54,20 @@ impl Migrator {
         }
     }
 
-    async fn resolve_at(&self, server: &Server) -> Result<Reply, Refusal> {
+    async fn resolve_at(&self, server: &Server) -> Result<Holder, Refusal> {
         let failed = |error: &dyn ToString| Refusal::Other(error.to_string());
-        let request = message::encode_request(&Request::by(Caller::itself(), Body::Resolve), FORMAT_OF_MIGRATION);
+        let (request, reader) = calls::resolve().by(Caller::itself()).split();
+        let request = message::encode_request(&request, FORMAT_OF_MIGRATION);
         let peers = self.node.0.role.router().peers().ok_or_else(Refusal::stopping)?;
         let reply = peers.ask(server.id, &server.raft_member(), request.map_err(|it| failed(&it))?, TIMEOUT).await;
-        message::decode_reply(&reply.map_err(|it| failed(&it))?).map_err(|it| failed(&it))?
+        reader.read(message::decode_reply(&reply.map_err(|it| failed(&it))?).map_err(|it| failed(&it))??)
     }
 
     /// `reply` is what a server says about the anonymous token.
-    fn compare(&self, name: &str, reply: Result<Reply, Refusal>) -> Result<(), String> {
+    fn compare(&self, name: &str, reply: Result<Holder, Refusal>) -> Result<(), String> {
         let there = match reply {
-            Ok(Reply::Holder(holder)) => Some(holder.allows_by_default),
+            Ok(holder) => Some(holder.allows_by_default),
             Err(Refusal::AclsDisabled) => None,
-            Ok(other) => return Err(unexpected_reply(&other).to_string()),
             Err(error) => return Err(format!("{name} did not report its ACL settings: {error}")),
         };
         let here = self.node.0.acl.config().map(|config| config.default_policy == DefaultPolicy::Allow);

@@ -17,7 +17,7 @@ use quorate_gossip::Gossip;
 use quorate_protocol::migration::{Advance, Depth, Finding, HOLD_MS_MAX, NOTE_BYTES_MAX, RaftPeer};
 use quorate_protocol::{
     Access, Archive, Ask, Body, Caller, Consistency, ForeignError, ForeignServer, ForeignServers, ReadError, Refusal,
-    Reply, Request, Resource, unexpected_reply,
+    Reply, Request, Resource, calls,
 };
 use quorate_state::{MigrationStep, Operation, Phase, Response};
 use tokio::time::Instant;
@@ -130,11 +130,9 @@ impl Migrator {
 
     /// The state that a server of Consul has now, even without a leader.
     pub async fn snapshot_of(&self, server: SocketAddr) -> Result<Archive, Refusal> {
-        let request = Request::by(self.caller.clone(), Body::Save(Consistency::STALE));
-        match self.consul.ask(&self.consul_server(server), request).await.map_err(|error| failed_at(server, &error))? {
-            Reply::Archive(archive) => Ok(archive),
-            other => Err(unexpected_reply(&other)),
-        }
+        let save = calls::save(Consistency::STALE).by(self.caller.clone());
+        let saved = save.via(|request| self.consul.ask(&self.consul_server(server), request)).await;
+        saved.map_err(|error| failed_at(server, &error))
     }
 
     /// Starts restoring Consul's state here. It fails unless it ends in this epoch.
@@ -147,7 +145,7 @@ impl Migrator {
         let request = Request { client, ..Request::by(self.caller.clone(), Body::Ask(Ask { wait: None, ..ask })) };
         Box::pin(async move {
             self.catch_up().await?;
-            self.node.0.serve_from_any_state(&request, self.node.0.leader_wait()).await.reply().await
+            self.node.0.answer(&request, self.node.0.leader_wait()).await.reply().await
         })
     }
 

@@ -10,9 +10,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_protocol::{
-    Ask, Body, Caller, Consistency, Freshness, Permissions, ReadError, Refusal, Reply, Request, unexpected_reply,
-};
+use quorate_protocol::{Caller, Consistency, Freshness, Permissions, ReadError, Refusal, calls};
 use quorate_state::{Index, State};
 use tokio::time::Instant;
 
@@ -210,11 +208,8 @@ impl Reads {
     /// What the leader knows about a subject.
     async fn ask_leader_about(&self, ViewKey { permissions, subject }: &ViewKey) -> Result<Arc<Part>, Refusal> {
         let answers = subject.queries().into_iter().map(async |query| {
-            let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
-            match self.role.router().ask(Request::by(permissions.caller().clone(), Body::Ask(ask))).await? {
-                Reply::Answered(answered) => Ok(answered.answer),
-                other => Err(unexpected_reply(&other)),
-            }
+            let read = calls::read(query, Consistency::Default).by(permissions.caller().clone());
+            self.role.router().call(read).await.map(|answered| answered.answer)
         });
         let answers = futures_util::future::try_join_all(answers).await?;
         let is_long = answers.iter().any(|answer| answer.answer.is_long());
@@ -240,7 +235,7 @@ impl Reads {
                 };
                 let part = match part {
                     // Servers that don't know of a mesh have nothing in it.
-                    Err(refusal) if refusal.needs_newer_format() => Arc::new(Part::new(&view_key.subject, &[])),
+                    Err(Refusal::NeedsNewerFormat(_)) => Arc::new(Part::new(&view_key.subject, &[])),
                     part => part?,
                 };
                 Ok::<_, Refusal>((view_key.subject, part))

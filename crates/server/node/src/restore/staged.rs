@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
 use quorate_protocol::codec::{self, FORMAT_NEWEST, Format};
-use quorate_protocol::{Body, Caller, Proposal, Refusal, Reply, Request, RestoreError};
+use quorate_protocol::{Caller, Refusal, RestoreError, calls};
 use quorate_state::{AclEntry, Index, MigrationStep, Operation, Record, Response, RestoreStep};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -296,10 +296,8 @@ fn check_size(bytes: u64) -> Result<(), RestoreError> {
 }
 
 async fn propose(node: &Handle, datacenter: &str, caller: Caller, operation: Operation) -> Result<(), RestoreError> {
-    let body = Body::Propose(Proposal { operation, term: None });
-    let request = Request::by(caller, body).to(datacenter);
-    match node.serve(request).await.reply().await? {
-        Reply::Written(Response::Refused(refusal)) => Err(RestoreError::Refused(refusal.to_string())),
+    match node.call(calls::commit(operation).by(caller).to(datacenter)).await? {
+        Response::Refused(refusal) => Err(RestoreError::Refused(refusal.to_string())),
         _ => Ok(()),
     }
 }

@@ -8,7 +8,7 @@ use quorate_base::metrics::{Counter, Registry};
 use quorate_base::throttle::LogThrottle;
 use quorate_consensus::NodeId;
 use quorate_protocol::{
-    Answered, Ask, Body, Consistency, ForeignError, ForeignServer, ForeignServers, Presence, Reply, Request, is_write,
+    Answered, Ask, Body, Consistency, ForeignError, ForeignServer, ForeignServers, Presence, Reply, Request,
 };
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
@@ -162,5 +162,5 @@ impl Foreign {
 /// Whether a request is sent again after an election. A server that has forwarded it to a silent leader takes up to
 /// 40 s to notice, which is longer than many sessions live.
 fn follows_leader(body: &Body) -> bool {
-    !is_write(body) && !matches!(body, Body::Save(_) | Body::Ask(Ask { consistency: Consistency::Stale(_), .. }))
+    !body.is_write() && !matches!(body, Body::Save(_) | Body::Ask(Ask { consistency: Consistency::Stale(_), .. }))
 }

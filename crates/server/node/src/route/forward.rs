@@ -12,8 +12,8 @@ use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
-    Archive, Ask, Body, Consistency, Effect, ForeignError, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry,
-    ServiceCaRequest, Wait, Waiting, is_write, message, unexpected_reply,
+    Ask, Body, Consistency, Effect, ForeignError, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry,
+    ServiceCaRequest, Wait, Waiting, message,
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -99,7 +99,7 @@ impl Forwarded {
     /// A request waits while the servers change, and then gets its full time at the new ones. A write in flight is
     /// never interrupted.
     async fn try_both_sides(&mut self, switch: &Switch) -> Result<Option<Reply>, Refusal> {
-        let is_write = is_write(&self.request.body);
+        let is_write = self.request.body.is_write();
         if !passes_hold(&self.request.body) {
             switch.released().await;
         }
@@ -136,12 +136,12 @@ impl Forwarded {
             // While no server responds, a read should not wait for a connection. A write should: it may have just gone
             // through.
             let is_lost =
-                self.router.route.lost_since().is_some() && !is_write(&self.request.body) && !self.is_remote();
-            let give_up = (is_lost && until.is_none()).then(|| match Effect::of(&self.request.body) {
-                Effect::Query if was_lost => {
+                self.router.route.lost_since().is_some() && !self.request.body.is_write() && !self.is_remote();
+            let give_up = (is_lost && until.is_none()).then(|| match self.request.body.rules().effect {
+                Effect::Read if was_lost => {
                     self.router.deadline(started, self.leader_wait).min(started + self.router.read_wait())
                 }
-                Effect::Query | Effect::Idempotent | Effect::Write => self.router.deadline(started, self.leader_wait),
+                Effect::Read | Effect::Idempotent | Effect::Write => self.router.deadline(started, self.leader_wait),
             });
             let sent = match give_up {
                 Some(give_up) => self.send_until(give_up).await,
@@ -188,7 +188,7 @@ impl Forwarded {
     fn is_hopeless(&self, started: Instant, failures: usize) -> bool {
         const MINORITY_MAX: usize = 2;
         let waits = matches!(&self.request.body, Body::Ask(Ask { wait: Some(_), .. }));
-        Effect::of(&self.request.body) == Effect::Query
+        self.request.body.rules().effect == Effect::Read
             && !waits
             && failures > MINORITY_MAX
             && started.elapsed() + LeaderWait::FOR_OTHERS >= self.router.read_wait()
@@ -208,7 +208,7 @@ impl Forwarded {
     /// Sends the request once.
     async fn send(&mut self) -> Result<Reply, Failure> {
         let Some(server) = self.server.clone().or_else(|| self.router.route.target()) else {
-            return Err(unreachable(is_write(&self.request.body)));
+            return Err(unreachable(self.request.body.is_write()));
         };
         let sent = match self.reach(server.clone()).await {
             Ok(server) => self.send_to(&server).await,
@@ -235,7 +235,7 @@ impl Forwarded {
     /// elected before the connection attempt ends. A client agent would not learn of that, and its request waits for
     /// the connection anyway.
     async fn reach(&self, mut server: Target) -> Result<Target, Failure> {
-        let is_write = is_write(&self.request.body);
+        let is_write = self.request.body.is_write();
         let Some(peers) = self.router.peers() else { return Err(unreachable(is_write)) };
         loop {
             let Some(next) = self.router.route.next_target(server.0) else { return Ok(server) };
@@ -273,7 +273,7 @@ impl Forwarded {
     }
 
     async fn send_to_foreign(&self, foreign: &Foreign, server: &Target) -> Result<Reply, Failure> {
-        let (started, is_write) = (Instant::now(), is_write(&self.request.body));
+        let (started, is_write) = (Instant::now(), self.request.body.is_write());
         let sent = match self.is_remote() {
             true => foreign.send(server.0, &self.request, self.router.timeouts.request).await,
             false => foreign.send_locally(server.0, &self.request, self.router.timeouts.request).await,
@@ -356,7 +356,7 @@ impl Router {
         request: &Request,
         at_most: Duration,
     ) -> BoxFuture<'static, Result<Reply, Failure>> {
-        let is_write = is_write(&request.body);
+        let is_write = request.body.is_write();
         let sent = self.encode(request).map(|(peers, bytes)| peers.ask(to.0, &to.1, bytes, at_most));
         let host = self.local.host.clone();
         Box::pin(async move {
@@ -372,10 +372,7 @@ impl Router {
         let (peers, bytes) = self.encode(request)?;
         let fetched = peers.fetch(from.0, &from.1, bytes).await;
         let (head, pieces) = fetched.map_err(|error| Failure::of(&error, false, started))?;
-        match decode(&self.local.host, head).await.map_err(Failure::answered)? {
-            Reply::Archive(archive) => Ok(Reply::Archive(Archive { pieces, ..archive })),
-            other => Err(Failure::answered(unexpected_reply(&other))),
-        }
+        decode(&self.local.host, head).await.and_then(|reply| reply.with_pieces(pieces)).map_err(Failure::answered)
     }
 
     /// Sends a pull, whose answer comes in pages.
@@ -395,7 +392,7 @@ impl Router {
             }
             encoded => encoded,
         };
-        let bytes = bytes.map_err(|error| Failure::answered(Refusal::Other(error.to_string())))?;
+        let bytes = bytes.map_err(|error| Failure::answered(error.into()))?;
         Ok((peers, bytes))
     }
 }

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_consensus::{BoxFuture, Member, NodeId};
-use quorate_protocol::{Body, Freshness, ReadError, Refusal, Reply, Request, Retry, Waiting};
+use quorate_protocol::{Body, Call, Freshness, ReadError, Refusal, Reply, Request, Retry, Waiting};
 use quorate_state::Format;
 use tokio::time::Instant;
 
@@ -169,7 +169,12 @@ impl Router {
         Forwarded::new(self.clone(), request, first, wait)
     }
 
-    /// Sends a request of this node's own to the route's target.
+    /// Sends a request of this node's own to the route's target, and reads the reply.
+    pub(crate) fn call<R>(self: &Arc<Self>, call: Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+        call.via(|request| self.ask(request))
+    }
+
+    /// Sends any request to the route's target.
     pub(crate) fn ask(self: &Arc<Self>, request: Request) -> Waiting {
         self.forward(request, None, self.timeouts.leader_wait)
             .or_here(|_| Box::pin(async { Err(ReadError::NoLeader.into()) }))

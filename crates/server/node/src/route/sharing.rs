@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_protocol::{
-    Answered, Ask, Body, Caller, Consistency, Refusal, Reply, Request, Wait, Waiting, unexpected_reply,
-};
+use quorate_protocol::{Answered, Ask, Body, Caller, Consistency, Refusal, Request, Wait, Waiting};
 use tokio::time::{Instant, sleep_until};
 
 use super::Router;
@@ -45,12 +43,7 @@ impl SharedQueries {
                 wait.at_most = WAIT_THERE.min(deadline.saturating_duration_since(Instant::now()) + FOREIGN_WAIT_MARGIN);
             }
             let reply = (self.send)(Request { datacenter, ..Request::by(caller, Body::Ask(ask)) });
-            Box::pin(async move {
-                match reply.await? {
-                    Reply::Answered(answered) => Ok(answered),
-                    other => Err(unexpected_reply(&other)),
-                }
-            })
+            Box::pin(async move { reply.await?.into_answered() })
         })
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::OptionFuture;
 use quorate_consensus::{Consensus, Role};
-use quorate_protocol::{Body, Consistency, Freshness, ReadError, Refusal, Reply, Request, Status, unexpected_reply};
+use quorate_protocol::{Consistency, Freshness, ReadError, Refusal, Status, calls};
 use tokio::time::{Instant, timeout_at};
 
 use super::read_index::Sent;
@@ -199,10 +199,11 @@ impl Server {
 /// Asks the leader for the read index.
 fn ask_leader(router: Weak<Router>, consistency: Consistency, wait: LeaderWait) -> Sent {
     Box::pin(async move {
+        let (request, reader) = calls::read_index(consistency).split();
         let (sent, replaced) = {
             let router = router.upgrade().ok_or_else(Refusal::stopping)?;
             let leader = router.route().target().ok_or(ReadError::NoLeader)?;
-            let sent = router.send(&leader, &Request::local(Body::ReadIndex(consistency)), wait.0);
+            let sent = router.send(&leader, &request, wait.0);
             (sent, OptionFuture::from(router.route().next_target(leader.0)))
         };
         // All later reads wait for this request, and a frozen leader never answers it.
@@ -211,10 +212,7 @@ fn ask_leader(router: Weak<Router>, consistency: Consistency, wait: LeaderWait) 
             answer = sent => answer,
             Some(_) = replaced => return Err(ReadError::NoLeader.into()),
         };
-        match answer.map_err(|failure| failure.refusal)? {
-            Reply::ReadIndex(read_index) => Ok(read_index),
-            other => Err(unexpected_reply(&other)),
-        }
+        reader.read(answer.map_err(|failure| failure.refusal)?)
     })
 }
 

@@ -5,10 +5,7 @@ use std::time::Duration;
 
 use quorate_ca::{Error, Key, KeyKind, Settings, primary, secondary, signing_certificate};
 use quorate_consensus::BoxFuture;
-use quorate_protocol::{
-    Answer, Ask, Body, Consistency, LocalKey, Query, Refusal, Reply, Request, ServiceCaReply, ServiceCaRequest,
-    ServiceRoots, Wait,
-};
+use quorate_protocol::{Ask, Consistency, LocalKey, Query, Refusal, ServiceRoots, Wait, calls};
 use quorate_state::{FORMAT_OF_MESH, ServiceCa, Topic};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
@@ -65,10 +62,10 @@ impl ServiceIssuer {
         };
         let ask_roots = |wait| {
             let ask = Ask { query: Query::ServiceRoots, consistency: Consistency::Default, wait, near: None };
-            self.ask_in(&primary, Request::local(Body::Ask(ask)))
+            self.datacenters.call(calls::ask(ask).to(&primary))
         };
-        let Reply::Answered(answered) = ask_roots(None).await? else { return Err(Refusal::wrong_reply()) };
-        let Answer::ServiceRoots(theirs) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
+        let answered = ask_roots(None).await?;
+        let theirs = answered.content().service_roots()?;
         self.follow(&primary, theirs, term, unsigned).await?;
         let wait = Wait { seen: answered.answer.index, at_most: self.interval() };
         tokio::select! {
@@ -154,22 +151,12 @@ impl ServiceIssuer {
     }
 
     async fn request_intermediate(&self, primary: &str, key: &Key) -> Result<String, Refusal> {
-        let sign = ServiceCaRequest::SignIntermediate {
-            datacenter: self.local.datacenter.clone(),
-            public_key: key.public.clone(),
-            private_key: LocalKey(key.pem.clone()),
-        };
-        let request = Request::by(self.acl.tokens.get(AgentToken::Replication), Body::ServiceCa(Box::new(sign)));
-        let reply = self.ask_in(primary, request).await.map_err(|refusal| match refusal {
-            Refusal::Denied(reason) => Refusal::Denied(format!("acl.tokens.replication: {reason}")),
+        let sign =
+            calls::sign_intermediate(self.local.datacenter.clone(), key.public.clone(), LocalKey(key.pem.clone()));
+        let sign = sign.by(self.acl.tokens.get(AgentToken::Replication)).to(primary);
+        self.datacenters.call(sign).await.map_err(|refusal| match refusal {
+            Refusal::Denied(reason) => Refusal::Denied(reason.reworded(|it| format!("acl.tokens.replication: {it}"))),
             other => other,
-        })?;
-        let Reply::ServiceCa(reply) = reply else { return Err(Refusal::wrong_reply()) };
-        if let ServiceCaReply::Signed { chain, .. } = *reply { Ok(chain) } else { Err(Refusal::wrong_reply()) }
-    }
-
-    fn ask_in(&self, datacenter: &str, request: Request) -> BoxFuture<'_, Result<Reply, Refusal>> {
-        let request = request.to(datacenter);
-        Box::pin(async move { self.datacenters.forward(request).await.reply().await })
+        })
     }
 }

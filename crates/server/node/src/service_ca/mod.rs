@@ -67,7 +67,7 @@ impl ServiceIssuer {
             _ => _ = self.role.lead(wait).await?,
         }
         if !self.local.connect {
-            return Err(Refusal::connect_disabled());
+            return Err(Refusal::ConnectDisabled);
         }
         let ca = self.created().await?;
         Ok(Reply::ServiceCa(Box::new(match request.clone() {
@@ -181,7 +181,7 @@ impl ServiceIssuer {
         let new_signer = signer(&new).filter(|_| signer(&new) != signer(old));
         match self.role.commit(&Operation::SetServiceCa(Box::new(new)), term, wait).await? {
             Response::Flag(true) => {}
-            Response::Refused(refusal) => return Err(Refusal::Other(refusal.to_string())),
+            Response::Refused(refusal) => return Err(refusal.into()),
             _ => return Err(Refusal::Other("the CA was changed at the same time; try again".to_owned())),
         }
         if let Some((root, _)) = new_signer {

@@ -9,8 +9,7 @@ use bytes::Bytes;
 use quorate_consensus::BoxFuture;
 use quorate_peer::{Call, CallError, Outcome, Target};
 use quorate_protocol::{
-    Archive, Body, Caller, ForeignError, ForeignServer, ReadError, Refusal, Reply, Request, Retry, Wait, is_write,
-    message,
+    Body, Caller, ForeignError, ForeignServer, ReadError, Refusal, Reply, Request, Retry, Wait, message,
 };
 use quorate_state::Format;
 use tokio::sync::mpsc;
@@ -61,6 +60,11 @@ impl Link {
     }
 
     /// Sends a request of this server's own, which clients can't crowd out.
+    pub(crate) fn call<R>(&self, call: quorate_protocol::Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+        call.via(|request| self.send(request))
+    }
+
+    /// Sends any request, regardless of the budget.
     pub(crate) fn send(&self, request: Request) -> BoxFuture<'_, Result<Reply, Refusal>> {
         Box::pin(async move {
             tokio::select! {
@@ -106,9 +110,11 @@ impl Link {
 
     async fn attempt(&self, server: &Remote, request: &Request, deadline: Instant) -> Result<Reply, Failure> {
         match server {
-            Remote::Own(target, format) => {
-                self.call(target, *format, request, deadline).await.map_err(Failure::Call)?.map_err(Failure::Refused)
-            }
+            Remote::Own(target, format) => self
+                .call_server(target, *format, request, deadline)
+                .await
+                .map_err(Failure::Call)?
+                .map_err(Failure::Refused),
             Remote::Foreign(server) => Box::pin(self.call_foreign(server, request.clone(), deadline)).await,
             Remote::Untested(reason) => Err(Failure::Gone(Outcome::NotTaken, reason.clone())),
         }
@@ -148,7 +154,7 @@ impl Link {
         self.foreign()?.restore(server, &self.datacenter, &caller, archive).await
     }
 
-    async fn call(
+    async fn call_server(
         &self,
         target: &Target,
         format: Format,
@@ -158,14 +164,11 @@ impl Link {
         let host = &self.context.host;
         let bytes = match message::encode_request(request, format) {
             Ok(bytes) => bytes,
-            Err(error) => return Ok(Err(Refusal::Other(error.to_string()))),
+            Err(error) => return Ok(Err(error.into())),
         };
         if let Body::Save(_) = request.body {
             let (head, pieces) = Box::pin(fetch_archive(host, &self.endpoint, target, bytes)).await?;
-            return Ok(decode(host, head).await.and_then(|reply| match reply {
-                Reply::Archive(archive) => Ok(Reply::Archive(Archive { pieces, ..archive })),
-                _ => Err(Refusal::wrong_reply()),
-            }));
+            return Ok(decode(host, head).await.and_then(|reply| reply.with_pieces(pieces)));
         }
         if is_paged(&request.body) {
             return Box::pin(pages::fetch(host, &self.endpoint, target, bytes, self.context.timeouts.request)).await;
@@ -215,7 +218,7 @@ impl Link {
         reason: &str,
     ) -> Result<Refusal, Refusal> {
         self.lose(server);
-        match outcome == Outcome::NotTaken || !is_write(&request.body) {
+        match outcome == Outcome::NotTaken || !request.body.is_write() {
             true => Ok(self.unreachable(reason)),
             false => Err(Refusal::Remote(format!("datacenter {:?}: {reason}", self.datacenter))),
         }

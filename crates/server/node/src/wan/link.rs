@@ -14,8 +14,7 @@ use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_base::panics::OrAbort as _;
 use quorate_peer::{Call, CallError, Endpoint, Target};
 use quorate_protocol::{
-    FederationReply, FederationRequest, ForeignError, ForeignServer, ForeignServers, Heartbeat, LinkState, LinkStatus,
-    Refusal, Request, message,
+    ForeignError, ForeignServer, ForeignServers, Heartbeat, LinkState, LinkStatus, Refusal, calls, message,
 };
 use quorate_state::{Federation, Format};
 use tokio::sync::{Notify, Semaphore, watch};
@@ -340,17 +339,16 @@ impl Link {
     }
 
     async fn beat_foreign(&self, server: &ForeignServer) -> Result<(Heartbeat, Duration), ForeignError> {
-        let (sent, request) = (Instant::now(), Request::local(FederationRequest::Heartbeat(0).into()));
-        let reply = timeout_at(sent + HEARTBEAT_TIMEOUT, self.foreign()?.ask(server, request)).await;
-        match reply.map_err(|_| ForeignError::Lost("no answer in time".to_owned()))??.into_federation() {
-            Some(FederationReply::Heartbeat(heartbeat)) => Ok((heartbeat, sent.elapsed())),
-            _ => Err(Refusal::wrong_reply().into()),
-        }
+        let sent = Instant::now();
+        let consul = self.foreign()?;
+        let reply = timeout_at(sent + HEARTBEAT_TIMEOUT, calls::heartbeat(0).via(|it| consul.ask(server, it))).await;
+        let heartbeat = reply.map_err(|_| ForeignError::Lost("no answer in time".to_owned()))??;
+        Ok((heartbeat.ok_or_else(Refusal::wrong_reply)?, sent.elapsed()))
     }
 
     async fn beat_own(&self, target: &Target, format: Format) -> Result<(Heartbeat, Duration), String> {
         let last = self.heartbeat().unwrap_or_default();
-        let request = Request::local(FederationRequest::Heartbeat(last.fingerprint()).into()).to(&self.datacenter);
+        let (request, reader) = calls::heartbeat(last.fingerprint()).to(&self.datacenter).split();
         let request = message::encode_request(&request, format).map_err(|error| error.to_string())?;
         let failed = |error| match error {
             CallError::TimedOut { .. } => format!("{}: no answer in time", target.address),
@@ -361,10 +359,8 @@ impl Link {
         let sent = Instant::now();
         let call = Call { kind: REQUEST, is_urgent: true, deadline: sent + HEARTBEAT_TIMEOUT, request };
         let answer = self.endpoint.call(target, call).await.map_err(failed)?;
-        match decode(&self.context.host, answer).await.map_err(|refusal| refusal.to_string())?.into_federation() {
-            Some(FederationReply::Heartbeat(heartbeat)) => Ok((heartbeat, sent.elapsed())),
-            _ => Ok((last, sent.elapsed())),
-        }
+        let changed = decode(&self.context.host, answer).await.and_then(|reply| reader.read(reply));
+        Ok((changed.map_err(|refusal| refusal.to_string())?.unwrap_or(last), sent.elapsed()))
     }
 
     fn note(&self, (heartbeat, round_trip): (Heartbeat, Duration)) {

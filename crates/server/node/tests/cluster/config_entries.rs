@@ -47,7 +47,8 @@ async fn read(world: &World, node: u8, ask: Ask) -> Value {
 async fn a_secondary_reads_its_own_writes_and_compares_its_own_indices() {
     let world = federation().await;
     let copies = world.serve(CLIENT, FederationRequest::Replication.into()).await.unwrap();
-    assert_eq!(copies.into_federation(), Some(FederationReply::Replication(Vec::new())), "there is nothing to copy");
+    let Reply::Federation(copies) = copies else { panic!("{copies:?}") };
+    assert_eq!(*copies, FederationReply::Replication(Vec::new()), "there is nothing to copy");
     assert_eq!(change(&world, CLIENT, delete(None)).await, Ok(true));
     assert_eq!(change(&world, CLIENT, put("web", "http", Some(0))).await, Ok(true));
     let index = async |node| read(&world, node, web()).await["ModifyIndex"].as_u64();
@@ -114,7 +115,7 @@ async fn writes_say_that_they_need_the_format_until_the_last_server_is_upgraded(
     until("there is a leader", async || world.write(CLIENT, "a", "1").await.is_ok()).await;
     for node in [1, 2, CLIENT] {
         let refusal = change(&world, node, put("web", "http", None)).await.unwrap_err();
-        assert!(refusal.needs_newer_format(), "{refusal}");
+        assert!(matches!(refusal, Refusal::NeedsNewerFormat(_)), "{refusal}");
     }
     world.restart(3, |config, _| config.connect = true).await;
     until("it is written", async || change(&world, CLIENT, put("web", "http", None)).await == Ok(true)).await;

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use quorate_node::Config;
-use quorate_protocol::{Body, ConfigRequest, Consistency, Proposal, Reply, StatusFreshness, Upgrade, UpgradeStage};
+use quorate_protocol::{
+    Body, ConfigRequest, Consistency, Proposal, Refusal, Reply, StatusFreshness, Upgrade, UpgradeStage,
+};
 use quorate_state::{FORMAT_NEWEST, FORMAT_OF_MESH, Format, Operation, Response};
 use tokio::time::sleep;
 
@@ -60,7 +62,7 @@ async fn a_server_can_go_back_until_an_operator_finalizes_the_upgrade() {
     until_all_report(&world, PREVIOUS, UpgradeStage::Mixed).await;
     let Response::Refused(refusal) = finalize(&world).await else { panic!("it was finalized") };
     assert!(refusal.to_string().contains(&format!("\"n{follower}\" reads only formats up to 8")), "{refusal}");
-    assert!(world.serve(world.leader(), new_feature()).await.unwrap_err().needs_newer_format());
+    assert!(matches!(world.serve(world.leader(), new_feature()).await, Err(Refusal::NeedsNewerFormat(_))));
 
     world.restart(follower, |config, _| release(config, FORMAT_NEWEST)).await;
     until_all_report(&world, PREVIOUS, UpgradeStage::Pending).await;

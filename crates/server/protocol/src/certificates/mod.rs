@@ -8,18 +8,33 @@ use quorate_consensus::BoxFuture;
 use quorate_state::{Root, Secret};
 
 use crate::caller::Caller;
+use crate::request::{Reply, requests};
 
-/// A request to the built-in CA.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CaRequest {
-    /// The roots that are trusted, the one that signs first. Answered by [`Reply::Roots`](crate::Reply::Roots).
-    Roots,
-    /// Replaces the root that signs. Answered like the above.
-    Rotate,
-    /// Issues a certificate to a caller who may write that node. Answered by [`Reply::Grant`](crate::Reply::Grant).
-    Sign(Applicant),
-    /// Issues a certificate and a configuration to the holder of an intro token. Answered like the above.
-    Introduce(Applicant, Secret),
+requests! {
+    /// A request to the built-in CA.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub enum CaRequest {
+        /// The roots that are trusted. The first one signs.
+        Roots => {
+            call: agent_roots -> Vec<Root> = Reply::Roots(roots) => roots,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// Replaces the root that signs. The reply has the new list of roots.
+        Rotate => {
+            call: rotate_agent_root -> Vec<Root> = Reply::Roots(roots) => roots,
+            rules: Rules::new(Write, Unlimited, Data, Leader, Need::OPERATOR_WRITE),
+        }
+        /// Issues a certificate to a caller who may write that node.
+        Sign(applicant: Applicant) => {
+            call: sign_agent -> Grant = Reply::Grant(grant) => *grant,
+            rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::Node(&applicant.names.node)),
+        }
+        /// Issues a certificate and a configuration to the holder of an intro token.
+        Introduce(applicant: Applicant, intro_token: Secret) => {
+            call: introduce -> Grant = Reply::Grant(grant) => *grant,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+    }
 }
 
 /// Who wants a certificate.

@@ -43,6 +43,15 @@ pub enum Unsendable {
     NeedsNewerFormat(#[from] NeedsNewerFormat),
 }
 
+impl From<Unsendable> for Refusal {
+    fn from(error: Unsendable) -> Self {
+        match error {
+            Unsendable::NeedsNewerFormat(lack) => lack.into(),
+            Unsendable::TooLong { .. } => Self::Other(error.to_string()),
+        }
+    }
+}
+
 /// Encodes a request for a server that knows this format.
 pub fn encode_request(request: &Request, format: Format) -> Result<Bytes, Unsendable> {
     encode(format, |out| request.put(out))
@@ -65,7 +74,7 @@ pub fn encode_reply(reply: &Result<Reply, Refusal>, format: Format) -> Bytes {
     let refusal = match reply {
         Ok(reply) => match encode(format, |out| put(reply, out)) {
             Ok(bytes) => return bytes,
-            Err(error) => Refusal::unsendable(error),
+            Err(error) => Refusal::Unsendable(format!("{}: {error}", refusal::UNSENDABLE)),
         },
         Err(refusal) => refusal.clone(),
     };

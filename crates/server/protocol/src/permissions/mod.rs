@@ -20,7 +20,10 @@ pub(crate) use holder::applies_in;
 pub use holder::{Holder, rules_of_identities};
 
 use crate::caller::Caller;
-use crate::error::{Refusal, UNCONFIRMED};
+use crate::error::{Denial, Refusal};
+
+/// Consul's accessor for a token that nobody could confirm.
+pub(crate) const UNCONFIRMED: &str = "primary-dc-down";
 
 /// The gossip tag of a server that says whether it enforces ACLs: `1` or `0`.
 pub const ACLS_TAG: &str = "acls";
@@ -152,17 +155,19 @@ impl Permissions {
 
     /// The refusal that names the missing permission, in Consul's words.
     pub fn lacks(&self, resource: Resource, access: Access, name: &[u8]) -> Refusal {
-        let accessor = match self.held.as_ref().map(|held| &held.bearer) {
-            Some(Bearer::Token(accessor)) => accessor.to_string(),
-            Some(Bearer::Recovery(node)) => format!("agent-recovery:{node}"),
-            Some(Bearer::Unknown) | None => UNCONFIRMED.to_owned(),
+        let (accessor, denial): (_, fn(String) -> Denial) = match self.held.as_ref().map(|held| &held.bearer) {
+            Some(Bearer::Token(accessor)) => (accessor.to_string(), Denial::Other),
+            Some(Bearer::Recovery(node)) => (format!("agent-recovery:{node}"), Denial::Other),
+            Some(Bearer::Unknown) | None => (UNCONFIRMED.to_owned(), Denial::UnconfirmedToken),
         };
         let on = match resource.has_names() && !name.is_empty() {
             true => format!(" on \"{}\"", String::from_utf8_lossy(name)),
             false => String::new(),
         };
         let (resource, access) = (resource.word(), access.word());
-        Refusal::denied(format!("token with AccessorID '{accessor}' lacks permission '{resource}:{access}'{on}"))
+        Refusal::Denied(denial(format!(
+            "Permission denied: token with AccessorID '{accessor}' lacks permission '{resource}:{access}'{on}"
+        )))
     }
 }
 

@@ -12,6 +12,7 @@ mod acl;
 mod dump;
 mod evaluate;
 mod indexed;
+mod kinds;
 mod room;
 mod select;
 mod signals;

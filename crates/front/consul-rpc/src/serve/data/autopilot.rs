@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_archive::structs::{autopilot_fields, field, read_autopilot, time_bytes};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Answer, Body, ClusterHealth, Query, Refusal, Reply, ServerHealth};
+use quorate_protocol::{ClusterHealth, Query, Refusal, ServerHealth, calls};
 use quorate_state::{Operation, Response};
 
 use super::results::{done, list};
@@ -18,10 +18,9 @@ const FAILED: u8 = 4;
 const NS_PER_MS: i64 = 1_000_000;
 
 pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
-    match &context.without_wait().ask(Query::Autopilot).await?.answer.answer {
-        Answer::Autopilot(set) => Ok(Output::of(autopilot_fields(&set.clone().unwrap_or_default()))),
-        _ => Err(Refusal::wrong_reply()),
-    }
+    let answered = context.without_wait().ask(Query::Autopilot).await?;
+    let autopilot = answered.content().autopilot()?.clone().unwrap_or_default();
+    Ok(Output::of(autopilot_fields(&autopilot)))
 }
 
 pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outcome {
@@ -34,7 +33,7 @@ pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outco
 }
 
 pub(super) async fn health(context: &Context, _: &Value<'_>) -> Outcome {
-    let servers = servers(context).await?;
+    let servers = context.send(calls::servers()).await?;
     let flat = |server: &ServerHealth| {
         identity(context, server)
             .and(&statistics(server))
@@ -47,7 +46,7 @@ pub(super) async fn health(context: &Context, _: &Value<'_>) -> Outcome {
 }
 
 pub(super) async fn state(context: &Context, _: &Value<'_>) -> Outcome {
-    let servers = servers(context).await?;
+    let servers = context.send(calls::servers()).await?;
     let (mut all, mut by_id) = (Vec::from_iter(&servers), BTreeMap::new());
     all.sort_by_key(|server| (!server.leader, server.id));
     for server in &servers {
@@ -66,19 +65,10 @@ pub(super) async fn state(context: &Context, _: &Value<'_>) -> Outcome {
         .into())
 }
 
-async fn servers(context: &Context) -> Result<Vec<ServerHealth>, Refusal> {
-    match context.serve(Body::Servers).await? {
-        Reply::Servers(servers) => Ok(servers),
-        _ => Err(Refusal::wrong_reply()),
-    }
-}
-
 /// The metadata of a node in the catalog, if the caller may read it.
 async fn metadata(context: &Context, node: &str) -> Result<BTreeMap<String, String>, Refusal> {
-    match &context.without_wait().ask(Query::NodeEntries(node.into())).await?.answer.answer {
-        Answer::NodeEntries(entries) => Ok(entries.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default()),
-        _ => Err(Refusal::wrong_reply()),
-    }
+    let answered = context.without_wait().ask(Query::NodeEntries(node.into())).await?;
+    Ok(answered.content().node_entries()?.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default())
 }
 
 fn overall(servers: &[ServerHealth]) -> Fields {

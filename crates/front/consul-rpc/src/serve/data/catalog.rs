@@ -2,7 +2,7 @@
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Answer, Answered, Ask, Body, NodeMeta, NodeServices, Query, Refusal, Reply, Tags, Waiting};
+use quorate_protocol::{Answer, Answered, Ask, Body, NodeMeta, NodeServices, Query, Refusal, Tags, Waiting, calls};
 
 use super::arguments::{filter, node_meta, required, tags};
 use super::results::{self, list};
@@ -16,10 +16,7 @@ pub(super) async fn datacenters(context: &Context, _: &Value<'_>) -> Outcome {
 
 /// This datacenter, then the others by distance.
 pub(super) async fn datacenter_names(context: &Context) -> Result<Vec<Box<str>>, Refusal> {
-    match context.serve(Body::Datacenters).await? {
-        Reply::Datacenters(names) => Ok(names),
-        _ => Err(Refusal::wrong_reply()),
-    }
+    context.send(calls::datacenters()).await
 }
 
 pub(super) async fn nodes(context: &Context, arguments: &Value<'_>) -> Outcome {
@@ -33,7 +30,7 @@ pub(super) async fn services(context: &Context, arguments: &Value<'_>) -> Outcom
 pub(super) async fn service_names(context: &Context, arguments: &Value<'_>) -> Outcome {
     let answered = context.ask(Query::Services { meta: NodeMeta::default(), filter: filter(arguments) }).await?;
     let result = |answer: &Answer| {
-        let Answer::Services(services) = answer else { return Err(Refusal::wrong_reply()) };
+        let services = answer.services()?;
         Ok(Fields::new().with("Services", Vec::from_iter(services.keys().map(|name| Fields::new().with("Name", name)))))
     };
     context.encode(answered, result).await
@@ -81,7 +78,7 @@ async fn services_of_node(context: &Context, arguments: &Value<'_>, services: fn
     let query = Query::NodeServices { node: required(arguments, "Node", "node")?, filter: filter(arguments) };
     let datacenter = context.datacenter().to_owned();
     let result = move |answer: &Answer| {
-        let Answer::NodeServices(found) = answer else { return Err(Refusal::wrong_reply()) };
+        let found = answer.node_services()?;
         let found = found.as_ref().map(|found| services(found).with("Node", entries::node(&found.node, &datacenter)));
         Ok(Fields::new().with("NodeServices", found))
     };
@@ -103,8 +100,5 @@ pub(super) async fn ask_with_defaults(
         let context = sender.clone();
         Box::pin(async move { context.serve(Body::Ask(ask)).await })
     };
-    match context.node().ask_with_defaults(ask, Box::new(send)).await.reply().await? {
-        Reply::Answered(answered) => Ok(answered),
-        _ => Err(Refusal::wrong_reply()),
-    }
+    context.node().ask_with_defaults(ask, Box::new(send)).await.reply().await?.into_answered()
 }

@@ -2,7 +2,7 @@
 
 use quorate_archive::structs::{coordinate_fields, field, read_coordinate};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Answer, Body, Consistency, FederationReply, FederationRequest, Query, Refusal, Reply};
+use quorate_protocol::{Consistency, Query, Refusal, calls};
 use quorate_state::NodeCoordinate;
 
 use super::arguments::refuse_many;
@@ -30,16 +30,14 @@ pub(super) async fn update(context: &Context, arguments: &Value<'_>) -> Outcome 
         None => return Err(Refusal::Other("incompatible coordinate".to_owned())),
     };
     refuse_many("bytes of names", report.node.len() + report.segment.len(), NAMES_BYTES_MAX)?;
-    context.serve(Body::ReportCoordinate(report)).await.map(|_| Output::empty())
+    context.send(calls::report_coordinate(report)).await.map(|()| Output::empty())
 }
 
 /// The coordinates of the servers of all datacenters.
 pub(super) async fn of_servers(context: &Context, _: &Value<'_>) -> Outcome {
-    let all = match context.serve(FederationRequest::Coordinates.into()).await.map(Reply::into_federation) {
-        Ok(Some(FederationReply::Coordinates(all))) => all,
-        Ok(_) => return Err(Refusal::wrong_reply()),
+    let all = match context.send(calls::wan_coordinates()).await {
         Err(Refusal::NoPath) => [(context.datacenter().to_owned(), of_own_servers(context).await?)].into(),
-        Err(refusal) => return Err(refusal),
+        all => all?,
     };
     let area = |(datacenter, servers): (String, Vec<NodeCoordinate>)| {
         Fields::new()
@@ -53,7 +51,7 @@ pub(super) async fn of_servers(context: &Context, _: &Value<'_>) -> Outcome {
 /// Without a WAN pool, servers have only their coordinates in the catalog. One that the caller may not read is the origin.
 async fn of_own_servers(context: &Context) -> Result<Vec<NodeCoordinate>, Refusal> {
     let answered = context.ask(Query::Coordinates(Some("".into()))).await?;
-    let Answer::Coordinates(known) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
+    let known = answered.content().coordinates()?;
     let located = |node: String| match known.iter().find(|it| it.node == node) {
         Some(found) => NodeCoordinate::clone(found),
         None => NodeCoordinate { node, ..NodeCoordinate::default() },

@@ -16,7 +16,7 @@ pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
     let key = Key::from(field(arguments, "Key").bytes());
     let answered = context.ask(Query::Key(key.clone())).await?;
     let result = move |answer: &Answer| {
-        let Answer::Key(entry) = answer else { return Err(Refusal::wrong_reply()) };
+        let entry = answer.key()?;
         Ok(Fields::new().with("Entries", list(entry.as_slice(), |entry| results::key(&key, entry, ValueShown::Yes))))
     };
     context.encode(answered, result).await

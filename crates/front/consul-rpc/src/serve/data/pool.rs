@@ -4,9 +4,7 @@ use futures_util::future::join_all;
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_protocol::events::from_payload;
-use quorate_protocol::{
-    Body, FederationReply, FederationRequest, KeyReport, KeyRequest, PoolReply, PoolRequest, Refusal, Reply,
-};
+use quorate_protocol::{KeyReport, KeyRequest, Refusal, calls};
 use quorate_state::quote;
 
 use super::arguments::refuse_many;
@@ -24,18 +22,22 @@ pub(super) async fn fire(context: &Context, arguments: &Value<'_>) -> Outcome {
     check_nested(payload).map_err(Refusal::Other)?;
     let event = from_payload(&field(arguments, "Name").text(), payload);
     let event = event.map_err(|error| Refusal::Other(format!("the event can't be read: {error}")))?;
-    context.serve(Body::Fire(event)).await.map(|_| Output::empty())
+    context.send(calls::fire(event)).await.map(|()| Output::empty())
 }
 
 /// Asks the members of all pools. A server of a different datacenter that does the same marks its call as `Forwarded`.
 pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome {
     let (request, relay_factor) = key_request(arguments)?;
     let context = &context.to(context.node().datacenter());
-    let local = match context.serve(Body::Pool(PoolRequest::Keys { request: request.clone(), relay_factor })).await {
-        Ok(Reply::Pool(PoolReply::Keys(report))) => Ok(report),
-        Ok(_) => return Err(Refusal::wrong_reply()),
-        Err(refusal @ Refusal::Other(_)) => Err(refusal),
-        Err(refusal) => return Err(refusal),
+    let local = match context.send(calls::keys(request.clone(), relay_factor)).await {
+        // These go into the pool's report. Any other refusal fails the whole call.
+        Err(
+            refusal @ (Refusal::Other(_)
+            | Refusal::NeedsNewerFormat(_)
+            | Refusal::Unsendable(_)
+            | Refusal::RateLimited(_)),
+        ) => Err(refusal),
+        report => Ok(report?),
     };
     let mut asked = Vec::new();
     if !field(arguments, "LocalOnly").is_true() && !field(arguments, "Forwarded").is_true() {
@@ -68,14 +70,10 @@ fn key_request(arguments: &Value<'_>) -> Result<(KeyRequest, u8), Refusal> {
 /// Asks a different datacenter about its pool, or this one about the WAN pool. `None` if there is no WAN pool.
 async fn ask_other_pool(context: Context, request: KeyRequest, relay_factor: u8) -> Option<Fields> {
     let is_wan = !context.is_remote();
-    let reply = context.serve(FederationRequest::Keys { is_wan, request, relay_factor }.into()).await;
-    let report = match reply.map(Reply::into_federation) {
-        Ok(Some(FederationReply::Keys(report))) => Ok(report),
-        Ok(_) => Err(Refusal::wrong_reply()),
-        Err(Refusal::NoPath) if is_wan => return None,
-        Err(refusal) => Err(refusal),
-    };
-    Some(response(&context, report).with("WAN", is_wan))
+    match context.send(calls::keys_at_server(is_wan, request, relay_factor)).await {
+        Err(Refusal::NoPath) if is_wan => None,
+        report => Some(response(&context, report).with("WAN", is_wan)),
+    }
 }
 
 fn response(context: &Context, report: Result<KeyReport, Refusal>) -> Fields {

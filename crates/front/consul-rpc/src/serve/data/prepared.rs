@@ -2,7 +2,7 @@
 
 use quorate_archive::structs::{field, query_fields, read_query};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Answer, Answered, Body, Caller, Execute, FederationRequest, Proposal, Query, Refusal, Reply};
+use quorate_protocol::{Answer, Body, Caller, Execute, Proposal, Query, Refusal, Reply, calls};
 use quorate_state::{Operation, PreparedQuery, Refusal as StateRefusal, parse_id, quote, validate_query};
 use uuid::Uuid;
 
@@ -26,19 +26,18 @@ pub(super) async fn all(context: &Context, _: &Value<'_>) -> Outcome {
 
 pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
     let answered = context.ask(Query::Prepared(id(field(arguments, "QueryID"))?)).await?;
-    only_query(&answered.answer.answer)?;
+    only_query(answered.content())?;
     results::encode(context, answered).await
 }
 
 pub(super) async fn explain(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let body = Body::Explain(field(arguments, "QueryIDOrName").text().into(), context.consistency());
-    let answered = serve(context, body).await?;
+    let name = field(arguments, "QueryIDOrName").text().into();
+    let answered = context.send(calls::explain(name, context.consistency())).await?;
     context.encode(answered, |answer| Ok(Fields::new().with("Query", query_fields(only_query(answer)?)))).await
 }
 
 fn only_query(answer: &Answer) -> Result<&PreparedQuery, Refusal> {
-    let Answer::Queries(queries) = answer else { return Err(Refusal::wrong_reply()) };
-    queries.first().map(AsRef::as_ref).ok_or_else(no_such_query)
+    answer.queries()?.first().map(AsRef::as_ref).ok_or_else(no_such_query)
 }
 
 pub(super) async fn execute(context: &Context, arguments: &Value<'_>) -> Outcome {
@@ -46,15 +45,15 @@ pub(super) async fn execute(context: &Context, arguments: &Value<'_>) -> Outcome
     let origin = ["Source", "Agent"].map(|name| field(field(arguments, name), "Datacenter").bytes());
     let is_near = origin.into_iter().find(|name| !name.is_empty()) == Some(context.datacenter().as_bytes());
     let execute = if is_near { execution(arguments) } else { execution(arguments).for_remote() };
-    results::encode(context, serve(context, Body::Execute(execute.into(), context.consistency())).await?).await
+    results::encode(context, context.send(calls::execute(execute.into(), context.consistency())).await?).await
 }
 
 /// Runs the query of a different datacenter that is failing over.
 pub(super) async fn execute_remote(context: &Context, arguments: &Value<'_>) -> Outcome {
     let mut query = read(field(arguments, "Query"), Uuid::nil())?;
     let runner = Caller::with_token(&std::mem::take(&mut query.token).exposed).or_else(|| context.caller().clone());
-    let request = FederationRequest::Execute(query, execution(arguments).for_remote().into(), context.consistency());
-    results::encode(context, serve(&context.by(runner), request.into()).await?).await
+    let call = calls::execute_remotely(query, execution(arguments).for_remote().into(), context.consistency());
+    results::encode(context, context.by(runner).send(call).await?).await
 }
 
 fn execution(arguments: &Value<'_>) -> Execute {
@@ -66,13 +65,6 @@ fn execution(arguments: &Value<'_>) -> Execute {
         address: field(source, "Ip").text().parse().ok(),
         limit: usize::try_from(field(arguments, "Limit").unsigned()).ok().filter(|limit| *limit > 0),
         only_mesh: field(arguments, "Connect").is_true(),
-    }
-}
-
-async fn serve(context: &Context, body: Body) -> Result<Answered, Refusal> {
-    match context.serve(body).await? {
-        Reply::Answered(answered) => Ok(answered),
-        _ => Err(Refusal::wrong_reply()),
     }
 }
 
@@ -91,9 +83,8 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     };
     match context.serve(Body::Propose(Proposal { operation, term: None })).await? {
         Reply::Written(response) => done(response).map(|()| Output::of(id)),
-        // A datacenter of Consul chooses the id itself.
-        Reply::Answered(created) => Ok(Output::of(only_query(&created.answer.answer)?.id)),
-        _ => Err(Refusal::wrong_reply()),
+        // A datacenter of Consul chooses the id itself, and answers with the query.
+        created => Ok(Output::of(only_query(created.into_answered()?.content())?.id)),
     }
 }
 

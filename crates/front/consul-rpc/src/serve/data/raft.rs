@@ -2,7 +2,7 @@
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Access, Body, Consistency, Govern, Query, Refusal, Reply, Resource, Server, StatusFreshness};
+use quorate_protocol::{Access, Consistency, Govern, Query, Refusal, Resource, Server, StatusFreshness, calls};
 use quorate_state::quote;
 
 use super::results::list;
@@ -13,10 +13,7 @@ use crate::serve::context::{Context, Outcome, Output};
 const PROTOCOL_VERSION: &str = "3";
 
 pub(super) async fn servers(context: &Context, consistency: Consistency) -> Result<Vec<Server>, Refusal> {
-    match context.serve(Body::Status(StatusFreshness::After(consistency))).await? {
-        Reply::Status(status) => Ok(status.servers),
-        _ => Err(Refusal::wrong_reply()),
-    }
+    Ok(context.send(calls::status(StatusFreshness::After(consistency))).await?.servers)
 }
 
 pub(super) async fn ping(_: &Context, _: &Value<'_>) -> Outcome {
@@ -68,5 +65,5 @@ async fn remove(context: &Context, kind: &str, wanted: &str, key: fn(&Server) ->
     let missing = || Refusal::Other(format!("{kind} {} was not found in the Raft configuration", quote(wanted)));
     let server = servers_for_operator(context).await?.into_iter().find(|it| key(it) == wanted).ok_or_else(missing)?;
     tracing::info!(server = server.name, id = %server.id, client = %context.address(), "removal of a server requested");
-    context.serve(Body::Govern(Govern::Remove(server.id))).await.map(|_| Output::empty())
+    context.send(calls::govern(Govern::Remove(server.id))).await.map(|()| Output::empty())
 }

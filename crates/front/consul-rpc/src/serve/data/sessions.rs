@@ -2,7 +2,7 @@
 
 use quorate_archive::structs::{field, read_session, session_fields};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Body, Query, Refusal, Reply, unexpected, validate};
+use quorate_protocol::{Query, Refusal, calls, unexpected, validate};
 use quorate_state::{Operation, Response, SessionId, SessionReference, quote};
 
 use super::arguments::{required, with_id};
@@ -31,9 +31,7 @@ pub(super) async fn all(context: &Context, _: &Value<'_>) -> Outcome {
 
 pub(super) async fn renew(context: &Context, arguments: &Value<'_>) -> Outcome {
     let Some(id) = id(arguments) else { return get(&context.without_wait(), arguments).await };
-    let Reply::Session(session) = context.serve(Body::RenewSession(id)).await? else {
-        return Err(Refusal::wrong_reply());
-    };
+    let session = context.send(calls::renew_session(id)).await?;
     Ok(Fields::new().with("Sessions", list(session.as_slice(), |it| session_fields(it))).into())
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_archive::structs::{field, given, read_node};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Body, Freshness, InvalidStep, Refusal, Reply, Txn, TxnAnswer, validate};
+use quorate_protocol::{Freshness, InvalidStep, Refusal, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Service, TxnError, TxnOperation, TxnResult};
 
 use super::arguments::refuse_many;
@@ -36,7 +36,7 @@ pub(super) async fn read(context: &Context, arguments: &Value<'_>) -> Outcome {
 
 async fn transact(context: &Context, txn: Txn) -> Outcome {
     let (node, datacenter, writes) = (context.node(), context.datacenter().to_owned(), txn.writes);
-    let Reply::Txn(answer) = context.serve(Body::Txn(txn)).await? else { return Err(Refusal::wrong_reply()) };
+    let answer = context.send(calls::txn(txn)).await?;
     let (is_long, _waiting) = (answer.is_long(), node.account().count(size_of_val(answer.results())));
     let encode = move || Output::from(response(&answer, &datacenter));
     match is_long && writes {

@@ -6,9 +6,7 @@ use std::sync::Arc;
 use quorate_archive::structs::{field, time_bytes};
 use quorate_base::msgpack::Value;
 use quorate_mesh::remote::Release;
-use quorate_protocol::{
-    AclQuery, Answer, Answered, FederationReply, FederationRequest, HIDDEN, Indexed, Query, Refusal, Reply, TokenFilter,
-};
+use quorate_protocol::{AclQuery, Answer, Answered, HIDDEN, Indexed, Query, Refusal, TokenFilter, calls};
 use quorate_state::{AclEntry, AclId, Feed, MANAGEMENT_POLICY, Policy, parse_id};
 use uuid::Uuid;
 
@@ -54,7 +52,7 @@ async fn list(context: &Context, query: AclQuery, name: &'static str) -> Outcome
         stub_fields(&as_accepted_by(release, entry)).with("ModifyIndex", entry.stamp().modified.max(modified_min))
     };
     let fields = move |answer: &Answer| {
-        Ok(Fields::new().with(name, Vec::from_iter(entries_in(answer)?.iter().filter(|it| it.is_global()).map(stub))))
+        Ok(Fields::new().with(name, Vec::from_iter(answer.acl()?.iter().filter(|it| it.is_global()).map(stub))))
     };
     context.encode(answered, fields).await
 }
@@ -80,7 +78,7 @@ fn ids(arguments: &Value<'_>, name: &str, kind: fn(Uuid) -> AclId) -> Result<BTr
 async fn read(context: &Context, all: AclQuery, name: &'static str, ids: BTreeSet<AclId>) -> Outcome {
     let (answered, release) = (ask(context, all).await?, secondary::release(context));
     let fields = move |answer: &Answer| {
-        let found = entries_in(answer)?.iter().filter(|entry| ids.contains(&entry.id()));
+        let found = answer.acl()?.iter().filter(|entry| ids.contains(&entry.id()));
         let is_redacted =
             found.clone().any(|it| matches!(it, AclEntry::Token(token) if token.secret.exposed == HIDDEN));
         let entries = Vec::from_iter(found.map(|entry| entry_fields(&as_accepted_by(release, entry))));
@@ -114,8 +112,8 @@ async fn all_policies(context: &Context) -> Result<Answered, Refusal> {
     let roles = secondary::ask(context, roles).await?.answer;
     let policies = secondary::ask(context, policies).await?.answer;
     let combine = move || -> Result<Answered, Refusal> {
-        let holders = entries_in(&tokens.answer)?.iter().chain(entries_in(&roles.answer)?);
-        let mut all = entries_in(&policies.answer)?.to_vec();
+        let holders = tokens.answer.acl()?.iter().chain(roles.answer.acl()?);
+        let mut all = policies.answer.acl()?.to_vec();
         // The snapshot of a secondary has them as real ones.
         let real = BTreeSet::from_iter(all.iter().map(AclEntry::id));
         let made_up = portable::policies_for(holders.filter(|it| it.is_global()));
@@ -123,10 +121,6 @@ async fn all_policies(context: &Context) -> Result<Answered, Refusal> {
         Ok(Answered::new(Arc::new(Indexed::new(tokens.index, Answer::Acl(all))), freshness))
     };
     context.node().offload(combine).await?
-}
-
-fn entries_in(answer: &Answer) -> Result<&[AclEntry], Refusal> {
-    if let Answer::Acl(entries) = answer { Ok(entries) } else { Err(Refusal::wrong_reply()) }
 }
 
 /// A secondary stops copying policies if an update of the management policy lacks the exact text of its own release.
@@ -143,11 +137,9 @@ fn as_accepted_by(release: Release, entry: &AclEntry) -> AclEntry {
 
 /// How this datacenter's own copy is doing.
 pub(super) async fn status(context: &Context, _: &Value<'_>) -> Outcome {
-    let copies = match context.serve(FederationRequest::Replication.into()).await.map(Reply::into_federation) {
-        Ok(Some(FederationReply::Replication(copies))) => copies,
-        Ok(_) => return Err(Refusal::wrong_reply()),
+    let copies = match context.send(calls::replication()).await {
         Err(Refusal::NoPath) if !context.is_remote() => Vec::new(),
-        Err(refusal) => return Err(refusal),
+        copies => copies?,
     };
     let Some(copy) = copies.into_iter().find(|copy| copy.feed == Feed::Acls) else { return Ok(Output::empty()) };
     // Without a fraction, as in Consul.

@@ -4,7 +4,7 @@
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Access, Body, Refusal, Reply, Resource};
+use quorate_protocol::{Access, Refusal, Resource, calls};
 use quorate_state::Index;
 
 use crate::fields::Fields;
@@ -56,9 +56,7 @@ async fn require_operator(context: &Context, access: Access) -> Result<(), Refus
 }
 
 async fn datacenters(context: &Context) -> Result<Vec<Box<str>>, Refusal> {
-    let Reply::Datacenters(mut names) = context.serve(Body::Datacenters).await? else {
-        return Err(Refusal::wrong_reply());
-    };
+    let mut names = context.send(calls::datacenters()).await?;
     names.sort();
     Ok(names)
 }

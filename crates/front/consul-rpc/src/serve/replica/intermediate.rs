@@ -3,7 +3,7 @@
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_ca::Requested;
-use quorate_protocol::{Body, LocalKey, Refusal, Reply, ServiceCaReply, ServiceCaRequest};
+use quorate_protocol::{LocalKey, Refusal, calls};
 
 use crate::serve::context::{Context, Outcome, Output};
 
@@ -11,14 +11,7 @@ use crate::serve::context::{Context, Outcome, Output};
 pub(super) async fn sign(context: &Context, arguments: &Value<'_>) -> Outcome {
     let requested =
         Requested::read(&field(arguments, "CSR").text()).map_err(|error| Refusal::Other(error.to_string()))?;
-    let request = ServiceCaRequest::SignIntermediate {
-        // The call doesn't name its own, which is only logged.
-        datacenter: format!("Consul at {}", context.address()),
-        public_key: requested.public_key,
-        private_key: LocalKey::default(),
-    };
-    let Reply::ServiceCa(reply) = context.serve(Body::ServiceCa(request.into())).await? else {
-        return Err(Refusal::wrong_reply());
-    };
-    if let ServiceCaReply::Signed { chain, .. } = *reply { Ok(Output::of(chain)) } else { Err(Refusal::wrong_reply()) }
+    // The call doesn't name its own datacenter, which is only logged.
+    let datacenter = format!("Consul at {}", context.address());
+    context.send(calls::sign_intermediate(datacenter, requested.public_key, LocalKey::default())).await.map(Output::of)
 }

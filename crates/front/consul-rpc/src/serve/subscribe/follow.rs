@@ -9,9 +9,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_protocol::{
-    Answer, Ask, Body, Caller, Consistency, HealthQuery, Indexed, Instance, Query, Refusal, Reply, Wait,
-};
+use quorate_protocol::{Ask, Caller, Consistency, HealthQuery, Indexed, Query, Refusal, Wait, calls};
 use quorate_state::Index;
 use tokio::time::{Instant, sleep};
 
@@ -141,8 +139,8 @@ impl Subscription {
         let (sent, events) = (self.sent.clone(), Events::new(self.context.datacenter(), self.index, answer.index));
         let encode = move || {
             let messages = match sent {
-                None => events.snapshot(instances(&answer)?),
-                Some(sent) => events.changes(instances(&sent)?, instances(&answer)?),
+                None => events.snapshot(answer.answer.health()?),
+                Some(sent) => events.changes(sent.answer.health()?, answer.answer.health()?),
             };
             Ok((answer, messages))
         };
@@ -160,13 +158,7 @@ impl Subscription {
     }
 
     async fn ask(&self, consistency: Consistency, wait: Option<Wait>) -> Result<Arc<Indexed>, Refusal> {
-        match self.context.serve(Body::Ask(Ask { query: self.query.clone(), consistency, wait, near: None })).await? {
-            Reply::Answered(answered) => Ok(answered.answer),
-            _ => Err(Refusal::wrong_reply()),
-        }
+        let ask = Ask { query: self.query.clone(), consistency, wait, near: None };
+        Ok(self.context.send(calls::ask(ask)).await?.answer)
     }
-}
-
-fn instances(answer: &Indexed) -> Result<&[Instance], Refusal> {
-    if let Answer::Health(instances) = &answer.answer { Ok(instances) } else { Err(Refusal::wrong_reply()) }
 }

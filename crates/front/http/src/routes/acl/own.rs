@@ -7,7 +7,7 @@ use quorate_acl::Template;
 use quorate_api::acl as api;
 use quorate_api::acl::Time;
 use quorate_node::{AgentToken, checked_template};
-use quorate_protocol::{FederationReply, FederationRequest, Permissions, Refusal, Resource};
+use quorate_protocol::{Permissions, Refusal, Resource, calls};
 use quorate_state::{Feed, Policy};
 
 use crate::acl;
@@ -69,9 +69,8 @@ fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Res
 
 async fn replication(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
-    let copies = match call.ask_federation(&call.parameters.first("dc"), FederationRequest::Replication).await {
-        Ok(Some(FederationReply::Replication(copies))) => copies,
-        Ok(_) => return Err(Refusal::wrong_reply().into()),
+    let copies = match call.ask_federation(&call.parameters.first("dc"), calls::replication()).await {
+        Ok(copies) => copies,
         Err(Refusal::NoPath) if call.remote_datacenter().is_none() => Vec::new(),
         Err(refusal) => return Err(refusal.into()),
     };

@@ -1,15 +1,15 @@
 //! Creates, changes and deletes tokens, policies, roles, auth methods and binding rules.
 
 use quorate_api::acl as api;
-use quorate_protocol::{Access, AclRequest, Body, Reply, Resource};
+use quorate_protocol::{Access, AclRequest, Refusal, Resource, calls};
 use quorate_state::{AclEntry, AclId, parse_id};
 
 use super::read::id;
+use crate::acl;
 use crate::call::{Call, DECODE_FAILED};
 use crate::labelled::{Named, Naming};
 use crate::reply::{Outcome, Refused};
 use crate::routes::{Action, HandlerFuture};
-use crate::{acl, ask};
 
 pub(crate) const BOOTSTRAP: Action = Action::Do(|call| Box::pin(bootstrap(call)) as HandlerFuture);
 /// These also create. The path of a new entry ends before the id.
@@ -38,10 +38,7 @@ async fn change(call: &Call, request: Result<AclRequest, Refused>) -> Result<Opt
         call.permissions().await?.require(Resource::Acl, Access::Write, "")?;
     }
     call.server.requests.increment();
-    match call.serve_now(Body::Acl(request?)).await? {
-        Reply::Acl(entry) => Ok(entry),
-        other => Err(ask::unexpected(&other)),
-    }
+    call.ask(calls::change_acl(request?)).await
 }
 
 async fn write(call: &Call, request: Result<AclRequest, String>) -> Result<Outcome, Refused> {
@@ -72,7 +69,7 @@ async fn bootstrap(mut call: Call) -> Result<Outcome, Refused> {
             let answer = api::Bootstrapped { id: token.secret.exposed.clone(), token: acl::token(&token).token };
             Ok(Outcome::Ready(call.json(&answer)))
         }
-        other => Err(ask::unexpected(&Reply::Acl(other))),
+        _ => Err(Refusal::wrong_reply().into()),
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use quorate_grid::deployment::{BuildId, Keys, Overview, stored_schema};
 use quorate_grid::schema::Schema;
-use quorate_protocol::{Answer, Answered, Freshness, Query, Refusal};
+use quorate_protocol::{Answer, Answered, Freshness, Query};
 use quorate_state::{Index, KeyEntry};
 
 use super::bounds;
@@ -41,7 +41,7 @@ pub(super) struct Grid {
 /// The grids of which the caller may read a key, and the answer that listed them.
 pub(super) async fn names(call: &Call) -> Result<(Vec<String>, Answered), Refused> {
     let answered = call.read(Query::KeyNames { prefix: Keys::PREFIX.into(), separator: [b'/'].into() }).await?;
-    let Answer::Names(folders) = &answered.answer.answer else { return Err(Refusal::wrong_reply().into()) };
+    let folders = answered.content().names()?;
     bounds::check_grids(folders.len())?;
     let folders = folders.iter().filter_map(|folder| str::from_utf8(folder.as_bytes()).ok());
     let names = folders.filter_map(|folder| folder.strip_prefix(Keys::PREFIX)?.strip_suffix('/'));
@@ -78,10 +78,9 @@ pub(super) async fn running_schemas(call: &Call, name: &str, stored: &Stored) ->
 
 async fn entries(call: &Call, query: Query) -> Result<(Vec<Arc<KeyEntry>>, Freshness), Refused> {
     let answered = call.read(query).await?;
-    let entries = match &answered.answer.answer {
+    let entries = match answered.content() {
         Answer::Key(entry) => Vec::from_iter(entry.clone()),
-        Answer::Keys(keys) => keys.iter().map(|(_, entry)| entry.clone()).collect(),
-        _ => return Err(Refusal::wrong_reply().into()),
+        answer => answer.keys()?.iter().map(|(_, entry)| entry.clone()).collect(),
     };
     Ok((entries, answered.freshness))
 }

@@ -54,7 +54,7 @@ async fn rules_at(routes: &Routes, which: &str) -> Result<String, String> {
     if rules.is_empty() { Err("Token is not a legacy token with rules".to_owned()) } else { Ok(rules) }
 }
 
-/// The same rules for today's syntax: `key` becomes `key_prefix`, and so on. Layout and comments stay.
+/// Translates legacy rules to today's syntax: `key` becomes `key_prefix`, and so on. Layout and comments stay.
 pub(super) fn translate(rules: &str) -> Result<String, String> {
     let items = quorate_hcl::parse_syntax(rules).map_err(|error| format!("Failed to parse rules: {error}"))?;
     let keys = items.iter().map(|item| &item.key).filter(|key| NAMED_RESOURCES.contains(&&*key.name));

@@ -61,7 +61,7 @@ impl Routes {
         Ok(Self { client: client(&flags.http, Some(&flags.tenant)).await?, query: query(&flags.http) })
     }
 
-    /// The same for commands that have no flags for a tenant.
+    /// The routes of the agent that the flags name, for commands that have no tenant flags.
     pub(super) async fn at(flags: &HttpFlags) -> Result<Self, Failure> {
         Ok(Self { client: client(flags, None).await?, query: query(flags) })
     }

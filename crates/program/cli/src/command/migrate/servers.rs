@@ -22,7 +22,7 @@ const ROUTE: &str = "/v1/operator/migration";
 
 /// How long a small request may take. It is longer than a server waits for a leader.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
-/// The same for one that moves the whole state.
+/// How long a request that moves the whole state may take.
 pub(super) const COPY_TIMEOUT: Duration = Duration::from_millis(HOLD_MS_MAX);
 
 pub(super) struct Servers {

@@ -42,13 +42,13 @@ pub(crate) enum Form {
     Text,
     /// `host:port` of servers or of keys.
     Keys,
-    /// The same for servers with both threads running.
+    /// `host:port` of the servers with both threads running.
     Replicating,
-    /// The same for servers with both threads stopped.
+    /// `host:port` of the servers with both threads stopped.
     Stopped,
-    /// The same for servers with a thread that is down, and an error.
+    /// `host:port` of the servers that have a stopped thread and an error.
     Broken,
-    /// The same if the message is `true`.
+    /// `host:port`, but only if the message is `true`.
     IfTrue,
     /// `replica<source`.
     Moved,

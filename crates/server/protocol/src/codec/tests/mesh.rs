@@ -173,5 +173,5 @@ pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
 #[test]
 fn an_older_datacenter_still_gets_heartbeats_from_one_with_config_entries() {
     let reply = message::decode_reply(&message::encode_reply(&Ok(heartbeat(true).into()), 8));
-    assert_eq!(reply.expect("a reply").expect("no refusal").into_federation(), Some(heartbeat(false)));
+    assert!(matches!(reply, Ok(Ok(crate::Reply::Federation(reply))) if *reply == heartbeat(false)));
 }

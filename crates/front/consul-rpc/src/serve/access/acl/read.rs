@@ -140,9 +140,6 @@ async fn list(context: &Context, query: AclQuery, name: &'static str) -> Outcome
 type Show = Box<dyn FnOnce(&[AclEntry]) -> Fields + Send>;
 
 async fn ask(context: &Context, query: AclQuery, show: Show) -> Outcome {
-    let fields = |answer: &Answer| match answer {
-        Answer::Acl(entries) => Ok(show(entries)),
-        _ => Err(Refusal::wrong_reply()),
-    };
+    let fields = |answer: &Answer| answer.acl().map(show);
     context.encode(context.ask(Query::Acl(query)).await?, fields).await
 }

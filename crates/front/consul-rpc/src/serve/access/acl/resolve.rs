@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_node::Asker;
-use quorate_protocol::{Body, Consistency, Holder, LONG_BYTES, Permissions, Refusal, Reply, Resource};
+use quorate_protocol::{Consistency, Holder, LONG_BYTES, Permissions, Refusal, Resource, calls};
 use quorate_state::{AclEntry, Grants, Link, Policy, Token, parse_id};
 
 use super::entries::entry_fields;
@@ -160,8 +160,5 @@ fn decide(permissions: &Permissions, case: &Value<'_>) -> Result<Fields, String>
 }
 
 pub(super) async fn holder(context: &Context) -> Result<Holder, Refusal> {
-    match context.serve(Body::Resolve).await? {
-        Reply::Holder(holder) => Ok(holder),
-        _ => Err(Refusal::wrong_reply()),
-    }
+    context.send(calls::resolve()).await
 }

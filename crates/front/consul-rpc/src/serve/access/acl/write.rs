@@ -2,7 +2,7 @@
 
 use quorate_archive::structs::{field, given};
 use quorate_base::msgpack::Value;
-use quorate_protocol::{Access, AclRequest, Body, Login, LoginStep, Refusal, Reply, Resource};
+use quorate_protocol::{Access, AclRequest, Login, LoginOutcome, LoginStep, Refusal, Resource, calls};
 use quorate_state::{AclEntry, AclId, Secret, parse_id};
 
 use super::entries::{entry_fields, id, sent};
@@ -13,7 +13,9 @@ use crate::serve::method::only_fields;
 pub(super) async fn bootstrap(context: &Context, _: &Value<'_>) -> Outcome {
     match change(context, Ok(AclRequest::Bootstrap(Secret::default()))).await {
         // The agent puts these words in front itself.
-        Err(Refusal::Denied(text)) => Err(Refusal::Other(text.trim_start_matches("Permission denied: ").to_owned())),
+        Err(Refusal::Denied(denial)) => {
+            Err(Refusal::Other(denial.to_string().trim_start_matches("Permission denied: ").to_owned()))
+        }
         outcome => outcome,
     }
 }
@@ -95,11 +97,14 @@ pub(super) async fn log_in(context: &Context, arguments: &Value<'_>) -> Outcome 
     let meta = field(auth, "Meta").fields().map(|(key, value)| (String::from_utf8_lossy(key).into(), value.text()));
     let step = LoginStep::Bearer(Secret { exposed: field(auth, "BearerToken").text() });
     let login = Login { method: field(auth, "AuthMethod").text(), meta: meta.collect(), step };
-    written(context.serve(Body::Login(login.into())).await?)
+    match context.send(calls::log_in(login.into())).await? {
+        LoginOutcome::Token(token) => Ok(Output::of(entry_fields(&token))),
+        LoginOutcome::AuthUrl(_) => Err(Refusal::wrong_reply()),
+    }
 }
 
 pub(super) async fn log_out(context: &Context, _: &Value<'_>) -> Outcome {
-    context.serve(Body::Logout).await.map(|_| Output::of(true))
+    context.send(calls::log_out()).await.map(|()| Output::of(true))
 }
 
 async fn write(context: &Context, entry: Result<AclEntry, Refusal>) -> Outcome {
@@ -116,10 +121,6 @@ async fn change(context: &Context, request: Result<AclRequest, Refusal>) -> Outc
     if request.is_err() {
         context.node().permissions(context.caller()).await?.require(Resource::Acl, Access::Write, "")?;
     }
-    written(context.serve(Body::Acl(request?)).await?)
-}
-
-fn written(reply: Reply) -> Outcome {
-    let Reply::Acl(entry) = reply else { return Err(Refusal::wrong_reply()) };
+    let entry = context.send(calls::change_acl(request?)).await?;
     Ok(Output::of(entry.as_ref().map(entry_fields)))
 }

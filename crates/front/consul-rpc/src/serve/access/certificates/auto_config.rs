@@ -1,12 +1,12 @@
 //! Gives an agent its certificate and configuration for an intro token. The messages are protobuf in a string of bytes.
 
 use quorate_base::msgpack::Value;
-use quorate_protocol::{CaRequest, Refusal};
+use quorate_protocol::{Refusal, calls};
 use quorate_state::{Index, ServiceRoot};
 use serde_json::{Value as Json, json};
 
 use super::ca::Roots;
-use super::sign::{Issued, configured_roots, grant, newcomer, ns};
+use super::sign::{Issued, configured_roots, newcomer, ns};
 use crate::access::auto_config::{ACL, GOSSIP, SETTINGS};
 use crate::fields::Binary;
 use crate::protobuf::Type::{Duration as Time, Flag, Message, Number, Repeated, Text};
@@ -87,7 +87,7 @@ pub(super) async fn introduce(context: &Context, arguments: &Value<'_>) -> Outco
         return Err(Refusal::Other("the signing request is for a different node".to_owned()));
     }
     let roots = Roots::ask(context).await?;
-    let grant = grant(context, CaRequest::Introduce(applicant, text("JWT").into())).await?;
+    let grant = context.send(calls::introduce(applicant, text("JWT").into())).await?;
     let issued = Issued::new(context, grant.certificate).await?;
     let file = grant.configuration.and_then(|file| quorate_json::from_str::<Json>(&file.exposed).ok());
     let response = json!({

@@ -3,9 +3,7 @@
 use quorate_archive::structs::{field, put_root, read_ca_config};
 use quorate_base::msgpack::Value;
 use quorate_ca::{active_root, trust_domain};
-use quorate_protocol::{
-    Answer, Body, Caller, Freshness, Query, Refusal, Reply, ServiceCaReply, ServiceCaRequest, ServiceRoots,
-};
+use quorate_protocol::{Caller, Freshness, Query, Refusal, ServiceRoots, calls};
 use quorate_state::{Index, ServiceRoot};
 use serde_json::Value as Json;
 
@@ -26,9 +24,7 @@ impl Roots {
     pub(super) async fn ask(context: &Context) -> Result<Self, Refusal> {
         // Roots are public, so not even an unknown token is refused.
         let answered = context.by(Caller::anonymous()).ask(Query::ServiceRoots).await?;
-        let Answer::ServiceRoots(ServiceRoots { cluster_id, roots }) = &answered.answer.answer else {
-            return Err(Refusal::wrong_reply());
-        };
+        let ServiceRoots { cluster_id, roots } = answered.content().service_roots()?;
         let active = active_root(roots).ok_or_else(|| refused(quorate_ca::Error::Uninitialized))?;
         Ok(Self {
             all: roots.clone(),
@@ -58,10 +54,8 @@ pub(super) async fn roots(context: &Context, _: &Value<'_>) -> Outcome {
 }
 
 pub(super) async fn configuration(context: &Context, _: &Value<'_>) -> Outcome {
-    match ask(context, ServiceCaRequest::Configuration(context.consistency())).await? {
-        ServiceCaReply::Configuration(config) => Ok(config_fields(&config).into()),
-        _ => Err(Refusal::wrong_reply()),
-    }
+    let config = context.send(calls::ca_configuration(context.consistency())).await?;
+    Ok(config_fields(&config).into())
 }
 
 pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outcome {
@@ -73,16 +67,9 @@ pub(super) async fn configure(context: &Context, arguments: &Value<'_>) -> Outco
     let settings = quorate_json::value(&config.settings.exposed).unwrap_or_default();
     let settings = settings.as_object().cloned().unwrap_or_default();
     config.settings.exposed = Json::from(quorate_ca::normalized(settings)).to_string();
-    context.serve(Body::ServiceCa(ServiceCaRequest::Configure(config).into())).await?;
+    context.send(calls::configure_ca(config)).await?;
     tracing::info!(client = %context.address(), "the services' CA was configured through Consul");
     Ok(Output::of(Json::Null))
-}
-
-pub(super) async fn ask(context: &Context, request: ServiceCaRequest) -> Result<ServiceCaReply, Refusal> {
-    match context.serve(Body::ServiceCa(request.into())).await? {
-        Reply::ServiceCa(reply) => Ok(*reply),
-        _ => Err(Refusal::wrong_reply()),
-    }
 }
 
 pub(super) fn refused(error: quorate_ca::Error) -> Refusal {

@@ -3,12 +3,10 @@
 use quorate_archive::structs::{field, time_bytes};
 use quorate_base::msgpack::Value;
 use quorate_ca::{Certificate, Requested, Subject};
-use quorate_protocol::{
-    Applicant, Body, CaRequest, CertificateNames, Grant, LocalKey, Refusal, Reply, ServiceCaReply, ServiceCaRequest,
-};
+use quorate_protocol::{Applicant, CertificateNames, LocalKey, Refusal, calls};
 use quorate_state::Index;
 
-use super::ca::{self, Roots, refused};
+use super::ca::{Roots, refused};
 use crate::fields::{Binary, Fields};
 use crate::serve::context::{Context, Outcome};
 
@@ -51,7 +49,7 @@ pub(super) async fn sign(context: &Context, arguments: &Value<'_>) -> Outcome {
     let (subject, requested) = read_request(context, &field(arguments, "CSR").text())?;
     let chain = match &subject {
         Subject::Service(service) => sign_leaf(context, service.clone(), requested).await?,
-        Subject::Agent(node) => grant(context, CaRequest::Sign(applicant(node, requested))).await?.certificate,
+        Subject::Agent(node) => context.send(calls::sign_agent(applicant(node, requested))).await?.certificate,
     };
     Ok(Issued::new(context, chain).await?.fields(&subject).into())
 }
@@ -65,7 +63,7 @@ pub(super) async fn auto_encrypt(context: &Context, arguments: &Value<'_>) -> Ou
     }
     let applicant = newcomer(context, &field(arguments, "CSR").text())?;
     let (subject, roots) = (Subject::Agent(applicant.names.node.clone()), Roots::ask(&context.without_wait()).await?);
-    let issued = Issued::new(context, grant(context, CaRequest::Sign(applicant)).await?.certificate).await?;
+    let issued = Issued::new(context, context.send(calls::sign_agent(applicant)).await?.certificate).await?;
     let result = Fields::new()
         .with("IssuedCert", issued.fields(&subject))
         .with("ConnectCARoots", roots.fields())
@@ -104,23 +102,11 @@ fn applicant(node: &str, Requested { public_key, mut dns_names, mut ip_addresses
     Applicant { names, public_key, private_key: LocalKey::default() }
 }
 
-pub(super) async fn grant(context: &Context, request: CaRequest) -> Result<Grant, Refusal> {
-    match context.serve(Body::Ca(request)).await? {
-        Reply::Grant(grant) => Ok(*grant),
-        _ => Err(Refusal::wrong_reply()),
-    }
-}
-
 async fn sign_leaf(context: &Context, service: String, requested: Requested) -> Result<String, Refusal> {
     // Consul's agents trust this CA for servers too, so a DNS name could make a service pass for one.
     if !requested.dns_names.is_empty() || !requested.ip_addresses.is_empty() {
         return Err(Refusal::Other("a service's certificate can't have DNS names or addresses".to_owned()));
     }
-    let request =
-        ServiceCaRequest::SignLeaf { service, public_key: requested.public_key, private_key: LocalKey::default() };
-    match ca::ask(context, request).await? {
-        ServiceCaReply::Signed { chain, .. } => Ok(chain),
-        ServiceCaReply::RateLimited => Err(Refusal::Other("Rate limit reached, try again later".to_owned())),
-        ServiceCaReply::Configuration(_) => Err(Refusal::wrong_reply()),
-    }
+    let signed = context.send(calls::sign_leaf(service, requested.public_key, LocalKey::default())).await?;
+    signed.map(|signed| signed.chain).ok_or_else(|| Refusal::Other("Rate limit reached, try again later".to_owned()))
 }

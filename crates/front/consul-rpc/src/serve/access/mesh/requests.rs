@@ -3,7 +3,7 @@
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_mesh::Outcome as Meaning;
-use quorate_protocol::{Answer, Answered, ConfigQuery, ConfigRequest, Configured, LONG_BYTES, Refusal, Reply};
+use quorate_protocol::{Answered, ConfigQuery, ConfigRequest, Configured, LONG_BYTES, Refusal, calls};
 use tracing::warn;
 
 use crate::fields::Fields;
@@ -17,7 +17,7 @@ pub(super) async fn ask(context: &Context, query: ConfigQuery, show: Show) -> Ou
 }
 
 pub(crate) async fn show_answer(context: &Context, answered: Answered, show: Show) -> Outcome {
-    let Answer::Json(json) = &answered.answer.answer else { return Err(Refusal::wrong_reply()) };
+    let json = answered.content().json()?;
     let json = match Meaning::of(json) {
         Meaning::Found(_) | Meaning::Missing => json.clone(),
         Meaning::Denied => return Err(Refusal::denied_without_reason()),
@@ -28,7 +28,7 @@ pub(crate) async fn show_answer(context: &Context, answered: Answered, show: Sho
 }
 
 pub(super) async fn change(context: &Context, request: ConfigRequest) -> Result<Configured, Refusal> {
-    let Reply::Configured(done) = context.serve(request.into()).await? else { return Err(Refusal::wrong_reply()) };
+    let done = context.send(calls::configure(request.into())).await?;
     // Consul's results have no place for these.
     for warning in &done.warnings {
         warn!("config entry {}", quorate_base::printable::line(warning));

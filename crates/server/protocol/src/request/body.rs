@@ -1,0 +1,317 @@
+//! Everything that a node can be asked. Topics with several requests have tables of their own.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_mesh::{ConfigQuery, ConfigRequest};
+use quorate_state::{AclEntry, NodeCoordinate, Operation, Response, Secret, Session, SessionId};
+
+use super::{
+    AclRequest, Answered, Archive, Ask, AskEvents, Call, CheckedBy, Govern, Limit, Login, Proposal, Reply, Scope,
+    StatusFreshness, requests,
+};
+use crate::certificates::CaRequest;
+use crate::config::Configured;
+use crate::events::{Event, EventList};
+use crate::execute::Execute;
+use crate::federation::FederationRequest;
+use crate::freshness::{Consistency, Freshness};
+use crate::inspect::{Inspect, Inspected};
+use crate::permissions::{Access, Holder, Resource};
+use crate::pool::PoolRequest;
+use crate::query::Query;
+use crate::service_ca::ServiceCaRequest;
+use crate::status::{Counts, ServerHealth, Status};
+use crate::txn::{Txn, TxnAnswer};
+
+/// The prefix of the keys of database leases. Reading one is not limited: without its lease, a database stops writing.
+pub const LEASE_PREFIX: &str = "quorate/leases/";
+
+requests! {
+    /// What is asked.
+    #[derive(Clone, Debug, PartialEq)]
+    pub enum Body {
+        /// Commits an operation. Consul's servers choose the id of a new prepared query themselves, and answer with
+        /// that query in [`Reply::Answered`].
+        Propose(proposal: Proposal) => {
+            call: propose -> Response = Reply::Written(response) => response,
+            rules: Rules::new(Write, proposal.limit(), Data, proposal.checked_by(), Need::Operation(&proposal.operation)),
+        }
+        /// Carries out a transaction, or only reads it.
+        Txn(txn: Txn) => {
+            call: txn -> TxnAnswer = Reply::Txn(answer) => answer,
+            rules: match txn.writes {
+                true => Rules::new(Write, WriteRate, Data, Leader, Need::Txn(txn)),
+                false => Rules::new(Idempotent, ReadRate, Data, Server(txn.consistency), Need::Txn(txn)),
+            },
+        }
+        /// Reads, and may wait for a change.
+        Ask(ask: Ask) => {
+            call: ask -> Answered = Reply::Answered(answered) => answered,
+            rules: Rules::new(Read, ask.limit(), ask.scope(), Server(ask.consistency), Need::Query(&ask.query)),
+        }
+        /// Gives a session its full time to live again. The reply is the session, if there is one.
+        RenewSession(id: SessionId) => {
+            call: renew_session -> Option<Arc<Session>> = Reply::Session(session) => session,
+            rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::Session(*id)),
+        }
+        /// Fires a user event, for all agents that its filters match.
+        Fire(event: Event) => {
+            call: fire -> () = Reply::Done => (),
+            rules: {
+                let need = Need::Permission(Resource::Event, Access::Write, &event.name);
+                Rules::new(Write, WriteRate, Data, RemoteServer, need)
+            },
+        }
+        /// Lists the user events seen, and may wait for a new one.
+        Events(ask: AskEvents) => {
+            call: events -> EventList = Reply::Events(events) => events,
+            rules: Rules::new(Idempotent, Unlimited, Cluster, Agent, Need::CheckedLater),
+        }
+        /// Saves the whole state.
+        Save(consistency: Consistency) => {
+            call: save -> Archive = Reply::Archive(archive) => archive,
+            rules: Rules::new(Idempotent, Unlimited, Data, Server(*consistency), Need::ACL_WRITE),
+        }
+        /// The leader and the membership.
+        Status(freshness: StatusFreshness) => {
+            call: status -> Status = Reply::Status(status) => *status,
+            rules: Rules::new(Idempotent, Unlimited, Cluster, Nobody, Need::Nothing),
+        }
+        /// The number of entries of each kind.
+        Counts => {
+            call: counts -> Counts = Reply::Counts(counts) => counts,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// The datacenters that can be asked: this one, then the others by distance.
+        Datacenters => {
+            call: datacenters -> Vec<Box<str>> = Reply::Datacenters(names) => names,
+            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// The read index for a read of this consistency. Servers ask the leader.
+        ReadIndex(consistency: Consistency) => {
+            call: read_index -> u64 = Reply::ReadIndex(index) => index,
+            rules: Rules::new(Idempotent, Unlimited, Cluster, Nobody, Need::Nothing),
+        }
+        /// Changes the membership or the leader. It is answered when that has happened.
+        Govern(change: Govern) => {
+            call: govern -> () = Reply::Done => (),
+            rules: Rules::new(Write, Unlimited, Cluster, Leader, Need::OPERATOR_WRITE),
+        }
+        /// The health of all servers, as the leader sees it.
+        Servers => {
+            call: servers -> Vec<ServerHealth> = Reply::Servers(servers) => servers,
+            rules: Rules::new(Idempotent, Unlimited, Cluster, Leader, Need::OPERATOR_READ),
+        }
+        /// Reports a node's network coordinate, which a server will write to the catalog together with others.
+        ReportCoordinate(report: NodeCoordinate) => {
+            call: report_coordinate -> () = Reply::Done => (),
+            rules: Rules::new(Idempotent, Unlimited, Data, Server(Consistency::STALE), Need::Node(&report.node)),
+        }
+        /// Finds the prepared query for a name or id, and fills it in if it is a template. The answer is
+        /// [`Answer::Queries`](crate::Answer::Queries).
+        Explain(name: Box<str>, consistency: Consistency) => {
+            call: explain -> Answered = Reply::Answered(answered) => answered,
+            rules: Rules::new(Read, ReadRate, Data, Server(*consistency), Need::CheckedLater),
+        }
+        /// Runs a prepared query, whose own token may stand in for the caller's. The answer is
+        /// [`Answer::Execution`](crate::Answer::Execution).
+        Execute(execute: Box<Execute>, consistency: Consistency) => {
+            call: execute -> Answered = Reply::Answered(answered) => answered,
+            rules: Rules::new(Read, ReadRate, Data, Nobody, Need::CheckedLater),
+        }
+        /// A request to the agent's own gossip pool.
+        Pool(request: PoolRequest) => {
+            rules: request.rules(),
+        }
+        /// A request to the built-in CA.
+        Ca(request: CaRequest) => {
+            rules: request.rules(),
+        }
+        /// Changes the ACL system. The reply is the entry that was written; `None` after a delete.
+        Acl(request: AclRequest) => {
+            call: change_acl -> Option<AclEntry> = Reply::Acl(entry) => entry,
+            rules: {
+                let checked_by = if let AclRequest::Bootstrap(_) = request { Nobody } else { Leader };
+                Rules::new(Write, WriteRate, Global, checked_by, Need::ACL_WRITE)
+            },
+        }
+        /// The rules of the caller's own token. Client agents ask servers.
+        Resolve => {
+            call: resolve -> Holder = Reply::Holder(holder) => holder,
+            rules: Rules::new(Read, Unlimited, Data, Nobody, Need::Nothing),
+        }
+        /// A step of logging in.
+        Login(login: Box<Login>) => {
+            call: log_in -> LoginOutcome = reply @ (Reply::Acl(_) | Reply::AuthUrl(_)) => LoginOutcome::of(reply)?,
+            rules: Rules::new(Write, WriteRate, Global, Nobody, Need::Nothing),
+        }
+        /// Deletes the caller's token, if it came from a login.
+        Logout => {
+            call: log_out -> () = Reply::Done => (),
+            rules: Rules::new(Write, WriteRate, Global, Nobody, Need::Nothing),
+        }
+        /// A message from a server to the leader's failover controller.
+        Control(message: Bytes) => {
+            call: control -> Bytes = Reply::Control(answer) => answer,
+            rules: Rules::new(Write, Unlimited, Data, OnlyServers, Need::Forbidden),
+        }
+        /// A request about several datacenters.
+        Federation(request: Box<FederationRequest>) => {
+            rules: request.rules(),
+        }
+        /// Searches or explains something.
+        Inspect(inspect: Box<Inspect>, consistency: Consistency) => {
+            call: inspect -> (Inspected, Freshness) = Reply::Inspected(found, freshness) => (*found, freshness),
+            rules: match &**inspect {
+                // Somebody whose token has expired must still find the way to log in.
+                Inspect::LoginMethods => Rules::new(Read, ReadRate, Data, Nobody, Need::Nothing),
+                Inspect::Access(query) if query.subject.is_some() => {
+                    Rules::new(Read, ReadRate, Data, Server(*consistency), Need::ACL_READ)
+                }
+                Inspect::Access(_) | Inspect::Keys(_) | Inspect::Locks => {
+                    Rules::new(Read, ReadRate, Data, Server(*consistency), Need::CheckedLater)
+                }
+            },
+        }
+        /// An operator's request about databases, which may do no more than this access to `operator` allows. Any server
+        /// answers it. The reply is empty if that server runs no failover.
+        Failover(access: Access, message: Bytes) => {
+            call: failover -> Bytes = Reply::Control(answer) => answer,
+            // Reads go on without a leader. For a change, a token that was just revoked must not count.
+            rules: match *access == Access::Read {
+                true => Rules::new(Read, Unlimited, Data, Server(Consistency::STALE), Need::OPERATOR_READ),
+                false => Rules::new(Write, Unlimited, Data, Server(Consistency::Default), Need::OPERATOR_WRITE),
+            },
+        }
+        /// A request to the CA of services.
+        ServiceCa(request: Box<ServiceCaRequest>) => {
+            rules: request.rules(),
+        }
+        /// Changes a config entry or an intention, in the primary datacenter. The permission depends on the entry.
+        Config(request: Box<ConfigRequest>) => {
+            call: configure -> Configured = Reply::Configured(outcome) => outcome,
+            rules: Rules::new(Write, WriteRate, Global, Leader, Need::CheckedLater),
+        }
+    }
+}
+
+/// Commits an operation in any term.
+pub fn commit(operation: Operation) -> Call<Response> {
+    calls::propose(Proposal { operation, term: None })
+}
+
+/// Answers a query without waiting for a change.
+pub fn read(query: Query, consistency: Consistency) -> Call<Answered> {
+    calls::ask(Ask { query, consistency, wait: None, near: None })
+}
+
+/// What a step of logging in leads to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LoginOutcome {
+    /// The new token.
+    Token(AclEntry),
+    /// Where to go on with a browser.
+    AuthUrl(Secret),
+}
+
+impl LoginOutcome {
+    fn of(reply: Reply) -> Option<Self> {
+        match reply {
+            Reply::Acl(entry) => entry.map(Self::Token),
+            Reply::AuthUrl(url) => Some(Self::AuthUrl(url)),
+            _ => None,
+        }
+    }
+}
+
+impl Proposal {
+    /// Has no wildcard arm, so that a new operation doesn't compile until it is classified.
+    fn checked_by(&self) -> CheckedBy {
+        match self.operation {
+            // Clients have requests of their own for transactions and ACLs, which are checked more closely.
+            Operation::Txn(_)
+            | Operation::Acl(_)
+            | Operation::Reap(_)
+            | Operation::ActivateFormat(_)
+            | Operation::Documents(_)
+            | Operation::Federation(_)
+            | Operation::Config(_)
+            | Operation::SetServiceCa(_)
+            | Operation::AdvanceIndex
+            | Operation::Migrate(..)
+            | Operation::SetCa(_) => CheckedBy::OnlyServers,
+            Operation::Key(_)
+            | Operation::SessionCreate(_)
+            | Operation::SessionDestroy(_)
+            | Operation::Register(_)
+            | Operation::Deregister(_)
+            | Operation::Restore(_)
+            | Operation::UpdateCoordinates(_)
+            | Operation::SetAutopilot(..)
+            | Operation::QueryCreate(_)
+            | Operation::QueryUpdate(_)
+            | Operation::QueryDelete(_) => CheckedBy::Leader,
+        }
+    }
+
+    fn limit(&self) -> Limit {
+        match self.operation {
+            Operation::Restore(_) | Operation::SetAutopilot(..) => Limit::Unlimited,
+            _ => Limit::WriteRate,
+        }
+    }
+}
+
+impl Ask {
+    fn limit(&self) -> Limit {
+        match &self.query {
+            Query::Autopilot => Limit::Unlimited,
+            // A proxy asks this for each connection, and the cache answers.
+            Query::Config(query) if matches!(**query, ConfigQuery::Rules(_)) => Limit::Unlimited,
+            Query::Key(key) if key.as_bytes().starts_with(LEASE_PREFIX.as_bytes()) => Limit::Unlimited,
+            _ => Limit::ReadRate,
+        }
+    }
+
+    fn scope(&self) -> Scope {
+        if let Query::Acl(_) = self.query { Scope::Global } else { Scope::Data }
+    }
+}
+
+impl Body {
+    /// Whether it matters if the request is carried out twice.
+    pub fn is_write(&self) -> bool {
+        self.rules().effect == super::Effect::Write
+    }
+}
+
+impl From<PoolRequest> for Body {
+    fn from(request: PoolRequest) -> Self {
+        Self::Pool(request)
+    }
+}
+
+impl From<CaRequest> for Body {
+    fn from(request: CaRequest) -> Self {
+        Self::Ca(request)
+    }
+}
+
+impl From<ServiceCaRequest> for Body {
+    fn from(request: ServiceCaRequest) -> Self {
+        Self::ServiceCa(Box::new(request))
+    }
+}
+
+impl From<ConfigRequest> for Body {
+    fn from(request: ConfigRequest) -> Self {
+        Self::Config(Box::new(request))
+    }
+}
+
+impl From<FederationRequest> for Body {
+    fn from(request: FederationRequest) -> Self {
+        Self::Federation(Box::new(request))
+    }
+}

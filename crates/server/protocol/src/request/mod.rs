@@ -1,0 +1,170 @@
+//! What a node can be asked, and what it answers: one value for everything that HTTP, DNS, the agent or a different
+//! server wants of it.
+//!
+//! A request names the caller, the datacenter and the action. A node answers it or hands it to the leader, so the
+//! caller need not know which server that is. Permissions are checked in the same place.
+
+mod body;
+mod call;
+mod reply;
+mod rules;
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_consensus::NodeId;
+use quorate_state::{AclEntry, AclId, Index, Operation, Secret, Token};
+use uuid::Uuid;
+
+pub(crate) use self::body::calls;
+pub use self::body::{Body, LEASE_PREFIX, LoginOutcome, commit, read};
+pub(crate) use self::call::requests;
+pub use self::call::{Call, ReplyReader};
+pub use self::reply::{Answered, Archive, Reply};
+pub use self::rules::{CheckedBy, Effect, Limit, Need, Rules, Scope};
+use crate::caller::Caller;
+use crate::freshness::Consistency;
+use crate::query::Query;
+
+/// A request.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Request {
+    /// The datacenter that is asked; empty for the node's own.
+    pub datacenter: Box<str>,
+    /// The caller.
+    pub caller: Caller,
+    /// The source address, which is charged for the memory held for the request; `None` for the host's own requests.
+    pub client: Option<IpAddr>,
+    /// What is requested.
+    pub body: Body,
+}
+
+impl Request {
+    /// An anonymous request to the node's own datacenter.
+    pub fn local(body: Body) -> Self {
+        Self::by(Caller::anonymous(), body)
+    }
+
+    /// A request of this caller to the node's own datacenter.
+    pub fn by(caller: Caller, body: Body) -> Self {
+        Self { datacenter: "".into(), caller, client: None, body }
+    }
+
+    /// Sets the datacenter that is asked.
+    pub fn to(self, datacenter: &str) -> Self {
+        Self { datacenter: datacenter.into(), ..self }
+    }
+}
+
+/// A step of logging in.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Login {
+    /// The name of the auth method.
+    pub method: String,
+    /// What the client wants noted in the description of its token.
+    pub meta: BTreeMap<String, String>,
+    /// What it presents.
+    pub step: LoginStep,
+}
+
+/// What a client presents to an auth method.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum LoginStep {
+    /// A third party's token.
+    Bearer(Secret),
+    /// The wish to log in with a browser.
+    StartOidc {
+        /// Where the provider sends the browser afterwards.
+        redirect_uri: String,
+        /// What the client will repeat when it finishes.
+        client_nonce: Secret,
+    },
+    /// What the browser brought back.
+    FinishOidc {
+        /// Names the login.
+        state: Secret,
+        /// The provider exchanges it for an ID token.
+        code: Secret,
+        /// As at the start.
+        client_nonce: Secret,
+    },
+}
+
+/// A change to the ACL system, as a client asks for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AclRequest {
+    /// Creates the first management token, with this secret unless it is empty.
+    Bootstrap(Secret),
+    /// Creates a token that expires after this many nanoseconds, unless that is 0. A nil accessor and an empty secret
+    /// are replaced by fresh ones.
+    CreateToken(Arc<Token>, i64),
+    /// Creates a token like the one with this accessor, with this description unless it is empty.
+    CloneToken(Uuid, String),
+    /// Replaces an entry. A policy, a role or a binding rule with a nil id is created, and so is an unknown auth
+    /// method.
+    Write(AclEntry),
+    /// Deletes an entry, if it exists.
+    Delete(AclId),
+}
+
+/// Changes the membership or the leader.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Govern {
+    /// Removes the server with this id, if there is one.
+    Remove(NodeId),
+    /// Hands leadership to this server, or to the best candidate.
+    TransferLeadership(Option<NodeId>),
+}
+
+/// An operation to commit.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Proposal {
+    /// The operation.
+    pub operation: Operation,
+    /// The only term in which it may be committed. For a leader's own duties, which must not take place once a
+    /// different leader may have begun its own.
+    pub term: Option<u64>,
+}
+
+/// A query, and how to answer it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Ask {
+    /// The query.
+    pub query: Query,
+    /// How fresh the answer must be.
+    pub consistency: Consistency,
+    /// Waits for an answer newer than one that was seen. `None` answers immediately.
+    pub wait: Option<Wait>,
+    /// Sorts a list of nodes, or of what is on them, by the estimated round-trip time from this node. Entries without a
+    /// coordinate come last. If this node has none, or doesn't exist, nothing is sorted.
+    pub near: Option<Box<str>>,
+}
+
+/// A wait for an answer that the caller does not have yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Wait {
+    /// The index of the answer that the caller has; at least 1.
+    pub seen: Index,
+    /// How long to wait at most. Then the answer is sent as it is.
+    pub at_most: Duration,
+}
+
+/// A query for user events. Each agent keeps its own list, so the index implies no ordering.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AskEvents {
+    /// Only events of this name; empty for all.
+    pub name: Box<str>,
+    /// Waits until the list's index changes.
+    pub wait: Option<Wait>,
+}
+
+/// How fresh a node's status of the cluster must be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StatusFreshness {
+    /// Whatever the node knows now.
+    Local,
+    /// What it knows once its state is as fresh as this.
+    After(Consistency),
+}
