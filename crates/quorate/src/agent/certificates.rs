@@ -84,7 +84,7 @@ impl Enrolled {
     /// Renews the certificate for as long as the agent runs. `https` may be serving it.
     pub(super) fn keep(self, node: &Handle, https: Option<Arc<quorate_http::tls::Tls>>) {
         let (Self { enrolment, due, takes_token }, renewed) = (self, node.clone());
-        node.host().spawn(enrolment.keep(node.clone(), due, move |grant| {
+        node.host().spawn(enrolment.keep(node.identities().clone(), due, move |grant| {
             if let Some(token) = grant.token.as_ref().filter(|_| takes_token) {
                 renewed.tokens().set(AgentToken::Agent, &token.exposed);
             }

@@ -202,22 +202,18 @@ const CRATES: &[(&str, &[&str])] = &[
 
 /// The modules of `node` from the bottom up, as in ARCHITECTURE.md. Those in one row don't import each other.
 const NODE_PARTS: &[&[&str]] = &[
-    &["calls", "generations", "local", "members", "sabotage", "store", "throttle", "workers"],
-    &["route"],
-    &["pages"],
-    &["wan"],
+    &["local", "sabotage", "store"],
+    &["routing"],
     &["client", "server"],
     &["role"],
     &["acl"],
-    &["ca", "config_entries", "limits", "reads", "writes"],
-    &["leader", "pool"],
-    &["datacenters"],
-    &["service_ca"],
-    &["config", "node"],
-    &["identities"],
-    &["handle"],
-    &["central", "enrolment", "guest_access", "guests", "restore", "secrets", "start"],
-    &["cluster", "migrator"],
+    &["reads", "writes"],
+    &["leader", "membership"],
+    &["federation"],
+    &["certificates"],
+    &["node"],
+    &["consul"],
+    &["start"],
 ];
 
 /// A known knot: its crate, the parent of its members, the members, and why it is still there.

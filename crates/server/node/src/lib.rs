@@ -9,14 +9,17 @@
 //!
 //! | module | what it does |
 //! |---|---|
-//! | `local`, `store`, `workers` | who this node is; the published state and its watches; threads for expensive work |
-//! | `route`, `wan` | where a request goes; the links to other datacenters |
+//! | `local`, `store` | who this node is, and its threads; the published state and its watches |
+//! | `routing` | where a request goes: to the leader, to any server, or over a link to a different datacenter |
 //! | `server`, `client`, `role` | the two kinds of node |
-//! | `acl`, `limits` | who may do what, and how often |
-//! | `reads`, `writes`, `config_entries`, `ca`, `leader`, `pool`, `datacenters`, `service_ca` | the parts that answer requests |
-//! | `node`, `identities`, `handle` | which part answers which request; the certificates of local services; the front |
-//! | `cluster`, `enrolment`, `restore` | connections and bootstrap; a client agent's certificate; snapshot restores |
-//! | `migrator` | the steps of a move from Consul's servers, and back |
+//! | `acl` | who may do what, and how often |
+//! | `reads`, `writes` | queries and their waits; operations, transactions and config entries |
+//! | `leader`, `membership` | a leader's duties; the gossip pool, connections and bootstrap |
+//! | `federation` | the WAN pool, requests to other datacenters, and replication |
+//! | `certificates` | the CAs of client agents and of services, and those who ask them |
+//! | `node` | the pipeline that every request passes, and the [`Handle`] |
+//! | `consul` | Consul's members as callers, and the steps of a migration |
+//! | `start` | builds all of that, and starts its tasks |
 //!
 //! **Invariants**
 //! - Nothing above this crate touches consensus, and it reaches the state only through a request or a [`View`].
@@ -25,44 +28,24 @@
 //! - Answers are shared only if everything that determines them is equal, including the caller and its permissions.
 
 mod acl;
-mod ca;
-mod calls;
-mod central;
+mod certificates;
 mod client;
-mod cluster;
-mod config;
-mod config_entries;
-mod datacenters;
-mod enrolment;
-mod generations;
-mod guest_access;
-mod guests;
-mod handle;
-mod identities;
+mod consul;
+mod federation;
 mod leader;
-mod limits;
 mod local;
-mod members;
-mod migrator;
+mod membership;
 mod node;
-mod pages;
-mod pool;
 mod reads;
-mod restore;
 mod role;
-mod route;
+mod routing;
 #[cfg(feature = "sabotage")]
 mod sabotage;
-mod secrets;
 mod server;
-mod service_ca;
 mod start;
 mod store;
 #[cfg(test)]
 mod tests;
-mod throttle;
-mod wan;
-mod workers;
 mod writes;
 
 pub use quorate_consensus::{
@@ -70,36 +53,38 @@ pub use quorate_consensus::{
     TransportError, recovery,
 };
 
+pub use self::acl::limits::RequestLimits;
 pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template};
-pub use self::ca::{Introducer, Issuing, Newcomer};
+pub use self::certificates::agent_ca::{Introducer, Issuing, Newcomer};
+pub use self::certificates::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
+pub use self::certificates::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::client::Subject;
-pub use self::cluster::{
-    ANY_POOL_FILE, COURSE_FILE, Cluster, ClusterConfig, ClusterError, KeepCluster, OWN_POOL_FILE, WanConfig,
-    start as start_cluster, uses_own_servers,
-};
-pub use self::config::{Config, READ_WAIT, ROTATION_SPREAD};
-pub use self::datacenters::Gathered;
-pub use self::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
-pub use self::generations::Generations;
-pub use self::guests::ForeignPort;
-pub use self::handle::Handle;
-pub use self::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
+pub use self::consul::callers::ForeignPort;
+pub use self::consul::course::{COURSE_FILE, uses_own_servers};
+pub use self::consul::migrator::{MigrationError, Migrator};
+pub use self::federation::Gathered;
+pub use self::federation::wan::Wan;
+pub use self::federation::wan::member::WanConfig;
 pub use self::leader::{Controller, Duty, FailoverGateway, Leader};
-pub use self::limits::RequestLimits;
-pub use self::migrator::{MigrationError, Migrator};
+pub use self::local::generations::Generations;
+pub use self::local::workers::{Permit, Permits};
+pub use self::membership::identity::KeepCluster;
+pub use self::membership::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};
+pub use self::membership::pool_files::{ANY_POOL_FILE, OWN_POOL_FILE};
 pub use self::node::Asker;
-pub use self::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};
+pub use self::node::config::{Config, READ_WAIT, ROTATION_SPREAD};
+pub use self::node::handle::Handle;
+pub use self::node::restore::{Restore, Restored, unusable};
 pub use self::reads::{Templates, View, WaitPermit};
-pub use self::restore::{Restore, Restored, unusable};
-pub use self::route::{Fault, Foreign, Peers, Switch};
+pub use self::routing::link::ForeignDatacenters;
+pub use self::routing::throttle::RequestRate;
+pub use self::routing::{Fault, Foreign, Peers, Switch};
 #[cfg(feature = "sabotage")]
 pub use self::sabotage::Sabotage;
 #[cfg(feature = "sabotage")]
 pub use self::server::Inside;
 pub use self::server::{Leadership, LeadershipWatch, Unready};
+pub use self::start::{Cluster, ClusterConfig, ClusterError, start_cluster};
 #[cfg(feature = "sabotage")]
 pub use self::store::clocks::history::last_change_of_leader;
 pub use self::store::watch::{Watch, Woken};
-pub use self::throttle::RequestRate;
-pub use self::wan::{ForeignDatacenters, Wan};
-pub use self::workers::{Permit, Permits};

@@ -7,7 +7,7 @@ use quorate_protocol::{Consistency, Freshness, ProposeError, ReadError};
 use quorate_state::{Operation, Response};
 
 use crate::client::Client;
-use crate::route::{LeaderWait, Router};
+use crate::routing::{LeaderWait, Router};
 use crate::server::{Leading, Server};
 
 /// See the module's description.

@@ -16,9 +16,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
 use crate::client::{Client, Subject, VIEWS_MAX, ViewKey};
-use crate::config::Config;
-use crate::handle::Handle;
-use crate::route::{Fault, Peers};
+use crate::node::config::Config;
+use crate::node::handle::Handle;
+use crate::routing::{Fault, Peers};
 
 /// Stands in for all servers.
 struct Servers {

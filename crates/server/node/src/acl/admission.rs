@@ -10,7 +10,7 @@ use quorate_state::{Changes, Command, Operation, Response, State};
 
 use super::Acl;
 use super::needs::{Needs, is_void};
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 use crate::server::Leading;
 
 impl Acl {

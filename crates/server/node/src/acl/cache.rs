@@ -13,7 +13,7 @@ use quorate_state::{Grants, Index, Revocation, SecretDigest, Token};
 use ring::digest::{Context, SHA256};
 use tokio::time::Instant;
 
-use crate::generations::Generations;
+use crate::local::generations::Generations;
 
 /// The most memory that each table may take: some 50,000 tokens with a kilobyte of rules.
 const TABLE_BYTES_MAX: usize = 128 << 20;

@@ -8,7 +8,7 @@ use quorate_state::{ANONYMOUS_SECRET, AclEntry, Feed, Grants, Revocation, State,
 use super::Acl;
 use super::secondary::Resolution;
 use super::tokens::AgentToken;
-use crate::wan::Link;
+use crate::routing::link::Link;
 
 impl Acl {
     /// What a primary of ours would reply to [`calls::resolve_for`].

@@ -11,7 +11,7 @@ use quorate_state::{AclEntry, AclId, AclOperation, AuthMethod, BindingRule, Gran
 
 use super::AclWriter;
 use super::write::commit;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 
 /// The most bytes in a login, apart from its bearer token. The metadata ends up in the state.
 const LOGIN_BYTES_MAX: usize = 8 << 10;

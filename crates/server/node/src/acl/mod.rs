@@ -15,6 +15,7 @@ mod cache;
 mod config;
 mod explain;
 mod foreign_primary;
+pub(crate) mod limits;
 mod login;
 mod lookup;
 mod needs;
@@ -39,13 +40,13 @@ pub(crate) use self::resolve::is_far_ahead;
 pub use self::tokens::{AgentToken, AgentTokens};
 pub use self::validate::template as checked_template;
 pub(crate) use self::write::commit;
-use crate::Wan;
 use crate::client::Lookups;
 use crate::local::Local;
+use crate::local::workers::Workers;
 use crate::role::Role;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
+use crate::routing::link::LinkTable;
 use crate::store::Store;
-use crate::workers::Workers;
 
 /// Finds out who may do what.
 pub(crate) struct Acl {
@@ -54,7 +55,7 @@ pub(crate) struct Acl {
     workers: Arc<Workers>,
     role: Role,
     gossip: Option<Gossip>,
-    wan: Option<Arc<Wan>>,
+    wan: Option<Arc<dyn LinkTable>>,
     /// Consul's servers, if this server is to take over from them.
     predecessors: Option<Arc<dyn ForeignServers>>,
     /// `None` if this node enforces no ACLs.
@@ -71,7 +72,7 @@ impl Acl {
         (local, store, workers): (Arc<Local>, Arc<Store>, Arc<Workers>),
         role: Role,
         gossip: Option<Gossip>,
-        wan: Option<Arc<Wan>>,
+        wan: Option<Arc<dyn LinkTable>>,
         predecessors: Option<Arc<dyn ForeignServers>>,
         config: Option<AclConfig>,
         tokens: Arc<AgentTokens>,

@@ -8,7 +8,7 @@ use quorate_protocol::{Bearer, Body, Caller, ForeignError, Holder, Permissions, 
 use tokio::time::timeout;
 
 use super::Acl;
-use crate::members::foreign_servers;
+use crate::routing::members::foreign_servers;
 
 /// How long Consul may take. Any of its servers confirms a valid token, even without a leader.
 const TIMEOUT: Duration = Duration::from_secs(3);

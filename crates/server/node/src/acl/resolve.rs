@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::cache::Source;
 use super::{Acl, AclConfig, AgentToken, DownPolicy};
 use crate::role::Role;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 use crate::server::freshness_within;
 use crate::store::watch::Watch;
 

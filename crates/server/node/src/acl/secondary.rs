@@ -18,8 +18,8 @@ use super::config::{AclConfig, DownPolicy};
 use super::foreign_primary::has_copies;
 use super::resolve::SHORT_RULES_BYTES_MAX;
 use super::tokens::AgentToken;
-use crate::route::LeaderWait;
-use crate::wan::Link;
+use crate::routing::LeaderWait;
+use crate::routing::link::Link;
 
 /// How long a local client waits for the primary at most.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);

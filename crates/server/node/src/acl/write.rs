@@ -10,7 +10,7 @@ use quorate_state::{
 use uuid::Uuid;
 
 use super::{Acl, AclWriter, validate};
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 use crate::server::Leading;
 
 type Written = Result<Option<AclEntry>, Refusal>;

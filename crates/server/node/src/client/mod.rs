@@ -30,10 +30,10 @@ pub(crate) use self::views::VIEWS_MAX;
 use self::views::Views;
 pub(crate) use self::views::{Known, Part, ViewKey};
 use crate::local::Local;
-use crate::route::{LeaderWait, Links, Marks, Route as _, Router, SharedQueries, next_try};
+use crate::local::workers::Workers;
+use crate::routing::throttle::RequestRate;
+use crate::routing::{LeaderWait, Links, Marks, Route as _, Router, SharedQueries, next_try};
 use crate::store::Store;
-use crate::throttle::RequestRate;
-use crate::workers::Workers;
 
 /// See the module's description.
 pub(crate) struct Client {

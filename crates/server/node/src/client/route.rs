@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::contact::Contact;
-use crate::route::{Marks, Peers, Route, Router, Target};
-use crate::throttle::{RequestRate, Source, Throttle, TokenStanding};
+use crate::routing::throttle::{RequestRate, Source, Throttle, TokenStanding};
+use crate::routing::{Marks, Peers, Route, Router, Target};
 
 /// The pause before retrying servers that did not answer.
 const RETRY: Duration = Duration::from_millis(250);

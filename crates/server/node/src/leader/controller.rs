@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::LeaderState;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 
 /// How long an answer may take. Longer work goes on in the controller, and the sender asks how it went.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);

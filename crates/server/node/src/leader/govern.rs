@@ -7,7 +7,7 @@ use quorate_protocol::{Govern, ReadError, Refusal};
 use tokio::time::{Instant, sleep};
 
 use super::LeaderState;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 use crate::server::Server;
 
 /// How long a transfer of leadership is retried. A successor that has been silent for longer is not merely stalled.

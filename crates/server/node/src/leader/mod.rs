@@ -21,7 +21,7 @@ pub(crate) use self::duties::run as run_duties;
 pub use self::duties::{Duty, Leader};
 use crate::local::Local;
 use crate::role::Role;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 use crate::store::Store;
 
 /// What a node keeps for the times when it leads.

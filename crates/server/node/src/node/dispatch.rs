@@ -4,7 +4,7 @@ use quorate_consensus::BoxFuture;
 use quorate_protocol::{Archive, Body, Caller, Consistency, ReadError, Refusal, Reply, StatusFreshness};
 
 use super::Node;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 
 impl Node {
     /// Answers a request that never waits for a change. Boxed, because a write's future is much larger than a read's,
@@ -61,7 +61,7 @@ impl Node {
             Body::Inspect(inspect, consistency) => {
                 Box::pin(self.reads.inspect(&permissions, inspect, *consistency, wait)).await?
             }
-            Body::Pool(request) => Reply::Pool(self.pool.ask(&permissions, request).await?),
+            Body::Pool(request) => Reply::Pool(self.datacenters.ask_pool(&permissions, request).await?),
             Body::Ca(request) => Box::pin(self.ca.ask(request, wait)).await?,
             Body::ServiceCa(request) => Box::pin(self.service_ca.ask(request, wait)).await?,
             Body::Config(request) => {

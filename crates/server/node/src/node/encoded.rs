@@ -9,8 +9,8 @@ use quorate_protocol::{Body, Caller, FederationReply, FederationRequest, Refusal
 use quorate_state::{FORMAT_OF_MESH, Feed, Format};
 
 use super::Node;
-use crate::calls::is_paged;
-use crate::throttle::Source;
+use crate::routing::calls::is_paged;
+use crate::routing::throttle::Source;
 
 /// Who sent an encoded request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

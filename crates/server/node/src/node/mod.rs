@@ -1,8 +1,12 @@
 //! A node: its parts, the `pipeline` that every request passes, and which part answers it (`dispatch`).
 
+mod central;
+pub(crate) mod config;
 mod dispatch;
 mod encoded;
+pub(crate) mod handle;
 mod pipeline;
+pub(crate) mod restore;
 
 use std::sync::Arc;
 
@@ -10,21 +14,21 @@ use quorate_protocol::{ForeignServers, Status};
 
 pub use self::encoded::Asker;
 pub(crate) use self::encoded::{read_request, serve_archive, serve_bytes, serve_pull};
+use crate::acl::limits::Limiter;
 use crate::acl::{Acl, AclWriter};
-use crate::ca::Ca;
-use crate::config_entries::ConfigWriter;
-use crate::datacenters::Datacenters;
+use crate::certificates::agent_ca::Ca;
+use crate::certificates::service_ca::ServiceIssuer;
+use crate::federation::Datacenters;
 use crate::leader::LeaderState;
-use crate::limits::Limiter;
 use crate::local::Local;
-use crate::pool::Pool;
+use crate::local::workers::Workers;
+use crate::membership::pool::Pool;
 use crate::reads::{Parked, Reads};
 use crate::role::Role;
-use crate::route::LeaderWait;
-use crate::service_ca::ServiceIssuer;
+use crate::routing::LeaderWait;
 use crate::store::Store;
-use crate::workers::Workers;
 use crate::writes::Writes;
+use crate::writes::config_entries::ConfigWriter;
 
 /// The parts of a running node. Each is built from those above it in this list, and knows nothing of the rest.
 pub(crate) struct Node {

@@ -14,8 +14,8 @@ use quorate_protocol::{AclRequest, Ask, Body, Call, Consistency, Refusal, Reply,
 use tokio::time::Instant;
 
 use super::Node;
-use crate::pool::acts_on_all_members;
-use crate::route::{LeaderWait, next_try};
+use crate::membership::pool::acts_on_all_members;
+use crate::routing::{LeaderWait, next_try};
 
 impl Node {
     /// Serves a request of this node's own, and waits for its reply.

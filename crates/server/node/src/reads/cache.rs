@@ -9,7 +9,7 @@ use quorate_base::panics::OrAbort as _;
 use quorate_protocol::Indexed;
 
 use super::asked::Asked;
-use crate::generations::Generations;
+use crate::local::generations::Generations;
 use crate::store::watch::Watch;
 
 /// An answer's overhead beyond its query and its entries: the watch and the table slot.

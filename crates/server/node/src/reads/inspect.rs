@@ -5,7 +5,7 @@ use quorate_protocol::{Access, Consistency, Permissions, Refusal, Reply, Resourc
 use quorate_state::Key;
 
 use super::Reads;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 
 impl Reads {
     /// Answers here, or refuses and names the node to ask.

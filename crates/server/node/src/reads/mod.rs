@@ -33,10 +33,10 @@ pub(crate) use self::prepared::runner;
 pub use self::view::View;
 use crate::acl::Acl;
 use crate::local::Local;
+use crate::local::workers::Workers;
 use crate::role::Role;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 use crate::store::Store;
-use crate::workers::Workers;
 
 /// See the module's description.
 pub(crate) struct Reads {

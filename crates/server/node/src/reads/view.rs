@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::Reads;
 use crate::client::{Known, Part, Subject, ViewKey};
-use crate::route::next_try;
+use crate::routing::next_try;
 use crate::server::freshness_within;
 
 /// The catalog at one moment, for one caller. On a server it is the whole state; on a client agent it is empty except

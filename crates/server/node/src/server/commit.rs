@@ -7,7 +7,7 @@ use quorate_state::{Command, Operation, Refusal, Response};
 use tokio::time::Instant;
 
 use super::{NotActivated, Server};
-use crate::route::{LeaderWait, next_try};
+use crate::routing::{LeaderWait, next_try};
 use crate::store::clocks::Clocks;
 
 /// The leader's time. It is only valid in its term.

@@ -14,8 +14,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::read_index::Sent;
 use super::{Replicated, Server};
-use crate::members::servers;
-use crate::route::{LeaderWait, Router, next_try};
+use crate::routing::members::servers;
+use crate::routing::{LeaderWait, Router, next_try};
 
 /// How long a read waits for a server that is behind, because its disk is full or slow or it was just started. Then the
 /// leader answers.

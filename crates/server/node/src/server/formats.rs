@@ -9,7 +9,7 @@ use quorate_state::{Format, Operation, Refusal, Response};
 use tracing::info;
 
 use super::Server;
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 
 /// How long a member may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(3);

@@ -5,8 +5,8 @@ use quorate_state::State;
 
 use super::Server;
 use super::leadership::leader_of;
-use crate::members::servers;
-use crate::route::{LOST_AFTER, Target};
+use crate::routing::members::servers;
+use crate::routing::{LOST_AFTER, Target};
 
 /// Why a node should get no traffic, and why no other server should be stopped now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -12,7 +12,7 @@ use quorate_state::Phase;
 use tokio::time::{Instant, timeout};
 
 use super::Server;
-use crate::members::{Presence, servers};
+use crate::routing::members::{Presence, servers};
 
 /// How long a report counts: somewhat longer than an agent's call may wait.
 const REPORT_TTL: Duration = Duration::from_secs(15);

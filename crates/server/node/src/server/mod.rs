@@ -46,7 +46,7 @@ use self::route::ToLeader;
 use self::save::Origin;
 use self::shown::Shown;
 use crate::local::Local;
-use crate::route::{Links, Router};
+use crate::routing::{Links, Router};
 use crate::store::Store;
 
 /// How many pieces of an archive are buffered for a slow reader.

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::leadership::leader_of;
 use super::shown::Shown;
 use super::{LeadershipWatch, Replicated};
-use crate::route::{LOST_AFTER, Marks, Route, Target, demand_newest};
+use crate::routing::{LOST_AFTER, Marks, Route, Target, demand_newest};
 use crate::store::Store;
 
 pub(super) struct ToLeader {

@@ -94,7 +94,7 @@ impl Closed {
         let config = world::config(CLIENT, Registry::default());
         let cluster = ClusterConfig { tls: self.tls.clone(), ..world::cluster(&self.host, CLIENT) };
         let (node, cluster) = start_cluster(config, cluster, Vec::new(), &self.host).await.unwrap();
-        self.host.spawn(enrolment.keep(node.clone(), due, |_| {}));
+        self.host.spawn(enrolment.keep(node.identities().clone(), due, |_| {}));
         (node, cluster)
     }
 

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use tracing::{error, warn};
 
 use super::{Duty, Leader};
-use crate::members::{NEW_LEADER, Presence, allows_consul_agents, foreign_servers};
+use crate::routing::members::{NEW_LEADER, Presence, allows_consul_agents, foreign_servers};
 
 /// How often the leader looks for servers of Consul. Gossip takes less to notice that a switch has stopped them.
 const RIVALS_INTERVAL: Duration = Duration::from_secs(30);

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::{Duty, Leader, interval, touched};
-use crate::members::{ACQUAINTED_AFTER, Member, Presence, allows_consul_agents};
+use crate::routing::members::{ACQUAINTED_AFTER, Member, Presence, allows_consul_agents};
 
 /// How often the leader compares everything even if nothing seems to have changed; the same interval as in Consul.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);

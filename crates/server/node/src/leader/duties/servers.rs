@@ -20,7 +20,7 @@ use tracing::{info, warn};
 
 use super::voters::{self, Condition, Peer, Step};
 use super::{Duty, Leader, interval};
-use crate::members::{self, Presence, Server};
+use crate::routing::members::{self, Presence, Server};
 
 /// How often the leader looks at the servers.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);

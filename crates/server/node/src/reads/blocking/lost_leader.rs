@@ -11,7 +11,7 @@ use quorate_protocol::{Consistency, Freshness, Wait};
 use tokio::time::sleep;
 
 use crate::reads::Parked;
-use crate::route::{LOST_AFTER, is_from_lost_server};
+use crate::routing::{LOST_AFTER, is_from_lost_server};
 use crate::server::Server;
 
 /// The longest wait on such a server. After it, the client may turn to a different one.

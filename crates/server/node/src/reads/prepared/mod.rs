@@ -17,7 +17,7 @@ use quorate_state::{Index, PreparedQuery, State};
 
 pub use self::templates::Templates;
 use super::{Reads, View};
-use crate::route::LeaderWait;
+use crate::routing::LeaderWait;
 
 /// The index of these answers, as in Consul. There is no waiting for the next one.
 const INDEX: Index = 1;

@@ -9,7 +9,7 @@ use quorate_state::{
 };
 
 use super::interpolate::Scope;
-use crate::generations::Generations;
+use crate::local::generations::Generations;
 
 /// The only kind of template.
 const NAME_PREFIX_MATCH: &str = "name_prefix_match";

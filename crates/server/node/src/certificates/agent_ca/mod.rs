@@ -1,0 +1,85 @@
+//! The built-in CA, which issues certificates to client agents.
+//!
+//! The leader signs (`signing`), and client agents ask ([`crate::certificates::enrolment`]). `x509` makes keys and certificates, and
+//! reads them.
+
+mod inherited;
+mod signing;
+pub(crate) mod x509;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_consensus::BoxFuture;
+use quorate_gossip::Gossip;
+use quorate_state::Secret;
+
+use crate::acl::Acl;
+use crate::local::Local;
+use crate::local::workers::Workers;
+use crate::role::Role;
+use crate::store::Store;
+
+/// See the module's description.
+pub(crate) struct Ca {
+    pub(crate) local: Arc<Local>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) workers: Arc<Workers>,
+    pub(crate) role: Role,
+    pub(crate) acl: Arc<Acl>,
+    pub(crate) gossip: Option<Gossip>,
+    /// `None` if this node issues no certificates.
+    pub(crate) issuing: Option<Issuing>,
+}
+
+/// How a server issues certificates to client agents.
+#[derive(Clone)]
+pub struct Issuing {
+    /// The cluster's DNS domain, without a dot at its end. Servers are `server.DATACENTER.DOMAIN`.
+    pub domain: String,
+    /// Whether a token is enough for a first certificate: Consul's `auto_encrypt.allow_tls`.
+    pub accepts_tokens: bool,
+    /// Whether Consul's agents get certificates too, from the CA of services.
+    pub allows_consul_agents: bool,
+    /// What checks intro tokens, if they are accepted: Consul's `auto_config.authorization`.
+    pub introducer: Option<Arc<dyn Introducer>>,
+    /// How long a certificate is valid; 72 h as in Consul. Servers may be away for three tenths of that without harm.
+    pub lifetime: Duration,
+    /// How long a root is valid; ten years as in Consul. It is replaced in its last tenth, which must be longer than
+    /// `lifetime`.
+    pub root_lifetime: Duration,
+}
+
+impl Issuing {
+    /// The usual lifetimes, and no way to get a first certificate.
+    pub fn new(domain: String) -> Self {
+        let (lifetime, root_lifetime) = (Duration::from_hours(72), Duration::from_hours(10 * 365 * 24));
+        Self { domain, accepts_tokens: false, allows_consul_agents: false, introducer: None, lifetime, root_lifetime }
+    }
+
+    /// How far the clocks of nodes may differ: an hour, with the usual lifetime.
+    pub(crate) fn leeway(&self) -> Duration {
+        self.lifetime / 72
+    }
+}
+
+/// Decides who may join with an intro token, and with which configuration.
+pub trait Introducer: Send + Sync + 'static {
+    /// Whether the holder of this intro token may be this node. Its name has only letters, digits, `-`, `_` and `.`. An
+    /// error is sent to the holder, and logged.
+    fn admit<'a>(&'a self, node: &'a str, intro_token: &'a Secret) -> BoxFuture<'a, Result<(), String>>;
+
+    /// The configuration file for a client agent that was admitted.
+    fn configuration(&self, newcomer: &Newcomer) -> Secret;
+}
+
+/// What the cluster has for a client agent that was admitted.
+#[derive(Debug)]
+pub struct Newcomer {
+    /// The key that encrypts gossip, in base64.
+    pub gossip_key: Option<Secret>,
+    /// The gossip addresses of the servers.
+    pub members: Vec<String>,
+    /// Its agent token; `None` without ACLs.
+    pub token: Option<Secret>,
+}

@@ -1,0 +1,175 @@
+//! A client agent in a pool of Consul follows the course of a migration. It keeps one call waiting at one of Quorate's
+//! servers, and each call reports how far the agent has come.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use quorate_protocol::migration::{MigrationReply, MigrationRequest, Report};
+use quorate_protocol::tags::Standing;
+use quorate_state::{Course, Phase};
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::{file, floor};
+use crate::client::Client;
+use crate::membership::admission::Admission;
+use crate::membership::connections::Connections;
+use crate::routing::{Fault, Foreign, Peers as _, Position};
+use crate::server::course_wait;
+
+/// The first pause after a failure. Requests may be held meanwhile.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+/// The longest pause.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// How long a call may take beyond its wait.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+const NO_SERVER: &str = "the pool has no server of Quorate; if the cluster has moved back to Consul, delete \
+                         migration.json in this agent's data directory and restart it";
+
+/// See the module's description.
+pub(super) struct Follower {
+    client: Weak<Client>,
+    connections: Arc<Connections>,
+    foreign: Arc<Foreign>,
+    directory: Option<PathBuf>,
+    /// The last course whose servers this agent would use after a restart.
+    durable: Course,
+    /// The epoch of the last answer, unless something has failed since.
+    seen: Option<u64>,
+    is_finished: bool,
+}
+
+impl Follower {
+    pub(super) fn new(
+        client: &Arc<Client>,
+        connections: Arc<Connections>,
+        foreign: Arc<Foreign>,
+        directory: Option<PathBuf>,
+    ) -> Self {
+        let durable = foreign.switch.position().course;
+        Self {
+            client: Arc::downgrade(client),
+            connections,
+            foreign,
+            directory,
+            durable,
+            seen: None,
+            is_finished: false,
+        }
+    }
+
+    /// Ends with the migration or with the pool, whose changes these are.
+    pub(super) async fn run<T>(self, mut pool: watch::Receiver<T>, admission: Arc<Admission>) {
+        let foreign = self.foreign.clone();
+        tokio::select! {
+            biased;
+            () = async { while pool.changed().await.is_ok() {} } => {}
+            () = self.keep_asking() => admission.finish_migration(),
+            () = floor::keep_checking(&foreign) => {}
+        }
+    }
+
+    async fn keep_asking(mut self) {
+        let (mut pause, mut is_reported) = (PAUSE_MIN, false);
+        while !self.is_finished {
+            // Empty servers don't know Consul's CA yet, and might refuse this agent's certificate.
+            self.foreign
+                .switch
+                .until(|now| {
+                    now.announced > Some(Standing::Empty) || now.course.phase.is_at_quorate() && now.consul_servers > 0
+                })
+                .await;
+            let Err(problem) = self.step().await else {
+                (pause, is_reported) = (PAUSE_MIN, false);
+                continue;
+            };
+            if pause == PAUSE_MAX && !std::mem::replace(&mut is_reported, true) {
+                warn!(problem, "this agent can't follow the migration, and keeps using the same servers");
+            }
+            self.seen = None;
+            sleep(pause).await;
+            pause = PAUSE_MAX.min(pause * 2);
+        }
+        info!("the migration is finished");
+    }
+
+    /// Reports, and waits until there is an answer or something new to report.
+    async fn step(&mut self) -> Result<(), String> {
+        let switch = &self.foreign.switch;
+        let position @ Position { consul_servers, .. } = switch.position();
+        let is_drained = position.is_holding() && !switch.has_writes();
+        let report = Report { epoch: self.durable.epoch, is_drained, consul_servers };
+        let course = tokio::select! {
+            biased;
+            course = self.ask(report, position.course.phase) => course?,
+            () = switch.drained(), if position.is_holding() && !is_drained => return Ok(()),
+            () = switch.until(|now| now.consul_servers != consul_servers) => return Ok(()),
+        };
+        let Some(mut course) = course else {
+            self.is_finished = true;
+            // This agent may have missed the switch itself.
+            return self.follow(position.course, Course { phase: Phase::Quorate, ..position.course });
+        };
+        self.seen = Some(course.epoch);
+        if !course.phase.is_at_quorate() {
+            // These may be new servers, which know nothing of an earlier move back.
+            course.floor = course.floor.max(position.course.floor);
+        }
+        self.follow(position.course, course)?;
+        self.keep(course).await
+    }
+
+    /// `None` if the migration is finished.
+    async fn ask(&self, report: Report, phase: Phase) -> Result<Option<Course>, String> {
+        let (id, server) = self.connections.own_server().ok_or(NO_SERVER)?;
+        let at_most = TIMEOUT + self.seen.map_or(Duration::ZERO, |_| course_wait(phase));
+        let request = MigrationRequest::Follow { seen: self.seen, report };
+        let problem = match self.connections.ask_about_migration(id, &server, request, at_most).await {
+            Ok(MigrationReply::Course(course)) => return Ok(Some(course)),
+            Ok(MigrationReply::Finished) => return Ok(None),
+            Ok(MigrationReply::Reports(_)) => "it answered something else".to_owned(),
+            Err(problem) => problem,
+        };
+        self.connections.choice.avoid(id, Fault::Silent);
+        Err(format!("{}: {problem}", server.name))
+    }
+
+    /// Calls take turns and a leader confirms each answer, so the last one has the highest epoch. The exception is a
+    /// cluster that was started afresh, which must not send this agent back to Consul.
+    fn follow(&self, old: Course, new: Course) -> Result<(), String> {
+        if old.phase.is_at_quorate() && !new.phase.is_at_quorate() && new.floor <= old.floor {
+            return Err("Quorate's servers have lost their data, and have not handed it back to Consul".to_owned());
+        }
+        if new.phase != old.phase {
+            match new.phase {
+                Phase::ToQuorate | Phase::ToConsul => {
+                    info!(epoch = new.epoch, "holding requests while the servers change")
+                }
+                Phase::Quorate => info!(epoch = new.epoch, "using Quorate's servers"),
+                Phase::Consul => info!(epoch = new.epoch, "using Consul's servers"),
+            }
+            // Failures of the old servers must not shorten the wait for the new ones.
+            if let Some(client) = self.client.upgrade().filter(|_| new.phase.origin() != old.phase.origin()) {
+                client.contact().regain();
+            }
+        }
+        self.foreign.switch.set_course(new);
+        Ok(())
+    }
+
+    async fn keep(&mut self, course: Course) -> Result<(), String> {
+        let lasting = |course: Course| (course.phase.origin(), course.floor);
+        if let Some(directory) = self.directory.clone().filter(|_| lasting(course) != lasting(self.durable)) {
+            let (host, disk) = (&self.connections.host, self.connections.host.disk.clone());
+            let saved = host.offload(move || file::save(&*disk, &directory, course)).await;
+            saved
+                .ok_or("this agent is stopping")?
+                .map_err(|error| format!("writing to the data directory: {error}"))?;
+        }
+        self.durable = course;
+        Ok(())
+    }
+}

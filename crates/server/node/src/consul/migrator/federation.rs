@@ -1,0 +1,55 @@
+//! What a move depends on in other datacenters.
+
+use quorate_protocol::LinkState;
+use quorate_protocol::migration::WanView;
+use quorate_state::Phase;
+
+use super::Migrator;
+use crate::federation::wan::Wan;
+use crate::routing::members::{Member, Presence};
+
+impl Migrator {
+    /// The view of this server, given the members of its datacenter.
+    pub(super) fn wan_view(&self, members: &[Member]) -> WanView {
+        let wan = self.node.0.datacenters.wan.as_deref();
+        let local = members.iter().filter(|it| it.server().is_some() || it.foreign_server().is_some()).cloned();
+        let servers = local.chain(wan.into_iter().flat_map(Wan::remote_members));
+        let unfit = servers.filter(|it| it.presence == Presence::Alive && !it.can_federate_with_consul());
+        let mut view = WanView {
+            reached: vec![self.node.0.local.datacenter.clone()],
+            unreached: Vec::new(),
+            acl_source: self.acl_source(),
+            unfit: unfit.map(|member| member.name).collect(),
+            rivals: wan.into_iter().flat_map(Wan::rivals).map(|member| member.name).collect(),
+        };
+        for link in wan.into_iter().flat_map(Wan::links) {
+            match link.state() {
+                LinkState::Down(reason) => view.unreached.push((link.datacenter.clone(), reason)),
+                LinkState::Connecting => {}
+                LinkState::Local | LinkState::Up | LinkState::NoLeader => view.reached.push(link.datacenter.clone()),
+            }
+        }
+        view
+    }
+
+    /// Lets the empty servers of Consul among these members resolve tokens. Until then they refuse to be examined.
+    pub(super) async fn show_primary(&self, members: &[Member]) {
+        let record = self.node.0.store.migration();
+        let servers = members.iter().filter(|it| !it.is_agent() && it.presence == Presence::Alive);
+        let servers: Vec<_> = servers.filter_map(Member::wan_address).collect();
+        // While there is a note, the last of the old servers may still run.
+        if let (Some(wan), Some(primary)) = (&self.node.0.datacenters.wan, self.acl_source())
+            && record.course.phase == Phase::Quorate
+            && record.note.is_empty()
+            && !servers.is_empty()
+            && wan.rivals().is_empty()
+        {
+            wan.show_primary(&primary, &servers).await;
+        }
+    }
+
+    fn acl_source(&self) -> Option<String> {
+        let node = &self.node.0;
+        node.acl.config().and(node.local.remote_primary(&node.store.published())).map(str::to_owned)
+    }
+}

@@ -1,0 +1,66 @@
+//! A client agent follows its pool, which may have Consul's servers or Consul's agents.
+
+use std::sync::Arc;
+
+use futures_util::future::join;
+use quorate_gossip::Gossip;
+use quorate_protocol::tags::PoolKind;
+
+use crate::membership::admission::Admission;
+use crate::routing::Foreign;
+use crate::routing::members::{NEW_LEADER, Presence, Servers, collect_changes, foreign_servers, standing};
+
+/// Keeps the agent's tags in line with its pool. Ends with the pool.
+pub(crate) async fn announce(gossip: Gossip, admission: Arc<Admission>, mut servers: Servers) {
+    let mut stance = admission.changes();
+    loop {
+        admission.follow_servers(&servers.borrow_and_update());
+        if let Err(error) = gossip.ensure_tags(admission.tags()) {
+            tracing::error!(%error, "announcing this agent's kind of pool failed");
+        }
+        let changed = tokio::select! {
+            biased;
+            changed = servers.changed() => changed,
+            changed = stance.changed() => changed,
+        };
+        if changed.is_err() {
+            return;
+        }
+    }
+}
+
+/// Follows the foreign servers and their leader. Ends with the pool, or as soon as that is Quorate's.
+pub(crate) async fn follow(gossip: Gossip, admission: Arc<Admission>, foreign: Arc<Foreign>) {
+    if gossip.changes().wait_for(|_| admission.kind().is_some()).await.is_err() {
+        return;
+    }
+    let mut stance = admission.changes();
+    tokio::select! {
+        biased;
+        _ = stance.wait_for(|stance| stance.kind == Some(PoolKind::Quorate)) => {}
+        _ = join(follow_servers(&gossip, &foreign), follow_leader(&gossip, &foreign)) => return,
+    }
+    foreign.switch.set_pool(None, 0);
+    foreign.set_servers(Vec::new());
+}
+
+async fn follow_servers(gossip: &Gossip, foreign: &Foreign) {
+    let mut changes = gossip.changes();
+    while changes.changed().await.is_ok() {
+        let servers = foreign_servers(gossip);
+        let alive = servers.iter().filter(|(_, presence)| *presence == Presence::Alive).count();
+        // First, because it may say that these servers must not be used.
+        foreign.switch.set_pool(standing(gossip), alive as u64);
+        foreign.set_servers(servers);
+        collect_changes(gossip).await;
+    }
+}
+
+async fn follow_leader(gossip: &Gossip, foreign: &Foreign) {
+    let mut events = gossip.events();
+    while let Some((_, event)) = events.next().await {
+        if event.name == NEW_LEADER {
+            foreign.leader_changed();
+        }
+    }
+}

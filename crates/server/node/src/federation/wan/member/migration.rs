@@ -1,0 +1,194 @@
+//! A server that takes over from Consul's is in the WAN pool only while Quorate's servers have the data, because Consul
+//! sends a datacenter's requests to any member with its name.
+//!
+//! Until then it looks at the pool from outside. So its links are up, and it knows whom to tell when the data has moved.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join_all, select_ok};
+use quorate_base::Host;
+use quorate_consensus::BoxFuture;
+use quorate_gossip::pool::Candidate;
+use quorate_gossip::{Gossip, Owner, Settings, StartError, keyring};
+use quorate_protocol::tags::ROLE;
+use tokio::time::sleep;
+
+use super::{LEAVE_TIMEOUT, WanMember, with_keys};
+use crate::federation::wan::{Saved, consul_servers};
+use crate::routing::members::Member;
+use crate::server::Server;
+use crate::store::Store;
+
+/// How often a waiting server looks at the pool.
+const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The pause before a step is tried again. Other datacenters may be waiting for it.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// The longest pause between two attempts to bring Consul's servers into the pool.
+const INTRODUCTION_PAUSE_MAX: Duration = Duration::from_secs(3);
+
+/// Admits nobody.
+struct Closed;
+
+impl Owner for Closed {
+    fn admit(&self, _: Candidate<'_>) -> Result<(), String> {
+        Err("this server stays out of the WAN pool until quorate migrate switch".to_owned())
+    }
+}
+
+/// Opens the port without being a member, so that a conflict shows before the switch. Without a role, Consul refuses it.
+pub(super) fn hold_port(host: &Host, mut settings: Settings) -> Result<Gossip, StartError> {
+    settings.tags.remove(ROLE);
+    Gossip::start(host, Settings { directory: None, ..settings }, Arc::new(Closed))
+}
+
+impl WanMember {
+    /// Enters and leaves the pool as the data moves. Returns when `take_part` does.
+    pub(super) async fn follow_migration<'a>(
+        &self,
+        server: &Server,
+        store: &Store,
+        lan: &Gossip,
+        take_part: &(dyn Fn() -> BoxFuture<'a, ()> + Sync),
+    ) {
+        let settings = || with_keys(&self.wan.settings, lan);
+        // The log may hold earlier moves.
+        while !server.shown.has_caught_up() {
+            sleep(RETRY).await;
+        }
+        // The saved members stay until the hand-over is complete.
+        let mut was_interrupted = store.check_has_data().is_err()
+            && !self.saved.members.is_empty()
+            && self.wan.check_introduced(lan).await.is_err();
+        loop {
+            if !std::mem::take(&mut was_interrupted) {
+                tokio::select! {
+                    biased;
+                    () = until(store, |store| store.check_has_data().is_ok()) => {}
+                    () = self.observe(lan) => {}
+                }
+            }
+            self.restart(&|| Gossip::start(&self.host, settings(), self.wan.rules.clone())).await;
+            tokio::select! {
+                biased;
+                () = until(store, |store| store.check_has_data().is_err()) => {}
+                () = take_part() => return,
+                () = self.dismiss_rivals() => {}
+            }
+            tokio::select! {
+                biased;
+                () = until(store, |store| store.check_has_data().is_ok()) => continue,
+                () = self.introduce(lan) => {}
+            }
+            self.wan.dismiss_stand_in();
+            self.wan.leave(LEAVE_TIMEOUT).await;
+            self.restart(&|| hold_port(&self.host, settings())).await;
+        }
+    }
+
+    async fn observe(&self, lan: &Gossip) {
+        self.forget_members().await;
+        self.forget_keys().await;
+        loop {
+            let previews: Vec<_> = wan_addresses(lan).into_iter().map(|address| lan.preview(address)).collect();
+            if previews.is_empty() {
+                sleep(RETRY).await;
+                continue;
+            }
+            match select_ok(previews).await.map(|(members, _)| members) {
+                Ok(members) => {
+                    let members = members.into_iter().filter(|it| self.wan.rules.admit(it.candidate()).is_ok());
+                    let members = members.map(Member::from).filter(|it| it.datacenter() != self.own.datacenter);
+                    self.wan.remember(members.collect()).await;
+                }
+                Err(error) => tracing::debug!(%error, "can't look at Consul's WAN pool"),
+            }
+            sleep(OBSERVE_INTERVAL).await;
+        }
+    }
+
+    async fn forget_members(&self) {
+        let Some(directory) = self.directory.clone() else { return };
+        let disk = self.host.disk.clone();
+        let forget = move || {
+            let saved = Saved::load(&*disk, &directory);
+            if !saved.members.is_empty() {
+                Saved::new(saved.federation, std::iter::empty()).save(&*disk, &directory);
+            }
+        };
+        self.host.offload(forget).await;
+    }
+
+    /// Outside the pool it misses changes to the keys, so it will enter with those of the LAN pool.
+    async fn forget_keys(&self) {
+        let Some(file) = self.directory.as_ref().map(|directory| directory.join(keyring::FILE)) else { return };
+        let disk = self.host.disk.clone();
+        if let Some(Err(error)) = self.host.offload(move || disk.remove(&file)).await
+            && error.kind() != std::io::ErrorKind::NotFound
+        {
+            tracing::warn!(%error, "can't delete the old keys of the WAN pool");
+        }
+    }
+
+    async fn restart(&self, start: &(dyn Fn() -> Result<Gossip, StartError> + Sync)) {
+        self.wan.gossip().stop().await;
+        loop {
+            match start() {
+                Ok(gossip) => return self.wan.set_gossip(gossip).await,
+                Err(error) => tracing::error!(%error, "can't open the port of the WAN pool; retrying"),
+            }
+            sleep(OBSERVE_INTERVAL).await;
+        }
+    }
+
+    async fn dismiss_rivals(&self) {
+        let mut news = self.wan.news();
+        while !self.wan.rivals().is_empty() || news.changed().await.is_ok() {
+            self.wan.dismiss_stopped_rivals().await;
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Brings Consul's servers into the pool. It never gives up, since nobody else knows both them and the others.
+    async fn introduce(&self, lan: &Gossip) {
+        let mut pause = RETRY;
+        while let Err(problem) = self.try_to_introduce(lan).await {
+            if pause == INTRODUCTION_PAUSE_MAX {
+                tracing::error!(problem, "other datacenters can't reach this one; run quorate migrate back again");
+            }
+            sleep(pause).await;
+            pause = INTRODUCTION_PAUSE_MAX.min(pause + RETRY);
+        }
+    }
+
+    async fn try_to_introduce(&self, lan: &Gossip) -> Result<(), String> {
+        let others: Vec<_> = self.wan.witnesses().await?.into_iter().map(|witness| witness.address).collect();
+        if others.is_empty() {
+            return Ok(());
+        }
+        let (gossip, servers) = (self.wan.gossip(), wan_addresses(lan));
+        // Only a live one is passed on, and only a known one can be dismissed.
+        self.wan.renew_stand_in(&servers).await;
+        // A server with an old name must hear that the others take it for gone, and they must hear it refute that.
+        for side in [&others, &servers, &others, &servers, &others] {
+            let joins: Vec<_> = side.iter().map(|address| gossip.join(*address)).collect();
+            let joined = join_all(joins).await.into_iter().reduce(Result::or);
+            joined.ok_or("Consul's servers are not in the LAN pool")?.map_err(|error| error.to_string())?;
+        }
+        self.wan.check_introduced(lan).await
+    }
+}
+
+/// Waits for a condition that only the migration's record affects.
+async fn until(store: &Store, holds: fn(&Store) -> bool) {
+    let mut changes = store.migration_changes();
+    while !holds(store) && changes.changed().await.is_ok() {}
+}
+
+/// Where this datacenter's live servers of Consul listen for the WAN pool.
+fn wan_addresses(lan: &Gossip) -> Vec<SocketAddr> {
+    consul_servers(lan).iter().filter_map(Member::wan_address).collect()
+}

@@ -1,0 +1,279 @@
+//! A server's place in the WAN pool: how it joins, and what it announces.
+//!
+//! Nothing here can keep a server from starting or make it stop: local service never depends on the WAN.
+
+mod migration;
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join3;
+use quorate_base::Host;
+use quorate_consensus::BoxFuture;
+use quorate_gossip::{Gossip, Settings};
+use quorate_protocol::tags::{Tags, open_to_consul};
+use quorate_state::{Federation, Topic};
+use tokio::time::{Instant, sleep, timeout};
+use uuid::Uuid;
+
+use super::{ConsulServers, MAY_GO_BACK, Rules, Saved, Wan};
+use crate::membership::identity::ClusterId;
+use crate::membership::pool::{Joining, join, join_once};
+use crate::routing::link::{Context, ForeignDatacenters};
+use crate::routing::members::{Member, Own, OwnServer, Presence, Servers};
+use crate::server::Server;
+use crate::store::Store;
+
+/// How often local servers that are missing from the pool are tried again; as in Consul.
+const FLOOD_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How long a removed datacenter takes at most to say that it leaves.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How a server finds those of other datacenters.
+pub struct WanConfig {
+    /// How gossip works. Its name, tags and first keys follow from the LAN pool.
+    pub gossip: Settings,
+    /// Whether members may be at this address.
+    pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
+    /// The addresses that are tried until one answers.
+    pub join: Joining,
+    /// How requests get to datacenters of Consul. Without it, none is admitted.
+    pub foreign: Option<Arc<ForeignDatacenters>>,
+}
+
+/// A server that has opened its port in the WAN pool.
+pub(crate) struct WanMember {
+    pub(crate) wan: Arc<Wan>,
+    host: Host,
+    own: Own,
+    /// Whether it is in the pool only while Quorate's servers have the data.
+    migrates: bool,
+    directory: Option<PathBuf>,
+    joining: Joining,
+    /// What it knew before the restart, and for how long it looks for those servers.
+    saved: Saved,
+    reconnect_timeout: Duration,
+}
+
+impl WanMember {
+    /// Opens the port. If that fails, the server runs without other datacenters.
+    pub(crate) fn start(config: WanConfig, own: &Own, lan: &Gossip, context: Context) -> Option<Self> {
+        let (host, directory) = (context.host.clone(), config.gossip.directory.clone());
+        let saved = directory.as_ref().map(|it| Saved::load(&*host.disk, it)).unwrap_or_default();
+        let reconnect_timeout = config.gossip.config.reconnect_timeout;
+        let consul = match (&config.foreign, own.standing) {
+            (None, _) => ConsulServers::None,
+            (Some(_), None) => ConsulServers::Outside(own.datacenter.clone()),
+            (Some(_), Some(_)) => ConsulServers::Replacing(own.datacenter.clone()),
+        };
+        let migrates = matches!(consul, ConsulServers::Replacing(_));
+        let rules = Arc::new(Rules::new(config.is_allowed, consul, saved.federation));
+        let tags = own.wan_tags(saved.federation);
+        let settings = Settings {
+            name: format!("{}.{}", lan.name(), own.datacenter),
+            tags: if config.foreign.is_some() { open_to_consul(tags) } else { tags },
+            ..config.gossip
+        };
+        let gossip = match migrates {
+            true => migration::hold_port(&host, with_keys(&settings, lan)),
+            false => Gossip::start(&host, with_keys(&settings, lan), rules.clone()),
+        };
+        let gossip = gossip.inspect_err(|error| {
+            tracing::warn!(%error, "this server runs without other datacenters; give it a free ports.serf_wan, or -1");
+        });
+        let wan = Wan::start(gossip.ok()?, settings, rules, saved.members.clone(), context);
+        Some(Self { wan, host, own: own.clone(), migrates, directory, joining: config.join, saved, reconnect_timeout })
+    }
+
+    /// Takes part in the pool until the server stops or its datacenter is removed.
+    pub(crate) async fn run(
+        self,
+        server: Arc<Server>,
+        store: Arc<Store>,
+        cluster: Arc<ClusterId>,
+        lan: Gossip,
+        servers: Servers,
+    ) {
+        let take_part = || -> BoxFuture<'_, ()> {
+            let joins = join3(self.flood(&lan, servers.clone()), self.reconnect(&store), self.join(&server));
+            let announce = self.announce(&store, &cluster);
+            Box::pin(async {
+                tokio::select! {
+                    biased;
+                    () = announce => {}
+                    _ = joins => std::future::pending().await,
+                }
+            })
+        };
+        let until_removed = if self.migrates {
+            Box::pin(self.follow_migration(&server, &store, &lan, &take_part))
+        } else {
+            take_part()
+        };
+        tokio::select! {
+            biased;
+            () = self.wan.stopped() => return,
+            () = until_removed => {}
+        }
+        tracing::warn!("this datacenter was removed from the federation; leaving the WAN pool");
+        self.wan.leave(LEAVE_TIMEOUT).await;
+        self.wan.stop().await;
+    }
+
+    /// Keeps the tags and the rules up to date. Returns when the others confirm that this datacenter was removed.
+    async fn announce(&self, store: &Store, cluster: &ClusterId) {
+        let mut changes = store.watch(&[Topic::Federation]).ok();
+        let (mut clusters, mut news) = (cluster.watch(), self.wan.news());
+        let (mut known, mut id, mut announced) = (None, self.saved.federation, self.wan.settings.tags.clone());
+        let (mut saved, mut migration) = (self.saved.clone(), store.migration_changes());
+        loop {
+            if migration.borrow_and_update().is_finished {
+                self.wan.rules.finish_migration();
+            }
+            let current = store.published().federation().cloned();
+            if let Some(federation) = current.filter(|current| known.as_ref() != Some(current)) {
+                id = Some(self.adopt(&federation).await);
+                known = Some(federation);
+            }
+            let tags = self.tags(cluster.get(), id);
+            if tags != announced
+                && let Err(error) = self.wan.gossip().set_tags(tags.clone())
+            {
+                tracing::error!(%error, "announcing this server in the WAN pool failed");
+            }
+            announced = tags;
+            self.save(id, &mut saved).await;
+            if known.as_ref().is_some_and(|own| self.is_removal_confirmed(own)) {
+                return;
+            }
+            tokio::select! {
+                biased;
+                Some(_) = async { Some(changes.as_mut()?.changed().await) } => {}
+                Ok(()) = clusters.changed() => {}
+                Ok(()) = migration.changed() => {}
+                _ = news.changed() => {}
+            }
+        }
+    }
+
+    fn tags(&self, cluster: Option<Uuid>, federation: Option<Uuid>) -> Tags {
+        let server = self.own.server.map(|server| OwnServer { cluster, ..server });
+        let mut tags = Own { server, ..self.own.clone() }.wan_tags(federation);
+        tags.extend(self.wan.rules.is_migrating().then(|| (MAY_GO_BACK.to_owned(), "1".to_owned())));
+        if self.wan.allows_foreign() { open_to_consul(tags) } else { tags }
+    }
+
+    fn is_removal_confirmed(&self, own: &Federation) -> bool {
+        let heard = self.wan.federations();
+        own.has_removed(&self.own.datacenter)
+            && heard.iter().any(|it| **it == *own)
+            && !heard.iter().any(|it| it.supersedes(own))
+    }
+
+    /// Acts on a new federation in the state. Returns the id to announce.
+    async fn adopt(&self, federation: &Arc<Federation>) -> Uuid {
+        tracing::info!(id = %federation.id, epoch = federation.epoch, primary = federation.primary, "federation updated");
+        let id = federation.merges_into.unwrap_or(federation.id);
+        let removed: Vec<_> = federation.removed.iter().filter(|it| **it != self.own.datacenter).cloned().collect();
+        self.wan.rules.set(vec![federation.id, id], removed.clone());
+        self.wan.set_federation(federation.clone()).await;
+        for member in self.wan.gossip().members().iter().map(Member::from) {
+            if removed.iter().any(|name| name == member.datacenter()) {
+                self.wan.gossip().expel(&member.name);
+            }
+        }
+        id
+    }
+
+    async fn save(&self, federation: Option<Uuid>, saved: &mut Saved) {
+        let Some(directory) = self.directory.clone() else { return };
+        // A server that leaves doesn't come back by itself.
+        let stays = self
+            .wan
+            .gossip()
+            .member(self.wan.gossip().name())
+            .is_some_and(|own| Presence::from(own.status) == Presence::Alive);
+        let others = self.wan.remote_members().filter(|_| stays);
+        let (now, disk) = (Saved::new(federation, others), self.host.disk.clone());
+        if std::mem::replace(saved, now.clone()) != now {
+            self.host.offload(move || now.save(&*disk, &directory)).await;
+        }
+    }
+
+    /// Exchanges members with the servers that gossip has lost: those from before the restart, and during a merge those
+    /// whose new tags came before this server knew of it.
+    async fn reconnect(&self, store: &Store) {
+        const PAUSE_MIN: Duration = Duration::from_millis(250);
+        let (started, mut news, mut pause) = (Instant::now(), self.wan.news(), PAUSE_MIN);
+        loop {
+            if self.wan.forget(|_| started.elapsed() > self.reconnect_timeout) {
+                self.wan.refresh().await;
+            }
+            let merges_into = store.published().federation().and_then(|it| it.merges_into);
+            let lost = self
+                .wan
+                .remembered()
+                .into_iter()
+                .chain(merges_into.into_iter().flat_map(|id| self.wan.not_announcing(id)));
+            let addresses: Vec<String> = lost.map(|member| member.address.to_string()).collect();
+            join_once(&self.host, &self.wan.gossip(), &addresses).await;
+            sleep(PAUSE_MIN).await;
+            pause =
+                if timeout(pause, news.changed()).await.is_ok() { PAUSE_MIN } else { FLOOD_INTERVAL.min(pause * 2) };
+        }
+    }
+
+    /// Brings the other servers of this datacenter into the pool, so that one join is enough for all of them.
+    async fn flood(&self, lan: &Gossip, mut servers: Servers) {
+        loop {
+            let alive = servers.borrow_and_update().clone();
+            let missing = alive.iter().filter(|server| server.presence == Presence::Alive).filter_map(|server| {
+                let address = Member::from(&lan.member(&server.name)?).wan_address()?;
+                let member = self.wan.gossip().member(&format!("{}.{}", server.name, self.own.datacenter));
+                member.is_none_or(|it| it.is_gone()).then(|| address.to_string())
+            });
+            let missing: Vec<String> = missing.collect();
+            for (address, problem) in
+                join_once(&self.host, &self.wan.gossip(), &missing).await.answered().err().unwrap_or_default()
+            {
+                tracing::warn!(address, problem, "a server of this datacenter can't be joined in the WAN pool");
+            }
+            if let Ok(Err(_)) = timeout(FLOOD_INTERVAL, servers.changed()).await {
+                return;
+            }
+        }
+    }
+
+    /// Tries the configured addresses until they lead to a different datacenter, and again whenever none is left.
+    async fn join(&self, server: &Server) {
+        const LOOK: Duration = Duration::from_millis(50);
+        if self.joining.is_empty() {
+            return;
+        }
+        // A new server must first learn which federation its cluster belongs to.
+        while self.saved.federation.is_none() && !server.shown.has_caught_up() {
+            sleep(LOOK).await;
+        }
+        let has_others =
+            || self.wan.members().any(|it| it.datacenter() != self.own.datacenter && it.presence == Presence::Alive);
+        let mut pause = LOOK;
+        loop {
+            sleep(pause).await;
+            if let Err(error) = join(&self.host, &self.wan.gossip(), &self.joining).await {
+                return tracing::error!(%error, "gave up on joining the WAN pool (retry_max_wan); use quorate join -wan");
+            }
+            while has_others() {
+                sleep(self.joining.interval).await;
+            }
+            pause = self.joining.interval.min(pause * 2);
+        }
+    }
+}
+
+/// The pool's first keys are those of the LAN pool.
+fn with_keys(settings: &Settings, lan: &Gossip) -> Settings {
+    Settings { key: lan.primary_key(), other_keys: lan.keys(), ..settings.clone() }
+}

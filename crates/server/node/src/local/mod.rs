@@ -1,0 +1,79 @@
+//! Who this node is.
+
+pub(crate) mod generations;
+pub(crate) mod workers;
+
+use std::sync::OnceLock;
+
+use quorate_base::Host;
+use quorate_consensus::{NodeId, Progress, Role};
+use quorate_protocol::{Site, Status};
+use quorate_state::{Format, State};
+use tokio::sync::watch;
+use uuid::Uuid;
+
+/// This node's identity and machine. None of it changes once it is known.
+pub(crate) struct Local {
+    pub(crate) host: Host,
+    pub(crate) id: NodeId,
+    pub(crate) name: String,
+    pub(crate) datacenter: String,
+    /// Follows the id of the cluster that this server belongs to.
+    pub(crate) cluster: OnceLock<watch::Receiver<Option<Uuid>>>,
+    /// The primary datacenter, if the configuration names one.
+    pub(crate) configured_primary: Option<String>,
+    /// The newest format that this node claims to read.
+    pub(crate) format_newest: Format,
+    /// See [`Config::format_automatic_max`](crate::Config::format_automatic_max).
+    pub(crate) format_automatic_max: Format,
+    /// Whether service identities are on.
+    pub(crate) connect: bool,
+    /// Whether a connection without an intention is allowed.
+    pub(crate) allows_by_default: bool,
+}
+
+impl Local {
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(crate) fn datacenter(&self) -> &str {
+        &self.datacenter
+    }
+
+    pub(crate) fn site(&self) -> Site<'_> {
+        Site { datacenter: &self.datacenter, allows_by_default: self.allows_by_default }
+    }
+
+    /// The datacenter whose ACLs hold here, unless that is this one.
+    pub(crate) fn remote_primary<'a>(&'a self, state: &'a State) -> Option<&'a str> {
+        let configured = self.configured_primary.as_ref().unwrap_or(&self.datacenter);
+        Some(state.primary(configured)).filter(|primary| *primary != self.datacenter)
+    }
+
+    /// Whether the configuration names a different datacenter as the primary.
+    pub(crate) fn is_configured_as_secondary(&self) -> bool {
+        self.configured_primary.as_ref().is_some_and(|primary| self.is_remote(primary))
+    }
+
+    /// Whether a request names a different datacenter. An empty name stands for this one.
+    pub(crate) fn is_remote(&self, datacenter: &str) -> bool {
+        !datacenter.is_empty() && datacenter != self.datacenter
+    }
+
+    /// The status of this node, if it takes no part in consensus.
+    pub(crate) fn status(&self) -> Status {
+        Status {
+            id: self.id,
+            name: self.name.clone(),
+            datacenter: self.datacenter.clone(),
+            role: Role::Learner,
+            term: 0,
+            format_newest: self.format_newest,
+            servers: Vec::new(),
+            progress: Progress::default(),
+            fatal: None,
+            disk_full: false,
+        }
+    }
+}

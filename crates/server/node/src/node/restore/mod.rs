@@ -1,0 +1,62 @@
+//! Restores an archive that arrives in pieces: `staged` through our own log, or as an `upload` to Consul's servers.
+
+mod lock_delays;
+mod staged;
+mod upload;
+
+use std::net::IpAddr;
+
+use quorate_protocol::{Caller, Refusal, RestoreError};
+
+use self::staged::Staged;
+pub use self::staged::{Restored, unusable};
+use self::upload::Upload;
+use crate::node::handle::Handle;
+
+/// A restore in progress. None of it is visible before [`Restore::finish`]. If it is dropped before that, it is
+/// abandoned.
+pub struct Restore(Method);
+
+enum Method {
+    Staged(Box<Staged>),
+    Upload(Upload),
+}
+
+impl Restore {
+    /// Starts replacing the state of a datacenter with an archive that arrives in pieces.
+    pub fn begin(node: &Handle, datacenter: &str, caller: Caller, client: Option<IpAddr>) -> Result<Self, Refusal> {
+        if node.is_remote(datacenter) && node.lacks_datacenter(datacenter) {
+            return Err(Refusal::NoPath);
+        }
+        if let Ok(link) = node.0.datacenters.wan().and_then(|wan| wan.link(datacenter))
+            && link.is_foreign()
+        {
+            return Ok(Self(Method::Upload(Upload::across(link, node.0.acl.for_remote(caller)))));
+        }
+        Ok(Self(match node.uses_foreign_servers() {
+            true => Method::Upload(Upload::begin(node.0.role.router(), datacenter, &caller)?),
+            false => Method::Staged(Box::new(Staged::begin(node, datacenter, caller, client))),
+        }))
+    }
+
+    /// Starts copying Consul's state in this epoch of a migration.
+    pub(crate) fn from_consul(node: &Handle, epoch: u64, client: Option<IpAddr>) -> Self {
+        Self(Method::Staged(Box::new(Staged::begin(node, "", Caller::itself(), client).in_migration(epoch))))
+    }
+
+    /// Takes the next bytes of the archive.
+    pub async fn feed(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
+        match &mut self.0 {
+            Method::Staged(staged) => staged.feed(bytes).await,
+            Method::Upload(upload) => Ok(upload.feed(bytes).await?),
+        }
+    }
+
+    /// Ends the archive, and replaces the state with it. Consul's servers report nothing about its contents.
+    pub async fn finish(&mut self) -> Result<Restored, RestoreError> {
+        match &mut self.0 {
+            Method::Staged(staged) => staged.finish().await,
+            Method::Upload(upload) => Ok(upload.finish().await.map(|()| Restored::default())?),
+        }
+    }
+}

@@ -1,0 +1,416 @@
+//! Forwards requests that this node can't answer to another server.
+//!
+//! A server forwards to the leader what only the leader may do, above all writes. A client agent forwards everything,
+//! to any server, which forwards it to the leader if necessary. If a server does not answer, or knows no leader, the
+//! next one is asked, until the deadline passes. A write is retried only if it definitely was not applied.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use quorate_base::Host;
+use quorate_consensus::{ProposeError, TransportError};
+use quorate_protocol::{
+    Ask, Body, Consistency, Effect, ForeignError, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry,
+    ServiceCaRequest, Wait, Waiting, message,
+};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::switch::{Switch, passes_hold};
+use super::{Fault, Foreign, LATE, LeaderWait, Peers, Router, Target, is_from_lost_server, next_try};
+use crate::routing::calls::is_paged;
+
+/// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
+/// receiver's may be older still.
+pub(crate) fn demand_newest(body: &mut Body) {
+    let consistency = match body {
+        Body::Ask(ask) => &mut ask.consistency,
+        Body::Txn(txn) => &mut txn.consistency,
+        Body::ServiceCa(request) => match &mut **request {
+            ServiceCaRequest::Configuration(consistency) => consistency,
+            _ => return,
+        },
+        Body::Save(consistency)
+        | Body::Explain(_, consistency)
+        | Body::Execute(_, consistency)
+        | Body::Inspect(_, consistency) => consistency,
+        _ => return,
+    };
+    if let Consistency::Stale(_) = consistency {
+        *consistency = Consistency::Default;
+    }
+}
+
+/// A request that a different server answers.
+pub(crate) struct Forwarded {
+    router: Arc<Router>,
+    request: Request,
+    /// The server to ask next, if it is known.
+    server: Option<Target>,
+    leader_wait: LeaderWait,
+}
+
+impl Forwarded {
+    pub(super) fn new(router: Arc<Router>, request: Request, server: Option<Target>, leader_wait: LeaderWait) -> Self {
+        Self { router, request, server, leader_wait }
+    }
+
+    /// The reply of a server. If this node becomes the leader first, `here` answers instead.
+    pub(crate) fn or_here(mut self, here: impl FnOnce(Request) -> Waiting + Send + 'static) -> Waiting {
+        Box::pin(async move {
+            match self.reply().await? {
+                Some(reply) => Ok(reply),
+                None => here(self.request).await,
+            }
+        })
+    }
+
+    /// `None` if the request must be answered here. A client agent may have switched to a lagging server, so it checks
+    /// that a stale answer does not go back in time.
+    async fn reply(&mut self) -> Result<Option<Reply>, Refusal> {
+        let route = self.router.route.clone();
+        route.prepare(&mut self.request)?;
+        let (Some(marks), Body::Ask(ask)) = (route.marks().filter(|_| !self.is_remote()), &self.request.body) else {
+            return self.first_reply().await;
+        };
+        let mark = marks.of(&ask.query);
+        let is_stale = matches!(ask.consistency, Consistency::Stale(_));
+        let mut reply = self.first_reply().await?;
+        if is_stale && matches!(&reply, Some(Reply::Answered(answered)) if answered.answer.index < mark.index) {
+            demand_newest(&mut self.request.body);
+            reply = self.first_reply().await?;
+        }
+        if let Some(Reply::Answered(answered)) = &reply {
+            marks.note(mark, answered.answer.index);
+        }
+        Ok(reply)
+    }
+
+    /// Sends the request, if necessary to several servers in turn, until one answers.
+    async fn first_reply(&mut self) -> Result<Option<Reply>, Refusal> {
+        match self.router.clone().switch() {
+            // Boxed, so that requests in a pool of Quorate don't pay for its size.
+            Some(switch) => Box::pin(self.try_both_sides(switch)).await,
+            None => self.try_servers().await,
+        }
+    }
+
+    /// A request waits while the servers change, and then gets its full time at the new ones. A write in flight is
+    /// never interrupted.
+    async fn try_both_sides(&mut self, switch: &Switch) -> Result<Option<Reply>, Refusal> {
+        let is_write = self.request.body.is_write();
+        if !passes_hold(&self.request.body) {
+            switch.released().await;
+        }
+        loop {
+            let in_flight = if is_write { Some(switch.begin_write().await) } else { None };
+            let before = switch.position();
+            self.server = None;
+            let reply = tokio::select! {
+                biased;
+                () = switch.until(|now| now.uses_consul() != before.uses_consul()), if !is_write => continue,
+                reply = self.try_servers() => reply,
+            };
+            drop(in_flight);
+            let now = switch.position();
+            let may_retry = matches!(reply.as_ref().map_err(Retry::after), Err(Retry::At(_) | Retry::Elsewhere));
+            if !may_retry || !now.is_unsettled() && now.course == before.course {
+                return reply;
+            }
+            next_try(Instant::now() + LATE).await;
+            switch.released().await;
+        }
+    }
+
+    /// Tries the servers in turn, until the deadline.
+    async fn try_servers(&mut self) -> Result<Option<Reply>, Refusal> {
+        let (mut started, mut failures, mut limit) = (Instant::now(), 0, None);
+        let was_lost = self.router.route.lost_since().is_some_and(|since| since.elapsed() > LATE);
+        let until = self.wait().map(|wait| started + wait.at_most);
+        loop {
+            let sent_at = Instant::now();
+            if let (Some(wait), Some(until)) = (self.wait(), until) {
+                wait.at_most = until.saturating_duration_since(sent_at);
+            }
+            // While no server responds, a read should not wait for a connection. A write should: it may have just gone
+            // through.
+            let is_lost =
+                self.router.route.lost_since().is_some() && !self.request.body.is_write() && !self.is_remote();
+            let give_up = (is_lost && until.is_none()).then(|| match self.request.body.rules().effect {
+                Effect::Read if was_lost => {
+                    self.router.deadline(started, self.leader_wait).min(started + self.router.read_wait())
+                }
+                Effect::Read | Effect::Idempotent | Effect::Write => self.router.deadline(started, self.leader_wait),
+            });
+            let sent = match give_up {
+                Some(give_up) => self.send_until(give_up).await,
+                None => self.send().await,
+            };
+            let Failure { refusal, fault } = match sent {
+                Ok(reply) if self.is_remote() => return Ok(Some(reply)),
+                Ok(reply) => {
+                    self.router.route.answered(&reply);
+                    return Ok(Some(reply));
+                }
+                Err(failure) => failure,
+            };
+            let next = match Retry::after(&refusal) {
+                Retry::At(leader) => Some(leader),
+                Retry::Elsewhere => None,
+                Retry::OutcomeUnknown | Retry::Never => return Err(refusal),
+            };
+            self.router.route.failed();
+            if fault != Fault::Unreachable && until.is_some() && sent_at.elapsed() >= self.leader_wait.0 {
+                // The query was parked on a server that was up until a moment ago.
+                (started, limit) = (Instant::now(), None);
+            }
+            // Servers may refuse this request while they answer others, and each answer moves the router's deadline.
+            let limit = *limit.get_or_insert_with(|| Instant::now() + self.leader_wait.0);
+            let deadline = self.router.deadline(started, self.leader_wait).min(limit);
+            failures += 1;
+            if (Instant::now() >= give_up.unwrap_or(deadline) || self.is_hopeless(started, failures))
+                && !self.router.route.ends_here()
+            {
+                return Err(refusal);
+            }
+            next_try(deadline).await;
+            self.server = self.router.route.target().or(next);
+            // The leader may be this server by now.
+            if self.server.as_ref().is_some_and(|(id, _)| *id == self.router.local.id) {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Whether this is a read that has no time for another try, and has failed too often for a minority to be the
+    /// cause.
+    fn is_hopeless(&self, started: Instant, failures: usize) -> bool {
+        const MINORITY_MAX: usize = 2;
+        let waits = matches!(&self.request.body, Body::Ask(Ask { wait: Some(_), .. }));
+        self.request.body.rules().effect == Effect::Read
+            && !waits
+            && failures > MINORITY_MAX
+            && started.elapsed() + LeaderWait::FOR_OTHERS >= self.router.read_wait()
+    }
+
+    /// Sends a read once, and gives up at the deadline.
+    async fn send_until(&mut self, deadline: Instant) -> Result<Reply, Failure> {
+        // Without a leader, a foreign server holds a request for longer than that, so it would never be seen to fail.
+        let foreign = self.router.foreign().and_then(|_| self.server.clone().or_else(|| self.router.route.target()));
+        let sent = timeout_at(deadline, self.send()).await;
+        if let (Err(_), Some((server, _)), Some(peers)) = (&sent, foreign, self.router.peers()) {
+            peers.avoid(server, Fault::Silent);
+        }
+        sent.unwrap_or_else(|_| Err(unreachable(false)))
+    }
+
+    /// Sends the request once.
+    async fn send(&mut self) -> Result<Reply, Failure> {
+        let Some(server) = self.server.clone().or_else(|| self.router.route.target()) else {
+            return Err(unreachable(self.request.body.is_write()));
+        };
+        let sent = match self.reach(server.clone()).await {
+            Ok(server) => self.send_to(&server).await,
+            Err(failure) => Err(failure),
+        };
+        let fault = match &sent {
+            Err(failure) if Retry::after(&failure.refusal) != Retry::Never => Some(failure.fault),
+            Ok(_) if self.is_remote() => None,
+            // That server may be the one that is cut off.
+            Ok(Reply::Status(status)) if status.leader().is_none() => Some(Fault::Refused),
+            // Nothing changes on that server, so the next wait should go elsewhere.
+            Ok(Reply::Answered(answered)) if self.wait().is_some() && is_from_lost_server(answered.freshness) => {
+                Some(Fault::Refused)
+            }
+            _ => None,
+        };
+        if let (Some(peers), Some(fault)) = (self.router.peers(), fault) {
+            peers.avoid(server.0, fault);
+        }
+        sent
+    }
+
+    /// The target server, once it is connected. A failed leader's machine may stay silent, and a new leader may be
+    /// elected before the connection attempt ends. A client agent would not learn of that, and its request waits for
+    /// the connection anyway.
+    async fn reach(&self, mut server: Target) -> Result<Target, Failure> {
+        let is_write = self.request.body.is_write();
+        let Some(peers) = self.router.peers() else { return Err(unreachable(is_write)) };
+        loop {
+            let Some(next) = self.router.route.next_target(server.0) else { return Ok(server) };
+            server = tokio::select! {
+                biased;
+                reached = peers.reach(server.0, &server.1) => return reached.map(|()| server).map_err(|_| unreachable(is_write)),
+                leader = next => leader,
+            };
+            if server.0 == self.router.local.id {
+                return Err(unreachable(is_write));
+            }
+        }
+    }
+
+    async fn send_to(&mut self, server: &Target) -> Result<Reply, Failure> {
+        if let Some(foreign) = self.router.foreign() {
+            // Boxed, so that requests to our own servers don't pay for its size.
+            return Box::pin(self.send_to_foreign(foreign, server)).await;
+        }
+        if let Body::Save(_) = &self.request.body {
+            return self.router.fetch(server, &self.request).await;
+        }
+        if is_paged(&self.request.body) {
+            return self.router.pull(server, &self.request).await;
+        }
+        if let Some(wait) = self.wait().copied() {
+            return self.router.send(server, &self.request, wait.at_most + self.router.timeouts.request).await;
+        }
+        let mut answer = self.router.send(server, &self.request, self.router.timeouts.request);
+        if let Ok(answer) = timeout(LATE, &mut answer).await {
+            return answer;
+        }
+        let _doubt = self.router.peers().and_then(|peers| peers.doubt(server.0, &server.1));
+        answer.await
+    }
+
+    async fn send_to_foreign(&self, foreign: &Foreign, server: &Target) -> Result<Reply, Failure> {
+        let (started, is_write) = (Instant::now(), self.request.body.is_write());
+        let sent = match self.is_remote() {
+            true => foreign.send(server.0, &self.request, self.router.timeouts.request).await,
+            false => foreign.send_locally(server.0, &self.request, self.router.timeouts.request).await,
+        };
+        sent.map_err(|error| match error {
+            ForeignError::NotSent(_) => unreachable(is_write),
+            ForeignError::Lost(reason) => Failure::of(&TransportError::Failed(reason), is_write, started),
+            // It is the other datacenter that has no leader.
+            ForeignError::Refused(refusal) if self.is_remote() && Retry::after(&refusal) == Retry::Elsewhere => {
+                Failure::answered(Refusal::Remote(refusal.to_string()))
+            }
+            ForeignError::Refused(refusal) => Failure::answered(refusal),
+        })
+    }
+
+    /// Whether a different datacenter answers. Its reply says nothing about the servers here.
+    fn is_remote(&self) -> bool {
+        self.router.local.is_remote(&self.request.datacenter)
+    }
+
+    /// The wait of a blocking query.
+    fn wait(&mut self) -> Option<&mut Wait> {
+        match &mut self.request.body {
+            Body::Ask(ask) => ask.wait.as_mut(),
+            _ => None,
+        }
+    }
+}
+
+/// Why a request has no reply.
+pub(crate) struct Failure {
+    pub(crate) refusal: Refusal,
+    fault: Fault,
+}
+
+impl Failure {
+    /// What a failed connection means for the request.
+    fn of(error: &TransportError, is_write: bool, started: Instant) -> Self {
+        match error {
+            TransportError::Unreachable(_) => unreachable(is_write),
+            TransportError::Failed(_) | TransportError::Refused(_) if is_write => {
+                let waited_ms = started.elapsed().as_millis() as u64;
+                Self { refusal: ProposeError::Timeout { waited_ms }.into(), fault: Fault::Silent }
+            }
+            TransportError::Failed(_) | TransportError::Refused(_) => {
+                Self { refusal: ReadError::NoLeader.into(), fault: Fault::Silent }
+            }
+        }
+    }
+
+    /// An answer that can't be used.
+    fn answered(refusal: Refusal) -> Self {
+        Self { refusal, fault: Fault::Refused }
+    }
+}
+
+/// The failure of a request that no server received.
+fn unreachable(is_write: bool) -> Failure {
+    let refusal = if is_write { ProposeError::NotLeader { leader: None }.into() } else { ReadError::NoLeader.into() };
+    Failure { refusal, fault: Fault::Unreachable }
+}
+
+/// Decodes a reply, a long one on another thread.
+pub(crate) async fn decode(host: &Host, answer: Bytes) -> Result<Reply, Refusal> {
+    let is_long = answer.len() > LONG_BYTES;
+    let read = move || message::decode_reply(&answer).unwrap_or_else(|error| Err(Refusal::Other(error.to_string())));
+    if !is_long {
+        return read();
+    }
+    // The request was carried out, so this must not be a refusal that is retried.
+    let stopped = || Err(Refusal::Other("this agent stopped before it could read the server's answer".to_owned()));
+    host.offload(read).await.unwrap_or_else(stopped)
+}
+
+impl Router {
+    /// Sends a request to a server and returns its answer. The future doesn't keep this node alive.
+    pub(crate) fn send(
+        &self,
+        to: &Target,
+        request: &Request,
+        at_most: Duration,
+    ) -> BoxFuture<'static, Result<Reply, Failure>> {
+        let is_write = request.body.is_write();
+        let sent = self.encode(request).map(|(peers, bytes)| peers.ask(to.0, &to.1, bytes, at_most));
+        let host = self.local.host.clone();
+        Box::pin(async move {
+            let started = Instant::now();
+            let answer = sent?.await.map_err(|error| Failure::of(&error, is_write, started))?;
+            decode(&host, answer).await.map_err(Failure::answered)
+        })
+    }
+
+    /// The same for an archive, whose pieces follow the answer.
+    async fn fetch(&self, from: &Target, request: &Request) -> Result<Reply, Failure> {
+        let started = Instant::now();
+        let (peers, bytes) = self.encode(request)?;
+        let fetched = peers.fetch(from.0, &from.1, bytes).await;
+        let (head, pieces) = fetched.map_err(|error| Failure::of(&error, false, started))?;
+        decode(&self.local.host, head).await.and_then(|reply| reply.with_pieces(pieces)).map_err(Failure::answered)
+    }
+
+    /// Sends a pull, whose answer comes in pages.
+    async fn pull(&self, from: &Target, request: &Request) -> Result<Reply, Failure> {
+        let started = Instant::now();
+        let (peers, bytes) = self.encode(request)?;
+        let pulled = peers.pull(from.0, &from.1, bytes, self.timeouts.request).await;
+        pulled.map_err(|error| Failure::of(&error, false, started))?.map_err(Failure::answered)
+    }
+
+    /// The encoded request, and the transport to send it over.
+    fn encode(&self, request: &Request) -> Result<(&Arc<dyn Peers>, Bytes), Failure> {
+        let Some(peers) = self.peers() else { return Err(unreachable(false)) };
+        let bytes = match message::encode_request(request, self.format_in_use()) {
+            Err(message::Unsendable::NeedsNewerFormat(lack)) if lack.needed <= self.format_on_demand() => {
+                message::encode_request(request, lack.needed)
+            }
+            encoded => encoded,
+        };
+        let bytes = bytes.map_err(|error| Failure::answered(error.into()))?;
+        Ok((peers, bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_forwards_no_stale_query_as_such() {
+        for (given, sent) in [
+            (Consistency::STALE, Consistency::Default),
+            (Consistency::Stale(Some(Duration::from_secs(1))), Consistency::Default),
+            (Consistency::Consistent, Consistency::Consistent),
+        ] {
+            let mut body = Body::Save(given);
+            demand_newest(&mut body);
+            assert!(matches!(body, Body::Save(consistency) if consistency == sent), "{given:?}");
+        }
+    }
+}

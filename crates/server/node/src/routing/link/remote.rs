@@ -1,0 +1,62 @@
+//! The servers of a different datacenter, which runs either Quorate or Consul.
+
+use std::sync::Arc;
+
+use quorate_peer::Target;
+use quorate_protocol::tags::check_build;
+use quorate_protocol::{ForeignServer, ForeignServers};
+use quorate_state::Format;
+
+use crate::routing::members::{Member, Presence};
+
+/// Opens the way to the servers of the Consul datacenter with this name.
+pub type ForeignDatacenters = dyn Fn(&str) -> Arc<dyn ForeignServers> + Send + Sync;
+
+/// A remote server, ready to be called.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Remote {
+    /// One of Quorate's, and a format that both sides know.
+    Own(Target, Format),
+    Foreign(ForeignServer),
+    /// One of Consul's that is not called, for this reason.
+    Untested(String),
+}
+
+impl Remote {
+    /// The servers that speak for a datacenter, each once. One that was renamed is in the pool twice.
+    ///
+    /// Around a migration there are both kinds. Quorate's are in the pool only while they have the data, whereas Consul's
+    /// may be fenced or still empty.
+    pub(crate) fn all_among(mut members: Vec<Member>, format_newest: Format) -> Vec<Self> {
+        let best = members.iter().max_by_key(|it| (it.presence == Presence::Alive, it.is_agent()));
+        let is_quorate = best.is_some_and(Member::is_agent);
+        members.retain(|member| member.is_agent() == is_quorate);
+        members.sort_by_key(|member| (member.id(), member.presence != Presence::Alive));
+        members.dedup_by_key(|member| member.id());
+        members.iter().filter_map(|member| Self::of(member, format_newest)).collect()
+    }
+
+    fn of(member: &Member, format_newest: Format) -> Option<Self> {
+        if let Some(server) = member.server() {
+            let target = Target { id: server.id, name: None, address: server.address.to_string() };
+            return Some(Self::Own(target, server.format_newest.min(format_newest)));
+        }
+        let server = member.foreign_server()?;
+        Some(match check_build(&member.name, &member.tags) {
+            Ok(()) => Self::Foreign(server),
+            Err(reason) => Self::Untested(reason),
+        })
+    }
+
+    /// Whether the two are one server, whatever has happened to its address or its format.
+    pub(crate) fn is_same_as(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Own(one, _), Self::Own(other, _)) => one.id == other.id,
+            _ => self == other,
+        }
+    }
+
+    pub(crate) fn is_foreign(&self) -> bool {
+        !matches!(self, Self::Own(..))
+    }
+}

@@ -1,0 +1,52 @@
+//! The tasks that report and write network coordinates.
+
+use std::sync::Weak;
+use std::time::Duration;
+
+use quorate_gossip::Gossip;
+use quorate_protocol::{Body, Caller, Proposal, Request};
+use quorate_state::{Format, NodeCoordinate};
+use tokio::time::sleep;
+
+use crate::acl::AgentToken;
+use crate::membership::pool::CoordinateConfig;
+use crate::node::Node;
+
+/// The first format that can express coordinates.
+const FORMAT_OF_COORDINATES: Format = 3;
+
+/// Reports this node's coordinate periodically.
+pub(crate) async fn report(there: Weak<Node>, config: CoordinateConfig) {
+    while let Some(node) = there.upgrade() {
+        let interval = config.report_interval(node.pool.members_alive());
+        let extra_ms = node.local.host.random.below(interval.as_millis().max(1) as u64);
+        drop(node);
+        sleep(interval + Duration::from_millis(extra_ms)).await;
+        let Some(node) = there.upgrade() else { return };
+        let coordinate = node.pool.gossip.as_ref().map(Gossip::coordinate).unwrap_or_default();
+        let report = NodeCoordinate { node: node.local.name().to_owned(), coordinate, ..NodeCoordinate::default() };
+        let request = Request::by(node.acl.tokens.for_use(AgentToken::Agent), Body::ReportCoordinate(report));
+        if let Err(error) = node.serve(request, node.leader_wait()).await.reply().await {
+            tracing::debug!(%error, "this node's network coordinate could not be reported");
+        }
+    }
+}
+
+/// Writes the reports that reach this server.
+pub(crate) async fn write(node: Weak<Node>, config: CoordinateConfig) {
+    loop {
+        sleep(config.write_interval).await;
+        let Some(node) = node.upgrade() else { return };
+        let state = node.store.snapshot();
+        if state.format() < FORMAT_OF_COORDINATES {
+            continue;
+        }
+        for operation in node.pool.reports.take(&state, &config) {
+            let request = Request::by(Caller::itself(), Body::Propose(Proposal { operation, term: None }));
+            if let Err(error) = node.serve(request, node.leader_wait()).await.reply().await {
+                tracing::debug!(%error, "network coordinates could not be written; the nodes will send new ones");
+                break;
+            }
+        }
+    }
+}

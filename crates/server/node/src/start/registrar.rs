@@ -1,0 +1,44 @@
+//! Answers callers that have no certificate yet. They may ask for one, and for nothing else.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use quorate_peer::Registrar;
+use quorate_protocol::{Body, CaRequest, message};
+use rustls::pki_types::CertificateDer;
+
+use crate::certificates::agent_ca::x509;
+use crate::node::{Asker, Node, read_request};
+
+/// A server that issues certificates.
+pub(crate) struct Issuer(pub(crate) Arc<Node>);
+
+impl Registrar for Issuer {
+    fn issuers(&self) -> Vec<CertificateDer<'static>> {
+        self.0.ca.all_roots().iter().filter_map(|root| x509::decode(&root.certificate)).collect()
+    }
+
+    fn is_for_agent(&self, certificate: &CertificateDer<'_>) -> bool {
+        x509::is_for_agent(certificate)
+    }
+
+    fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>> {
+        let node = self.0.clone();
+        Box::pin(async move {
+            let read = read_request(&request, Asker::Client(from.ip()));
+            let (request, format) = read.map_err(|refusal| refusal.to_string())?;
+            let accepts_tokens = node.ca.issuing.as_ref().is_some_and(|issuing| issuing.accepts_tokens);
+            match &request.body {
+                Body::Ca(CaRequest::Sign(_)) if !accepts_tokens => {
+                    return Err("a token is not enough for a certificate here; set auto_encrypt.allow_tls".to_owned());
+                }
+                Body::Ca(CaRequest::Sign(_) | CaRequest::Introduce(..)) => {}
+                _ => return Err("a node without a certificate can only ask for one".to_owned()),
+            }
+            let reply = node.serve(request, node.leader_wait().for_others()).await.reply().await;
+            Ok(message::encode_reply(&Ok(reply.map_err(|refusal| refusal.to_string())?), format))
+        })
+    }
+}

@@ -1,0 +1,80 @@
+//! Writes by clients: single operations, transactions, and the renewal of sessions.
+
+pub(crate) mod config_entries;
+
+use std::sync::Arc;
+
+use quorate_protocol::{Consistency, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected, validate};
+use quorate_state::{Response, Session, SessionId};
+
+use crate::acl::Acl;
+use crate::local::workers::Workers;
+use crate::role::Role;
+use crate::routing::LeaderWait;
+use crate::store::Store;
+
+/// Carries out writes that were admitted. Unless this node leads, they are refused, and the error names the node to
+/// ask.
+pub(crate) struct Writes {
+    pub(crate) store: Arc<Store>,
+    pub(crate) workers: Arc<Workers>,
+    pub(crate) role: Role,
+    pub(crate) acl: Arc<Acl>,
+}
+
+impl Writes {
+    pub(crate) async fn propose(
+        &self,
+        permissions: &Permissions,
+        proposal: &Proposal,
+        wait: LeaderWait,
+    ) -> Result<Response, Refusal> {
+        validate::operation(&proposal.operation).map_err(Refusal::Other)?;
+        match self.acl.without_effect(permissions, &proposal.operation, wait).await? {
+            Some(response) => Ok(response),
+            None => Ok(self.role.commit(&proposal.operation, proposal.term, wait).await?),
+        }
+    }
+
+    /// The deadlines of sessions are only in the leader's memory, so this takes no entry in the log.
+    pub(crate) async fn renew(&self, id: SessionId, wait: LeaderWait) -> Result<Option<Arc<Session>>, Refusal> {
+        self.role.lead(wait).await?;
+        Ok(self.store.renew_session(id))
+    }
+
+    /// A transaction that only reads doesn't go through the log.
+    pub(crate) async fn transact(
+        &self,
+        permissions: &Permissions,
+        txn: &Txn,
+        wait: LeaderWait,
+    ) -> Result<TxnAnswer, Refusal> {
+        let denied = self.acl.denied_steps(permissions, &txn.operations);
+        if !denied.is_empty() {
+            return Ok(txn.denied(denied, &self.store.published()));
+        }
+        txn.operations.iter().try_for_each(validate::step).map_err(Refusal::Other)?;
+        if !txn.writes {
+            let freshness = self.role.ready(txn.consistency, wait).await?;
+            if !txn.may_read_much() {
+                return Ok(txn.read(&self.store.published(), freshness));
+            }
+            // Trees may be large, and their size is not known in advance.
+            let (store, txn) = (self.store.clone(), txn.clone());
+            return self.workers.run(move || txn.read(&store.snapshot(), freshness)).await;
+        }
+        if !txn.is_understood() || txn.may_read_much() {
+            self.role.ready(Consistency::Default, wait).await?;
+            let (store, txn) = (self.store.clone(), txn.clone());
+            let errors = self.workers.run(move || txn.errors_before(&store.snapshot())).await?;
+            if !errors.is_empty() {
+                return Ok(TxnAnswer::new(Err(errors), None));
+            }
+        }
+        match self.role.commit(&txn.to_operation(), None, wait).await? {
+            Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
+            Response::Refused(refusal) => Err(refusal.into()),
+            other => Err(unexpected(&other)),
+        }
+    }
+}
