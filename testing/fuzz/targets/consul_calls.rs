@@ -2,10 +2,10 @@
 
 #![no_main]
 
-#[path = "../../../crates/front/consul-rpc/src/protobuf.rs"]
+#[path = "../../../crates/consul/rpc/src/protobuf.rs"]
 #[allow(dead_code, reason = "only its decoder reads outside bytes")]
 mod protobuf;
-#[path = "../../../crates/front/consul-rpc/tests/scripted.rs"]
+#[path = "../../../crates/consul/rpc/tests/scripted.rs"]
 mod scripted;
 
 use std::time::Duration;

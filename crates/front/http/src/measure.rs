@@ -189,7 +189,7 @@ impl ServerGauges {
 
     async fn refresh(&self, node: &Handle) {
         // Consul's servers report these themselves, and counting through them would mean listing everything.
-        if !node.uses_foreign_servers()
+        if !node.uses_consul_servers()
             && let Ok(counts) = node.call(calls::counts().by(Caller::itself())).await
         {
             self.kv_entries.set(counts.keys as f64);

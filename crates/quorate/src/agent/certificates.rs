@@ -51,7 +51,7 @@ pub(super) async fn enrol(
         names: wanted.names,
         servers: wanted.servers,
         discovery: cloud_join::discovery(&wanted.clouds, port, settings.cluster.retry_interval),
-        foreign: Some(Arc::new(consul)),
+        consul: Some(Arc::new(consul)),
         credential: wanted.credential,
         files: introduced::files(directory),
     };

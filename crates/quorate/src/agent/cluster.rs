@@ -44,7 +44,7 @@ pub(super) fn config(
         wan: wan(settings, directory),
         tls,
         limits: settings.peers.limits,
-        foreign_port: None,
+        consul_listener: None,
         is_allowed: is_allowed(&settings.gossip.member_networks),
         join: cluster.start_join.clone(),
         retry_join: Joining {
@@ -134,7 +134,7 @@ fn gossip(settings: &Settings, directory: &Path, metrics: &Registry) -> quorate_
 /// Lets a server federate with datacenters of Consul, if the settings allow it.
 pub(super) fn allow_consul_datacenters(config: &mut ClusterConfig, settings: &Settings, consul: Arc<ConsulServers>) {
     if let Some(wan) = config.wan.as_mut().filter(|_| settings.cluster.allows_consul_datacenters) {
-        wan.foreign = Some(Arc::new(move |name| Arc::new(consul.for_datacenter(name))));
+        wan.consul = Some(Arc::new(move |name| Arc::new(consul.for_datacenter(name))));
     }
 }
 
@@ -152,7 +152,7 @@ fn wan(settings: &Settings, directory: &Path) -> Option<WanConfig> {
     let addresses = [&pool.start_join[..], &pool.retry_join].concat();
     let discovery = cloud_join::discovery(&pool.clouds, Port::Default(pool.bind.port()), pool.retry_interval);
     let join = Joining { addresses, discovery, interval: pool.retry_interval, retries_max: pool.retries_max };
-    Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join, foreign: None })
+    Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join, consul: None })
 }
 
 fn coordinates(settings: &Settings) -> CoordinateConfig {

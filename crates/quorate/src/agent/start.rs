@@ -270,14 +270,14 @@ async fn start_node(
     let (account, name) = (config.account.clone(), &settings.node.name);
     let consul =
         Arc::new(ConsulServers::new(calling_host(settings, host), tls.clone(), account, &settings.datacenter, name));
-    let config = Config { issuing: certificates::issuing(settings, host)?, foreign: Some(consul.clone()), ..config };
+    let config = Config { issuing: certificates::issuing(settings, host)?, consul: Some(consul.clone()), ..config };
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }
     let consul_port = consul_port::of(settings, &tls, metrics);
     let mut cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
     cluster::allow_consul_datacenters(&mut cluster, settings, consul);
-    cluster.foreign_port = consul_port.clone().map(|port| Arc::new(port) as _);
+    cluster.consul_listener = consul_port.clone().map(|port| Arc::new(port) as _);
     let host = &Host { network: ports.network.clone(), ..host.clone() };
     let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
     node.set_request_limits(settings.limits.requests);

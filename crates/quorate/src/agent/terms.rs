@@ -69,7 +69,7 @@ pub(super) fn node_config(
         name: settings.node.name.clone(),
         datacenter: settings.datacenter.clone(),
         peers: None,
-        foreign: None,
+        consul: None,
         migrates_from_consul: settings.cluster.migrates_from_consul,
         allows_consul_agents: settings.cluster.allows_consul_agents,
         primary_datacenter: settings.federation.primary.clone(),

@@ -143,7 +143,7 @@ impl Catalog for NodeCatalog {
                 Err(refusal) => return Err(refusal.to_string()),
             };
             catalog.0.require_own_node(view.node.as_deref())?;
-            let ignores_methods = catalog.0.uses_foreign_servers();
+            let ignores_methods = catalog.0.uses_consul_servers();
             if view.node.is_none() && !ignores_methods {
                 catalog.require_unused_id(&name).await?;
             }
@@ -190,7 +190,7 @@ impl Catalog for NodeCatalog {
         let query = Query::NodeChange("".into());
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
-            if catalog.0.uses_foreign_servers() {
+            if catalog.0.uses_consul_servers() {
                 return Err("Consul's servers don't report restores".to_owned());
             }
             Ok(catalog.ask(catalog.0.agent_caller(), query, wait).await?.answer.index)

@@ -59,7 +59,7 @@ pub use self::certificates::agent_ca::{Introducer, Issuing, Newcomer};
 pub use self::certificates::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
 pub use self::certificates::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::client::Subject;
-pub use self::consul::callers::ForeignPort;
+pub use self::consul::callers::ConsulListener;
 pub use self::consul::course::{COURSE_FILE, uses_own_servers};
 pub use self::consul::migrator::{MigrationError, Migrator};
 pub use self::federation::Gathered;
@@ -76,9 +76,9 @@ pub use self::node::config::{Config, READ_WAIT, ROTATION_SPREAD};
 pub use self::node::handle::Handle;
 pub use self::node::restore::{Restore, Restored, unusable};
 pub use self::reads::{Templates, View, WaitPermit};
-pub use self::routing::link::ForeignDatacenters;
+pub use self::routing::link::ConsulDatacenters;
 pub use self::routing::throttle::RequestRate;
-pub use self::routing::{Fault, Foreign, Peers, Switch};
+pub use self::routing::{ConsulRoute, Fault, Peers, Switch};
 #[cfg(feature = "sabotage")]
 pub use self::sabotage::Sabotage;
 #[cfg(feature = "sabotage")]

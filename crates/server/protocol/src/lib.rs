@@ -16,11 +16,11 @@ mod caller;
 mod certificates;
 pub mod codec;
 mod config;
+mod consul;
 mod error;
 pub mod events;
 mod execute;
 mod federation;
-mod foreign;
 mod freshness;
 pub mod inspect;
 pub mod message;
@@ -44,15 +44,15 @@ mod upgrade;
 pub mod validate;
 
 pub use caller::Caller;
-pub use certificates::{Applicant, CaRequest, CertificateNames, ForeignRegistrar, Grant, LocalKey};
+pub use certificates::{Applicant, CaRequest, CertificateNames, ConsulRegistrar, Grant, LocalKey};
 pub use config::{Configured, Site};
+pub use consul::{ConsulError, ConsulTransport};
 pub use error::{Busy, Denial, Outcome, ProposeError, RateLimited, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};
 pub use execute::Execute;
 pub use federation::{
     Amendment, FederationReply, FederationRequest, Heartbeat, LinkState, LinkStatus, ReplicationStatus,
 };
-pub use foreign::{ForeignError, ForeignServers};
 pub use freshness::{Consistency, Freshness};
 pub use origin::Origin;
 pub use permissions::{
@@ -78,7 +78,7 @@ pub use retry::Retry;
 pub use served::{Served, Waiting, unexpected};
 pub use service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots, Signed};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
-pub use tags::{ForeignServer, Member as PoolMember, Presence, Tags as PoolTags};
+pub use tags::{ConsulServer, Member as PoolMember, Presence, Tags as PoolTags};
 pub use txn::{InvalidStep, Txn, TxnAnswer};
 pub use upgrade::{FORMAT_AUTOMATIC_MAX, Upgrade, UpgradeStage};
 

@@ -9,7 +9,7 @@ use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_protocol::migration::{Depth, Finding};
 use quorate_protocol::{
-    Answer, Answered, Archive, Ask, Body, BoxFuture, Caller, Consistency, ForeignError, ForeignServer, ForeignServers,
+    Answer, Answered, Archive, Ask, Body, BoxFuture, Caller, Consistency, ConsulError, ConsulServer, ConsulTransport,
     Freshness, Indexed, Query, ReadError, Refusal, Reply, Request,
 };
 use quorate_state::State;
@@ -47,13 +47,13 @@ impl Seam {
     }
 }
 
-impl ForeignServers for Seam {
-    fn ask(&self, server: &ForeignServer, request: Request) -> BoxFuture<'static, Result<Reply, ForeignError>> {
+impl ConsulTransport for Seam {
+    fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, ConsulError>> {
         let (seam, server) = (self.clone(), server_at(server.address));
         Box::pin(async move {
             seam.travel().await;
             if !seam.is_running(server) {
-                return Err(ForeignError::NotSent("connection refused".to_owned()));
+                return Err(ConsulError::NotSent("connection refused".to_owned()));
             }
             if request.body == Body::Resolve {
                 return Err(Refusal::AclsDisabled.into());
@@ -62,18 +62,18 @@ impl ForeignServers for Seam {
             seam.travel().await;
             match seam.is_running(server) {
                 true => reply.ok_or_else(|| Refusal::from(ReadError::NoLeader).into()),
-                false => Err(ForeignError::Lost("connection reset".to_owned())),
+                false => Err(ConsulError::Lost("connection reset".to_owned())),
             }
         })
     }
 
     fn restore(
         &self,
-        _: &ForeignServer,
+        _: &ConsulServer,
         _: &str,
         _: &Caller,
         archive: mpsc::Receiver<Bytes>,
-    ) -> BoxFuture<'static, Result<(), ForeignError>> {
+    ) -> BoxFuture<'static, Result<(), ConsulError>> {
         let seam = self.clone();
         Box::pin(async move {
             let state = read(&whole(archive).await);
@@ -85,11 +85,11 @@ impl ForeignServers for Seam {
             let mut consul = seam.consul.lock();
             consul.settle();
             let is_done = consul.generation == generation && consul.uploads.iter().all(|(at, _)| *at != due);
-            is_done.then_some(()).ok_or_else(|| ForeignError::Lost("connection reset".to_owned()))
+            is_done.then_some(()).ok_or_else(|| ConsulError::Lost("connection reset".to_owned()))
         })
     }
 
-    fn examine(&self, server: &ForeignServer, _: &Caller, depth: Depth) -> BoxFuture<'static, Finding> {
+    fn examine(&self, server: &ConsulServer, _: &Caller, depth: Depth) -> BoxFuture<'static, Finding> {
         let (seam, server) = (self.clone(), server_at(server.address));
         Box::pin(async move {
             seam.travel().await;
@@ -97,13 +97,13 @@ impl ForeignServers for Seam {
         })
     }
 
-    fn last_index(&self, server: &ForeignServer) -> BoxFuture<'static, Option<u64>> {
+    fn last_index(&self, server: &ConsulServer) -> BoxFuture<'static, Option<u64>> {
         let server = server_at(server.address);
         Box::pin(std::future::ready(self.is_running(server).then(|| self.consul.lock().logs[server].index)))
     }
 
     /// No server of the model falls silent.
-    fn probe(&self, _: &ForeignServer) {}
+    fn probe(&self, _: &ConsulServer) {}
 }
 
 /// `None` if that takes a leader, and this server has none.

@@ -157,7 +157,7 @@ impl World {
             let life = Life::new(seed, &machine.disk, &self.network, machine.address, self.started);
             let seam = Seam { consul: self.consul.clone(), host: life.host.clone(), may_stall: self.has_faults };
             let usual = settings::node(machine, &life);
-            let config = Config { foreign: Some(Arc::new(seam)), migrates_from_consul: machine.is_server, ..usual };
+            let config = Config { consul: Some(Arc::new(seam)), migrates_from_consul: machine.is_server, ..usual };
             let others = settings::others(machine, &life, &self.addresses(), machines.len() - AGENTS);
             let host = life.host.clone();
             life.host.spawn(async move { drop(sender.send(start_cluster(config, others, Vec::new(), &host).await)) });

@@ -113,7 +113,7 @@ fn server(call: &Call, status: &Status, is_first: bool, datacenters: usize) -> T
 
 fn client(call: &Call, pool: &PoolStatistics) -> Texts {
     let mut texts = part([("acl", acl(call)), ("known_servers", pool.servers.to_string()), ("server", "false".into())]);
-    if call.server.node.uses_foreign_servers() {
+    if call.server.node.uses_consul_servers() {
         texts.insert("server_kind".into(), "consul".into());
     }
     texts

@@ -90,8 +90,8 @@ async fn ask(
     relay_factor: u8,
     is_local_only: bool,
 ) -> Result<Vec<(Pool, KeyReport)>, Refused> {
-    let outcomes = match call.server.node.uses_foreign_servers() {
-        true => ask_foreign_server(call, request, relay_factor, is_local_only).await?,
+    let outcomes = match call.server.node.uses_consul_servers() {
+        true => ask_consul_server(call, request, relay_factor, is_local_only).await?,
         false => ask_each_pool(call, request, relay_factor, is_local_only).await?,
     };
     let failures: Vec<String> = outcomes.iter().flat_map(|(pool, outcome)| failures(pool, outcome)).collect();
@@ -104,7 +104,7 @@ async fn ask(
 type Outcomes = Vec<(Pool, Result<KeyReport, String>)>;
 
 /// One of Consul's servers asks all pools itself.
-async fn ask_foreign_server(
+async fn ask_consul_server(
     call: &Call,
     request: KeyRequest,
     relay_factor: u8,

@@ -83,7 +83,7 @@ async fn server(call: &Call, name: &str, wanted: &str) -> Result<Server, Refused
         _ => server.address == wanted,
     };
     // Consul's servers show their ids only to operators.
-    if status.servers.iter().any(|server| server.id.is_nil()) && call.server.node.uses_foreign_servers() {
+    if status.servers.iter().any(|server| server.id.is_nil()) && call.server.node.uses_consul_servers() {
         return Err(Refusal::denied_without_reason().into());
     }
     status.servers.into_iter().find(is_it).ok_or_else(|| {

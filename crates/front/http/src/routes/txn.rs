@@ -25,7 +25,7 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body = take_body(&mut call).await?;
     let terms = call.server.in_force().terms.clone();
     let mut txn = call.server.decode(body, move |body| decode(body, &terms)).await?;
-    if !call.server.node.uses_foreign_servers() {
+    if !call.server.node.uses_consul_servers() {
         forget_service_names(&mut txn);
     }
     let reads_only = !txn.writes;

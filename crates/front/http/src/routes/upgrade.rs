@@ -57,7 +57,7 @@ async fn upgrade(call: &Call, consistency: Consistency) -> Result<Upgrade, Refus
     if call.remote_datacenter().is_some() {
         return Err(Refused::bad_request("each datacenter is upgraded on its own; ask one of its agents"));
     }
-    if call.server.node.uses_foreign_servers() {
+    if call.server.node.uses_consul_servers() {
         return Err(Refusal::needs_own_servers("the state of an upgrade").into());
     }
     Ok(call.server.node.upgrade(&cluster_status(call, consistency).await?.servers))

@@ -111,7 +111,7 @@ impl Acl {
     /// Whether any member may enforce ACLs. Consul's tag has more values than ours, so its servers are always asked.
     fn is_cluster_closed(&self) -> bool {
         self.config().is_some()
-            || self.role.router().is_foreign()
+            || self.role.router().is_consul()
             || self.gossip.as_ref().is_some_and(|gossip| gossip.members().iter().any(|it| it.has_tag(ACLS_TAG, "1")))
     }
 

@@ -13,8 +13,8 @@
 mod admission;
 mod cache;
 mod config;
+mod consul_primary;
 mod explain;
-mod foreign_primary;
 pub(crate) mod limits;
 mod login;
 mod lookup;
@@ -31,11 +31,11 @@ use std::sync::Arc;
 
 use quorate_auth::{Methods, Web};
 use quorate_gossip::Gossip;
-use quorate_protocol::ForeignServers;
+use quorate_protocol::ConsulTransport;
 
 use self::cache::Cache;
 pub use self::config::{AclConfig, DownPolicy};
-pub(crate) use self::foreign_primary::{origin_of, token_of};
+pub(crate) use self::consul_primary::{origin_of, token_of};
 pub(crate) use self::resolve::is_far_ahead;
 pub use self::tokens::{AgentToken, AgentTokens};
 pub use self::validate::template as checked_template;
@@ -57,7 +57,7 @@ pub(crate) struct Acl {
     gossip: Option<Gossip>,
     wan: Option<Arc<dyn LinkTable>>,
     /// Consul's servers, if this server is to take over from them.
-    predecessors: Option<Arc<dyn ForeignServers>>,
+    consul_servers: Option<Arc<dyn ConsulTransport>>,
     /// `None` if this node enforces no ACLs.
     config: Option<AclConfig>,
     /// The agent's own tokens.
@@ -73,7 +73,7 @@ impl Acl {
         role: Role,
         gossip: Option<Gossip>,
         wan: Option<Arc<dyn LinkTable>>,
-        predecessors: Option<Arc<dyn ForeignServers>>,
+        consul_servers: Option<Arc<dyn ConsulTransport>>,
         config: Option<AclConfig>,
         tokens: Arc<AgentTokens>,
     ) -> Self {
@@ -84,7 +84,7 @@ impl Acl {
             role,
             gossip,
             wan,
-            predecessors,
+            consul_servers,
             config,
             tokens,
             cache: Cache::default(),

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use quorate_protocol::{Bearer, Body, Caller, ForeignError, Holder, Permissions, Presence, Refusal, Reply, Request};
+use quorate_protocol::{Bearer, Body, Caller, ConsulError, Holder, Permissions, Presence, Refusal, Reply, Request};
 use tokio::time::timeout;
 
 use super::Acl;
-use crate::routing::members::foreign_servers;
+use crate::routing::members::consul_servers;
 
 /// How long Consul may take. Any of its servers confirms a valid token, even without a leader.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -43,9 +43,9 @@ impl Acl {
 
     /// The first decision of any server. Gossip doesn't know yet which of them a switch has just stopped.
     async fn holder_at_consul(&self, caller: &Caller) -> Option<Result<Holder, Refusal>> {
-        let consul = self.predecessors.as_ref()?;
+        let consul = self.consul_servers.as_ref()?;
         let mut answers = FuturesUnordered::new();
-        for (server, presence) in foreign_servers(self.gossip.as_ref()?) {
+        for (server, presence) in consul_servers(self.gossip.as_ref()?) {
             if presence == Presence::Alive {
                 answers.push(consul.ask(&server, Request::by(caller.clone(), Body::Resolve)));
             }
@@ -53,7 +53,7 @@ impl Acl {
         loop {
             match answers.next().await? {
                 Ok(Reply::Holder(holder)) => return Some(Ok(holder)),
-                Err(ForeignError::Refused(denial @ Refusal::Denied(_))) => return Some(Err(denial)),
+                Err(ConsulError::Refused(denial @ Refusal::Denied(_))) => return Some(Err(denial)),
                 Ok(_) | Err(_) => {}
             }
         }

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::Acl;
 use super::cache::{Resolved, Source};
 use super::config::{AclConfig, DownPolicy};
-use super::foreign_primary::has_copies;
+use super::consul_primary::has_copies;
 use super::resolve::SHORT_RULES_BYTES_MAX;
 use super::tokens::AgentToken;
 use crate::routing::LeaderWait;
@@ -203,8 +203,8 @@ impl Acl {
     }
 
     async fn send_resolve(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
-        if link.is_foreign() {
-            return Box::pin(self.resolve_in_foreign(link, caller)).await;
+        if link.is_consul() {
+            return Box::pin(self.resolve_in_consul(link, caller)).await;
         }
         // A primary that has just handed over still has the tokens, so this names it.
         let resolve = calls::resolve_for(self.local.datacenter.clone()).by(caller.clone()).to(&link.datacenter);

@@ -32,6 +32,6 @@ impl Requester {
     pub(super) fn live_servers(&self) -> Vec<SocketAddr> {
         let known = self.gossip.as_ref().map(servers).unwrap_or_default();
         let own = known.iter().filter(|server| server.presence == Presence::Alive).map(|server| server.address);
-        own.chain(self.role.router().foreign_servers().iter().map(|server| server.address)).collect()
+        own.chain(self.role.router().consul_servers().iter().map(|server| server.address)).collect()
     }
 }

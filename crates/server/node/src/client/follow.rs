@@ -13,8 +13,8 @@ use super::{Client, Part, ViewKey};
 const IDLE: Duration = Duration::from_mins(3);
 /// How long to wait for a change before asking again.
 const WAIT: Duration = Duration::from_mins(10);
-/// The same with foreign servers, which end no wait when the caller's permissions change.
-const FOREIGN_WAIT: Duration = Duration::from_mins(1);
+/// The same with Consul servers, which end no wait when the caller's permissions change.
+const CONSUL_WAIT: Duration = Duration::from_mins(1);
 /// The pause after no server has answered.
 const RETRY: Duration = Duration::from_secs(1);
 /// How long to batch changes, per entry. A service with ten thousand instances changes constantly, and is sent in full
@@ -72,7 +72,7 @@ impl Client {
             let answered = if was_lost {
                 self.queries.current(view_key.permissions.caller().clone(), ask.clone()).await
             } else {
-                let at_most = if self.router.is_foreign() { FOREIGN_WAIT } else { WAIT };
+                let at_most = if self.router.is_consul() { CONSUL_WAIT } else { WAIT };
                 self.queries
                     .wait(
                         "".into(),

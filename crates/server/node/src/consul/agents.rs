@@ -24,8 +24,8 @@ impl Handle {
     }
 
     /// Whether a remote server of Consul has this address. A client agent may have it too.
-    pub fn has_foreign_server_at(&self, address: IpAddr) -> bool {
-        self.0.datacenters.wan.as_ref().is_some_and(|wan| wan.has_foreign_at(address.to_canonical()))
+    pub fn has_consul_server_at(&self, address: IpAddr) -> bool {
+        self.0.datacenters.wan.as_ref().is_some_and(|wan| wan.has_consul_server_at(address.to_canonical()))
     }
 
     /// The index at which a snapshot was last restored; 0 if none was.

@@ -11,30 +11,30 @@ use crate::node::Asker;
 use crate::node::handle::Handle;
 
 /// Serves Consul's protocol on the server port.
-pub trait ForeignPort: Send + Sync + 'static {
+pub trait ConsulListener: Send + Sync + 'static {
     /// What answers such connections for a node that has just started.
     fn open(&self, node: Handle) -> Arc<dyn GuestHandler>;
 }
 
 impl Handle {
     /// The standing of a caller that speaks Consul's protocol, or why it has none.
-    pub fn admit_foreign(&self, address: IpAddr) -> Result<Asker, Refusal> {
-        self.identify_foreign(address).map(|(asker, _)| asker).map_err(Refusal::Other)
+    pub fn admit_consul_caller(&self, address: IpAddr) -> Result<Asker, Refusal> {
+        self.identify_consul_caller(address).map(|(asker, _)| asker).map_err(Refusal::Other)
     }
 
     /// The release of such a caller; zeros if that is not known.
-    pub fn foreign_release(&self, address: IpAddr) -> [u32; 3] {
-        self.identify_foreign(address).map_or([0; 3], |(_, release)| release)
+    pub fn consul_release(&self, address: IpAddr) -> [u32; 3] {
+        self.identify_consul_caller(address).map_or([0; 3], |(_, release)| release)
     }
 
     /// A server that shares an agent's address has the agent's standing. Its own release counts, since it keeps copies.
-    fn identify_foreign(&self, address: IpAddr) -> Result<(Asker, [u32; 3]), String> {
+    fn identify_consul_caller(&self, address: IpAddr) -> Result<(Asker, [u32; 3]), String> {
         let agent = self.0.pool.consul_agent_at(address)?;
-        if let Some(release) = agent.filter(|_| !self.has_foreign_server_at(address)) {
+        if let Some(release) = agent.filter(|_| !self.has_consul_server_at(address)) {
             return Ok((Asker::Client(address), release));
         }
-        if let Some(wan) = self.0.datacenters.wan.as_ref().filter(|wan| wan.allows_foreign())
-            && let Some(release) = wan.foreign_caller(address.to_canonical())?
+        if let Some(wan) = self.0.datacenters.wan.as_ref().filter(|wan| wan.allows_consul())
+            && let Some(release) = wan.consul_caller(address.to_canonical())?
         {
             return Ok((if agent.is_some() { Asker::Client(address) } else { Asker::Remote(address) }, release));
         }
@@ -49,7 +49,7 @@ impl Handle {
     /// Whether this node knows that Consul's servers answer for a datacenter. An empty name stands for this one.
     pub fn is_served_by_consul(&self, datacenter: &str) -> bool {
         let link = self.0.datacenters.wan.as_ref().and_then(|wan| wan.link(datacenter).ok());
-        self.uses_foreign_servers() || link.is_some_and(|link| link.is_foreign())
+        self.uses_consul_servers() || link.is_some_and(|link| link.is_consul())
     }
 
     /// Waits until Consul's servers have the data, and returns what callers are told then.
@@ -71,7 +71,7 @@ impl Handle {
     }
 
     /// Answers such a caller. It never has the standing of a server of this datacenter.
-    pub fn serve_foreign(&self, mut request: Request, from: Asker) -> BoxFuture<'_, Result<Reply, Refusal>> {
+    pub fn serve_consul_caller(&self, mut request: Request, from: Asker) -> BoxFuture<'_, Result<Reply, Refusal>> {
         if request.caller.is_itself() {
             request.caller = Caller::anonymous();
         }

@@ -7,8 +7,8 @@ use quorate_gossip::Gossip;
 use quorate_protocol::tags::PoolKind;
 
 use crate::membership::admission::Admission;
-use crate::routing::Foreign;
-use crate::routing::members::{NEW_LEADER, Presence, Servers, collect_changes, foreign_servers, standing};
+use crate::routing::ConsulRoute;
+use crate::routing::members::{NEW_LEADER, Presence, Servers, collect_changes, consul_servers, standing};
 
 /// Keeps the agent's tags in line with its pool. Ends with the pool.
 pub(crate) async fn announce(gossip: Gossip, admission: Arc<Admission>, mut servers: Servers) {
@@ -29,8 +29,8 @@ pub(crate) async fn announce(gossip: Gossip, admission: Arc<Admission>, mut serv
     }
 }
 
-/// Follows the foreign servers and their leader. Ends with the pool, or as soon as that is Quorate's.
-pub(crate) async fn follow(gossip: Gossip, admission: Arc<Admission>, foreign: Arc<Foreign>) {
+/// Follows the Consul servers and their leader. Ends with the pool, or as soon as that is Quorate's.
+pub(crate) async fn follow(gossip: Gossip, admission: Arc<Admission>, consul: Arc<ConsulRoute>) {
     if gossip.changes().wait_for(|_| admission.kind().is_some()).await.is_err() {
         return;
     }
@@ -38,29 +38,29 @@ pub(crate) async fn follow(gossip: Gossip, admission: Arc<Admission>, foreign: A
     tokio::select! {
         biased;
         _ = stance.wait_for(|stance| stance.kind == Some(PoolKind::Quorate)) => {}
-        _ = join(follow_servers(&gossip, &foreign), follow_leader(&gossip, &foreign)) => return,
+        _ = join(follow_servers(&gossip, &consul), follow_leader(&gossip, &consul)) => return,
     }
-    foreign.switch.set_pool(None, 0);
-    foreign.set_servers(Vec::new());
+    consul.switch.set_pool(None, 0);
+    consul.set_servers(Vec::new());
 }
 
-async fn follow_servers(gossip: &Gossip, foreign: &Foreign) {
+async fn follow_servers(gossip: &Gossip, consul: &ConsulRoute) {
     let mut changes = gossip.changes();
     while changes.changed().await.is_ok() {
-        let servers = foreign_servers(gossip);
+        let servers = consul_servers(gossip);
         let alive = servers.iter().filter(|(_, presence)| *presence == Presence::Alive).count();
         // First, because it may say that these servers must not be used.
-        foreign.switch.set_pool(standing(gossip), alive as u64);
-        foreign.set_servers(servers);
+        consul.switch.set_pool(standing(gossip), alive as u64);
+        consul.set_servers(servers);
         collect_changes(gossip).await;
     }
 }
 
-async fn follow_leader(gossip: &Gossip, foreign: &Foreign) {
+async fn follow_leader(gossip: &Gossip, consul: &ConsulRoute) {
     let mut events = gossip.events();
     while let Some((_, event)) = events.next().await {
         if event.name == NEW_LEADER {
-            foreign.leader_changed();
+            consul.leader_changed();
         }
     }
 }

@@ -69,15 +69,14 @@ impl Datacenters {
         {
             return None;
         }
-        let foreign: Vec<_> = wan.links().into_iter().filter(|link| link.is_foreign()).collect();
-        if let Some(primary) = foreign.iter().find(|it| self.local.configured_primary.as_ref() == Some(&it.datacenter))
-        {
+        let consul: Vec<_> = wan.links().into_iter().filter(|link| link.is_consul()).collect();
+        if let Some(primary) = consul.iter().find(|it| self.local.configured_primary.as_ref() == Some(&it.datacenter)) {
             return Some(founded_among_consul(&primary.datacenter));
         }
         let mut all = vec![(self.local.datacenter.clone(), self.local.configured_primary.clone())];
         for link in wan.links() {
             match link.state() {
-                _ if link.is_foreign() => {}
+                _ if link.is_consul() => {}
                 LinkState::Up => all.push((link.datacenter.clone(), link.heartbeat()?.configured_primary)),
                 LinkState::Connecting => return None,
                 LinkState::Local | LinkState::NoLeader | LinkState::Down(_) => {}
@@ -87,7 +86,7 @@ impl Datacenters {
         let candidates = all.iter().filter(|(name, primary)| primary.as_ref().is_none_or(|primary| primary == name));
         let (best, _) = candidates.min_by_key(|(name, _)| (Reverse(votes(name)), name))?;
         let host = &self.local.host;
-        match foreign.is_empty() {
+        match consul.is_empty() {
             _ if *best != self.local.datacenter => None,
             true => (all.len() > 1).then(|| Federation::found(host.random.uuid(), host.wall.now_ms(), best)),
             false => Some(founded_among_consul(best)),

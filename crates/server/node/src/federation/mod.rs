@@ -8,10 +8,10 @@
 //! docs/internals/federation.md has the protocol.
 
 mod config_entries;
+mod consul_source;
 mod duty;
 mod everywhere;
 mod fail_over;
-mod foreign_source;
 mod govern;
 mod primary;
 mod progress;

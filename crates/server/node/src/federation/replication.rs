@@ -10,7 +10,7 @@ use quorate_state::{
 use tokio::time::{Instant, sleep};
 
 use super::Datacenters;
-use super::foreign_source::{ForeignSource, continues_copy, has_deleted};
+use super::consul_source::{ConsulSource, continues_copy, has_deleted};
 use super::progress::Listed;
 use crate::acl::AgentToken;
 use crate::leader::Leader;
@@ -40,7 +40,7 @@ pub(super) struct Replicator<'a> {
     pull: Pull,
     /// The source's state, if the last round was held for consent.
     held_at: Option<Cursor>,
-    foreign: ForeignSource,
+    consul: ConsulSource,
     progress: Listed<'a>,
 }
 
@@ -69,7 +69,7 @@ impl Datacenters {
             federation_changed: state.last_change(&Topic::Federation),
             pull,
             held_at: None,
-            foreign: ForeignSource::default(),
+            consul: ConsulSource::default(),
             progress,
         }
     }
@@ -175,7 +175,7 @@ impl Replicator<'_> {
         }
         let link = self.node.wan()?.link(&self.source)?;
         self.node.store.published().federation().ok_or(Refusal::NotPrimary)?;
-        self.foreign.prepare(&link).await?;
+        self.consul.prepare(&link).await?;
         let delta = self.fetch(&link, self.pull.clone()).await?;
         let cursor = delta.cursor.clone();
         if delta.is_empty() {
@@ -199,9 +199,9 @@ impl Replicator<'_> {
     }
 
     async fn plan(&mut self, link: &Link, mut delta: Delta) -> Result<Update, Refusal> {
-        let is_foreign = delta.lineage.is_nil();
-        if is_foreign {
-            self.foreign.complete(link, &mut delta).await?;
+        let is_consul = delta.lineage.is_nil();
+        if is_consul {
+            self.consul.complete(link, &mut delta).await?;
         }
         let (feed, state) = (self.pull.feed.clone(), self.node.store.snapshot());
         if state.last_change(&Topic::Federation) != self.federation_changed {
@@ -223,7 +223,7 @@ impl Replicator<'_> {
         if is_continued {
             update.conflicts.clear();
         }
-        if is_foreign {
+        if is_consul {
             // Consul keeps no revocations.
             update.to_revoke.clear();
         }
@@ -236,7 +236,7 @@ impl Replicator<'_> {
         else {
             return Ok(());
         };
-        let is_deleted = if link.is_foreign() {
+        let is_deleted = if link.is_consul() {
             let lineage = self.node.store.published().lineage(&Feed::Acls);
             has_deleted(link, caller, lineage).await?
         } else {

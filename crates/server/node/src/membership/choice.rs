@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
 use quorate_consensus::NodeId;
-use quorate_protocol::ForeignServer;
+use quorate_protocol::ConsulServer;
 use tokio::time::Instant;
 
 use crate::routing::Fault;
@@ -15,8 +15,8 @@ use crate::routing::members::{Presence, Server};
 /// How long a failed server is deprioritized.
 const AVOIDED_FOR: Duration = Duration::from_secs(5);
 
-/// The same for a foreign server. Trying one that has no leader costs a request seven seconds.
-const FOREIGN_AVOIDED_FOR: Duration = Duration::from_mins(5);
+/// The same for a Consul server. Trying one that has no leader costs a request seven seconds.
+const CONSUL_AVOIDED_FOR: Duration = Duration::from_mins(5);
 
 /// Remembers which servers have failed, how, and when to forget that.
 #[derive(Default)]
@@ -39,12 +39,12 @@ impl Choice {
         })
     }
 
-    /// The same among foreign servers.
-    pub(crate) fn best_foreign<'a>(
+    /// The same among Consul servers.
+    pub(crate) fn best_consul_server<'a>(
         &self,
         client: NodeId,
-        servers: &'a [(ForeignServer, Presence)],
-    ) -> Option<&'a ForeignServer> {
+        servers: &'a [(ConsulServer, Presence)],
+    ) -> Option<&'a ConsulServer> {
         let avoided = self.avoided();
         let there = servers.iter().filter(|(_, presence)| *presence != Presence::Left);
         let best = there.min_by_key(|(server, presence)| {
@@ -60,9 +60,9 @@ impl Choice {
         self.avoided().insert(server, (fault, Instant::now() + AVOIDED_FOR));
     }
 
-    /// The same for a foreign server.
-    pub(crate) fn avoid_foreign(&self, server: NodeId, fault: Fault) {
-        self.avoided().insert(server, (fault, Instant::now() + FOREIGN_AVOIDED_FOR));
+    /// The same for a Consul server.
+    pub(crate) fn avoid_consul(&self, server: NodeId, fault: Fault) {
+        self.avoided().insert(server, (fault, Instant::now() + CONSUL_AVOIDED_FOR));
     }
 
     /// The servers that are still avoided.

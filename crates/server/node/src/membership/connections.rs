@@ -23,7 +23,7 @@ use super::choice::Choice;
 use crate::routing::calls::{CONSENSUS, MIGRATION, REQUEST, fetch_archive};
 use crate::routing::members::{Presence, Servers, distinct};
 use crate::routing::pages;
-use crate::routing::{Fault, Foreign, Peers, Switch};
+use crate::routing::{ConsulRoute, Fault, Peers, Switch};
 
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
 const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
@@ -42,7 +42,7 @@ pub(crate) struct Connections {
     pub(crate) choice: Choice,
     admission: Arc<Admission>,
     /// `None` if this node can't use Consul's servers.
-    pub(crate) foreign: Option<Arc<Foreign>>,
+    pub(crate) consul: Option<Arc<ConsulRoute>>,
 }
 
 impl Connections {
@@ -53,10 +53,10 @@ impl Connections {
         own: NodeId,
         rpc_timeout: Duration,
         admission: Arc<Admission>,
-        foreign: Option<Arc<Foreign>>,
+        consul: Option<Arc<ConsulRoute>>,
     ) -> Self {
         let (addresses, choice) = Default::default();
-        Self { host, endpoint, servers, addresses, own, rpc_timeout, choice, admission, foreign }
+        Self { host, endpoint, servers, addresses, own, rpc_timeout, choice, admission, consul }
     }
 
     /// Where to find a server. `known` is its address in the membership.
@@ -158,25 +158,25 @@ impl Peers for Connections {
     }
 
     fn server(&self) -> Option<(NodeId, Member)> {
-        if let Some(foreign) = self.foreign() {
-            let servers = foreign.servers();
-            let best = self.choice.best_foreign(self.own, &servers)?;
+        if let Some(consul) = self.consul() {
+            let servers = consul.servers();
+            let best = self.choice.best_consul_server(self.own, &servers)?;
             return Some((best.id, Member { name: best.name.clone(), address: best.address.to_string() }));
         }
         self.own_server()
     }
 
-    fn foreign(&self) -> Option<&Foreign> {
-        self.foreign.as_deref().filter(|_| self.switch().is_some_and(|switch| switch.position().uses_consul()))
+    fn consul(&self) -> Option<&ConsulRoute> {
+        self.consul.as_deref().filter(|_| self.switch().is_some_and(|switch| switch.position().uses_consul()))
     }
 
     fn switch(&self) -> Option<&Switch> {
-        self.foreign.as_ref().filter(|_| self.admission.kind() == Some(PoolKind::Consul)).map(|foreign| &foreign.switch)
+        self.consul.as_ref().filter(|_| self.admission.kind() == Some(PoolKind::Consul)).map(|consul| &consul.switch)
     }
 
     fn came_from_consul(&self) -> bool {
-        let has_moved = |foreign: &Foreign| foreign.switch.position().course.phase.is_at_quorate();
-        self.switch().is_some() || self.foreign.as_deref().is_some_and(has_moved)
+        let has_moved = |consul: &ConsulRoute| consul.switch.position().course.phase.is_at_quorate();
+        self.switch().is_some() || self.consul.as_deref().is_some_and(has_moved)
     }
 
     fn ask_about_migration(
@@ -200,7 +200,7 @@ impl Peers for Connections {
     }
 
     fn format(&self) -> Format {
-        if self.foreign().is_some() {
+        if self.consul().is_some() {
             // Nothing is encoded for them.
             return FORMAT_NEWEST;
         }
@@ -214,8 +214,8 @@ impl Peers for Connections {
     }
 
     fn avoid(&self, server: NodeId, fault: Fault) {
-        match self.foreign() {
-            Some(_) => self.choice.avoid_foreign(server, fault),
+        match self.consul() {
+            Some(_) => self.choice.avoid_consul(server, fault),
             None => self.choice.avoid(server, fault),
         }
     }

@@ -8,7 +8,7 @@ use quorate_base::Account;
 use quorate_base::metrics::Registry;
 use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
-use quorate_protocol::{FORMAT_AUTOMATIC_MAX, ForeignServers};
+use quorate_protocol::{ConsulTransport, FORMAT_AUTOMATIC_MAX};
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration, ServiceCaConfig};
 
 use crate::acl::{AclConfig, AgentTokens};
@@ -41,7 +41,7 @@ pub struct Config {
     /// How requests get to other servers. Without it, anything that only the leader may answer is refused.
     pub peers: Option<Arc<dyn Peers>>,
     /// How requests get to Consul's servers. Without it, a client agent joins no pool of Consul.
-    pub foreign: Option<Arc<dyn ForeignServers>>,
+    pub consul: Option<Arc<dyn ConsulTransport>>,
     /// Whether this server joins a pool of Consul, and serves programs only once it has taken over from Consul's servers.
     pub migrates_from_consul: bool,
     /// Whether Consul's client agents may join this server's pool, and use it.
@@ -128,7 +128,7 @@ impl Config {
             consensus: None,
             datacenter: "dc1".to_owned(),
             peers: None,
-            foreign: None,
+            consul: None,
             migrates_from_consul: false,
             allows_consul_agents: false,
             primary_datacenter: None,

@@ -26,7 +26,7 @@ impl Node {
     /// Answers a request, here or by forwarding it.
     #[inline(never)]
     pub(crate) fn serve<'a>(self: &'a Arc<Self>, request: Request, wait: LeaderWait) -> BoxFuture<'a, Served> {
-        if acts_on_all_members(&request.body) && self.role.router().is_foreign() {
+        if acts_on_all_members(&request.body) && self.role.router().is_consul() {
             Box::pin(async move { Served::Now(self.hand_to_consul(request).await) })
         } else if self.local.is_remote(&request.datacenter) {
             Box::pin(self.datacenters.forward(request))

@@ -12,13 +12,13 @@ use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
-    Ask, Body, Consistency, Effect, ForeignError, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry,
+    Ask, Body, Consistency, ConsulError, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry,
     ServiceCaRequest, Wait, Waiting, message,
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::switch::{Switch, passes_hold};
-use super::{Fault, Foreign, LATE, LeaderWait, Peers, Router, Target, is_from_lost_server, next_try};
+use super::{ConsulRoute, Fault, LATE, LeaderWait, Peers, Router, Target, is_from_lost_server, next_try};
 use crate::routing::calls::is_paged;
 
 /// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
@@ -196,10 +196,10 @@ impl Forwarded {
 
     /// Sends a read once, and gives up at the deadline.
     async fn send_until(&mut self, deadline: Instant) -> Result<Reply, Failure> {
-        // Without a leader, a foreign server holds a request for longer than that, so it would never be seen to fail.
-        let foreign = self.router.foreign().and_then(|_| self.server.clone().or_else(|| self.router.route.target()));
+        // Without a leader, a Consul server holds a request for longer than that, so it would never be seen to fail.
+        let consul = self.router.consul().and_then(|_| self.server.clone().or_else(|| self.router.route.target()));
         let sent = timeout_at(deadline, self.send()).await;
-        if let (Err(_), Some((server, _)), Some(peers)) = (&sent, foreign, self.router.peers()) {
+        if let (Err(_), Some((server, _)), Some(peers)) = (&sent, consul, self.router.peers()) {
             peers.avoid(server, Fault::Silent);
         }
         sent.unwrap_or_else(|_| Err(unreachable(false)))
@@ -251,9 +251,9 @@ impl Forwarded {
     }
 
     async fn send_to(&mut self, server: &Target) -> Result<Reply, Failure> {
-        if let Some(foreign) = self.router.foreign() {
+        if let Some(consul) = self.router.consul() {
             // Boxed, so that requests to our own servers don't pay for its size.
-            return Box::pin(self.send_to_foreign(foreign, server)).await;
+            return Box::pin(self.send_to_consul(consul, server)).await;
         }
         if let Body::Save(_) = &self.request.body {
             return self.router.fetch(server, &self.request).await;
@@ -272,20 +272,20 @@ impl Forwarded {
         answer.await
     }
 
-    async fn send_to_foreign(&self, foreign: &Foreign, server: &Target) -> Result<Reply, Failure> {
+    async fn send_to_consul(&self, consul: &ConsulRoute, server: &Target) -> Result<Reply, Failure> {
         let (started, is_write) = (Instant::now(), self.request.body.is_write());
         let sent = match self.is_remote() {
-            true => foreign.send(server.0, &self.request, self.router.timeouts.request).await,
-            false => foreign.send_locally(server.0, &self.request, self.router.timeouts.request).await,
+            true => consul.send(server.0, &self.request, self.router.timeouts.request).await,
+            false => consul.send_locally(server.0, &self.request, self.router.timeouts.request).await,
         };
         sent.map_err(|error| match error {
-            ForeignError::NotSent(_) => unreachable(is_write),
-            ForeignError::Lost(reason) => Failure::of(&TransportError::Failed(reason), is_write, started),
+            ConsulError::NotSent(_) => unreachable(is_write),
+            ConsulError::Lost(reason) => Failure::of(&TransportError::Failed(reason), is_write, started),
             // It is the other datacenter that has no leader.
-            ForeignError::Refused(refusal) if self.is_remote() && Retry::after(&refusal) == Retry::Elsewhere => {
+            ConsulError::Refused(refusal) if self.is_remote() && Retry::after(&refusal) == Retry::Elsewhere => {
                 Failure::answered(Refusal::Remote(refusal.to_string()))
             }
-            ForeignError::Refused(refusal) => Failure::answered(refusal),
+            ConsulError::Refused(refusal) => Failure::answered(refusal),
         })
     }
 

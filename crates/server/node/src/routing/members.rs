@@ -9,7 +9,7 @@ use quorate_gossip::Gossip;
 use quorate_gossip::wire::serf::Status;
 use quorate_protocol::tags::{self, ROLE, ROLE_AMONG_CONSUL, SERVER, Standing};
 pub(crate) use quorate_protocol::tags::{Member, Own, OwnServer, Presence, Server, Tags};
-use quorate_protocol::{ForeignServer, NodeId};
+use quorate_protocol::{ConsulServer, NodeId};
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -53,9 +53,9 @@ pub(crate) fn servers(gossip: &Gossip) -> Arc<[Server]> {
 }
 
 /// Consul's servers among the members, by id.
-pub(crate) fn foreign_servers(gossip: &Gossip) -> Vec<(ForeignServer, Presence)> {
+pub(crate) fn consul_servers(gossip: &Gossip) -> Vec<(ConsulServer, Presence)> {
     let mut servers = BTreeMap::new();
-    for (server, presence) in claimants(gossip).filter_map(|member| Some((member.foreign_server()?, member.presence))) {
+    for (server, presence) in claimants(gossip).filter_map(|member| Some((member.consul_server()?, member.presence))) {
         servers.entry(server.id).or_insert((server, presence));
     }
     servers.into_values().collect()
@@ -80,7 +80,7 @@ fn furthest(servers: &[(Standing, Option<Uuid>, Presence)]) -> Option<Standing> 
 /// The ids of the live servers, of either kind.
 pub(crate) fn live_servers(gossip: &Gossip) -> BTreeSet<NodeId> {
     let living = claimants(gossip).filter(|member| member.presence == Presence::Alive);
-    living.filter(|it| it.server().is_some() || it.foreign_server().is_some()).filter_map(|it| it.id()).collect()
+    living.filter(|it| it.server().is_some() || it.consul_server().is_some()).filter_map(|it| it.id()).collect()
 }
 
 /// Whether this node allows Consul's client agents.

@@ -3,10 +3,10 @@
 //! Every request is first tried here. A part that may not answer it refuses, and names the node that may. The
 //! [`Router`] then forwards it, and asks its [`Route`] whenever it must choose again. A server's route leads to the
 //! leader, and a client agent's to any server. From a server, a `link` leads on to other datacenters. In a pool of
-//! Consul, a client agent's requests go to `foreign` servers by the same rules, until a migration throws the `switch`.
+//! Consul, a client agent's requests go to `consul` servers by the same rules, until a migration throws the `switch`.
 
 pub(crate) mod calls;
-mod foreign;
+mod consul;
 mod formats;
 mod forward;
 pub(crate) mod link;
@@ -24,12 +24,12 @@ use std::time::Duration;
 
 use quorate_consensus::{BoxFuture, Member, NodeId};
 use quorate_protocol::{
-    Body, Call, ForeignServer, Freshness, Presence, ReadError, Refusal, Reply, Request, Retry, Waiting,
+    Body, Call, ConsulServer, Freshness, Presence, ReadError, Refusal, Reply, Request, Retry, Waiting,
 };
 use quorate_state::Format;
 use tokio::time::Instant;
 
-pub use self::foreign::Foreign;
+pub use self::consul::ConsulRoute;
 pub(crate) use self::forward::{Forwarded, decode, demand_newest};
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
@@ -133,14 +133,14 @@ impl Router {
         self.peers.as_ref()
     }
 
-    /// See [`Peers::foreign`].
-    pub(crate) fn foreign(&self) -> Option<&Foreign> {
-        self.peers.as_ref()?.foreign()
+    /// See [`Peers::consul`].
+    pub(crate) fn consul(&self) -> Option<&ConsulRoute> {
+        self.peers.as_ref()?.consul()
     }
 
     /// Those of Consul's servers that are alive, if this agent uses them.
-    pub(crate) fn foreign_servers(&self) -> Vec<ForeignServer> {
-        let servers = self.foreign().map(Foreign::servers).unwrap_or_default();
+    pub(crate) fn consul_servers(&self) -> Vec<ConsulServer> {
+        let servers = self.consul().map(ConsulRoute::servers).unwrap_or_default();
         servers.iter().filter(|(_, presence)| *presence == Presence::Alive).map(|(server, _)| server.clone()).collect()
     }
 
@@ -150,13 +150,13 @@ impl Router {
     }
 
     /// Whether requests go to Consul's servers.
-    pub(crate) fn is_foreign(&self) -> bool {
-        self.foreign().is_some()
+    pub(crate) fn is_consul(&self) -> bool {
+        self.consul().is_some()
     }
 
     /// How long a read waits for a leader. With Consul it waits as long as a write, and programs rely on that after a move.
     fn read_wait(&self) -> Duration {
-        let is_patient = self.is_foreign() || self.peers.as_ref().is_some_and(|peers| peers.came_from_consul());
+        let is_patient = self.is_consul() || self.peers.as_ref().is_some_and(|peers| peers.came_from_consul());
         if is_patient { self.timeouts.leader_wait.0 } else { self.timeouts.read_wait }
     }
 

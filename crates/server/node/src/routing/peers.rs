@@ -9,7 +9,7 @@ use quorate_protocol::{Refusal, Reply, message};
 use quorate_state::Format;
 use tokio::sync::mpsc;
 
-use super::foreign::Foreign;
+use super::consul::ConsulRoute;
 use super::switch::Switch;
 
 /// How a request to a server failed. Servers with an earlier variant are retried first.
@@ -67,7 +67,7 @@ pub trait Peers: Send + Sync + 'static {
 
     /// The way to Consul's servers, while this client agent uses them. [`server`](Self::server) then names one of
     /// those. It is looked up for each attempt.
-    fn foreign(&self) -> Option<&Foreign> {
+    fn consul(&self) -> Option<&ConsulRoute> {
         None
     }
 

@@ -25,7 +25,7 @@ use super::cut_off;
 use super::incoming::Incoming;
 use super::moves;
 use crate::consul;
-use crate::consul::callers::ForeignPort;
+use crate::consul::callers::ConsulListener;
 use crate::consul::course;
 use crate::federation::wan::Wan;
 use crate::federation::wan::member::{WanConfig, WanMember};
@@ -41,7 +41,7 @@ use crate::membership::pool_files;
 use crate::node::Node;
 use crate::node::config::Config;
 use crate::node::handle::Handle;
-use crate::routing::Foreign;
+use crate::routing::ConsulRoute;
 use crate::routing::link::Context;
 use crate::routing::members::{Own, OwnServer, Tags, claims, follow_servers, live_servers};
 use crate::server::Server;
@@ -70,7 +70,7 @@ pub struct ClusterConfig {
     /// Limits on the resources that other nodes may use on this server.
     pub limits: Limits,
     /// What serves Consul's protocol on the server port. Without it, such connections are refused.
-    pub foreign_port: Option<Arc<dyn ForeignPort>>,
+    pub consul_listener: Option<Arc<dyn ConsulListener>>,
     /// Whether members may be at this address.
     pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     /// Addresses of which at least one must answer for the node to start.
@@ -178,7 +178,7 @@ async fn start_member(
             server: server.clone(),
             cluster: id.clone(),
             bootstrap: bootstrap.clone(),
-            guests: cluster.foreign_port.map(|port| port.open(node.clone())),
+            guests: cluster.consul_listener.map(|port| port.open(node.clone())),
         };
         let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
         listener = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
@@ -188,7 +188,7 @@ async fn start_member(
         }
         admission.server.get_or_init(|| Arc::downgrade(server));
         host.spawn(cut_off::watch(Arc::downgrade(&node.0), gossip.clone()));
-        if own.allows_consul_agents && node.0.predecessors.is_some() {
+        if own.allows_consul_agents && node.0.consul_servers.is_some() {
             let entrance = Entrance::new(gossip.clone(), cluster.is_allowed.clone());
             host.spawn(node.0.pool.entrance.get_or_init(|| entrance).clone().note_pruned());
         }
@@ -215,7 +215,7 @@ async fn start_member(
 fn pool_kind(config: &Config) -> Option<PoolKind> {
     match config.migrates_from_consul {
         true => Some(PoolKind::Consul),
-        false => (config.consensus.is_some() || config.foreign.is_none()).then_some(PoolKind::Quorate),
+        false => (config.consensus.is_some() || config.consul.is_none()).then_some(PoolKind::Quorate),
     }
 }
 
@@ -243,14 +243,14 @@ fn connect(
     if config.consensus.is_none() {
         host.spawn(consul::pool::announce(gossip.clone(), admission.clone(), known.clone()));
     }
-    let foreign = config.foreign.clone().filter(|_| config.consensus.is_none());
-    let foreign = foreign.map(|transport| Arc::new(Foreign::new(transport, &config.metrics)));
-    if let Some(foreign) = &foreign {
-        foreign.switch.set_course(course);
-        host.spawn(consul::pool::follow(gossip.clone(), admission.clone(), foreign.clone()));
+    let consul = config.consul.clone().filter(|_| config.consensus.is_none());
+    let consul = consul.map(|transport| Arc::new(ConsulRoute::new(transport, &config.metrics)));
+    if let Some(consul) = &consul {
+        consul.switch.set_course(course);
+        host.spawn(consul::pool::follow(gossip.clone(), admission.clone(), consul.clone()));
     }
     let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
-    Arc::new(Connections::new(host.clone(), endpoint, known, config.id, rpc_timeout, admission, foreign))
+    Arc::new(Connections::new(host.clone(), endpoint, known, config.id, rpc_timeout, admission, consul))
 }
 
 /// Opens the port of the WAN pool, and announces it in the LAN pool.
@@ -269,13 +269,13 @@ fn open_wan(
         timeouts: config.links().timeouts,
         endpoint: endpoint.clone(),
         metrics: config.metrics.clone(),
-        foreign: wan.foreign.clone(),
+        consul: wan.consul.clone(),
         forwarded: config.metrics.counter("consul.rpc.cross-dc"),
         news: watch::Sender::new(()),
         started: Instant::now(),
     };
     let member = WanMember::start(wan, own, lan, context)?;
-    let tag = if member.wan.allows_foreign() { MIXED_WAN_PORT } else { WAN_PORT };
+    let tag = if member.wan.allows_consul() { MIXED_WAN_PORT } else { WAN_PORT };
     own.others.insert(tag.to_owned(), member.wan.gossip().address().port().to_string());
     if let Err(error) = lan.set_tags(own.server_tags()) {
         tracing::error!(%error, "announcing this server's WAN port failed");

@@ -120,9 +120,9 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     };
     let base = (local.clone(), store.clone(), workers.clone());
     let wan = config.wan.clone().map(|wan| wan as _);
-    let predecessors = config.foreign.filter(|_| config.migrates_from_consul);
+    let consul_servers = config.consul.filter(|_| config.migrates_from_consul);
     let acl =
-        Acl::new(base.clone(), role.clone(), gossip.clone(), wan, predecessors.clone(), config.acl, config.tokens);
+        Acl::new(base.clone(), role.clone(), gossip.clone(), wan, consul_servers.clone(), config.acl, config.tokens);
     let (acl, parked) = (Arc::new(acl), Arc::new(Parked::new(config.parked_max, config.account)));
     let cache = AnswerCache::new(config.cached_answer_bytes_max);
     let reads = Arc::new(Reads::new(base.clone(), role.clone(), acl.clone(), parked.clone(), cache, autopilot.clone()));
@@ -161,7 +161,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         pool,
         datacenters,
         service_ca: Arc::new(service_ca),
-        predecessors,
+        consul_servers,
         restore_step_bytes: config.restore_step_bytes,
         local,
         store,

@@ -83,7 +83,7 @@ impl Closed {
             names: CertificateNames { node: format!("n{CLIENT}"), ..CertificateNames::default() },
             servers: vec![format!("{}:8300", ip(server))],
             discovery: Vec::new(),
-            foreign: None,
+            consul: None,
             credential: Credential::AgentToken,
             files: IssuedFiles(format!("/from-{server}").into()),
         }
@@ -226,7 +226,7 @@ async fn the_number_of_roots_is_bounded() {
 /// Stands for Consul's way of asking.
 struct NeverAsked;
 
-impl ForeignRegistrar for NeverAsked {
+impl ConsulRegistrar for NeverAsked {
     fn enrol<'a>(
         &'a self,
         server: SocketAddr,
@@ -250,7 +250,7 @@ async fn a_slow_server_that_has_greeted_is_the_only_one_asked() {
         timeout(Duration::from_secs(3), tokio::io::copy(&mut server, &mut caller)).await.unwrap_err();
     };
     closed.enrolment(2).begin(&agent).await.expect("the next server would answer at once");
-    let mut enrolment = Enrolment { foreign: Some(Arc::new(NeverAsked)), ..closed.enrolment(CLIENT) };
+    let mut enrolment = Enrolment { consul: Some(Arc::new(NeverAsked)), ..closed.enrolment(CLIENT) };
     enrolment.servers.extend(closed.enrolment(2).servers);
     tokio::select! {
         () = stalling => {}

@@ -3,9 +3,9 @@
 mod acl;
 mod certificates;
 mod config_entries;
+mod consul;
 mod controller;
 mod datacenters;
-mod foreign;
 mod forming;
 mod health;
 mod identities;

@@ -347,7 +347,7 @@ pub(crate) fn config(number: u8, metrics: Registry) -> Config {
 pub(crate) fn cluster(host: &Host, number: u8) -> ClusterConfig {
     let first = format!("{}:8301", ip(SERVERS[0]));
     ClusterConfig {
-        foreign_port: None,
+        consul_listener: None,
         is_allowed: std::sync::Arc::new(|_| true),
         bind: (ip(number), 8300).into(),
         expected: SERVERS.len(),

@@ -160,7 +160,7 @@ fn newer(version: u32) -> ArchiveError {
 
 fn archive_error(unreadable: Unreadable) -> ArchiveError {
     match unreadable {
-        Unreadable::Foreign => ArchiveError::Damaged("it does not start like one".to_owned()),
+        Unreadable::ConsulRoute => ArchiveError::Damaged("it does not start like one".to_owned()),
         Unreadable::Version(version) => newer(version),
         Unreadable::Damaged { offset, what } => ArchiveError::Damaged(format!("at byte {offset}: {what}")),
         Unreadable::CutShort(_) => ArchiveError::CutShort,

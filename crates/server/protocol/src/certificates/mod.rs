@@ -55,7 +55,7 @@ pub struct Applicant {
 pub struct LocalKey(pub Secret);
 
 /// Gets a certificate from servers of a different kind, for an agent that has none to show.
-pub trait ForeignRegistrar: Send + Sync + 'static {
+pub trait ConsulRegistrar: Send + Sync + 'static {
     /// Sends [`CaRequest::Sign`] or [`CaRequest::Introduce`], after the server has proved that it is one.
     fn enrol<'a>(
         &'a self,

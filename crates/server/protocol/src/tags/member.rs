@@ -146,11 +146,11 @@ impl Member {
     }
 
     /// Its details if it is a server of Consul.
-    pub fn foreign_server(&self) -> Option<ForeignServer> {
+    pub fn consul_server(&self) -> Option<ConsulServer> {
         if self.is_agent() || self.tags.get(ROLE)? != SERVER {
             return None;
         }
-        Some(ForeignServer {
+        Some(ConsulServer {
             id: self.id()?,
             name: self.name.clone(),
             address: SocketAddr::new(self.address.ip(), self.tags.get(PORT)?.parse().ok()?),
@@ -194,9 +194,9 @@ impl Server {
     }
 }
 
-/// A foreign server, as gossip knows it.
+/// A Consul server, as gossip knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForeignServer {
+pub struct ConsulServer {
     /// Its id.
     pub id: Uuid,
     /// Its name.

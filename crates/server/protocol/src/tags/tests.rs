@@ -48,7 +48,7 @@ fn only_client_agents_can_look_like_consuls() {
         assert_eq!(tags.contains_key(PROGRAM), kind != Some(PoolKind::Consul), "earlier releases go by this");
         assert_eq!(server.tags_in(kind), server.tags());
     }
-    assert_eq!(member(&server).foreign_server(), None);
+    assert_eq!(member(&server).consul_server(), None);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_peer::DialProblem;
-use quorate_protocol::{Applicant, CaRequest, Caller, ForeignRegistrar, Grant, message};
+use quorate_protocol::{Applicant, CaRequest, Caller, ConsulRegistrar, Grant, message};
 use quorate_state::{Format, Secret};
 use tokio::time::sleep;
 
@@ -20,7 +20,7 @@ const FORMAT_OF_CERTIFICATES: Format = 5;
 const HEAD_START: Duration = Duration::from_secs(1);
 /// How long a server may be silent before it is also asked in Consul's way. Consul takes our first byte for the start
 /// of TLS, and waits 5 s for the rest.
-const FOREIGN_DELAY: Duration = Duration::from_millis(250);
+const CONSUL_DELAY: Duration = Duration::from_millis(250);
 
 /// What the cluster has decided. No other server would decide differently.
 type Decision = Result<Grant, String>;
@@ -107,15 +107,15 @@ impl Enrolment {
         let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_OF_CERTIFICATES);
         let encoded = encoded.map_err(|error| error.to_string())?;
         let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted));
-        let Some(registrar) = self.foreign.as_deref() else {
+        let Some(registrar) = self.consul.as_deref() else {
             return own.await.map(|reply| decision(&reply)).map_err(|error| error.to_string());
         };
-        let mut foreign = pin!(self.ask_foreign(registrar, address, request, caller));
+        let mut consul = pin!(self.ask_consul(registrar, address, request, caller));
         let if_silent = async {
-            sleep(FOREIGN_DELAY).await;
-            if greeted.load(Ordering::Relaxed) { None } else { Some(foreign.as_mut().await) }
+            sleep(CONSUL_DELAY).await;
+            if greeted.load(Ordering::Relaxed) { None } else { Some(consul.as_mut().await) }
         };
-        let (answer, foreign_problem) = tokio::select! {
+        let (answer, consul_problem) = tokio::select! {
             biased;
             answer = &mut own => (answer, None),
             Some(granted) = if_silent => match granted {
@@ -126,16 +126,16 @@ impl Enrolment {
         match answer {
             Ok(reply) => Ok(decision(&reply)),
             Err(error) if matches!(error.problem, DialProblem::NotGreeted(_)) && !greeted.load(Ordering::Relaxed) => {
-                let granted = if let Some(problem) = foreign_problem { Err(problem) } else { foreign.await };
+                let granted = if let Some(problem) = consul_problem { Err(problem) } else { consul.await };
                 granted.map(Ok).map_err(|problem| format!("{error}; asked as a Consul server: {problem}"))
             }
             Err(error) => Err(error.to_string()),
         }
     }
 
-    async fn ask_foreign(
+    async fn ask_consul(
         &self,
-        registrar: &dyn ForeignRegistrar,
+        registrar: &dyn ConsulRegistrar,
         address: &str,
         request: &CaRequest,
         caller: &Caller,

@@ -16,7 +16,7 @@ use super::{file, floor};
 use crate::client::Client;
 use crate::membership::admission::Admission;
 use crate::membership::connections::Connections;
-use crate::routing::{Fault, Foreign, Peers as _, Position};
+use crate::routing::{ConsulRoute, Fault, Peers as _, Position};
 use crate::server::course_wait;
 
 /// The first pause after a failure. Requests may be held meanwhile.
@@ -33,7 +33,7 @@ const NO_SERVER: &str = "the pool has no server of Quorate; if the cluster has m
 pub(super) struct Follower {
     client: Weak<Client>,
     connections: Arc<Connections>,
-    foreign: Arc<Foreign>,
+    consul: Arc<ConsulRoute>,
     directory: Option<PathBuf>,
     /// The last course whose servers this agent would use after a restart.
     durable: Course,
@@ -46,29 +46,21 @@ impl Follower {
     pub(super) fn new(
         client: &Arc<Client>,
         connections: Arc<Connections>,
-        foreign: Arc<Foreign>,
+        consul: Arc<ConsulRoute>,
         directory: Option<PathBuf>,
     ) -> Self {
-        let durable = foreign.switch.position().course;
-        Self {
-            client: Arc::downgrade(client),
-            connections,
-            foreign,
-            directory,
-            durable,
-            seen: None,
-            is_finished: false,
-        }
+        let durable = consul.switch.position().course;
+        Self { client: Arc::downgrade(client), connections, consul, directory, durable, seen: None, is_finished: false }
     }
 
     /// Ends with the migration or with the pool, whose changes these are.
     pub(super) async fn run<T>(self, mut pool: watch::Receiver<T>, admission: Arc<Admission>) {
-        let foreign = self.foreign.clone();
+        let consul = self.consul.clone();
         tokio::select! {
             biased;
             () = async { while pool.changed().await.is_ok() {} } => {}
             () = self.keep_asking() => admission.finish_migration(),
-            () = floor::keep_checking(&foreign) => {}
+            () = floor::keep_checking(&consul) => {}
         }
     }
 
@@ -76,7 +68,7 @@ impl Follower {
         let (mut pause, mut is_reported) = (PAUSE_MIN, false);
         while !self.is_finished {
             // Empty servers don't know Consul's CA yet, and might refuse this agent's certificate.
-            self.foreign
+            self.consul
                 .switch
                 .until(|now| {
                     now.announced > Some(Standing::Empty) || now.course.phase.is_at_quorate() && now.consul_servers > 0
@@ -98,7 +90,7 @@ impl Follower {
 
     /// Reports, and waits until there is an answer or something new to report.
     async fn step(&mut self) -> Result<(), String> {
-        let switch = &self.foreign.switch;
+        let switch = &self.consul.switch;
         let position @ Position { consul_servers, .. } = switch.position();
         let is_drained = position.is_holding() && !switch.has_writes();
         let report = Report { epoch: self.durable.epoch, is_drained, consul_servers };
@@ -156,7 +148,7 @@ impl Follower {
                 client.contact().regain();
             }
         }
-        self.foreign.switch.set_course(new);
+        self.consul.switch.set_course(new);
         Ok(())
     }
 

@@ -51,10 +51,10 @@ pub(crate) fn follow(
     directory: Option<PathBuf>,
 ) {
     let host = node.host();
-    if let (Some(client), Some(foreign)) = (node.0.role.client(), &connections.foreign) {
-        let follower = Follower::new(client, connections.clone(), foreign.clone(), directory);
+    if let (Some(client), Some(consul)) = (node.0.role.client(), &connections.consul) {
+        let follower = Follower::new(client, connections.clone(), consul.clone(), directory);
         host.spawn(follower.run(gossip.changes(), admission));
-    } else if node.0.predecessors.is_some() {
+    } else if node.0.consul_servers.is_some() {
         host.spawn(successor::follow(host.clone(), directory, node.0.store.migration_changes(), admission));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 use quorate_acl::DefaultPolicy;
 use quorate_protocol::migration::RaftPeer;
-use quorate_protocol::{Caller, ForeignError, Holder, Refusal, calls, message};
+use quorate_protocol::{Caller, ConsulError, Holder, Refusal, calls, message};
 use quorate_state::FORMAT_OF_MIGRATION;
 use tokio::time::{Instant, timeout};
 
@@ -34,10 +34,10 @@ impl Migrator {
         let asked = calls::resolve().via(|request| self.consul.ask(&self.consul_server(server.address), request));
         let reply = match timeout(TIMEOUT, asked).await {
             Ok(Ok(reply)) => Ok(reply),
-            Ok(Err(ForeignError::Refused(refusal))) => Err(refusal),
+            Ok(Err(ConsulError::Refused(refusal))) => Err(refusal),
             // Whether a server may be down is for the command to say.
-            Ok(Err(ForeignError::NotSent(_))) => return Ok(()),
-            Ok(Err(ForeignError::Lost(reason))) => Err(Refusal::Other(reason)),
+            Ok(Err(ConsulError::NotSent(_))) => return Ok(()),
+            Ok(Err(ConsulError::Lost(reason))) => Err(Refusal::Other(reason)),
             Err(_) => Err(Refusal::Other(format!("no answer within {TIMEOUT:?}"))),
         };
         self.compare(&server.name, reply)

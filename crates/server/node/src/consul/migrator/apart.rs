@@ -42,7 +42,7 @@ impl Migrator {
             members.iter().any(|member| self.has_alive(member))
         } else {
             // After a join that failed on this side, that pool lists our members.
-            members.retain(|member| member.foreign_server().is_some());
+            members.retain(|member| member.consul_server().is_some());
             members.iter().all(|member| self.has_alive(member))
         };
         if is_joined {
@@ -55,7 +55,7 @@ impl Migrator {
 
     /// Whether the server with this RPC address is in that pool.
     pub(super) fn is_apart(&self, server: SocketAddr) -> bool {
-        self.apart.iter().filter_map(Member::foreign_server).any(|it| it.address == server)
+        self.apart.iter().filter_map(Member::consul_server).any(|it| it.address == server)
     }
 
     pub(super) fn has_alive(&self, member: &Member) -> bool {
@@ -64,7 +64,7 @@ impl Migrator {
 
     fn check_successor(&self, member: &Member) -> Result<(), String> {
         let (name, datacenter) = (&member.name, self.node.0.local.datacenter());
-        if member.foreign_server().is_none()
+        if member.consul_server().is_none()
             || member.datacenter() != datacenter
             || is_in_consuls_wan(name, &member.tags)
         {

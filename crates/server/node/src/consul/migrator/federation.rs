@@ -12,7 +12,7 @@ impl Migrator {
     /// The view of this server, given the members of its datacenter.
     pub(super) fn wan_view(&self, members: &[Member]) -> WanView {
         let wan = self.node.0.datacenters.wan.as_deref();
-        let local = members.iter().filter(|it| it.server().is_some() || it.foreign_server().is_some()).cloned();
+        let local = members.iter().filter(|it| it.server().is_some() || it.consul_server().is_some()).cloned();
         let servers = local.chain(wan.into_iter().flat_map(Wan::remote_members));
         let unfit = servers.filter(|it| it.presence == Presence::Alive && !it.can_federate_with_consul());
         let mut view = WanView {

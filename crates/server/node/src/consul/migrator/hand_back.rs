@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_consensus::BoxFuture;
 use quorate_protocol::migration::{Depth, Finding, RaftView};
-use quorate_protocol::{ForeignError, Refusal};
+use quorate_protocol::{ConsulError, Refusal};
 use quorate_state::{MigrationStep, Phase};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -58,7 +58,7 @@ impl Migrator {
         let epoch = self.take(epoch, MigrationStep::Upload(Some(id))).await?;
         let unchecked = self.unchecked_nodes();
         if let Err(error) = self.within(epoch, self.upload(leader, unchecked.clone())).await? {
-            let is_certain = matches!(error, ForeignError::NotSent(_) | ForeignError::Refused(Refusal::Denied(_)));
+            let is_certain = matches!(error, ConsulError::NotSent(_) | ConsulError::Refused(Refusal::Denied(_)));
             let epoch = if is_certain { self.take(epoch, MigrationStep::Upload(None)).await? } else { epoch };
             self.take(epoch, MigrationStep::Enter { phase: Phase::Quorate, hold_ms: 0, note: record.note.clone() })
                 .await?;
@@ -94,12 +94,11 @@ impl Migrator {
     }
 
     /// Returns when all of Consul's servers have the state. One that lacks it would answer stale reads with nothing.
-    async fn upload(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), ForeignError> {
+    async fn upload(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), ConsulError> {
         let archive = self.server.save_archive_without(unchecked);
         self.consul.restore(&self.consul_server(leader), "", &self.caller, archive).await?;
         let replicated = timeout(REPLICATION_TIMEOUT, self.replicated(leader)).await;
-        replicated
-            .map_err(|_| ForeignError::Lost(format!("its followers lack the state after {REPLICATION_TIMEOUT:?}")))
+        replicated.map_err(|_| ConsulError::Lost(format!("its followers lack the state after {REPLICATION_TIMEOUT:?}")))
     }
 
     async fn replicated(&self, leader: SocketAddr) {

@@ -8,7 +8,7 @@ use quorate_protocol::Refusal;
 use tokio::time::{Instant, sleep};
 
 use super::Migrator;
-use crate::federation::wan::consul_servers;
+use crate::federation::wan::live_consul_servers;
 use crate::routing::members::Member;
 
 /// How long a command waits for the joins.
@@ -19,11 +19,11 @@ impl Migrator {
     /// Fails if one of the joins would.
     pub(super) async fn check_joins(&self) -> Result<(), String> {
         try_join_all(self.apart.iter().map(|server| self.check_lan_join(server))).await?;
-        let Some(wan) = self.node.0.datacenters.wan.as_ref().filter(|wan| wan.allows_foreign()) else { return Ok(()) };
+        let Some(wan) = self.node.0.datacenters.wan.as_ref().filter(|wan| wan.allows_consul()) else { return Ok(()) };
         if wan.witnesses().await?.is_empty() {
             return Ok(());
         }
-        for server in if self.apart.is_empty() { consul_servers(&self.gossip) } else { self.apart.clone() } {
+        for server in if self.apart.is_empty() { live_consul_servers(&self.gossip) } else { self.apart.clone() } {
             let Some(address) = server.wan_address() else { continue };
             let checked = wan.check_successor(address).await;
             checked
@@ -60,7 +60,7 @@ impl Migrator {
         }
         // Each server joins them to the WAN pool by itself.
         match &self.node.0.datacenters.wan {
-            Some(wan) if wan.allows_foreign() => wan.check_introduced(&self.gossip).await,
+            Some(wan) if wan.allows_consul() => wan.check_introduced(&self.gossip).await,
             _ => Ok(()),
         }
     }

@@ -16,7 +16,7 @@ use quorate_consensus::BoxFuture;
 use quorate_gossip::Gossip;
 use quorate_protocol::migration::{Advance, Depth, Finding, HOLD_MS_MAX, NOTE_BYTES_MAX, RaftPeer};
 use quorate_protocol::{
-    Access, Archive, Ask, Body, Caller, Consistency, ForeignError, ForeignServer, ForeignServers, ReadError, Refusal,
+    Access, Archive, Ask, Body, Caller, Consistency, ConsulError, ConsulServer, ConsulTransport, ReadError, Refusal,
     Reply, Request, Resource, calls,
 };
 use quorate_state::{MigrationStep, Operation, Phase, Response};
@@ -24,7 +24,7 @@ use tokio::time::Instant;
 
 use crate::node::handle::Handle;
 use crate::node::restore::Restore;
-use crate::routing::members::{Member, Presence, allows_consul_agents, foreign_servers};
+use crate::routing::members::{Member, Presence, allows_consul_agents, consul_servers};
 use crate::routing::next_try;
 use crate::server::Server;
 
@@ -45,7 +45,7 @@ pub struct Migrator {
     node: Handle,
     server: Arc<Server>,
     gossip: Gossip,
-    consul: Arc<dyn ForeignServers>,
+    consul: Arc<dyn ConsulTransport>,
     caller: Caller,
     /// Consul's servers in a pool of their own.
     apart: Vec<Member>,
@@ -65,7 +65,7 @@ impl Migrator {
             return Err(Refusal::Other(Self::FINISHED.to_owned()));
         }
         let is_in_use = state.key_count() > 0 && state.migration().is_none_or(|it| it.restored_in.is_none());
-        match (node.0.role.server().cloned(), node.0.pool.gossip.clone(), node.0.predecessors.clone()) {
+        match (node.0.role.server().cloned(), node.0.pool.gossip.clone(), node.0.consul_servers.clone()) {
             (Some(_), _, Some(_)) if is_in_use => Err(Refusal::Other(
                 "these servers have keys of their own, which a migration would replace; use empty ones".to_owned(),
             )),
@@ -97,7 +97,7 @@ impl Migrator {
     /// Consul's agents fail a request at each stopped server until they hear that it is gone. Before the release, that news
     /// could make Consul's autopilot shrink its quorum.
     fn announce_stopped_servers(&self) {
-        for (server, _) in foreign_servers(&self.gossip).into_iter().filter(|(_, it)| *it == Presence::Alive) {
+        for (server, _) in consul_servers(&self.gossip).into_iter().filter(|(_, it)| *it == Presence::Alive) {
             let (finding, gossip) = (self.examine(server.address, Depth::Local), self.gossip.clone());
             self.node.host().spawn(async move {
                 if finding.await == Finding::Stopped {
@@ -170,12 +170,12 @@ impl Migrator {
     }
 
     /// A stopped server must be examined even if the pool has forgotten it.
-    fn consul_server(&self, address: SocketAddr) -> ForeignServer {
-        let apart = self.apart.iter().filter_map(|member| Some((member.foreign_server()?, member.presence)));
-        let there = apart.chain(foreign_servers(&self.gossip)).filter(|(server, _)| server.address == address);
+    fn consul_server(&self, address: SocketAddr) -> ConsulServer {
+        let apart = self.apart.iter().filter_map(|member| Some((member.consul_server()?, member.presence)));
+        let there = apart.chain(consul_servers(&self.gossip)).filter(|(server, _)| server.address == address);
         match there.min_by_key(|(_, presence)| *presence != Presence::Alive) {
             Some((server, _)) => server,
-            None => ForeignServer {
+            None => ConsulServer {
                 id: uuid::Uuid::nil(),
                 name: address.to_string(),
                 address,
@@ -186,6 +186,6 @@ impl Migrator {
     }
 }
 
-fn failed_at(server: SocketAddr, error: &ForeignError) -> Refusal {
+fn failed_at(server: SocketAddr, error: &ConsulError) -> Refusal {
     Refusal::Other(format!("Consul's server at {server}: {error}"))
 }

@@ -53,7 +53,7 @@ impl Migrator {
 
 /// `None` for a plain serf agent.
 fn participant(member: &Member, report: Option<Report>) -> Option<Participant> {
-    let (kind, address) = match (member.server(), member.foreign_server()) {
+    let (kind, address) = match (member.server(), member.consul_server()) {
         (Some(server), _) => (Kind::QuorateServer, server.address),
         (None, Some(server)) => (Kind::ConsulServer, server.address),
         (None, None) if member.is_agent() => (Kind::QuorateAgent, member.address),

@@ -4,7 +4,7 @@
 //! Gossip takes a minute to notice a death across the WAN, so it only supplies addresses. Whether a datacenter is up is
 //! decided by its link's heartbeats alone.
 
-mod foreign;
+mod consul;
 pub(crate) mod member;
 mod rules;
 mod saved;
@@ -23,10 +23,10 @@ use quorate_state::Federation;
 use tokio::sync::{mpsc, oneshot, watch};
 use uuid::Uuid;
 
-pub(crate) use self::foreign::MAY_GO_BACK;
-pub(crate) use self::rules::{ConsulServers, Rules};
+pub(crate) use self::consul::MAY_GO_BACK;
+pub(crate) use self::rules::{AdmittedConsul, Rules};
 pub(crate) use self::saved::Saved;
-pub(crate) use self::successors::consul_servers;
+pub(crate) use self::successors::live_consul_servers;
 use crate::routing::link::{Context, Link, LinkTable, Remote};
 use crate::routing::members::{Member, Presence};
 

@@ -14,13 +14,13 @@ use uuid::Uuid;
 
 pub(crate) struct Rules {
     is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-    consul: ConsulServers,
+    consul: AdmittedConsul,
     is_migrating: AtomicBool,
     known: Mutex<Known>,
 }
 
 /// Which of Consul's servers are admitted.
-pub(crate) enum ConsulServers {
+pub(crate) enum AdmittedConsul {
     None,
     /// Those of other datacenters than this one.
     Outside(String),
@@ -37,10 +37,10 @@ struct Known {
 impl Rules {
     pub(crate) fn new(
         is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-        consul: ConsulServers,
+        consul: AdmittedConsul,
         federation: Option<Uuid>,
     ) -> Self {
-        let is_migrating = AtomicBool::new(matches!(consul, ConsulServers::Replacing(_)));
+        let is_migrating = AtomicBool::new(matches!(consul, AdmittedConsul::Replacing(_)));
         let known = Mutex::new(Known { ids: Vec::from_iter(federation), removed: Vec::new() });
         Self { is_allowed, consul, is_migrating, known }
     }
@@ -70,14 +70,14 @@ impl Rules {
 
     fn check_consul(&self, name: &str, datacenter: &str) -> Result<(), String> {
         match &self.consul {
-            ConsulServers::None => Err(format!(
+            AdmittedConsul::None => Err(format!(
                 "Member '{name}' is not a server of Quorate; set allow_consul_datacenters to federate with Consul"
             )),
-            ConsulServers::Replacing(_) if self.is_migrating() => Ok(()),
-            ConsulServers::Outside(own) | ConsulServers::Replacing(own) if own == datacenter => Err(format!(
+            AdmittedConsul::Replacing(_) if self.is_migrating() => Ok(()),
+            AdmittedConsul::Outside(own) | AdmittedConsul::Replacing(own) if own == datacenter => Err(format!(
                 "Consul's datacenter has the same name as this one, {own:?}; to replace it, see quorate migrate"
             )),
-            ConsulServers::Outside(_) | ConsulServers::Replacing(_) => Ok(()),
+            AdmittedConsul::Outside(_) | AdmittedConsul::Replacing(_) => Ok(()),
         }
     }
 
@@ -113,7 +113,7 @@ impl Owner for Rules {
     /// Consul would keep this server and send it requests, even if it were refused here a moment later.
     fn prepare_join<'a>(&'a self, preview: Preview<'a>) -> BoxFuture<'a, Result<Option<Tags>, JoinProblem>> {
         Box::pin(async move {
-            let members = if let ConsulServers::None = self.consul { Vec::new() } else { preview.await? };
+            let members = if let AdmittedConsul::None = self.consul { Vec::new() } else { preview.await? };
             for member in members {
                 let admitted = self.admit(member.candidate());
                 admitted.map_err(|reason| Refused { node: member.name, address: member.address, reason })?;

@@ -63,5 +63,5 @@ pub(super) fn name(primary: &str) -> String {
 }
 
 fn rpc_address(member: &Member) -> Option<SocketAddr> {
-    member.server().map(|server| server.address).or_else(|| Some(member.foreign_server()?.address))
+    member.server().map(|server| server.address).or_else(|| Some(member.consul_server()?.address))
 }

@@ -9,7 +9,7 @@ use quorate_gossip::{Gossip, Owner as _, Previewed};
 use tokio::time::timeout;
 
 use super::{Wan, stand_in};
-use crate::routing::members::{Member, Presence, foreign_servers};
+use crate::routing::members::{Member, Presence, consul_servers};
 
 /// How long a server may take to list its pool.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,7 +33,7 @@ impl Wan {
 
     /// Fails unless each datacenter that answers lists all of Consul's servers in this LAN pool.
     pub(crate) async fn check_introduced(&self, lan: &Gossip) -> Result<(), String> {
-        let servers = consul_servers(lan);
+        let servers = live_consul_servers(lan);
         for Witness { datacenter, members, .. } in self.witnesses().await? {
             let is_listed = |server: &Member| {
                 let name = format!("{}.{}", server.name, self.context.datacenter);
@@ -74,7 +74,7 @@ impl Wan {
 }
 
 /// The live servers of Consul in this LAN pool.
-pub(crate) fn consul_servers(lan: &Gossip) -> Vec<Member> {
-    let alive = foreign_servers(lan).into_iter().filter(|(_, presence)| *presence == Presence::Alive);
+pub(crate) fn live_consul_servers(lan: &Gossip) -> Vec<Member> {
+    let alive = consul_servers(lan).into_iter().filter(|(_, presence)| *presence == Presence::Alive);
     alive.filter_map(|(server, _)| Some(Member::from(&lan.member(&server.name)?))).collect()
 }

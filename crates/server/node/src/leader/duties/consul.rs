@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use tracing::{error, warn};
 
 use super::{Duty, Leader};
-use crate::routing::members::{NEW_LEADER, Presence, allows_consul_agents, foreign_servers};
+use crate::routing::members::{NEW_LEADER, Presence, allows_consul_agents, consul_servers};
 
 /// How often the leader looks for servers of Consul. Gossip takes less to notice that a switch has stopped them.
 const RIVALS_INTERVAL: Duration = Duration::from_secs(30);
@@ -43,7 +43,7 @@ impl Duty for ReportRivals {
             };
             loop {
                 sleep(RIVALS_INTERVAL).await;
-                let alive = foreign_servers(gossip).into_iter().filter(|(_, presence)| *presence == Presence::Alive);
+                let alive = consul_servers(gossip).into_iter().filter(|(_, presence)| *presence == Presence::Alive);
                 let servers: Vec<_> = alive.map(|(server, _)| server.name).collect();
                 if !servers.is_empty() {
                     error!(

@@ -100,7 +100,7 @@ async fn follow(
     changed.extend(seen.values().map(|member| Member { presence: Presence::Left, ..member.into() }));
     let is_open = leader.gossip.as_ref().is_some_and(allows_consul_agents);
     // A switch brings along the nodes of Consul's servers. They don't serve this cluster, whatever gossip says.
-    let is_replaced = |member: &Member| member.foreign_server().is_some();
+    let is_replaced = |member: &Member| member.consul_server().is_some();
     changed.retain(|member| member.is_agent() || is_replaced(member) || is_open && member.is_consul_agent());
     changed.iter_mut().filter(|member| is_replaced(member)).for_each(|member| member.presence = Presence::Left);
     drop_superseded(&mut changed, &members);

@@ -18,7 +18,7 @@ use quorate_base::account::{Charge, NoRoom};
 use quorate_base::{Account, Host};
 use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
 use quorate_protocol::{
-    Access, Ask, Body, Call, Caller, ClusterHealth, Consistency, Execute, Execution, ForeignServer, Permissions,
+    Access, Ask, Body, Call, Caller, ClusterHealth, Consistency, ConsulServer, Execute, Execution, Permissions,
     ProposeError, Refusal, Request, Resource, Served, Status, Waiting, calls,
 };
 use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response, Token};
@@ -335,13 +335,13 @@ impl Handle {
     }
 
     /// Whether this is a client agent that uses Consul's servers.
-    pub fn uses_foreign_servers(&self) -> bool {
-        self.0.role.router().is_foreign()
+    pub fn uses_consul_servers(&self) -> bool {
+        self.0.role.router().is_consul()
     }
 
     /// Those of Consul's servers that are alive, if this agent uses them.
-    pub fn foreign_servers(&self) -> Vec<ForeignServer> {
-        self.0.role.router().foreign_servers()
+    pub fn consul_servers(&self) -> Vec<ConsulServer> {
+        self.0.role.router().consul_servers()
     }
 
     /// Whether this server leads and holds its lease. If so, its state includes everything that was ever acknowledged.

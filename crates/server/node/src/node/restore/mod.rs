@@ -29,11 +29,11 @@ impl Restore {
             return Err(Refusal::NoPath);
         }
         if let Ok(link) = node.0.datacenters.wan().and_then(|wan| wan.link(datacenter))
-            && link.is_foreign()
+            && link.is_consul()
         {
             return Ok(Self(Method::Upload(Upload::across(link, node.0.acl.for_remote(caller)))));
         }
-        Ok(Self(match node.uses_foreign_servers() {
+        Ok(Self(match node.uses_consul_servers() {
             true => Method::Upload(Upload::begin(node.0.role.router(), datacenter, &caller)?),
             false => Method::Staged(Box::new(Staged::begin(node, datacenter, caller, client))),
         }))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::Shared;
-use quorate_protocol::{BoxFuture, Caller, ForeignError, ReadError, Refusal};
+use quorate_protocol::{BoxFuture, Caller, ConsulError, ReadError, Refusal};
 use tokio::sync::mpsc;
 
 use crate::routing::Router;
@@ -13,17 +13,17 @@ use crate::routing::link::Link;
 
 pub(super) struct Upload {
     /// Makes progress only while it is polled. It is dropped first, so an abandoned archive never looks complete.
-    outcome: Shared<BoxFuture<'static, Result<(), ForeignError>>>,
+    outcome: Shared<BoxFuture<'static, Result<(), ConsulError>>>,
     /// `None` after the end of the archive.
     pieces: Option<mpsc::Sender<Bytes>>,
 }
 
 impl Upload {
     pub(super) fn begin(router: &Router, datacenter: &str, caller: &Caller) -> Result<Self, Refusal> {
-        let (foreign, (id, _)) = router.foreign().zip(router.route().target()).ok_or(ReadError::NoLeader)?;
-        let server = foreign.server(id).ok_or(ReadError::NoLeader)?;
+        let (consul, (id, _)) = router.consul().zip(router.route().target()).ok_or(ReadError::NoLeader)?;
+        let server = consul.server(id).ok_or(ReadError::NoLeader)?;
         let (pieces, archive) = mpsc::channel(1);
-        let outcome = foreign.transport.restore(&server, datacenter, caller, archive).shared();
+        let outcome = consul.transport.restore(&server, datacenter, caller, archive).shared();
         Ok(Self { outcome, pieces: Some(pieces) })
     }
 
@@ -48,10 +48,10 @@ impl Upload {
     }
 }
 
-fn refusal(error: ForeignError) -> Refusal {
+fn refusal(error: ConsulError) -> Refusal {
     match error {
-        ForeignError::Refused(refusal) => refusal,
-        ForeignError::NotSent(reason) => Refusal::Other(format!("the snapshot was not restored: {reason}")),
-        ForeignError::Lost(reason) => Refusal::Other(format!("the snapshot may or may not be restored: {reason}")),
+        ConsulError::Refused(refusal) => refusal,
+        ConsulError::NotSent(reason) => Refusal::Other(format!("the snapshot was not restored: {reason}")),
+        ConsulError::Lost(reason) => Refusal::Other(format!("the snapshot may or may not be restored: {reason}")),
     }
 }

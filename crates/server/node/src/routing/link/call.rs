@@ -9,7 +9,7 @@ use bytes::Bytes;
 use quorate_consensus::BoxFuture;
 use quorate_peer::{Call, CallError, Outcome, Target};
 use quorate_protocol::{
-    Body, Caller, ForeignError, ForeignServer, ReadError, Refusal, Reply, Request, Retry, Wait, message,
+    Body, Caller, ConsulError, ConsulServer, ReadError, Refusal, Reply, Request, Retry, Wait, message,
 };
 use quorate_state::Format;
 use tokio::sync::mpsc;
@@ -22,7 +22,7 @@ use crate::routing::pages;
 use crate::routing::{LeaderWait, decode, next_try};
 
 /// How long a query waits at a server of Consul at a time. It can't be cancelled, so long waits would pile up there.
-const FOREIGN_WAIT_MAX: Duration = Duration::from_secs(60);
+const CONSUL_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Why one attempt brought no reply.
 enum Failure {
@@ -32,12 +32,12 @@ enum Failure {
     Gone(Outcome, String),
 }
 
-impl From<ForeignError> for Failure {
-    fn from(error: ForeignError) -> Self {
+impl From<ConsulError> for Failure {
+    fn from(error: ConsulError) -> Self {
         match error {
-            ForeignError::Refused(refusal) => Self::Refused(refusal),
-            ForeignError::NotSent(reason) => Self::Gone(Outcome::NotTaken, reason),
-            ForeignError::Lost(reason) => Self::Gone(Outcome::Unknown, reason),
+            ConsulError::Refused(refusal) => Self::Refused(refusal),
+            ConsulError::NotSent(reason) => Self::Gone(Outcome::NotTaken, reason),
+            ConsulError::Lost(reason) => Self::Gone(Outcome::Unknown, reason),
         }
     }
 }
@@ -115,25 +115,25 @@ impl Link {
                 .await
                 .map_err(Failure::Call)?
                 .map_err(Failure::Refused),
-            Remote::Foreign(server) => Box::pin(self.call_foreign(server, request.clone(), deadline)).await,
+            Remote::Consul(server) => Box::pin(self.call_consul(server, request.clone(), deadline)).await,
             Remote::Untested(reason) => Err(Failure::Gone(Outcome::NotTaken, reason.clone())),
         }
     }
 
-    async fn call_foreign(
+    async fn call_consul(
         &self,
-        server: &ForeignServer,
+        server: &ConsulServer,
         mut request: Request,
         deadline: Instant,
     ) -> Result<Reply, Failure> {
         if let Some(wait) = wait_of(&mut request) {
-            wait.at_most = wait.at_most.min(FOREIGN_WAIT_MAX);
+            wait.at_most = wait.at_most.min(CONSUL_WAIT_MAX);
         }
         // A snapshot has limits of its own.
         let has_deadline = !matches!(request.body, Body::Save(_));
         tokio::select! {
             biased;
-            reply = self.foreign()?.ask(server, request) => Ok(reply?),
+            reply = self.consul()?.ask(server, request) => Ok(reply?),
             () = self.taken_over() => Err(Failure::Gone(Outcome::Unknown, "its servers were replaced".to_owned())),
             () = sleep_until(deadline), if has_deadline => {
                 Err(Failure::Call(CallError::TimedOut { outcome: Outcome::Unknown }))
@@ -146,12 +146,12 @@ impl Link {
         self: Arc<Self>,
         caller: Caller,
         archive: mpsc::Receiver<Bytes>,
-    ) -> Result<(), ForeignError> {
+    ) -> Result<(), ConsulError> {
         let server = self.server().await.map_err(|reason| self.unreachable(reason))?;
-        let Remote::Foreign(server) = &*server else {
+        let Remote::Consul(server) = &*server else {
             return Err(self.unreachable("its servers were replaced").into());
         };
-        self.foreign()?.restore(server, &self.datacenter, &caller, archive).await
+        self.consul()?.restore(server, &self.datacenter, &caller, archive).await
     }
 
     async fn call_server(

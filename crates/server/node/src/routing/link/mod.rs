@@ -17,13 +17,13 @@ use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_base::panics::OrAbort as _;
 use quorate_peer::{Call, CallError, Endpoint, Target};
 use quorate_protocol::{
-    ForeignError, ForeignServer, ForeignServers, Heartbeat, LinkState, LinkStatus, Refusal, calls, message,
+    ConsulError, ConsulServer, ConsulTransport, Heartbeat, LinkState, LinkStatus, Refusal, calls, message,
 };
 use quorate_state::{Federation, Format};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, MissedTickBehavior, sleep_until, timeout_at};
 
-pub use self::remote::ForeignDatacenters;
+pub use self::remote::ConsulDatacenters;
 pub(crate) use self::remote::Remote;
 use crate::routing::calls::REQUEST;
 use crate::routing::{Timeouts, decode};
@@ -68,7 +68,7 @@ pub(crate) struct Context {
     pub(crate) timeouts: Timeouts,
     pub(crate) endpoint: Endpoint,
     /// `None` unless datacenters of Consul are allowed.
-    pub(crate) foreign: Option<Arc<ForeignDatacenters>>,
+    pub(crate) consul: Option<Arc<ConsulDatacenters>>,
     pub(crate) metrics: Registry,
     /// Counts the requests of clients.
     pub(crate) forwarded: Counter,
@@ -84,7 +84,7 @@ pub(crate) struct Link {
     pub(crate) datacenter: String,
     pub(crate) context: Arc<Context>,
     pub(crate) endpoint: Endpoint,
-    foreign: Option<Arc<dyn ForeignServers>>,
+    consul: Option<Arc<dyn ConsulTransport>>,
     pub(crate) requests: Semaphore,
     pub(crate) waits: Semaphore,
     /// Failed ones included. The link ends when there are none.
@@ -119,7 +119,7 @@ impl Link {
         let link = Arc::new(Self {
             datacenter: datacenter.to_owned(),
             endpoint: context.endpoint.for_datacenter(datacenter),
-            foreign: context.foreign.as_ref().map(|open| open(datacenter)),
+            consul: context.consul.as_ref().map(|open| open(datacenter)),
             requests: Semaphore::new(REQUESTS_MAX),
             waits: Semaphore::new(WAITS_MAX),
             servers: watch::Sender::new(servers),
@@ -144,9 +144,9 @@ impl Link {
     }
 
     pub(crate) fn set_servers(&self, servers: Vec<Remote>) {
-        let was_foreign = self.is_foreign();
+        let was_consul = self.is_consul();
         self.servers.send_replace(servers);
-        if self.is_foreign() != was_foreign {
+        if self.is_consul() != was_consul {
             self.choice.send_replace(Choice::Searching);
             self.doubt();
         }
@@ -199,14 +199,14 @@ impl Link {
     }
 
     /// Whether the datacenter runs Consul.
-    pub(crate) fn is_foreign(&self) -> bool {
-        self.servers.borrow().iter().any(Remote::is_foreign)
+    pub(crate) fn is_consul(&self) -> bool {
+        self.servers.borrow().iter().any(Remote::is_consul)
     }
 
     /// The way to its servers in that case.
-    pub(crate) fn foreign(&self) -> Result<&dyn ForeignServers, ForeignError> {
-        let closed = || ForeignError::NotSent("it runs Consul, and allow_consul_datacenters is not set".to_owned());
-        self.foreign.as_deref().ok_or_else(closed)
+    pub(crate) fn consul(&self) -> Result<&dyn ConsulTransport, ConsulError> {
+        let closed = || ConsulError::NotSent("it runs Consul, and allow_consul_datacenters is not set".to_owned());
+        self.consul.as_deref().ok_or_else(closed)
     }
 
     fn has(&self, server: &Remote) -> bool {
@@ -216,7 +216,7 @@ impl Link {
     /// Resolves when Quorate's servers have taken over from Consul's.
     pub(crate) async fn taken_over(&self) {
         // The sender is in `self`.
-        let _ = self.servers.subscribe().wait_for(|all| !all.iter().any(Remote::is_foreign)).await;
+        let _ = self.servers.subscribe().wait_for(|all| !all.iter().any(Remote::is_consul)).await;
     }
 
     /// What the datacenter said last.
@@ -259,9 +259,9 @@ impl Link {
     async fn run(&self) {
         let (mut pause, mut was_up) = (PAUSES[0], None);
         loop {
-            let (searched, was_foreign) = (Instant::now(), self.is_foreign());
+            let (searched, was_consul) = (Instant::now(), self.is_consul());
             let found = self.search().await;
-            if self.is_foreign() != was_foreign {
+            if self.is_consul() != was_consul {
                 continue;
             }
             self.choice.send_replace(found.clone().map_or_else(Choice::Nobody, Choice::Server));
@@ -341,18 +341,18 @@ impl Link {
     async fn beat(&self, server: &Remote) -> Result<(Heartbeat, Duration), String> {
         match server {
             Remote::Own(target, format) => self.beat_own(target, *format).await,
-            Remote::Foreign(server) => {
-                self.beat_foreign(server).await.map_err(|error| format!("{}: {error}", server.address))
+            Remote::Consul(server) => {
+                self.beat_consul(server).await.map_err(|error| format!("{}: {error}", server.address))
             }
             Remote::Untested(reason) => Err(reason.clone()),
         }
     }
 
-    async fn beat_foreign(&self, server: &ForeignServer) -> Result<(Heartbeat, Duration), ForeignError> {
+    async fn beat_consul(&self, server: &ConsulServer) -> Result<(Heartbeat, Duration), ConsulError> {
         let sent = Instant::now();
-        let consul = self.foreign()?;
+        let consul = self.consul()?;
         let reply = timeout_at(sent + HEARTBEAT_TIMEOUT, calls::heartbeat(0).via(|it| consul.ask(server, it))).await;
-        let heartbeat = reply.map_err(|_| ForeignError::Lost("no answer in time".to_owned()))??;
+        let heartbeat = reply.map_err(|_| ConsulError::Lost("no answer in time".to_owned()))??;
         Ok((heartbeat.ok_or_else(Refusal::wrong_reply)?, sent.elapsed()))
     }
 

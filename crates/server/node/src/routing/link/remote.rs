@@ -4,20 +4,20 @@ use std::sync::Arc;
 
 use quorate_peer::Target;
 use quorate_protocol::tags::check_build;
-use quorate_protocol::{ForeignServer, ForeignServers};
+use quorate_protocol::{ConsulServer, ConsulTransport};
 use quorate_state::Format;
 
 use crate::routing::members::{Member, Presence};
 
 /// Opens the way to the servers of the Consul datacenter with this name.
-pub type ForeignDatacenters = dyn Fn(&str) -> Arc<dyn ForeignServers> + Send + Sync;
+pub type ConsulDatacenters = dyn Fn(&str) -> Arc<dyn ConsulTransport> + Send + Sync;
 
 /// A remote server, ready to be called.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Remote {
     /// One of Quorate's, and a format that both sides know.
     Own(Target, Format),
-    Foreign(ForeignServer),
+    Consul(ConsulServer),
     /// One of Consul's that is not called, for this reason.
     Untested(String),
 }
@@ -41,9 +41,9 @@ impl Remote {
             let target = Target { id: server.id, name: None, address: server.address.to_string() };
             return Some(Self::Own(target, server.format_newest.min(format_newest)));
         }
-        let server = member.foreign_server()?;
+        let server = member.consul_server()?;
         Some(match check_build(&member.name, &member.tags) {
-            Ok(()) => Self::Foreign(server),
+            Ok(()) => Self::Consul(server),
             Err(reason) => Self::Untested(reason),
         })
     }
@@ -56,7 +56,7 @@ impl Remote {
         }
     }
 
-    pub(crate) fn is_foreign(&self) -> bool {
+    pub(crate) fn is_consul(&self) -> bool {
         !matches!(self, Self::Own(..))
     }
 }

@@ -16,7 +16,7 @@ use quorate_protocol::tags::ROLE;
 use tokio::time::sleep;
 
 use super::{LEAVE_TIMEOUT, WanMember, with_keys};
-use crate::federation::wan::{Saved, consul_servers};
+use crate::federation::wan::{Saved, live_consul_servers};
 use crate::routing::members::Member;
 use crate::server::Server;
 use crate::store::Store;
@@ -190,5 +190,5 @@ async fn until(store: &Store, holds: fn(&Store) -> bool) {
 
 /// Where this datacenter's live servers of Consul listen for the WAN pool.
 fn wan_addresses(lan: &Gossip) -> Vec<SocketAddr> {
-    consul_servers(lan).iter().filter_map(Member::wan_address).collect()
+    live_consul_servers(lan).iter().filter_map(Member::wan_address).collect()
 }

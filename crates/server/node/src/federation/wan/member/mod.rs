@@ -18,10 +18,10 @@ use quorate_state::{Federation, Topic};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
-use super::{ConsulServers, MAY_GO_BACK, Rules, Saved, Wan};
+use super::{AdmittedConsul, MAY_GO_BACK, Rules, Saved, Wan};
 use crate::membership::identity::ClusterId;
 use crate::membership::pool::{Joining, join, join_once};
-use crate::routing::link::{Context, ForeignDatacenters};
+use crate::routing::link::{ConsulDatacenters, Context};
 use crate::routing::members::{Member, Own, OwnServer, Presence, Servers};
 use crate::server::Server;
 use crate::store::Store;
@@ -41,7 +41,7 @@ pub struct WanConfig {
     /// The addresses that are tried until one answers.
     pub join: Joining,
     /// How requests get to datacenters of Consul. Without it, none is admitted.
-    pub foreign: Option<Arc<ForeignDatacenters>>,
+    pub consul: Option<Arc<ConsulDatacenters>>,
 }
 
 /// A server that has opened its port in the WAN pool.
@@ -64,17 +64,17 @@ impl WanMember {
         let (host, directory) = (context.host.clone(), config.gossip.directory.clone());
         let saved = directory.as_ref().map(|it| Saved::load(&*host.disk, it)).unwrap_or_default();
         let reconnect_timeout = config.gossip.config.reconnect_timeout;
-        let consul = match (&config.foreign, own.standing) {
-            (None, _) => ConsulServers::None,
-            (Some(_), None) => ConsulServers::Outside(own.datacenter.clone()),
-            (Some(_), Some(_)) => ConsulServers::Replacing(own.datacenter.clone()),
+        let consul = match (&config.consul, own.standing) {
+            (None, _) => AdmittedConsul::None,
+            (Some(_), None) => AdmittedConsul::Outside(own.datacenter.clone()),
+            (Some(_), Some(_)) => AdmittedConsul::Replacing(own.datacenter.clone()),
         };
-        let migrates = matches!(consul, ConsulServers::Replacing(_));
+        let migrates = matches!(consul, AdmittedConsul::Replacing(_));
         let rules = Arc::new(Rules::new(config.is_allowed, consul, saved.federation));
         let tags = own.wan_tags(saved.federation);
         let settings = Settings {
             name: format!("{}.{}", lan.name(), own.datacenter),
-            tags: if config.foreign.is_some() { open_to_consul(tags) } else { tags },
+            tags: if config.consul.is_some() { open_to_consul(tags) } else { tags },
             ..config.gossip
         };
         let gossip = match migrates {
@@ -163,7 +163,7 @@ impl WanMember {
         let server = self.own.server.map(|server| OwnServer { cluster, ..server });
         let mut tags = Own { server, ..self.own.clone() }.wan_tags(federation);
         tags.extend(self.wan.rules.is_migrating().then(|| (MAY_GO_BACK.to_owned(), "1".to_owned())));
-        if self.wan.allows_foreign() { open_to_consul(tags) } else { tags }
+        if self.wan.allows_consul() { open_to_consul(tags) } else { tags }
     }
 
     fn is_removal_confirmed(&self, own: &Federation) -> bool {

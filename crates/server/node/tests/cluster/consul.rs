@@ -23,7 +23,7 @@ const CONSUL: [u8; 3] = [21, 22, 23];
 #[derive(Default)]
 struct Script {
     /// The outcomes of the next attempts. After these, all succeed.
-    failures: Mutex<VecDeque<ForeignError>>,
+    failures: Mutex<VecDeque<ConsulError>>,
     /// The server of each attempt.
     asked: Mutex<Vec<String>>,
     waits: Mutex<Vec<Duration>>,
@@ -31,8 +31,8 @@ struct Script {
     restored: Arc<Mutex<Vec<Bytes>>>,
 }
 
-impl ForeignServers for Script {
-    fn ask(&self, server: &ForeignServer, request: Request) -> BoxFuture<'static, Result<Reply, ForeignError>> {
+impl ConsulTransport for Script {
+    fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, ConsulError>> {
         if let Body::Ask(Ask { wait: Some(wait), .. }) = request.body {
             self.waits.lock().unwrap().push(wait.at_most);
             return Box::pin(std::future::pending());
@@ -49,11 +49,11 @@ impl ForeignServers for Script {
 
     fn restore(
         &self,
-        _: &ForeignServer,
+        _: &ConsulServer,
         _: &str,
         _: &Caller,
         mut archive: mpsc::Receiver<Bytes>,
-    ) -> BoxFuture<'static, Result<(), ForeignError>> {
+    ) -> BoxFuture<'static, Result<(), ConsulError>> {
         let restored = self.restored.clone();
         Box::pin(async move {
             let mut pieces = Vec::new();
@@ -65,15 +65,15 @@ impl ForeignServers for Script {
         })
     }
 
-    fn examine(&self, _: &ForeignServer, _: &Caller, _: migration::Depth) -> BoxFuture<'static, migration::Finding> {
+    fn examine(&self, _: &ConsulServer, _: &Caller, _: migration::Depth) -> BoxFuture<'static, migration::Finding> {
         unreachable!("only servers examine")
     }
 
-    fn last_index(&self, _: &ForeignServer) -> BoxFuture<'static, Option<u64>> {
+    fn last_index(&self, _: &ConsulServer) -> BoxFuture<'static, Option<u64>> {
         unreachable!("nothing was handed back")
     }
 
-    fn probe(&self, server: &ForeignServer) {
+    fn probe(&self, server: &ConsulServer) {
         self.probed.lock().unwrap().push(server.name.clone());
     }
 }
@@ -128,7 +128,7 @@ impl Agent {
 
     async fn start_on(host: Host, number: u8, retry_join: &[u8]) -> Self {
         let script = Arc::new(Script::default());
-        let config = Config { foreign: Some(script.clone()), ..config(number, Registry::default()) };
+        let config = Config { consul: Some(script.clone()), ..config(number, Registry::default()) };
         let mut cluster = cluster(&host, number);
         cluster.gossip.directory = Some("/gossip".into());
         cluster.retry_join.addresses = retry_join.iter().map(|number| ip(*number).to_string()).collect();
@@ -137,7 +137,7 @@ impl Agent {
     }
 
     async fn finds_consul(&self) {
-        until("it knows Consul's servers", async || self.node.foreign_servers().len() == CONSUL.len()).await;
+        until("it knows Consul's servers", async || self.node.consul_servers().len() == CONSUL.len()).await;
     }
 
     async fn join(&self, number: u8) -> Result<Reply, Refusal> {
@@ -145,7 +145,7 @@ impl Agent {
     }
 
     /// The outcome of a request whose first attempts fail, and the servers that were asked.
-    async fn attempts(&self, request: Request, failures: &[ForeignError]) -> (Result<(), Refusal>, Vec<String>) {
+    async fn attempts(&self, request: Request, failures: &[ConsulError]) -> (Result<(), Refusal>, Vec<String>) {
         *self.script.failures.lock().unwrap() = failures.to_vec().into();
         let outcome = self.node.serve(request).await.reply().await.map(drop);
         (outcome, std::mem::take(&mut *self.script.asked.lock().unwrap()))
@@ -157,17 +157,17 @@ fn join(number: u8) -> Body {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_goes_to_the_next_foreign_server_only_if_it_was_not_applied() {
+async fn a_write_goes_to_the_next_consul_server_only_if_it_was_not_applied() {
     let world = World::start().await;
     let _consul = consul_pool(&world).await;
     let agent = Agent::start(&world, 30, &CONSUL).await;
     agent.finds_consul().await;
     let write = || Request::local(Body::Govern(Govern::TransferLeadership(None)));
     let read = || Request::local(Body::Servers);
-    let lost = || ForeignError::Lost("reset".into());
-    let leaderless = || ForeignError::Refused(ReadError::NoLeader.into());
+    let lost = || ConsulError::Lost("reset".into());
+    let leaderless = || ConsulError::Refused(ReadError::NoLeader.into());
 
-    let (outcome, asked) = agent.attempts(write(), &[ForeignError::NotSent("refused".into()), leaderless()]).await;
+    let (outcome, asked) = agent.attempts(write(), &[ConsulError::NotSent("refused".into()), leaderless()]).await;
     assert_eq!((outcome, std::collections::BTreeSet::from_iter(&asked).len()), (Ok(()), 3));
     sleep(Duration::from_secs(60)).await;
     let (outcome, again) = agent.attempts(write(), &[lost()]).await;
@@ -185,13 +185,13 @@ async fn retries_end_although_the_servers_answer_other_requests() {
     let agent = Agent::start(&world, 30, &CONSUL).await;
     agent.finds_consul().await;
     let write = Request::local(Body::Govern(Govern::TransferLeadership(None)));
-    let leaderless = vec![ForeignError::Refused(ReadError::NoLeader.into()); 2_000];
+    let leaderless = vec![ConsulError::Refused(ReadError::NoLeader.into()); 2_000];
     let ((outcome, _), waited) = timed(agent.attempts(write, &leaderless)).await;
     assert!(outcome.is_err() && waited < Duration::from_secs(10), "{outcome:?} after {waited:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_short_wait_leaves_no_long_one_at_a_foreign_server() {
+async fn a_short_wait_leaves_no_long_one_at_a_consul_server() {
     let world = World::start().await;
     let _consul = consul_pool(&world).await;
     let agent = Agent::start(&world, 30, &CONSUL).await;
@@ -218,18 +218,18 @@ async fn a_query_is_sent_again_when_consul_has_a_new_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_foreign_server_that_gossip_misses_is_probed() {
+async fn a_consul_server_that_gossip_misses_is_probed() {
     let world = World::start().await;
     let consul = consul_pool(&world).await;
     let agent = Agent::start(&world, 30, &CONSUL).await;
     agent.finds_consul().await;
     consul[1].stop().await;
-    until("it is missed", async || agent.node.foreign_servers().len() == 2).await;
+    until("it is missed", async || agent.node.consul_servers().len() == 2).await;
     assert_eq!(*agent.script.probed.lock().unwrap(), ["n22"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_finished_restore_is_complete_for_a_foreign_server() {
+async fn only_a_finished_restore_is_complete_for_a_consul_server() {
     let world = World::start().await;
     let _consul = consul_pool(&world).await;
     let agent = Agent::start(&world, 30, &CONSUL).await;
@@ -274,7 +274,7 @@ async fn an_agent_that_was_in_a_pool_of_quorate_refuses_consuls_after_a_restart(
     let members = quorate_gossip::pool::SavedState::default().to_text();
     text_file::replace(&*host.disk, "/gossip".as_ref(), quorate_gossip::MEMBERS_FILE, &members).unwrap();
     let agent = Agent::start_on(Host { disk: host.disk.clone(), ..world.bare_host(31) }, 31, &[]).await;
-    assert!(agent.join(21).await.is_err() && !agent.node.uses_foreign_servers());
+    assert!(agent.join(21).await.is_err() && !agent.node.uses_consul_servers());
 }
 
 #[tokio::test(start_paused = true)]
@@ -283,7 +283,7 @@ async fn consul_takes_in_only_an_agent_that_looks_for_no_pool_itself() {
     let consul = consul_pool(&world).await;
     let (looking, passive) = (Agent::start(&world, 30, &[99]).await, Agent::start(&world, 31, &[]).await);
     let refused = consul[0].join((ip(30), 8301).into()).await.unwrap_err().to_string();
-    assert!(refused.contains("own join addresses") && !looking.node.uses_foreign_servers(), "{refused}");
+    assert!(refused.contains("own join addresses") && !looking.node.uses_consul_servers(), "{refused}");
     consul[0].join((ip(31), 8301).into()).await.unwrap();
     passive.finds_consul().await;
     until("it says so", async || consul[0].member("n31").unwrap().has_tag("quorate_agent", "0.0.0")).await;
@@ -316,7 +316,7 @@ async fn members_saved_by_an_earlier_release_keep_an_agent_from_consul() {
     let saved = quorate_gossip::pool::SavedState { times: [1; 3], members: vec![(ip(99), 8301).into()] };
     text_file::replace(&*host.disk, "/gossip".as_ref(), quorate_gossip::MEMBERS_FILE, &saved.to_text()).unwrap();
     let agent = Agent::start_on(host, 30, &[]).await;
-    assert!(agent.join(21).await.is_err() && !agent.node.uses_foreign_servers());
+    assert!(agent.join(21).await.is_err() && !agent.node.uses_consul_servers());
 }
 
 /// A cluster that allows Consul's agents.
@@ -334,7 +334,7 @@ async fn enter(agent: &Gossip) {
 async fn only_a_tested_agent_in_the_pool_may_call() {
     let world = open_world().await;
     let (tested, untested) = (consul_agent(&world, 21, "1.8.7:"), consul_agent(&world, 22, "1.19.0:0a"));
-    let refusal = |number| world.node(1).admit_foreign(ip(number)).err().map(|it| it.to_string());
+    let refusal = |number| world.node(1).admit_consul_caller(ip(number)).err().map(|it| it.to_string());
     assert!(refusal(21).unwrap().contains("must be in the gossip pool"));
     enter(&tested).await;
     assert_eq!(refusal(21), None);
@@ -347,8 +347,8 @@ async fn only_a_tested_agent_in_the_pool_may_call() {
 async fn an_agent_that_met_only_consuls_agents_still_finds_quorates_servers() {
     let world = open_world().await;
     let (theirs, ours) = (consul_agent(&world, 21, "1.13.9:0a"), Agent::start(&world, 30, &[21]).await);
-    until("it expects Consul's servers", async || ours.node.uses_foreign_servers()).await;
+    until("it expects Consul's servers", async || ours.node.uses_consul_servers()).await;
     ours.join(1).await.unwrap();
-    assert!(!ours.node.uses_foreign_servers());
+    assert!(!ours.node.uses_consul_servers());
     until("it says so", async || theirs.member("n30").is_some_and(|it| it.has_tag("consul_agents", "1"))).await;
 }

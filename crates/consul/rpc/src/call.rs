@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_base::Host;
 use quorate_base::msgpack::Value;
 use quorate_base::network::Stream;
-use quorate_protocol::{Caller, Consistency, ForeignError, ForeignServer, LONG_BYTES, Refusal, Wait};
+use quorate_protocol::{Caller, Consistency, ConsulError, ConsulServer, LONG_BYTES, Refusal, Wait};
 use tokio::time::Instant;
 
 use crate::dial::{self, Protocol};
@@ -33,14 +33,14 @@ pub(crate) struct Call {
 /// What all calls of a request share.
 struct Attempt {
     endpoint: Arc<Endpoint>,
-    server: ForeignServer,
+    server: ConsulServer,
     /// How many of them may have changed something.
     writes: AtomicUsize,
 }
 
 impl Call {
     /// An empty datacenter is the server's.
-    pub(crate) fn new(endpoint: &Arc<Endpoint>, server: &ForeignServer, datacenter: &str, caller: Caller) -> Self {
+    pub(crate) fn new(endpoint: &Arc<Endpoint>, server: &ConsulServer, datacenter: &str, caller: Caller) -> Self {
         let datacenter = if datacenter.is_empty() { endpoint.servers_datacenter.clone() } else { datacenter.into() };
         let attempt = Attempt { endpoint: endpoint.clone(), server: server.clone(), writes: AtomicUsize::new(0) };
         Self { attempt: Arc::new(attempt), datacenter, caller, client: None }
@@ -75,7 +75,7 @@ impl Call {
         &self.attempt.endpoint.host
     }
 
-    pub(crate) fn server(&self) -> &ForeignServer {
+    pub(crate) fn server(&self) -> &ConsulServer {
         &self.attempt.server
     }
 
@@ -145,7 +145,7 @@ impl Call {
     }
 
     /// What an error of one of its calls means for the request.
-    pub(crate) fn conclude(&self, error: Error) -> ForeignError {
+    pub(crate) fn conclude(&self, error: Error) -> ConsulError {
         error.conclude(Circumstances {
             may_have_written: self.attempt.writes.load(Ordering::Relaxed) > 0,
             is_remote: self.datacenter != self.attempt.endpoint.servers_datacenter,

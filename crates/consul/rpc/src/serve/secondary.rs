@@ -12,7 +12,7 @@ use super::context::Context;
 /// Whether a server of a different datacenter is calling its primary. An agent with the same address looks the same.
 pub(super) fn is_calling(context: &Context) -> bool {
     let node = context.node();
-    (matches!(context.asker(), Asker::Remote(_)) || node.has_foreign_server_at(context.address()))
+    (matches!(context.asker(), Asker::Remote(_)) || node.has_consul_server_at(context.address()))
         && !context.is_remote()
         && node.primary_datacenter() == node.datacenter()
 }
@@ -23,7 +23,7 @@ pub(super) fn is_replicating(context: &Context) -> bool {
 }
 
 pub(super) fn release(context: &Context) -> Release {
-    context.node().foreign_release(context.address())
+    context.node().consul_release(context.address())
 }
 
 /// Answers a query, and never with stale data if that may be replicated.

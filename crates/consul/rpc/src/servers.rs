@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_base::{Account, Host};
 use quorate_peer::Tls;
 use quorate_protocol::migration::{Depth, Finding};
-use quorate_protocol::{BoxFuture, Caller, ForeignError, ForeignServer, ForeignServers, Reply, Request};
+use quorate_protocol::{BoxFuture, Caller, ConsulError, ConsulServer, ConsulTransport, Reply, Request};
 use tokio::sync::mpsc;
 
 use crate::call::Call;
@@ -28,32 +28,32 @@ impl ConsulServers {
     }
 }
 
-impl ForeignServers for ConsulServers {
-    fn ask(&self, server: &ForeignServer, request: Request) -> BoxFuture<'static, Result<Reply, ForeignError>> {
+impl ConsulTransport for ConsulServers {
+    fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, ConsulError>> {
         let call = Call::new(&self.0, server, &request.datacenter, request.caller).charged_to(request.client);
         Box::pin(async move { dispatch::serve(&call, &request.body).await.map_err(|error| call.conclude(error)) })
     }
 
     fn restore(
         &self,
-        server: &ForeignServer,
+        server: &ConsulServer,
         datacenter: &str,
         caller: &Caller,
         archive: mpsc::Receiver<Bytes>,
-    ) -> BoxFuture<'static, Result<(), ForeignError>> {
+    ) -> BoxFuture<'static, Result<(), ConsulError>> {
         let call = Call::new(&self.0, server, datacenter, caller.clone());
         Box::pin(async move { snapshot::restore(&call, archive).await.map_err(|error| call.conclude(error)) })
     }
 
-    fn examine(&self, server: &ForeignServer, caller: &Caller, depth: Depth) -> BoxFuture<'static, Finding> {
+    fn examine(&self, server: &ConsulServer, caller: &Caller, depth: Depth) -> BoxFuture<'static, Finding> {
         Box::pin(examine::examine(Call::new(&self.0, server, "", caller.clone()), depth))
     }
 
-    fn last_index(&self, server: &ForeignServer) -> BoxFuture<'static, Option<u64>> {
+    fn last_index(&self, server: &ConsulServer) -> BoxFuture<'static, Option<u64>> {
         Box::pin(examine::last_index(Call::new(&self.0, server, "", Caller::anonymous())))
     }
 
-    fn probe(&self, server: &ForeignServer) {
+    fn probe(&self, server: &ConsulServer) {
         self.0.probe(server.address);
     }
 }

@@ -207,7 +207,7 @@ impl Context {
     pub(crate) fn serve(&self, body: Body) -> BoxFuture<'_, Result<Reply, Refusal>> {
         let (writes, waits) = (body.is_write(), matches!(body, Body::Ask(Ask { wait: Some(_), .. })));
         let request = Request { client: Some(self.address()), ..Request::by(self.caller().clone(), body) };
-        let served = self.node().serve_foreign(request.to(self.datacenter()), self.asker());
+        let served = self.node().serve_consul_caller(request.to(self.datacenter()), self.asker());
         match (writes, waits) {
             (true, _) => Box::pin(self.count_write(served)),
             (false, true) => Box::pin(self.until_closing(served)),

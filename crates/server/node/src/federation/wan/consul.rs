@@ -14,15 +14,15 @@ pub(crate) const MAY_GO_BACK: &str = "may_go_back";
 
 impl Wan {
     /// Whether datacenters of Consul are allowed.
-    pub(crate) fn allows_foreign(&self) -> bool {
-        self.context.foreign.is_some()
+    pub(crate) fn allows_consul(&self) -> bool {
+        self.context.consul.is_some()
     }
 
     /// The release of the server of Consul that calls from this address, if it can be one; or why it is refused.
     ///
     /// Behind NAT, a server doesn't call from the address that it advertises. An unknown caller may therefore be any
     /// of them, so all must be of tested releases, and it counts as the oldest.
-    pub(crate) fn foreign_caller(&self, address: IpAddr) -> Result<Option<[u32; 3]>, String> {
+    pub(crate) fn consul_caller(&self, address: IpAddr) -> Result<Option<[u32; 3]>, String> {
         self.rules.check_address(address)?;
         let mut servers: Vec<_> = self.remote_members().filter(may_call).collect();
         if servers.iter().any(|server| server.address.ip() == address) {
@@ -33,8 +33,8 @@ impl Wan {
     }
 
     /// Whether a server of Consul in a different datacenter advertises this address.
-    pub(crate) fn has_foreign_at(&self, address: IpAddr) -> bool {
-        self.allows_foreign() && self.remote_members().any(|member| member.address.ip() == address && may_call(&member))
+    pub(crate) fn has_consul_server_at(&self, address: IpAddr) -> bool {
+        self.allows_consul() && self.remote_members().any(|member| member.address.ip() == address && may_call(&member))
     }
 
     /// This datacenter's servers of Consul that are still in the pool.
@@ -45,9 +45,9 @@ impl Wan {
 
     /// Takes those that have stopped out of the pool. Consul would go on sending them requests for days.
     pub(crate) async fn dismiss_stopped_rivals(&self) {
-        let Some(consul) = self.context.foreign.as_ref().map(|open| open(&self.context.datacenter)) else { return };
+        let Some(consul) = self.context.consul.as_ref().map(|open| open(&self.context.datacenter)) else { return };
         for rival in self.rivals() {
-            let Some(server) = rival.foreign_server() else { continue };
+            let Some(server) = rival.consul_server() else { continue };
             if rival.presence == Presence::Failed
                 || consul.examine(&server, &Caller::anonymous(), Depth::Local).await == Finding::Stopped
             {

@@ -1,4 +1,4 @@
-//! The seam to foreign servers: those of Consul, which a client agent uses while it is in their pool.
+//! The seam to Consul servers: those of Consul, which a client agent uses while it is in their pool.
 //!
 //! The node chooses the server and decides about retries. The far side of the seam translates one attempt.
 
@@ -10,11 +10,11 @@ use crate::caller::Caller;
 use crate::error::Refusal;
 use crate::migration::{Depth, Finding};
 use crate::request::{Reply, Request};
-use crate::tags::ForeignServer;
+use crate::tags::ConsulServer;
 
-/// Why a foreign server gave no reply.
+/// Why a Consul server gave no reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ForeignError {
+pub enum ConsulError {
     /// The server certainly did not get the request, so even a write may go to the next one.
     #[error("{0}")]
     NotSent(String),
@@ -26,27 +26,27 @@ pub enum ForeignError {
     Refused(#[from] Refusal),
 }
 
-/// Carries requests to foreign servers. Dropping a future abandons its request.
-pub trait ForeignServers: Send + Sync + 'static {
+/// Carries requests to Consul servers. Dropping a future abandons its request.
+pub trait ConsulTransport: Send + Sync + 'static {
     /// Sends a request once. If any part of it may have been applied, the error must not allow a retry.
-    fn ask(&self, server: &ForeignServer, request: Request) -> BoxFuture<'static, Result<Reply, ForeignError>>;
+    fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, ConsulError>>;
 
     /// Replaces the state of a datacenter with an archive, which ends when the channel closes. An empty name stands
     /// for this agent's datacenter.
     fn restore(
         &self,
-        server: &ForeignServer,
+        server: &ConsulServer,
         datacenter: &str,
         caller: &Caller,
         archive: mpsc::Receiver<Bytes>,
-    ) -> BoxFuture<'static, Result<(), ForeignError>>;
+    ) -> BoxFuture<'static, Result<(), ConsulError>>;
 
     /// Asks a server about itself, for a migration. It ends within seconds.
-    fn examine(&self, server: &ForeignServer, caller: &Caller, depth: Depth) -> BoxFuture<'static, Finding>;
+    fn examine(&self, server: &ConsulServer, caller: &Caller, depth: Depth) -> BoxFuture<'static, Finding>;
 
     /// Where a server's log ends, if it says so within seconds. This needs no token.
-    fn last_index(&self, server: &ForeignServer) -> BoxFuture<'static, Option<u64>>;
+    fn last_index(&self, server: &ConsulServer) -> BoxFuture<'static, Option<u64>>;
 
     /// Checks that a server still responds. If it doesn't, the requests in flight to it fail.
-    fn probe(&self, server: &ForeignServer);
+    fn probe(&self, server: &ConsulServer);
 }

@@ -32,13 +32,13 @@ impl Enrolment {
     }
 
     /// That is usual after Consul's agent ran here for some days. Trying the certificate would only hold up requests.
-    pub(super) fn has_expired_foreign_certificate(&self) -> bool {
-        self.foreign_certificate().is_some_and(|own| own.valid_ms.end <= self.host.wall.now_ms())
+    pub(super) fn has_expired_consul_certificate(&self) -> bool {
+        self.consul_certificate().is_some_and(|own| own.valid_ms.end <= self.host.wall.now_ms())
     }
 
     /// Waits until the certificate should be renewed because Consul has a new root. Clients of HTTPS may trust no other.
     pub(super) async fn root_replaced(&self, identities: &Identities) {
-        let kept = self.foreign_certificate().and_then(|_| files::read(&*self.host.disk, &self.files.roots()).ok()?);
+        let kept = self.consul_certificate().and_then(|_| files::read(&*self.host.disk, &self.files.roots()).ok()?);
         let Some(kept) = kept else { return std::future::pending().await };
         let mut wait = None;
         loop {
@@ -54,8 +54,8 @@ impl Enrolment {
     }
 
     /// Unlike Quorate's, it has a SPIFFE id.
-    fn foreign_certificate(&self) -> Option<Certificate> {
-        self.foreign.as_ref().and_then(|_| self.kept_certificate()).filter(|own| !own.uri.is_empty())
+    fn consul_certificate(&self) -> Option<Certificate> {
+        self.consul.as_ref().and_then(|_| self.kept_certificate()).filter(|own| !own.uri.is_empty())
     }
 
     fn kept_certificate(&self) -> Option<Certificate> {

@@ -8,7 +8,7 @@ use quorate_base::metrics::{Counter, Registry};
 use quorate_base::throttle::LogThrottle;
 use quorate_consensus::NodeId;
 use quorate_protocol::{
-    Answered, Ask, Body, Consistency, ForeignError, ForeignServer, ForeignServers, Presence, Reply, Request,
+    Answered, Ask, Body, Consistency, ConsulError, ConsulServer, ConsulTransport, Presence, Reply, Request,
 };
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
@@ -23,10 +23,10 @@ const JITTER_FRACTION: u32 = 16;
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// See the module's description.
-pub struct Foreign {
-    pub(crate) transport: Arc<dyn ForeignServers>,
+pub struct ConsulRoute {
+    pub(crate) transport: Arc<dyn ConsulTransport>,
     pub(crate) switch: Switch,
-    servers: ArcSwap<Vec<(ForeignServer, Presence)>>,
+    servers: ArcSwap<Vec<(ConsulServer, Presence)>>,
     elections: Notify,
     sent: Counter,
     failed: Counter,
@@ -34,8 +34,8 @@ pub struct Foreign {
     started: Instant,
 }
 
-impl Foreign {
-    pub(crate) fn new(transport: Arc<dyn ForeignServers>, metrics: &Registry) -> Self {
+impl ConsulRoute {
+    pub(crate) fn new(transport: Arc<dyn ConsulTransport>, metrics: &Registry) -> Self {
         let [sent, failed] = ["consul.client.rpc", "consul.client.rpc.failed"].map(|name| metrics.counter(name));
         let warnings = LogThrottle::new(WARNING_INTERVAL);
         Self {
@@ -50,16 +50,16 @@ impl Foreign {
         }
     }
 
-    pub(crate) fn servers(&self) -> Arc<Vec<(ForeignServer, Presence)>> {
+    pub(crate) fn servers(&self) -> Arc<Vec<(ConsulServer, Presence)>> {
         self.servers.load_full()
     }
 
-    pub(crate) fn server(&self, id: NodeId) -> Option<ForeignServer> {
+    pub(crate) fn server(&self, id: NodeId) -> Option<ConsulServer> {
         self.servers.load().iter().find(|(server, _)| server.id == id).map(|(server, _)| server.clone())
     }
 
     /// Replaces the list. Servers that have changed are probed, so that no query stays parked on a dead one.
-    pub(crate) fn set_servers(&self, servers: Vec<(ForeignServer, Presence)>) {
+    pub(crate) fn set_servers(&self, servers: Vec<(ConsulServer, Presence)>) {
         let servers = Arc::new(servers);
         let before = self.servers.swap(servers.clone());
         for (server, _) in before.iter().filter(|entry| !servers.contains(entry)) {
@@ -73,8 +73,8 @@ impl Foreign {
     }
 
     /// Sends a request to one server. The reply may take `limit`, in addition to the wait of a blocking query.
-    pub(super) async fn send(&self, to: NodeId, request: &Request, limit: Duration) -> Result<Reply, ForeignError> {
-        let server = self.server(to).ok_or_else(|| ForeignError::NotSent("it has left the pool".to_owned()))?;
+    pub(super) async fn send(&self, to: NodeId, request: &Request, limit: Duration) -> Result<Reply, ConsulError> {
+        let server = self.server(to).ok_or_else(|| ConsulError::NotSent("it has left the pool".to_owned()))?;
         loop {
             tokio::select! {
                 biased;
@@ -91,7 +91,7 @@ impl Foreign {
         to: NodeId,
         request: &Request,
         limit: Duration,
-    ) -> Result<Reply, ForeignError> {
+    ) -> Result<Reply, ConsulError> {
         let (floor @ 1.., Body::Ask(ask)) = (self.switch.position().floor(), &request.body) else {
             return self.send(to, request, limit).await;
         };
@@ -109,10 +109,10 @@ impl Foreign {
     /// change, so such a query is read anew.
     async fn current_reply(
         &self,
-        server: &ForeignServer,
+        server: &ConsulServer,
         request: &Request,
         limit: Duration,
-    ) -> Result<Reply, ForeignError> {
+    ) -> Result<Reply, ConsulError> {
         let started = Instant::now();
         let reply = self.call(server, request, limit).await?;
         let (Body::Ask(ask), Reply::Answered(answered)) = (&request.body, &reply) else { return Ok(reply) };
@@ -127,7 +127,7 @@ impl Foreign {
         })
     }
 
-    async fn call(&self, server: &ForeignServer, request: &Request, limit: Duration) -> Result<Reply, ForeignError> {
+    async fn call(&self, server: &ConsulServer, request: &Request, limit: Duration) -> Result<Reply, ConsulError> {
         self.sent.increment();
         let mut reply = self.transport.ask(server, request.clone());
         let reply = match &request.body {
@@ -144,15 +144,15 @@ impl Foreign {
                 }
             },
         };
-        let reply = reply.unwrap_or_else(|_| Err(ForeignError::Lost("it did not answer in time".to_owned())));
-        if let Err(ForeignError::NotSent(reason) | ForeignError::Lost(reason)) = &reply {
+        let reply = reply.unwrap_or_else(|_| Err(ConsulError::Lost("it did not answer in time".to_owned())));
+        if let Err(ConsulError::NotSent(reason) | ConsulError::Lost(reason)) = &reply {
             self.failed.increment();
             self.warn(server, reason);
         }
         reply
     }
 
-    fn warn(&self, ForeignServer { id, name, address, .. }: &ForeignServer, reason: &str) {
+    fn warn(&self, ConsulServer { id, name, address, .. }: &ConsulServer, reason: &str) {
         self.warnings.write(self.started.elapsed(), *id, |suppressed| {
             tracing::warn!(server = name, %address, reason, "a request to a server of Consul failed{suppressed}");
         });

@@ -11,7 +11,7 @@ use quorate_base::{Account, Host};
 use quorate_consul_rpc::ConsulServers;
 use quorate_consul_rpc::yamux::{ACK, Chunk, FIN, FrameReader, Header, Kind};
 use quorate_peer::{Tls, TlsSettings};
-use quorate_protocol::{Body, BoxFuture, ForeignError, ForeignServer, ForeignServers, Reply, Request};
+use quorate_protocol::{Body, BoxFuture, ConsulError, ConsulServer, ConsulTransport, Reply, Request};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 
 /// From the bytes of a request to those of its answer. `None` freezes the connection.
@@ -30,8 +30,8 @@ impl Agent {
         Self(ConsulServers::new(host, Arc::new(tls), Account::new(ACCOUNT_BYTES, &Registry::default()), "dc1", "web-1"))
     }
 
-    pub(crate) async fn ask(&self, body: Body) -> Result<Reply, ForeignError> {
-        let server = ForeignServer {
+    pub(crate) async fn ask(&self, body: Body) -> Result<Reply, ConsulError> {
+        let server = ConsulServer {
             id: Default::default(),
             name: "server-1".to_owned(),
             address: ([192, 0, 2, 1], 8300).into(),

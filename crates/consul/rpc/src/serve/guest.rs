@@ -159,7 +159,7 @@ impl Guest {
         if let Some((standing, _)) = self.verdict().as_ref().filter(|(_, expiry)| now < *expiry) {
             return standing.clone();
         }
-        let standing = self.node.admit_foreign(self.address);
+        let standing = self.node.admit_consul_caller(self.address);
         self.remember(standing.clone());
         standing
     }

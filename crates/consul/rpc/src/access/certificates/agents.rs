@@ -8,8 +8,7 @@ use quorate_base::Host;
 use quorate_ca::SigningRequest;
 use quorate_peer::Tls;
 use quorate_protocol::{
-    Applicant, BoxFuture, CaRequest, Caller, CertificateNames, Consistency, ForeignRegistrar, Grant, Reply,
-    ServiceRoots,
+    Applicant, BoxFuture, CaRequest, Caller, CertificateNames, Consistency, ConsulRegistrar, Grant, Reply, ServiceRoots,
 };
 use quorate_state::Secret;
 
@@ -34,7 +33,7 @@ pub struct Registrar {
     pub datacenter: String,
 }
 
-impl ForeignRegistrar for Registrar {
+impl ConsulRegistrar for Registrar {
     fn enrol<'a>(
         &'a self,
         server: SocketAddr,

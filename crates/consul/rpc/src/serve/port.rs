@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
 use quorate_base::metrics::Registry;
-use quorate_node::{Asker, ForeignPort, Handle};
+use quorate_node::{Asker, ConsulListener, Handle};
 use quorate_peer::{GuestConnection, GuestHandler, Opening};
 use quorate_protocol::BoxFuture;
 
@@ -55,7 +55,7 @@ impl ConsulPort {
     }
 }
 
-impl ForeignPort for ConsulPort {
+impl ConsulListener for ConsulPort {
     fn open(&self, node: Handle) -> Arc<dyn GuestHandler> {
         Arc::new(Open { node, shared: self.0.clone() })
     }

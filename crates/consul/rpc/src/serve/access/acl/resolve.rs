@@ -49,7 +49,7 @@ pub(super) fn is_agent(context: &Context) -> bool {
 pub(super) fn must_hide_token(context: &Context) -> bool {
     let node = context.node();
     !is_agent(context)
-        && node.foreign_release(context.address()) < [1, 9, 0]
+        && node.consul_release(context.address()) < [1, 9, 0]
         && matches!(node.own_acl_entries(context.caller()).first(), Some(AclEntry::Token(token)) if token.is_local)
 }
 

@@ -18,7 +18,7 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(3)
 
 /// What a replicator remembers about a primary of Consul.
 #[derive(Default)]
-pub(super) struct ForeignSource {
+pub(super) struct ConsulSource {
     /// Its origin before the next pull.
     origin: Option<Origin>,
     /// Its tokens at the last pull, if they are not copied.
@@ -27,13 +27,13 @@ pub(super) struct ForeignSource {
     pause: Option<Duration>,
 }
 
-impl ForeignSource {
+impl ConsulSource {
     /// Comes before each pull.
     pub(super) async fn prepare(&mut self, link: &Link) -> Result<(), Refusal> {
         if let Some(pause) = self.pause.take() {
             sleep(pause).await;
         }
-        if link.is_foreign() && self.origin.is_none() {
+        if link.is_consul() && self.origin.is_none() {
             self.origin = Some(origin_of(link).await?);
         }
         Ok(())

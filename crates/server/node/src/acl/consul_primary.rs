@@ -12,19 +12,19 @@ use crate::routing::link::Link;
 
 impl Acl {
     /// What a primary of ours would reply to [`calls::resolve_for`].
-    pub(super) async fn resolve_in_foreign(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
+    pub(super) async fn resolve_in_consul(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
         let caller = Caller::with_token(caller.token().unwrap_or(ANONYMOUS_SECRET));
         let own = query(link, caller.clone(), Query::Acl(AclQuery::OwnToken), Consistency::Default);
         let token = token_in(own.via(|request| link.ask(request)).await?);
         let token = token.filter(|it| !it.is_local).ok_or_else(Refusal::unknown_token)?;
-        let (rules, origin) = tokio::try_join!(self.foreign_rules(link, caller, &token), origin_of(link))?;
+        let (rules, origin) = tokio::try_join!(self.consul_rules(link, caller, &token), origin_of(link))?;
         let holder =
             Holder { accessor: token.accessor, expires_ms: token.expires_ms(), rules, allows_by_default: false };
         Ok((holder, token.grants.clone().into(), Revocation::of(&token), Some(origin.0)))
     }
 
     /// Consul shows a token only those of its policies that count in the primary, so asking as the token comes last.
-    async fn foreign_rules(&self, link: &Link, caller: Caller, token: &Token) -> Result<Vec<Arc<str>>, Refusal> {
+    async fn consul_rules(&self, link: &Link, caller: Caller, token: &Token) -> Result<Vec<Arc<str>>, Refusal> {
         let (state, datacenter) = (self.store.snapshot(), self.local.datacenter());
         if has_copies(&state, &token.grants) {
             return Ok(Holder::rules_of(&token.grants, &state, datacenter));
