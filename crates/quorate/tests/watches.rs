@@ -8,9 +8,9 @@ use crate::running::{Agent, Scratch, runs, until, wait_until};
 use nix::sys::signal::Signal;
 
 /// A directory with a configuration file and what handlers write.
-struct Place(Scratch);
+struct WatchDir(Scratch);
 
-impl Place {
+impl WatchDir {
     fn new(name: &str) -> Self {
         Self(Scratch::new(&format!("watches-{name}")))
     }
@@ -59,26 +59,26 @@ fn reload(agent: &Agent) {
 
 #[test]
 fn a_script_runs_for_the_first_answer_and_then_for_changes_only() {
-    let place = Place::new("script");
-    let script = format!("echo \"index $CONSUL_INDEX\" >>{0}; cat >>{0}", place.path("out"));
-    place.configure(&[("type = \"key\" key = \"k\"", script)]);
-    let agent = place.start();
-    let first = place.lines("out", 2);
+    let dir = WatchDir::new("script");
+    let script = format!("echo \"index $CONSUL_INDEX\" >>{0}; cat >>{0}", dir.path("out"));
+    dir.configure(&[("type = \"key\" key = \"k\"", script)]);
+    let agent = dir.start();
+    let first = dir.lines("out", 2);
     assert_eq!(first[1], "null");
     let index = |line: &str| line.strip_prefix("index ").unwrap().parse::<u64>().unwrap();
     agent.ask("PUT", "/v1/kv/other", "x");
     agent.ask("PUT", "/v1/kv/k", "one");
-    let lines = place.lines("out", 4);
+    let lines = dir.lines("out", 4);
     assert!(index(&lines[2]) > index(&lines[0]), "{lines:?}");
     assert!(lines[3].starts_with("{\"Key\":\"k\",\"CreateIndex\":") && has_value(&lines[3], "b25l"), "{lines:?}");
     agent.ask("DELETE", "/v1/kv/k", "");
-    let lines = place.lines("out", 6);
+    let lines = dir.lines("out", 6);
     assert_eq!((lines.len(), lines[5].as_str()), (6, "null"));
 }
 
 #[test]
 fn each_type_has_its_first_answer() {
-    let place = Place::new("types");
+    let dir = WatchDir::new("types");
     let types = [
         ("key", "key = \"k\"", "null"),
         ("keyprefix", "prefix = \"p/\"", "null"),
@@ -90,42 +90,41 @@ fn each_type_has_its_first_answer() {
     ];
     let words = types.map(|(kind, words, _)| format!("type = \"{kind}\" {words}"));
     let watches: Vec<_> =
-        words.iter().zip(types).map(|(words, (kind, ..))| (words.as_str(), place.appends_to(kind))).collect();
-    place.configure(&watches);
+        words.iter().zip(types).map(|(words, (kind, ..))| (words.as_str(), dir.appends_to(kind))).collect();
+    dir.configure(&watches);
     // The old way to configure a script: one line for a shell.
-    let more =
-        format!("{} {{ type = \"checks\" handler = \"tr -d ' ' >>'{}'\" }}]\n", "watches = [", place.path("old"));
-    std::fs::write(place.path("more.hcl"), more).unwrap();
-    let flags = ["agent.hcl", "more.hcl"].map(|name| format!("-config-file={}", place.path(name)));
+    let more = format!("{} {{ type = \"checks\" handler = \"tr -d ' ' >>'{}'\" }}]\n", "watches = [", dir.path("old"));
+    std::fs::write(dir.path("more.hcl"), more).unwrap();
+    let flags = ["agent.hcl", "more.hcl"].map(|name| format!("-config-file={}", dir.path(name)));
     let agent = Agent::start(&["-dev", &flags[0], &flags[1]]);
     for (kind, _, answer) in types {
-        let line = place.lines(kind, 1).remove(0);
+        let line = dir.lines(kind, 1).remove(0);
         assert!(line.starts_with(answer), "{kind}: {line}");
     }
-    assert!(place.lines("old", 1)[0].starts_with('['));
+    assert!(dir.lines("old", 1)[0].starts_with('['));
     agent.ask("PUT", "/v1/event/fire/other", "x");
     agent.ask("PUT", "/v1/event/fire/deploy", "v1");
-    let events = place.lines("event", 2);
+    let events = dir.lines("event", 2);
     assert!(events[1].contains("\"Name\":\"deploy\"") && events[1].contains("\"Payload\":\"djE=\""), "{events:?}");
     let web = r#"{"Name":"web","Tags":["a","b"],"Port":80}"#;
     agent.ask("PUT", "/v1/agent/service/register", web);
-    let instances = place.lines("service", 2);
+    let instances = dir.lines("service", 2);
     assert!(instances[1].contains("\"Tags\":[\"a\",\"b\"]"), "{instances:?}");
 }
 
 #[test]
 fn a_service_of_this_agent_is_watched_by_its_hash() {
-    let place = Place::new("agent-service");
-    let script = format!("echo \"index $CONSUL_INDEX\" >>{0}; cat >>{0}", place.path("out"));
+    let dir = WatchDir::new("agent-service");
+    let script = format!("echo \"index $CONSUL_INDEX\" >>{0}; cat >>{0}", dir.path("out"));
     // The service exists before the first query. Otherwise the watch would retry only after 5 s.
     let text = format!(
         "service {{ name = \"web\" port = 80 check {{ id = \"w\" ttl = \"1h\" }} }}\n\
          watches = [{{ type = \"agent_service\" service_id = \"web\" args = [\"sh\", \"-c\", {}] }}]\n",
         serde_json::to_string(&script).unwrap()
     );
-    std::fs::write(place.path("agent.hcl"), &text).unwrap();
-    let agent = place.start();
-    let first = place.lines("out", 2);
+    std::fs::write(dir.path("agent.hcl"), &text).unwrap();
+    let agent = dir.start();
+    let first = dir.lines("out", 2);
     let begin = "{\"ID\":\"web\",\"Service\":\"web\",\"Tags\":[],\"Meta\":{},\"Port\":80,";
     assert!(first[0] == "index 0" && first[1].starts_with(begin), "{first:?}");
     assert!(first[1].contains("\"ContentHash\":\"") && first[1].ends_with("\"Datacenter\":\"dc1\"}"), "{first:?}");
@@ -133,7 +132,7 @@ fn a_service_of_this_agent_is_watched_by_its_hash() {
     agent.ask("PUT", "/v1/agent/check/pass/w", "");
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"other"}"#);
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"web","Port":81}"#);
-    let lines = place.lines("out", 4);
+    let lines = dir.lines("out", 4);
     assert!(lines.len() == 4 && lines[3].contains("\"Port\":81,"), "{lines:?}");
     // The service disappears, and the watch retries after a while. If it comes back unchanged, the script does not run.
     let mut log = agent.send("GET", "/v1/agent/monitor?loglevel=warn", "");
@@ -142,13 +141,13 @@ fn a_service_of_this_agent_is_watched_by_its_hash() {
     let line = until(&mut log, "a watch query failed");
     assert!(line.contains("unknown service ID: web") && line.contains("wait=5s"), "{line}");
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"web","Port":82}"#);
-    let lines = place.lines("out", 6);
+    let lines = dir.lines("out", 6);
     assert!(lines.len() == 6 && lines[5].contains("\"Port\":82,"), "{lines:?}");
 }
 
 #[test]
 fn a_url_gets_the_content_with_its_index() {
-    let place = Place::new("http");
+    let dir = WatchDir::new("http");
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let text = format!(
@@ -158,8 +157,8 @@ fn a_url_gets_the_content_with_its_index() {
          {{ type = \"key\" key = \"never\" handler_type = \"http\" http_handler_config {{ \
          path = \"http://{address}/second\" tls_skip_verify = true }} }}]\n",
     );
-    std::fs::write(place.path("agent.hcl"), text).unwrap();
-    let agent = place.start();
+    std::fs::write(dir.path("agent.hcl"), text).unwrap();
+    let agent = dir.start();
     let requests = || {
         let (stream, _) = listener.accept().unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
@@ -193,30 +192,30 @@ fn a_url_gets_the_content_with_its_index() {
 
 #[test]
 fn a_watch_uses_the_socket_if_the_agent_has_only_that() {
-    let place = Place::new("socket");
-    place.configure(&[("type = \"key\" key = \"k\"", place.appends_to("out"))]);
-    let socket = format!("-hcl=addresses {{ http = \"unix://{}\" }}", place.path("http.sock"));
-    let _agent = Agent::start(&["-dev", &format!("-config-file={}", place.path("agent.hcl")), &socket]);
-    assert_eq!(place.lines("out", 1), ["null"]);
+    let dir = WatchDir::new("socket");
+    dir.configure(&[("type = \"key\" key = \"k\"", dir.appends_to("out"))]);
+    let socket = format!("-hcl=addresses {{ http = \"unix://{}\" }}", dir.path("http.sock"));
+    let _agent = Agent::start(&["-dev", &format!("-config-file={}", dir.path("agent.hcl")), &socket]);
+    assert_eq!(dir.lines("out", 1), ["null"]);
 }
 
 #[test]
 fn changes_during_a_run_cause_one_more_run() {
-    let place = Place::new("overlap");
-    let (out, go) = (place.path("out"), place.path("go"));
+    let dir = WatchDir::new("overlap");
+    let (out, go) = (dir.path("out"), dir.path("go"));
     let script = format!(
         "echo begin >>{out}; cat >>{out}; while [ -e {out} -a ! -e {go} ]; do sleep 0.05; done; echo end >>{out}"
     );
-    place.configure(&[("type = \"key\" key = \"k\"", script)]);
-    let agent = place.start();
-    place.lines("out", 2);
+    dir.configure(&[("type = \"key\" key = \"k\"", script)]);
+    let agent = dir.start();
+    dir.lines("out", 2);
     for value in ["1", "2", "3"] {
         agent.ask("PUT", "/v1/kv/k", value);
     }
     std::fs::write(&go, "").unwrap();
-    place.lines("out", 6);
+    dir.lines("out", 6);
     agent.ask("PUT", "/v1/kv/k", "4");
-    let lines = place.lines("out", 9);
+    let lines = dir.lines("out", 9);
     let words: Vec<_> = lines.iter().map(|line| line.split(':').next().unwrap()).collect();
     assert_eq!(words, ["begin", "null", "end", "begin", "{\"Key\"", "end", "begin", "{\"Key\"", "end"]);
     assert!(has_value(&lines[4], "Mw==") && has_value(&lines[7], "NA=="), "{lines:?}");
@@ -224,45 +223,45 @@ fn changes_during_a_run_cause_one_more_run() {
 
 #[test]
 fn a_reload_keeps_unchanged_watches() {
-    let place = Place::new("reload");
+    let dir = WatchDir::new("reload");
     let (a, b) = ("type = \"key\" key = \"a\"", "type = \"key\" key = \"b\"");
-    place.configure(&[(a, place.appends_to("a")), (b, place.appends_to("b"))]);
-    let agent = place.start();
-    place.lines("a", 1);
-    place.lines("b", 1);
+    dir.configure(&[(a, dir.appends_to("a")), (b, dir.appends_to("b"))]);
+    let agent = dir.start();
+    dir.lines("a", 1);
+    dir.lines("b", 1);
     // The second one changes, a third is new, and the first moves in the file.
-    place.configure(&[
-        ("type = \"nodes\"", place.appends_to("nodes")),
-        (b, place.appends_to("b2")),
-        (a, place.appends_to("a")),
+    dir.configure(&[
+        ("type = \"nodes\"", dir.appends_to("nodes")),
+        (b, dir.appends_to("b2")),
+        (a, dir.appends_to("a")),
     ]);
     reload(&agent);
-    assert_eq!(place.lines("b2", 1), ["null"]);
-    place.lines("nodes", 1);
+    assert_eq!(dir.lines("b2", 1), ["null"]);
+    dir.lines("nodes", 1);
     agent.ask("PUT", "/v1/kv/b", "one");
-    assert!(has_value(&place.lines("b2", 2)[1], "b25l"));
+    assert!(has_value(&dir.lines("b2", 2)[1], "b25l"));
     agent.ask("PUT", "/v1/kv/a", "one");
-    let lines = place.lines("a", 2);
+    let lines = dir.lines("a", 2);
     assert!(lines.len() == 2 && has_value(&lines[1], "b25l"), "{lines:?}");
-    assert_eq!(place.read("b"), "null\n");
+    assert_eq!(dir.read("b"), "null\n");
     // A configuration with an error changes nothing.
-    std::fs::write(place.path("agent.hcl"), "watches = [{ type = \"key\" args = [\"true\"] }]").unwrap();
+    std::fs::write(dir.path("agent.hcl"), "watches = [{ type = \"key\" args = [\"true\"] }]").unwrap();
     let answer = agent.ask("PUT", "/v1/agent/reload", "");
     assert!(answer.contains("agent.hcl:1: \"watches[0].type\": Must specify a single key to watch"), "{answer}");
     agent.ask("PUT", "/v1/kv/a", "two");
-    assert!(has_value(&place.lines("a", 3)[2], "dHdv"));
+    assert!(has_value(&dir.lines("a", 3)[2], "dHdv"));
 }
 
 #[test]
 fn processes_of_a_handler_end_with_its_watch_and_with_the_agent() {
-    let place = Place::new("end");
-    let script = |name: &str| place.0.sleeps_apart(name, "") + " wait";
+    let dir = WatchDir::new("end");
+    let script = |name: &str| dir.0.sleeps_apart(name, "") + " wait";
     let (removed, kept) = (("type = \"key\" key = \"a\"", script("a")), ("type = \"key\" key = \"b\"", script("b")));
-    place.configure(&[removed, kept.clone()]);
-    let agent = place.start();
-    let (a, b) = (place.lines("a", 1).remove(0), place.lines("b", 1).remove(0));
+    dir.configure(&[removed, kept.clone()]);
+    let agent = dir.start();
+    let (a, b) = (dir.lines("a", 1).remove(0), dir.lines("b", 1).remove(0));
     assert!(runs(&a) && runs(&b));
-    place.configure(&[kept]);
+    dir.configure(&[kept]);
     agent.signal(Signal::SIGHUP);
     wait_until("the end of what the removed watch started", || !runs(&a));
     assert!(runs(&b));
@@ -272,10 +271,10 @@ fn processes_of_a_handler_end_with_its_watch_and_with_the_agent() {
 
 #[test]
 fn processes_of_a_handler_end_if_the_agent_is_killed() {
-    let place = Place::new("killed");
-    place.configure(&[("type = \"key\" key = \"k\"", place.0.sleeps_apart("process", "") + " wait")]);
-    let agent = place.start();
-    let process = place.lines("process", 1).remove(0);
+    let dir = WatchDir::new("killed");
+    dir.configure(&[("type = \"key\" key = \"k\"", dir.0.sleeps_apart("process", "") + " wait")]);
+    let agent = dir.start();
+    let process = dir.lines("process", 1).remove(0);
     assert!(runs(&process));
     agent.signal(Signal::SIGKILL);
     wait_until("the end of what the handler started", || !runs(&process));
@@ -283,10 +282,10 @@ fn processes_of_a_handler_end_if_the_agent_is_killed() {
 
 #[test]
 fn output_of_handlers_is_logged_up_to_a_limit_and_failures_do_not_end_the_watch() {
-    let place = Place::new("log");
+    let dir = WatchDir::new("log");
     let script = "cat >/dev/null; head -c 10000 /dev/zero | tr '\\0' x; echo last >&2; exit 3".to_owned();
-    place.configure(&[("type = \"key\" key = \"k\"", script)]);
-    let agent = place.start();
+    dir.configure(&[("type = \"key\" key = \"k\"", script)]);
+    let agent = dir.start();
     let mut log = agent.send("GET", "/v1/agent/monitor?loglevel=debug&logjson", "");
     until(&mut log, "200 OK");
     for value in ["1", "2"] {

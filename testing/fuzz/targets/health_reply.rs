@@ -7,7 +7,7 @@ use quorate_agent::run::read_health_reply;
 
 fuzz_target!(|body: &[u8]| {
     let _ = read_health_reply(body);
-    // The same bytes in a valid frame, since a fuzzer seldom finds the length.
+    // Also try the input in a valid frame, since a fuzzer seldom finds the length.
     let mut framed = vec![0];
     framed.extend_from_slice(&(body.len() as u32).to_be_bytes());
     framed.extend_from_slice(body);

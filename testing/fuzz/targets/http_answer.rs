@@ -12,7 +12,7 @@ fn read(answer: Vec<u8>) {
 
 fuzz_target!(|bytes: &[u8]| {
     read(bytes.to_vec());
-    // The same bytes after valid heads, since a fuzzer seldom finds one.
+    // Also try the input after valid heads, since a fuzzer seldom finds one.
     read([b"HTTP/1.1 302 x\r\nContent-Length: 0\r\nLocation: ", bytes, b"\r\n\r\n"].concat());
     read([b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\n", bytes].concat());
 });

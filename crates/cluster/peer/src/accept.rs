@@ -11,17 +11,17 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use crate::consul::{ConsulConnection, ConsulHandler, Opening};
 use crate::enrol::{self, Registrar};
-use crate::foreign;
 use crate::greet::{self, GreetError};
-use crate::guest::{GuestConnection, GuestHandler, Opening};
 use crate::identity::{Identity, Role};
 use crate::inbound::{Handler, Peer};
 use crate::local::Local;
-use crate::quota::{Limits, Place, Quota};
+use crate::quota::{ConnectionPermit, Limits, Quota};
 use crate::tls::Current;
 use crate::turns::Turns;
 use crate::wire::{ENROLMENT, Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
+use crate::wrong_protocol;
 
 /// How long a refused caller may take to read why.
 const DENIAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -41,32 +41,35 @@ pub(crate) struct Greeter {
     /// For the servers of other datacenters; `None` if they are refused.
     remote_servers: Option<Arc<Quota>>,
     registrar: Option<Arc<dyn Registrar>>,
-    guests: Option<Guests>,
+    consul: Option<ConsulService>,
 }
 
-/// What serves the callers of a different protocol, and their quota of connections.
-struct Guests {
-    handler: Arc<dyn GuestHandler>,
+/// The handler and the quota for connections that speak Consul's protocol.
+struct ConsulService {
+    handler: Arc<dyn ConsulHandler>,
     quota: Quota,
 }
 
 /// A connection that will be served.
 pub(crate) enum Greeted {
     Node(Accepted),
-    Guest(Visit, Place),
+    Consul(ConsulSession, ConnectionPermit),
 }
 
-/// A guest that is being served.
-pub(crate) struct Visit {
+/// A Consul connection that is being served.
+pub(crate) struct ConsulSession {
     pub(crate) serving: BoxFuture<'static, ()>,
-    /// See [`GuestConnection::closing`].
+    /// See [`ConsulConnection::closing`].
     pub(crate) closing: watch::Sender<bool>,
 }
 
-impl Guests {
-    fn visit(&self, stream: Box<dyn Stream>, address: SocketAddr, protocol: u8) -> Visit {
+impl ConsulService {
+    fn serve(&self, stream: Box<dyn Stream>, address: SocketAddr, protocol: u8) -> ConsulSession {
         let (sender, closing) = watch::channel(false);
-        Visit { serving: self.handler.serve(GuestConnection { stream, address, protocol, closing }), closing: sender }
+        ConsulSession {
+            serving: self.handler.serve(ConsulConnection { stream, address, protocol, closing }),
+            closing: sender,
+        }
     }
 }
 
@@ -76,14 +79,14 @@ pub(crate) struct Accepted {
     pub(crate) peer: Peer,
     /// The quota of its role.
     pub(crate) quota: Arc<Quota>,
-    pub(crate) place: Place,
+    pub(crate) permit: ConnectionPermit,
 }
 
 /// Why a connection carries no calls, for the log.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NotAccepted {
     #[error("it is {0}")]
-    Foreign(&'static str),
+    WrongProtocol(&'static str),
     #[error("{0}")]
     Denied(String),
     /// Its certificate is not accepted, or it doesn't accept ours.
@@ -125,23 +128,23 @@ impl Greeter {
             clients,
             remote_servers,
             registrar: handler.registrar(),
-            guests: handler.guests().map(|handler| Guests { handler, quota: Quota::new(limits) }),
+            consul: handler.consul_handler().map(|handler| ConsulService { handler, quota: Quota::new(limits) }),
         }
     }
 
     /// Identifies the caller and checks that it may connect.
     pub(crate) async fn greet(&self, mut stream: Box<dyn Stream>, address: SocketAddr) -> Result<Greeted, NotAccepted> {
         let first = stream.read_u8().await?;
-        match self.guests.as_ref().and_then(|guests| Some((guests, guests.handler.opening(first)?))) {
-            Some((guests, opening)) => self.greet_guest(guests, (first, opening), stream, address).await,
+        match self.consul.as_ref().and_then(|consul| Some((consul, consul.handler.opening(first)?))) {
+            Some((consul, opening)) => self.greet_consul(consul, (first, opening), stream, address).await,
             None => self.greet_node(first, stream, address).await.map(Greeted::Node),
         }
     }
 
-    /// A guest's protocol has no way to say why it is refused, so only the log does.
-    async fn greet_guest(
+    /// Consul's protocol can't tell a caller why it is refused, so the reason is only logged.
+    async fn greet_consul(
         &self,
-        guests: &Guests,
+        consul: &ConsulService,
         (mut first, opening): (u8, Opening),
         mut stream: Box<dyn Stream>,
         address: SocketAddr,
@@ -156,19 +159,19 @@ impl Greeter {
             Opening::Tls => {
                 (stream, _) = self.secure(&tls, stream).await?;
                 first = stream.read_u8().await?;
-                if guests.handler.opening(first) != Some(Opening::Requests) {
+                if consul.handler.opening(first) != Some(Opening::Requests) {
                     return denied(&format!("it sent byte {first} inside TLS, which announces nothing that is served"));
                 }
             }
             Opening::Enrolment => {
                 let stream = self.turns.run(tls.accept_anybody(stream)).await?;
-                let Visit { serving, closing: _closing } = guests.visit(stream, address, first);
+                let ConsulSession { serving, closing: _closing } = consul.serve(stream, address, first);
                 serving.await;
                 return Err(NotAccepted::Enrolled);
             }
         }
-        let place = guests.quota.connect(address.ip()).map_err(NotAccepted::Denied)?;
-        Ok(Greeted::Guest(guests.visit(stream, address, first), place))
+        let permit = consul.quota.connect(address.ip()).map_err(NotAccepted::Denied)?;
+        Ok(Greeted::Consul(consul.serve(stream, address, first), permit))
     }
 
     /// Does the TLS handshake. Also returns the caller's certificates, which were issued to a node.
@@ -209,7 +212,7 @@ impl Greeter {
             return deny(stream, ONLY_TLS.to_owned()).await;
         }
         if first != PROTOCOL {
-            return Err(NotAccepted::Foreign(foreign::name(first).unwrap_or("TLS within TLS")));
+            return Err(NotAccepted::WrongProtocol(wrong_protocol::name(first).unwrap_or("TLS within TLS")));
         }
         let Greeting::Hello { oldest, newest, identity } = greet::read(&mut stream).await? else {
             return deny(stream, "it did not begin with a hello".to_owned()).await;
@@ -224,13 +227,13 @@ impl Greeter {
             }
             Ok((version, quota, quota.connect(address.ip())?))
         });
-        let (version, quota, place) = match accepted {
+        let (version, quota, permit) = match accepted {
             Ok(accepted) => accepted,
             Err(text) => return deny(stream, text).await,
         };
         let welcome = Greeting::Welcome { version, calls_max: self.calls_max, identity: here };
         greet::write(&mut stream, &[], &welcome).await?;
-        Ok(Accepted { stream, peer: Peer { identity, address }, quota: quota.clone(), place })
+        Ok(Accepted { stream, peer: Peer { identity, address }, quota: quota.clone(), permit })
     }
 
     /// The quota of a caller, if it belongs here.

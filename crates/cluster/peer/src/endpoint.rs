@@ -30,7 +30,7 @@ use crate::tls::Tls;
 /// while a different node could serve the request. The attempt goes on, for later calls.
 const CONNECTION_WAIT: Duration = Duration::from_millis(500);
 
-/// The same for a different datacenter. With TLS, a connection takes four round trips.
+/// How long a call waits for a connection to a different datacenter. With TLS, opening one takes four round trips.
 const REMOTE_CONNECTION_WAIT: Duration = Duration::from_millis(1_500);
 
 /// Calls other nodes, each over the one connection to that node, and answers their calls. Clones share all of it.

@@ -14,10 +14,10 @@ use quorate_base::panics::OrAbort as _;
 use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
 use tokio::time::{Instant, timeout_at};
 
+use crate::consul::ConsulHandler;
 use crate::drive::End;
 use crate::enrol::Registrar;
 use crate::error::{CallError, Refusal};
-use crate::guest::GuestHandler;
 use crate::identity::Identity;
 use crate::local::Local;
 use crate::machine::answerer::Event;
@@ -74,8 +74,8 @@ pub trait Handler: Send + Sync + 'static {
         None
     }
 
-    /// What serves callers of a different protocol, if they are allowed. It is asked once, when listening begins.
-    fn guests(&self) -> Option<Arc<dyn GuestHandler>> {
+    /// The handler for Consul's protocol, if that is allowed. Called once, when listening begins.
+    fn consul_handler(&self) -> Option<Arc<dyn ConsulHandler>> {
         None
     }
 }
@@ -114,7 +114,7 @@ struct Work {
     /// Closes when nobody is waiting for the answer any more.
     stopped: oneshot::Receiver<Infallible>,
     progress: Option<Arc<Notify>>,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Inbound {
@@ -148,7 +148,7 @@ impl Inbound {
         for event in inner.answerer.events() {
             match event {
                 Event::Requested(requested) => match self.quota.call() {
-                    Ok(place) => begins.push(inner.prepare(requested, place)),
+                    Ok(permit) => begins.push(inner.prepare(requested, permit)),
                     Err(refusal) => inner.answerer.answer(requested.call, Err(refusal)),
                 },
                 Event::Cancelled { call } => drop(inner.running.remove(&call)),
@@ -163,7 +163,7 @@ impl Inbound {
     }
 
     /// Works on a request until it is answered or nobody is waiting for the answer any more.
-    async fn work(self: Arc<Self>, Work { requested, stopped, progress, _place }: Work) {
+    async fn work(self: Arc<Self>, Work { requested, stopped, progress, _permit }: Work) {
         let Requested { call, opening, deadline, message } = requested;
         let deadline = self.opened_at + deadline;
         let (from, kind) = (self.peer.clone(), opening.kind);
@@ -216,11 +216,11 @@ impl Inbound {
 }
 
 impl Inner {
-    fn prepare(&mut self, requested: Requested, place: OwnedSemaphorePermit) -> Work {
+    fn prepare(&mut self, requested: Requested, permit: OwnedSemaphorePermit) -> Work {
         let (stop, stopped) = oneshot::channel();
         let progress = requested.opening.is_stream.then(|| Arc::new(Notify::new()));
         self.running.insert(requested.call, Running { _stop: stop, progress: progress.clone() });
-        Work { requested, stopped, progress, _place: place }
+        Work { requested, stopped, progress, _permit: permit }
     }
 }
 

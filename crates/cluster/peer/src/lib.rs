@@ -24,14 +24,13 @@
 //! - All sockets, tasks, wall-clock times and random numbers come from [`Host`](quorate_base::Host).
 
 mod accept;
+mod consul;
 mod dial;
 mod drive;
 mod endpoint;
 mod enrol;
 mod error;
-mod foreign;
 mod greet;
-mod guest;
 mod identity;
 mod inbound;
 mod link;
@@ -47,12 +46,13 @@ mod stream;
 mod tls;
 mod turns;
 pub mod wire;
+mod wrong_protocol;
 
+pub use consul::{ConsulConnection, ConsulHandler, Opening};
 pub use dial::{Target, resolve};
 pub use endpoint::Endpoint;
 pub use enrol::{Registrar, enrol};
 pub use error::{CallError, DialError, DialProblem, Outcome, Refusal};
-pub use guest::{GuestConnection, GuestHandler, Opening};
 pub use identity::{Identity, Role};
 pub use inbound::{Handler, Peer, Request};
 pub use link::Reach;

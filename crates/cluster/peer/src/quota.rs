@@ -60,8 +60,8 @@ pub(crate) struct Quota {
     memory: Arc<Account>,
 }
 
-/// The slot of an open connection.
-pub(crate) struct Place {
+/// Counts an open connection against the quota until it is dropped.
+pub(crate) struct ConnectionPermit {
     _connection: OwnedSemaphorePermit,
     _address: ClientGuard,
 }
@@ -78,16 +78,16 @@ impl Quota {
     }
 
     /// Makes room for a connection, or says why there is none.
-    pub(crate) fn connect(&self, address: IpAddr) -> Result<Place, String> {
+    pub(crate) fn connect(&self, address: IpAddr) -> Result<ConnectionPermit, String> {
         let Limits { connections_max, connections_per_address_max, .. } = self.limits;
         let connection = self.connections.clone().try_acquire_owned();
         let connection = connection.map_err(|_| {
             format!("this server has {connections_max} connections, which is the limit; try another one")
         })?;
-        let place = self.addresses.enter(Some(address));
-        let place = place
+        let address_guard = self.addresses.enter(Some(address));
+        let address_guard = address_guard
             .ok_or_else(|| format!("{address} has {connections_per_address_max} connections, which is the limit"))?;
-        Ok(Place { _connection: connection, _address: place })
+        Ok(ConnectionPermit { _connection: connection, _address: address_guard })
     }
 
     /// Makes room for a call, until the returned value is dropped.

@@ -13,7 +13,7 @@ use quorate_base::throttle::LogThrottle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::accept::{Accepted, Greeted, Greeter, NotAccepted, Visit};
+use crate::accept::{Accepted, ConsulSession, Greeted, Greeter, NotAccepted};
 use crate::drive::drive;
 use crate::identity::{Identity, Role};
 use crate::inbound::{Handler, Inbound, Shared};
@@ -170,7 +170,7 @@ impl Inner {
         });
         let accepted = match accepted.await {
             Some(Greeted::Node(accepted)) => accepted,
-            Some(Greeted::Guest(visit, _place)) => return self.host(visit, stages).await,
+            Some(Greeted::Consul(session, _permit)) => return self.serve_consul(session, stages).await,
             None => return,
         };
         if accepted.peer.identity.role == Role::Server {
@@ -193,7 +193,7 @@ impl Inner {
         _greeting: OwnedSemaphorePermit,
     ) -> Option<Greeted> {
         let greeting = async {
-            let Some(_place) = self.greeting_addresses.enter(Some(address.ip())) else {
+            let Some(_permit) = self.greeting_addresses.enter(Some(address.ip())) else {
                 return Err(NotAccepted::Denied("too many connections from there have said nothing yet".to_owned()));
             };
             self.greeter.greet(stream, address).await
@@ -218,7 +218,7 @@ impl Inner {
     /// Answers a node's calls until its connection ends.
     async fn answer(
         &self,
-        Accepted { stream, peer, quota, place: _place }: Accepted,
+        Accepted { stream, peer, quota, permit: _permit }: Accepted,
         mut stages: watch::Receiver<Stage>,
         mut identities: watch::Receiver<Identity>,
     ) -> Ended {
@@ -244,8 +244,12 @@ impl Inner {
         ended
     }
 
-    /// Serves a guest until its connection ends.
-    async fn host(&self, Visit { serving, closing }: Visit, mut stages: watch::Receiver<Stage>) {
+    /// Serves a Consul connection until it ends.
+    async fn serve_consul(
+        &self,
+        ConsulSession { serving, closing }: ConsulSession,
+        mut stages: watch::Receiver<Stage>,
+    ) {
         let _open = self.local.metrics.incoming.enter();
         let stopped = async {
             reached(&mut stages, Stage::Closing).await;

@@ -115,7 +115,8 @@ impl Tls {
         Ok(Self { current, remote: None, issued: RwLock::default(), refusals: Notify::new() })
     }
 
-    /// The same settings, now and after each change, to [connect](Self::connect) to a different datacenter's servers.
+    /// Returns a handle to [connect](Self::connect) to a different datacenter's servers. It shares these settings,
+    /// including later changes.
     pub fn for_datacenter(&self, datacenter: &str) -> Self {
         let remote = Some(datacenter.to_owned());
         Self { current: self.current.clone(), remote, issued: RwLock::default(), refusals: Notify::new() }

@@ -47,7 +47,7 @@ impl<C: Cluster> Run<'_, C> {
 
     /// An earlier run may have handed the data back without bringing Consul's servers into both pools.
     async fn complete_joins(&self, mut overview: Overview) -> Result<(), Error> {
-        overview.members.retain(|member| overview.apart.is_empty() || overview.apart.contains(&member.name));
+        overview.members.retain(|member| overview.separate.is_empty() || overview.separate.contains(&member.name));
         let problem = "found no leader of Consul; if its servers are in a pool of their own, name one with -join";
         match consul_leader(self.cluster, &overview).await {
             // That advice is for a switch.

@@ -97,7 +97,7 @@ pub async fn consul_leader(cluster: &impl Cluster, overview: &Overview) -> Resul
         Phase::Consul | Phase::ToQuorate => {
             "if a switch stopped its servers, run `quorate migrate abort` and start them"
         }
-        Phase::Quorate | Phase::ToConsul if !overview.open_servers.is_empty() => obstacles::START_APART,
+        Phase::Quorate | Phase::ToConsul if !overview.open_servers.is_empty() => obstacles::START_SEPARATELY,
         Phase::Quorate | Phase::ToConsul => "start its servers with empty data directories",
     };
     Err(Error::Obstacles(vec![format!("found no leader of Consul ({states}); {advice}")]))

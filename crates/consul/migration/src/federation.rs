@@ -15,7 +15,7 @@ pub(crate) fn obstacles(wan: &WanView, consul: &RaftView) -> Vec<String> {
     } else {
         obstacles.extend(consul.datacenters.iter().filter(|it| !wan.reached.contains(it)).map(|it| unreached(wan, it)));
     }
-    if let Some(names) = listed(wan.rivals.iter()) {
+    if let Some(names) = listed(wan.local_consul_servers.iter()) {
         obstacles.push(format!(
             "{names}: these Consul servers are in the WAN pool without the data, and other datacenters may use them; \
              stop them now, and start them empty and without retry_join_wan"

@@ -17,7 +17,7 @@ const FAILED_SERVERS: Rule<'_> = (
 );
 
 /// What Consul needs for the way back, if its client agents may be in the pool.
-pub(crate) const START_APART: &str = "start its servers with empty data directories, a ports.serf_lan that this cluster has \
+pub(crate) const START_SEPARATELY: &str = "start its servers with empty data directories, a ports.serf_lan that this cluster has \
                                       never used, and only each other in retry_join; then name one with -join";
 
 fn apply(overview: &Overview, rules: &[Rule<'_>]) -> Vec<String> {
@@ -70,7 +70,7 @@ pub(crate) fn to_quorate(overview: &Overview, consul: &RaftView) -> Vec<String> 
             "these hosts run a release of Consul that Quorate's servers refuse; move them to Quorate's agent",
         ),
         (
-            &|it| overview.apart.contains(&it.name),
+            &|it| overview.separate.contains(&it.name),
             "these Consul servers are in a different pool; -join is for the way back",
         ),
     ];
@@ -111,9 +111,9 @@ pub(crate) fn to_consul(overview: &Overview, consul: &RaftView) -> Vec<String> {
         // Consul's leader would remove their nodes from the restored state, with their sessions.
         (&|it| it.is_alive && !consul.nodes.contains(&it.name), "Consul doesn't know these members yet; wait a moment"),
     ];
-    let exposed = format!("Consul's agents may use these empty servers; stop Consul now, and {START_APART}");
+    let exposed = format!("Consul's agents may use these empty servers; stop Consul now, and {START_SEPARATELY}");
     let in_two_pools: [Rule<'_>; _] =
-        [(&|it| is_live(it, Kind::ConsulServer) && !overview.apart.contains(&it.name), &exposed)];
+        [(&|it| is_live(it, Kind::ConsulServer) && !overview.separate.contains(&it.name), &exposed)];
     let is_one_pool = overview.open_servers.is_empty();
     let placement = apply(overview, if is_one_pool { &in_one_pool } else { &in_two_pools });
     let mut obstacles = [either_way(overview, consul), apply(overview, &rules), placement].concat();

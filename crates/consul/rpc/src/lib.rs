@@ -16,6 +16,11 @@
 //! - An error allows a retry only if nothing of the request can have been applied.
 //! - What Consul's servers can't do is refused, never ignored.
 //! - All sockets and tasks come from [`Host`](quorate_base::Host).
+//! - A caller that speaks Consul's protocol may do no more than a client agent, and a field that a method doesn't know
+//!   must be empty.
+//! - A list that is replicated to or from Consul is current and unfiltered, or the call fails. That needs a secondary
+//!   to call from an address of its own, or to advertise the one it shares: see
+//!   docs/compatibility/consul-datacenters.md.
 
 mod access;
 mod call;

@@ -34,5 +34,5 @@ pub use mirror::Mirror;
 pub use plan::Plan;
 pub use progress::{Moves, Progress};
 pub use refactor::{Refactored, Refactoring, may_move};
-pub use service::{Desk, Failover};
+pub use service::{CallHandler, Failover};
 pub use settings::{Hook, HookCommand, Settings};

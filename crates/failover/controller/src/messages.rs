@@ -26,7 +26,7 @@ pub(crate) enum Message {
     /// Answered by orders.
     Report(Report),
     Orders(Orders),
-    /// For the desk. Answered by its answer, or by a ticket.
+    /// A call for the leader's call handler. The reply is the handler's answer, or a ticket.
     Call(Bytes),
     Answer(Bytes),
     /// From the leader: the call takes longer. To the leader: is it done?

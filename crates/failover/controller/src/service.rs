@@ -35,8 +35,8 @@ const CALLS_MAX: usize = 256;
 /// The pause before a leader tries again to load the registry.
 const LOAD_PAUSE: Duration = Duration::from_secs(1);
 
-/// What answers calls on the leader: the API.
-pub trait Desk: Send + Sync + 'static {
+/// Answers calls on the leader. The HTTP API implements this.
+pub trait CallHandler: Send + Sync + 'static {
     /// Answers a call. The future is dropped if this server stops leading, but not if the caller leaves.
     fn answer(&self, controller: Controller, call: Bytes) -> BoxFuture<'static, Bytes>;
 }
@@ -47,7 +47,7 @@ pub struct Failover(Arc<Service>);
 
 struct Service {
     context: Arc<Context>,
-    desk: Arc<dyn Desk>,
+    handler: Arc<dyn CallHandler>,
     /// `None` unless this server leads and has loaded the registry.
     controller: watch::Sender<Option<Controller>>,
     calls: Mutex<BTreeMap<Ticket, Answer>>,
@@ -62,7 +62,7 @@ impl Failover {
         host: Host,
         settings: Settings,
         databases: Arc<dyn Databases>,
-        desk: Arc<dyn Desk>,
+        handler: Arc<dyn CallHandler>,
         metrics: &Registry,
     ) -> Self {
         let metrics = Arc::new(Metrics::new(metrics));
@@ -70,7 +70,7 @@ impl Failover {
         let observer = Observer::new(node.clone(), host.clone(), databases.clone(), metrics.clone(), probe_timeout);
         let context = Arc::new(Context { node: node.clone(), host: host.clone(), settings, databases, metrics });
         let service =
-            Arc::new(Service { context, desk, controller: watch::Sender::new(None), calls: Mutex::default() });
+            Arc::new(Service { context, handler, controller: watch::Sender::new(None), calls: Mutex::default() });
         let weak: Weak<Service> = Arc::downgrade(&service);
         node.set_controller(weak);
         let leading = service.clone();
@@ -119,7 +119,7 @@ impl Failover {
         }
     }
 
-    /// Carries a call to the leader's [`Desk`] and returns its answer, however long that takes.
+    /// Carries a call to the leader's [`CallHandler`] and returns its answer, however long that takes.
     pub async fn call(&self, call: Bytes) -> Result<Bytes, Error> {
         let mut message = Message::Call(call);
         loop {
@@ -194,7 +194,7 @@ impl Service {
             return Err(Error::cluster(format_args!("{CALLS_MAX} calls are running, which is the limit; try again")));
         }
         calls.insert(ticket, answer.shared());
-        let (answering, service) = (self.desk.answer(controller.clone(), call), self.clone());
+        let (answering, service) = (self.handler.answer(controller.clone(), call), self.clone());
         let mut answered = controller.spawn(async move { drop(sender.send(answering.await)) });
         self.context.host.spawn(async move {
             answered.closed().await;

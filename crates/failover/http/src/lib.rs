@@ -3,8 +3,8 @@
 //!
 //! ```text
 //!             any server                 │              the leader
-//! server ─▶ admission ─┬─▶ Failover::call ─▶ desk ─┬─▶ reads ─▶ wire    pure, from a picture
-//!                      └─▶ local         │         └─▶ changes          through the controller
+//! server ─▶ admission ─┬─▶ Failover::call ─▶ leader ─┬─▶ reads ─▶ wire    pure, from a picture
+//!                      └─▶ local         │           └─▶ changes          through the controller
 //! ```
 //!
 //! Start reading at `routes/table.rs`. docs/compatibility/orchestrator.md lists the differences from the original.
@@ -24,7 +24,7 @@ mod arguments;
 mod call;
 mod changes;
 mod check;
-mod desk;
+mod leader;
 mod local;
 mod places;
 mod reads;
@@ -38,6 +38,6 @@ mod wire;
 #[cfg(test)]
 mod tests;
 
-pub use desk::{desk, rehearse};
+pub use leader::{call_handler, rehearse};
 pub use server::serve;
 pub use settings::{Access, Credential, Proxy, Secret, Settings, User};

@@ -9,7 +9,7 @@ use std::collections::HashSet;
 use domain::base::iana::{Rcode, Rtype};
 use quorate_state::{Node, Reach, SERVER_SERVICE};
 
-use crate::catalog::{self, Family, Instance, Place};
+use crate::catalog::{self, Family, Instance, Location};
 use crate::finder::{End, Finder};
 use crate::follow::FOLLOWED_MAX;
 use crate::name::{Lookup, Target};
@@ -106,7 +106,7 @@ impl<'s> Finder<'s, '_> {
         }
         for node in self.servers() {
             let record = self.record(Owner::Zone, self.node_ttl(), Data::Ns(Target::Node(&node.name)));
-            let place = catalog::node_place(node, Family::Any);
+            let location = catalog::node_location(node, Family::Any);
             let owner = if is_any || kind == Rtype::NS {
                 answer.answers.push(record);
                 Owner::Target(answer.answers.len() - 1)
@@ -116,7 +116,7 @@ impl<'s> Finder<'s, '_> {
             } else {
                 continue;
             };
-            if let Some(Place::Address(address)) = place {
+            if let Some(Location::Address(address)) = location {
                 answer.additional.push(self.record(owner, self.node_ttl(), Data::Address(address)));
             }
         }
@@ -130,8 +130,8 @@ impl<'s> Finder<'s, '_> {
             return true;
         }
         for node in self.servers() {
-            match catalog::node_place(node, family) {
-                Some(Place::Address(address)) if family.has(address) => {
+            match catalog::node_location(node, family) {
+                Some(Location::Address(address)) if family.has(address) => {
                     answer.answers.push(self.record(Owner::Question, self.node_ttl(), Data::Address(address)));
                 }
                 _ => {}
@@ -155,8 +155,8 @@ impl<'s> Finder<'s, '_> {
         let Some(node) = self.node_named(name) else { return false };
         let ttl = self.node_ttl();
         let has_texts = kind == Rtype::TXT && !node.meta.is_empty();
-        if let Some(place) = self.node_place(node, Family::of(kind)).filter(|_| !has_texts) {
-            self.place(place, kind, ttl, answer);
+        if let Some(location) = self.node_location(node, Family::of(kind)).filter(|_| !has_texts) {
+            self.add_location(location, kind, ttl, answer);
         }
         let into = match kind {
             Rtype::TXT if !has_texts => return true,
@@ -172,15 +172,15 @@ impl<'s> Finder<'s, '_> {
         true
     }
 
-    /// Answers with one place: its address, or its name and where that leads.
-    fn place(&mut self, place: Place<'s>, kind: Rtype, ttl: u32, answer: &mut Answer<'s>) {
-        match place {
-            Place::Address(address) => {
+    /// Answers with one location: its address, or its name and where that leads.
+    fn add_location(&mut self, location: Location<'s>, kind: Rtype, ttl: u32, answer: &mut Answer<'s>) {
+        match location {
+            Location::Address(address) => {
                 if matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY) && Family::of(kind).has(address) {
                     answer.answers.push(self.record(Owner::Question, ttl, Data::Address(address)));
                 }
             }
-            Place::Name(name) => {
+            Location::Name(name) => {
                 if !self.is_writable(Target::Text(name)) {
                     return;
                 }
@@ -257,10 +257,10 @@ impl<'s> Finder<'s, '_> {
         let is_wanted = matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY);
         let (mut known, mut name, mut has_address) = (HashSet::new(), None, false);
         for instance in instances {
-            let Some(place) = self.place_of(instance, family) else { continue };
-            let address = match place {
-                Place::Address(address) => address,
-                Place::Name(text) => {
+            let Some(location) = self.location_of(instance, family) else { continue };
+            let address = match location {
+                Location::Address(address) => address,
+                Location::Name(text) => {
                     name.get_or_insert(text);
                     continue;
                 }
@@ -282,7 +282,7 @@ impl<'s> Finder<'s, '_> {
             answer.answers.push(self.record(Owner::Question, ttl, Data::Address(address)));
         }
         if let Some(name) = name.filter(|_| !has_address) {
-            self.place(Place::Name(name), kind, ttl, answer);
+            self.add_location(Location::Name(name), kind, ttl, answer);
         }
     }
 
@@ -291,8 +291,8 @@ impl<'s> Finder<'s, '_> {
         // Instances on the same node and port are one target. Those on different ports share the records of the target.
         let (mut known, mut targets) = (HashSet::new(), HashSet::new());
         for instance in instances {
-            let Some(place) = self.place_of(instance, Family::Any) else { continue };
-            let Some(target) = self.target(instance, place) else { continue };
+            let Some(location) = self.location_of(instance, Family::Any) else { continue };
+            let Some(target) = self.target(instance, location) else { continue };
             let (weight, port) = (instance.weight(), ports::number(instance.service, port));
             if !known.insert((port, target)) {
                 continue;
@@ -304,16 +304,16 @@ impl<'s> Finder<'s, '_> {
             }
             answer.answers.push(self.record(Owner::Question, ttl, Data::Srv { weight, port, target }));
             if !targets.insert(target) {
-                if let Place::Address(address) = place {
+                if let Location::Address(address) = location {
                     answer.additional.push(self.record(Owner::TargetAgain(number), ttl, Data::Address(address)));
                 }
                 continue;
             }
-            match place {
-                Place::Address(address) => {
+            match location {
+                Location::Address(address) => {
                     answer.additional.push(self.record(Owner::Target(number), ttl, Data::Address(address)));
                 }
-                Place::Name(name) => {
+                Location::Name(name) => {
                     self.follow(name, Rtype::ANY, Owner::Target(number), &mut answer.additional, FOLLOWED_MAX);
                 }
             }
@@ -329,18 +329,18 @@ impl<'s> Finder<'s, '_> {
 
     /// The name of an instance in its SRV record: the name of its node, or one made from its address, if it has an
     /// address of its own or the node's name is not valid in DNS.
-    fn target(&self, instance: &Instance<'s>, place: Place<'s>) -> Option<Target<'s>> {
+    fn target(&self, instance: &Instance<'s>, location: Location<'s>) -> Option<Target<'s>> {
         let writable = |target: Target<'s>| self.is_writable(target).then_some(target);
         let of_address =
             |address| instance.datacenter.map_or(Target::Address(address), |it| Target::AddressIn(address, it));
-        match place {
-            Place::Name(name) => writable(Target::Text(name)),
-            Place::Address(address) if instance.is_at_node(place) => {
+        match location {
+            Location::Name(name) => writable(Target::Text(name)),
+            Location::Address(address) if instance.is_at_node(location) => {
                 let node = &instance.node.name;
                 writable(instance.datacenter.map_or(Target::Node(node), |it| Target::NodeIn(node, it)))
                     .or(Some(of_address(address)))
             }
-            Place::Address(address) => Some(of_address(address)),
+            Location::Address(address) => Some(of_address(address)),
         }
     }
 }

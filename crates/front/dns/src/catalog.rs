@@ -30,7 +30,7 @@ pub(crate) struct Found {
 
 /// Where something is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place<'s> {
+pub(crate) enum Location<'s> {
     Address(IpAddr),
     /// A host name.
     Name(&'s str),
@@ -149,19 +149,19 @@ pub(crate) fn in_execution(found: &Execution) -> impl Iterator<Item = Instance<'
 
 impl<'s> Instance<'s> {
     /// Where the instance is: at its own address, or else at its node's. `None` if neither has one.
-    pub(crate) fn place(&self, family: Family) -> Option<Place<'s>> {
+    pub(crate) fn location(&self, family: Family) -> Option<Location<'s>> {
         let tagged = |tag: &str| Some(self.service.tagged_addresses.get(tag)?.address.as_str());
-        place(&self.service.address, family, tagged).or_else(|| node_place(self.node, family))
+        location(&self.service.address, family, tagged).or_else(|| node_location(self.node, family))
     }
 
-    /// Whether the name of its node leads to this place.
-    pub(crate) fn is_at_node(&self, place: Place<'_>) -> bool {
+    /// Whether the name of its node leads to this location.
+    pub(crate) fn is_at_node(&self, location: Location<'_>) -> bool {
         // Consul's servers give each instance in the mesh a virtual address, which says nothing about where it runs.
         let is_virtual = |tag: &String| tag.starts_with("consul-virtual");
         let is_own = self.service.address.is_empty() && self.service.tagged_addresses.keys().all(is_virtual);
-        match place {
-            Place::Address(address) => is_own && parsed(&self.node.address) == Some(address),
-            Place::Name(_) => false,
+        match location {
+            Location::Address(address) => is_own && parsed(&self.node.address) == Some(address),
+            Location::Name(_) => false,
         }
     }
 
@@ -179,17 +179,17 @@ impl<'s> Instance<'s> {
 }
 
 /// Where a node is.
-pub(crate) fn node_place(node: &Node, family: Family) -> Option<Place<'_>> {
+pub(crate) fn node_location(node: &Node, family: Family) -> Option<Location<'_>> {
     let tagged = |tag: &str| node.tagged_addresses.get(tag).map(String::as_str);
-    place(&node.address, family, tagged)
+    location(&node.address, family, tagged)
 }
 
 /// The address that is tagged for the family, or else the main one, whatever its family.
-fn place<'s>(text: &'s str, family: Family, tagged: impl Fn(&str) -> Option<&'s str>) -> Option<Place<'s>> {
+fn location<'s>(text: &'s str, family: Family, tagged: impl Fn(&str) -> Option<&'s str>) -> Option<Location<'s>> {
     let of_family = family.tags().iter().filter_map(|tag| parsed(tagged(tag)?)).find(|found| family.has(*found));
     match of_family.or_else(|| parsed(text)) {
-        Some(address) => Some(Place::Address(address)),
-        None => (!text.is_empty()).then_some(Place::Name(text)),
+        Some(address) => Some(Location::Address(address)),
+        None => (!text.is_empty()).then_some(Location::Name(text)),
     }
 }
 
@@ -222,8 +222,8 @@ fn quoted(key: &str) -> String {
     let inner = key.trim_matches([' ', '\t']);
     let start = key.len() - key.trim_start_matches([' ', '\t']).len();
     let mut quoted = String::with_capacity(key.len());
-    for (place, letter) in key.char_indices() {
-        let is_outer = !(start..start + inner.len()).contains(&place);
+    for (offset, letter) in key.char_indices() {
+        let is_outer = !(start..start + inner.len()).contains(&offset);
         if matches!(letter, '=' | '`') || is_outer {
             quoted.push('`');
         }

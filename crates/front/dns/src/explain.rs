@@ -7,7 +7,7 @@ use domain::base::iana::Rtype;
 use quorate_protocol::{Execution, Instance, Permissions};
 use quorate_state::{Check, CheckStatus, Reach, State};
 
-use crate::catalog::{self, Family, Found, Place};
+use crate::catalog::{self, Family, Found, Location};
 use crate::finder::Finder;
 use crate::foreign::Foreign;
 use crate::name::{Lookup, Text, in_datacenter};
@@ -121,9 +121,9 @@ impl Zone {
         let mut finder = Finder::new((self, &self.domain), (empty, &foreign), &mut random, Some(&known), 1);
         let answer = finder
             .answer(Lookup::Service { reach: Reach::Direct, name: &service.name, tag: None, port: None }, Rtype::SRV);
-        match finder.place_of(&(&known[0]).into(), Family::Any).filter(|_| !answer.answers.is_empty()) {
-            Some(Place::Address(_)) => Address::Ip,
-            Some(Place::Name(_)) => Address::HostName,
+        match finder.location_of(&(&known[0]).into(), Family::Any).filter(|_| !answer.answers.is_empty()) {
+            Some(Location::Address(_)) => Address::Ip,
+            Some(Location::Name(_)) => Address::HostName,
             None => Address::Unusable,
         }
     }

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use domain::base::iana::Rtype;
 use quorate_state::Node;
 
-use crate::catalog::{self, Family, Instance, Place};
+use crate::catalog::{self, Family, Instance, Location};
 use crate::finder::{End, Finder};
 use crate::name::{Lookup, Target, Text};
 use crate::record::{Data, Owner, Record};
@@ -31,9 +31,9 @@ impl<'s> Finder<'s, '_> {
             return self.follow_outside((name, wire.as_bytes()), kind, records, depth);
         }
         let family = Family::of(kind);
-        let Some((places, ttl)) = self.places(lookup, family) else { return End::NoName };
-        let mut addresses = addresses(&places, family);
-        if let Some(name) = addresses.is_empty().then(|| names(&places).next()).flatten() {
+        let Some((locations, ttl)) = self.locations(lookup, family) else { return End::NoName };
+        let mut addresses = addresses(&locations, family);
+        if let Some(name) = addresses.is_empty().then(|| names(&locations).next()).flatten() {
             let data = Data::Cname(Target::Text(name));
             // A name may lead back to itself; the client will notice.
             if depth >= FOLLOWED_MAX || records.iter().any(|record| record.data == data) {
@@ -90,51 +90,52 @@ impl<'s> Finder<'s, '_> {
 
     /// Where an instance is. If its address is the name of its own service, which would lead to itself, it is where its
     /// node is.
-    pub(crate) fn place_of(&self, instance: &Instance<'s>, family: Family) -> Option<Place<'s>> {
+    pub(crate) fn location_of(&self, instance: &Instance<'s>, family: Family) -> Option<Location<'s>> {
         let service = &instance.service.name;
         let is_itself = |lookup: Lookup<'_>| matches!(lookup, Lookup::Service { name, tag: None, .. } if name.eq_ignore_ascii_case(service));
-        let place = instance.place(family)?;
-        if !self.leads_to(place, is_itself) {
-            return Some(place);
+        let location = instance.location(family)?;
+        if !self.leads_to(location, is_itself) {
+            return Some(location);
         }
-        self.node_place(instance.node, family).filter(|place| !self.leads_to(*place, is_itself))
+        self.node_location(instance.node, family).filter(|location| !self.leads_to(*location, is_itself))
     }
 
     /// Where a node is, unless its address is its own name.
-    pub(crate) fn node_place(&self, node: &'s Node, family: Family) -> Option<Place<'s>> {
+    pub(crate) fn node_location(&self, node: &'s Node, family: Family) -> Option<Location<'s>> {
         let is_itself =
             |lookup: Lookup<'_>| matches!(lookup, Lookup::Node(name) if name.eq_ignore_ascii_case(&node.name));
-        catalog::node_place(node, family).filter(|place| !self.leads_to(*place, is_itself))
+        catalog::node_location(node, family).filter(|location| !self.leads_to(*location, is_itself))
     }
 
-    /// Whether a place is a name in the zone for which this holds.
-    fn leads_to(&self, place: Place<'_>, is_it: impl Fn(Lookup<'_>) -> bool) -> bool {
-        let Place::Name(name) = place else { return false };
+    /// Whether a location is a name in the zone for which this holds.
+    fn leads_to(&self, location: Location<'_>, is_it: impl Fn(Lookup<'_>) -> bool) -> bool {
+        let Location::Name(name) = location else { return false };
         let wire = WireName::of(Target::Text(name), self.zone, self.domain);
         wire.is_some_and(|wire| is_it(Text::of_wire(wire.as_bytes()).lookup(self.zone).0))
     }
 
     /// Where the looked-up thing is, and how long that may be cached; `None` if it does not exist.
-    pub(crate) fn places(&mut self, lookup: Lookup<'_>, family: Family) -> Option<(Vec<Place<'s>>, u32)> {
+    pub(crate) fn locations(&mut self, lookup: Lookup<'_>, family: Family) -> Option<(Vec<Location<'s>>, u32)> {
         match lookup {
             Lookup::Node(name) => {
                 let node = self.node_named(name)?;
-                let place = self.node_place(node, family);
-                Some((place.into_iter().collect(), self.node_ttl()))
+                let location = self.node_location(node, family);
+                Some((location.into_iter().collect(), self.node_ttl()))
             }
             Lookup::Service { reach, name, tag, port } => {
                 let instances = self.at_port(reach, name, tag, port);
-                let places: Vec<_> = instances.iter().filter_map(|instance| self.place_of(instance, family)).collect();
-                (!instances.is_empty()).then(|| (places, self.zone.service_ttl(name)))
+                let locations: Vec<_> =
+                    instances.iter().filter_map(|instance| self.location_of(instance, family)).collect();
+                (!instances.is_empty()).then(|| (locations, self.zone.service_ttl(name)))
             }
             Lookup::Query(name) => {
                 let (instances, ttl) = self.in_query(name)?;
-                Some((instances.iter().filter_map(|instance| self.place_of(instance, family)).collect(), ttl))
+                Some((instances.iter().filter_map(|instance| self.location_of(instance, family)).collect(), ttl))
             }
-            Lookup::Address(address) => Some((vec![Place::Address(address)], self.node_ttl())),
+            Lookup::Address(address) => Some((vec![Location::Address(address)], self.node_ttl())),
             Lookup::Remote { datacenter, rest } => {
                 let there = self.enter(datacenter, rest);
-                self.places(there, family)
+                self.locations(there, family)
             }
             Lookup::Nothing => None,
             _ => Some((Vec::new(), 0)),
@@ -143,11 +144,11 @@ impl<'s> Finder<'s, '_> {
 }
 
 /// The addresses of a family, without repetitions.
-fn addresses(places: &[Place<'_>], family: Family) -> Vec<std::net::IpAddr> {
-    let mut addresses: Vec<_> = places
+fn addresses(locations: &[Location<'_>], family: Family) -> Vec<std::net::IpAddr> {
+    let mut addresses: Vec<_> = locations
         .iter()
-        .filter_map(|place| match place {
-            Place::Address(address) if family.has(*address) => Some(*address),
+        .filter_map(|location| match location {
+            Location::Address(address) if family.has(*address) => Some(*address),
             _ => None,
         })
         .collect();
@@ -156,10 +157,10 @@ fn addresses(places: &[Place<'_>], family: Family) -> Vec<std::net::IpAddr> {
     addresses
 }
 
-/// The names among places.
-fn names<'p, 's>(places: &'p [Place<'s>]) -> impl Iterator<Item = &'s str> + use<'p, 's> {
-    places.iter().filter_map(|place| match place {
-        Place::Name(name) => Some(*name),
-        Place::Address(_) => None,
+/// The host names among these locations.
+fn names<'p, 's>(locations: &'p [Location<'s>]) -> impl Iterator<Item = &'s str> + use<'p, 's> {
+    locations.iter().filter_map(|location| match location {
+        Location::Name(name) => Some(*name),
+        Location::Address(_) => None,
     })
 }

@@ -109,7 +109,9 @@ impl Server {
         let runtime = runtime.enable_all().event_interval(TASKS_BETWEEN_EVENTS).build()?;
         let (running, ended) = mpsc::channel(1);
         let inner = service.clone();
-        thread("dns", move || runtime.block_on(serve(inner, tcp, tcp::Places::new(sockets_max), waiting, ended)))?;
+        thread("dns", move || {
+            runtime.block_on(serve(inner, tcp, tcp::ConnectionLimits::new(sockets_max), waiting, ended))
+        })?;
         Ok(Self { service, _running: running })
     }
 
@@ -134,14 +136,16 @@ fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
 async fn serve(
     service: Service,
     listeners: Vec<TcpListener>,
-    places: tcp::Places,
+    tcp_limits: tcp::ConnectionLimits,
     mut waiting: mpsc::UnboundedReceiver<Waiting>,
     mut ended: mpsc::Receiver<()>,
 ) {
     let worker = Arc::new(Mutex::new(service.worker()));
     for listener in listeners {
         match tokio::net::TcpListener::from_std(listener) {
-            Ok(listener) => service.host().spawn(tcp::serve(service.clone(), listener, places.clone(), worker.clone())),
+            Ok(listener) => {
+                service.host().spawn(tcp::serve(service.clone(), listener, tcp_limits.clone(), worker.clone()))
+            }
             Err(error) => tracing::error!(%error, "DNS over TCP is not served"),
         }
     }

@@ -19,33 +19,33 @@ const ERROR_PAUSE: Duration = Duration::from_millis(50);
 
 /// The limits on connections, shared by all listeners.
 #[derive(Clone)]
-pub(crate) struct Places {
+pub(crate) struct ConnectionLimits {
     all: Arc<Semaphore>,
     clients: Arc<Clients>,
 }
 
-/// The place of one connection, freed when this is dropped.
-pub(crate) struct Place {
+/// Counts one connection against the limits until it is dropped.
+pub(crate) struct ConnectionPermit {
     _of_all: OwnedSemaphorePermit,
     _of_client: ClientGuard,
 }
 
-impl Places {
+impl ConnectionLimits {
     /// Connections beyond `max`, over all addresses, are closed immediately.
     pub(crate) fn new(max: usize) -> Self {
         Self { all: Arc::new(Semaphore::new(max)), clients: Arc::new(Clients::new(max / CLIENTS_MIN)) }
     }
 
-    /// A slot for a connection from this client, if one is free.
-    fn take(&self, client: IpAddr) -> Option<Place> {
+    /// A permit for a connection from this client, if one is free.
+    fn take(&self, client: IpAddr) -> Option<ConnectionPermit> {
         let of_client = self.clients.enter(Some(client))?;
         let of_all = self.all.clone().try_acquire_owned().ok()?;
-        Some(Place { _of_all: of_all, _of_client: of_client })
+        Some(ConnectionPermit { _of_all: of_all, _of_client: of_client })
     }
 }
 
 /// Accepts connections until it is dropped.
-pub(crate) async fn serve(service: Service, listener: TcpListener, places: Places, worker: SharedWorker) {
+pub(crate) async fn serve(service: Service, listener: TcpListener, limits: ConnectionLimits, worker: SharedWorker) {
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -55,7 +55,7 @@ pub(crate) async fn serve(service: Service, listener: TcpListener, places: Place
                 continue;
             }
         };
-        let Some(place) = places.take(SocketAddr::ip(&peer)) else {
+        let Some(permit) = limits.take(SocketAddr::ip(&peer)) else {
             service.metrics().refused_connections.increment();
             tracing::debug!(%peer, "a DNS connection was refused: there are too many");
             continue;
@@ -64,7 +64,7 @@ pub(crate) async fn serve(service: Service, listener: TcpListener, places: Place
         service.host().spawn(async move {
             // A client that disconnects or stalls affects only its own connection.
             let _ = connection.run(stream).await;
-            drop(place);
+            drop(permit);
         });
     }
 }
@@ -74,17 +74,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_client_can_not_have_all_places() {
-        let places = Places::new(64);
+    fn one_client_can_not_have_all_permits() {
+        let limits = ConnectionLimits::new(64);
         let client = |number: u8| IpAddr::from([10, 0, 0, number]);
         let mut held = Vec::new();
         for number in 1..=4 {
-            held.extend(std::iter::from_fn(|| places.take(client(number))));
+            held.extend(std::iter::from_fn(|| limits.take(client(number))));
             assert_eq!(held.len(), usize::from(number) * 16);
         }
-        // All places are taken, and a refused client has not used up any of its own.
-        assert!(places.take(client(5)).is_none());
+        // All permits are taken, and a refused client has not used up any of its own.
+        assert!(limits.take(client(5)).is_none());
         held.truncate(63);
-        assert!(places.take(client(5)).is_some());
+        assert!(limits.take(client(5)).is_some());
     }
 }

@@ -11,6 +11,8 @@
 //!   it says so.
 //! - A parked query is answered when its answer changes, when the whole state is replaced, when its time is up, or when
 //!   the server stops, and for no other reason.
+//! - A route reads only parameters that `query::known` lists.
+//! - Every text of a request reaches the audit log or the request log through `redact`.
 
 mod acl;
 mod answers;

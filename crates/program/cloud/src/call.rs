@@ -19,7 +19,7 @@ use crate::xml::Element;
 
 /// How long an API may take for one page.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The same for a metadata service. Where there is none, packets to it often just vanish.
+/// How long a metadata service may take to answer. Where there is none, packets to it often just vanish.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(3);
 /// The largest page; room for 500 machines of 32 KiB each.
 const ANSWER_BYTES_MAX: usize = 16 << 20;

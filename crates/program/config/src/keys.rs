@@ -14,7 +14,7 @@ mod reload;
 mod telemetry;
 mod tls;
 
-use self::Treatment::{Moot, MootIf, Served, WarnedThat};
+use self::Treatment::{NoEffect, NoEffectIf, Served, WarnedThat};
 pub use self::reload::{RELOADED, is_for_bootstrap, is_own_certificate, is_reloaded, needs_manual_reload};
 use super::blocks;
 use super::kind::Kind::{self, AnyObject, Block, Blocks, Bool, Duration, Float, Int, List, Text, TextMap};
@@ -38,9 +38,9 @@ pub enum Treatment {
     /// It has no effect, and a warning says so and why.
     WarnedThat(&'static str),
     /// It makes no difference here.
-    Moot,
+    NoEffect,
     /// This JSON value matches what the agent does anyway. Any other value causes a warning with the given message.
-    MootIf(&'static str, &'static str),
+    NoEffectIf(&'static str, &'static str),
     /// An old name of this key.
     Renamed(&'static str),
     /// The agent does not start unless the value is false, empty or none; the sentence says why.
@@ -113,7 +113,7 @@ static KEYS: &[Key] = &[
     key("alt_domain", Text, Served),
     key("auto_reload_config", Bool, Served),
     key("bind_addr", Text, Served),
-    key("build_date", Text, Moot),
+    key("build_date", Text, NoEffect),
     key("cache.entry_fetch_max_burst", Int, WarnedThat(CACHE_RATE)),
     key("cache.entry_fetch_rate", Float, WarnedThat(CACHE_RATE)),
     key("check", Block(&blocks::CHECK), Served),
@@ -134,10 +134,10 @@ static KEYS: &[Key] = &[
     key("data_dir", Text, Served),
     key("datacenter", Text, Served),
     key("default_query_time", Duration, Served),
-    key("disable_anonymous_signature", Bool, Moot),
+    key("disable_anonymous_signature", Bool, NoEffect),
     key("disable_host_node_id", Bool, Served),
     key("disable_http_unprintable_char_filter", Bool, WarnedThat("paths with control characters are always refused")),
-    key("disable_update_check", Bool, Moot),
+    key("disable_update_check", Bool, NoEffect),
     key("discard_check_output", Bool, Served),
     key("discovery_max_stale", Duration, Served),
     key("dns_config.a_record_limit", Int, Served),
@@ -158,11 +158,11 @@ static KEYS: &[Key] = &[
     key("dns_config.soa.refresh", Int, Served),
     key("dns_config.soa.retry", Int, Served),
     key("dns_config.udp_answer_limit", Int, Served),
-    key("dns_config.use_cache", Bool, Moot),
+    key("dns_config.use_cache", Bool, NoEffect),
     key("domain", Text, Served),
-    key("enable_agent_tls_for_checks", Bool, MootIf("false", "checks present no certificate")),
+    key("enable_agent_tls_for_checks", Bool, NoEffectIf("false", "checks present no certificate")),
     key("enable_central_service_config", Bool, Served),
-    key("enable_debug", Bool, MootIf("false", "there are no debug routes")),
+    key("enable_debug", Bool, NoEffectIf("false", "there are no debug routes")),
     key("enable_local_script_checks", Bool, Served),
     key("enable_script_checks", Bool, Served),
     key("limits.http_max_conns_per_client", Int, Served),
@@ -177,7 +177,7 @@ static KEYS: &[Key] = &[
     key("ports.dns", Int, Served),
     key("ports.expose_max_port", Int, WarnedThat(MESH)),
     key("ports.expose_min_port", Int, WarnedThat(MESH)),
-    key("ports.grpc", Int, MootIf("-1", GRPC)),
+    key("ports.grpc", Int, NoEffectIf("-1", GRPC)),
     key("ports.http", Int, Served),
     key("ports.https", Int, Served),
     key("ports.proxy_max_port", Int, WarnedThat(MESH)),
@@ -186,18 +186,18 @@ static KEYS: &[Key] = &[
     key("ports.sidecar_min_port", Int, Served),
     key("primary_datacenter", Text, Served),
     key("recursors", List, Served),
-    key("revision", Text, Moot),
-    key("rpc.enable_streaming", Bool, Moot),
+    key("revision", Text, NoEffect),
+    key("rpc.enable_streaming", Bool, NoEffect),
     key("service", Block(&blocks::SERVICE), Served),
     key("services", Blocks(&blocks::SERVICE), Served),
     key("session_ttl_min", Duration, Served),
-    key("snapshot_agent", AnyObject, Moot),
+    key("snapshot_agent", AnyObject, NoEffect),
     key("tagged_addresses", TextMap, WarnedThat("the node has the addresses that are advertised")),
     key("translate_wan_addrs", Bool, Served),
-    key("use_streaming_backend", Bool, Moot),
-    key("version", Text, Moot),
-    key("version_metadata", Text, Moot),
-    key("version_prerelease", Text, Moot),
+    key("use_streaming_backend", Bool, NoEffect),
+    key("version", Text, NoEffect),
+    key("version_metadata", Text, NoEffect),
+    key("version_prerelease", Text, NoEffect),
     key("watches", Blocks(&blocks::WATCH), Served),
 ];
 
@@ -214,7 +214,7 @@ mod tests {
                 assert_eq!(now.kind, key.kind, "{}", key.path);
             }
             assert!(!is_group(key.path), "{} is a key and a group", key.path);
-            if let MootIf(value, _) = key.treatment {
+            if let NoEffectIf(value, _) = key.treatment {
                 assert!(quorate_json::from_str::<serde_json::Value>(value).is_ok(), "{}", key.path);
             }
         }

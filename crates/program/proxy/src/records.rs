@@ -15,7 +15,7 @@ use crate::socket::{Io, Stream};
 /// A type, a version of two bytes, and a length of two.
 const HEADER_BYTES: usize = 5;
 
-/// The same stream, except that an end within a record is an error.
+/// Wraps a stream so that ending in the middle of a TLS record is an error.
 pub(crate) fn whole(stream: Stream) -> Stream {
     Box::new(WholeRecords { stream, position: Position::default() })
 }

@@ -124,7 +124,7 @@ fn copy(settings: &Settings, host: &Host, directory: &Path, snapshot: &Snapshot)
     tokens::write(&*host.disk, &adopted_directory(directory), &tokens)?;
     let gossip = gossip_directory(directory);
     remove_if_present(host, &gossip.join(quorate_node::OWN_POOL_FILE))?;
-    remove_if_present(host, &gossip.join(quorate_node::COURSE_FILE))?;
+    remove_if_present(host, &gossip.join(quorate_node::MIGRATION_FILE))?;
     text_file::replace(&*host.disk, &gossip, quorate_node::ANY_POOL_FILE, "")?;
     match keys {
         Some(keys) => keys.save(&*host.disk, &gossip)?,

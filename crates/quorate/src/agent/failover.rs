@@ -84,8 +84,8 @@ impl<'a> Prepared<'a> {
     /// Starts watching database servers, and serves orchestrator's API and the routes under `/v1`.
     pub(super) fn start(self, node: &Handle, metrics: &Registry) -> (Running, Api) {
         let Self { settings, thread, host, databases, consul, listeners, tls } = self;
-        let (control, desk) = (settings.control.clone(), quorate_failover_http::desk());
-        let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), desk, metrics);
+        let (control, handler) = (settings.control.clone(), quorate_failover_http::call_handler());
+        let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), handler, metrics);
         if let Some(consul) = consul {
             host.spawn(failover.clone().mirror(consul));
         }

@@ -13,6 +13,7 @@
 //! - The agent never writes entries of other nodes, nor those of this node that are listed in [`Settings::protected`].
 //! - A registration is on disk before its request is answered, and a report to a TTL check survives a kill. This does
 //!   not apply to an agent without a directory.
+//! - It writes its node only with evidence that the node is its own (`Handle::require_own_node`).
 
 mod agent;
 pub mod catalog;

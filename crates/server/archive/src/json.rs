@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 /// Floats represent every integer up to this one.
 const FLOAT_INTEGER_MAX: f64 = (1_u64 << 53) as f64;
 
-/// The same as JSON, without fields that are nil: to Go, nil and absent are the same.
+/// Converts a value to JSON. Nil fields are left out, because Go treats nil and absent alike.
 pub fn to_json(value: &Value<'_>) -> Json {
     match value {
         Value::Nil => Json::Null,
@@ -27,7 +27,7 @@ pub fn to_json(value: &Value<'_>) -> Json {
     }
 }
 
-/// The same for arbitrary settings, in which a nil is a value like any other.
+/// Converts arbitrary settings to JSON. Nil fields are kept, because there a nil is a value like any other.
 pub(crate) fn settings_to_json(value: &Value<'_>) -> Json {
     match value {
         Value::List(items) => items.iter().map(settings_to_json).collect(),

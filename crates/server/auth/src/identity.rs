@@ -15,7 +15,7 @@ const SELECTOR_STEPS_MAX: u64 = 10_000_000;
 pub struct Identity {
     schema: &'static Schema,
     fields: Value,
-    /// The same, with an empty value for each mapped claim that the token lacks.
+    /// A copy of `fields`, with an empty value for each mapped claim that the token lacks.
     completed: Value,
 }
 

@@ -10,7 +10,7 @@ pub fn interpolate<'v>(text: &str, value_of: impl Fn(&str) -> Option<&'v str>) -
     fill_in(text, |name| value_of(name).map(str::to_ascii_lowercase))
 }
 
-/// The same with each value as it is.
+/// Replaces each `${variable}` in the text with its value, without changing the case. `$$` stands for `$`.
 pub fn fill_in(text: &str, value_of: impl Fn(&str) -> Option<String>) -> Result<String, String> {
     if !text.contains("${") {
         return Ok(text.to_owned());

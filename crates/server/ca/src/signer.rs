@@ -46,7 +46,8 @@ impl<'a> Signer<'a> {
         self.sign_request(&SigningRequest::of_service(self.cluster_id, datacenter, service), public_key)
     }
 
-    /// The same for any names, which the caller has checked.
+    /// Signs a certificate for the names in the request, and returns it with the intermediates, in PEM. The caller
+    /// must have checked the names.
     pub fn sign_request(&self, request: &SigningRequest, public_key: &[u8]) -> Result<String, Error> {
         let mut chain = self.sign(Template {
             subject: Party { name: NO_NAME, key_id: &key_id(public_key) },

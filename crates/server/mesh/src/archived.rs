@@ -47,7 +47,7 @@ impl Reader {
         self.read_packed(&word.text(), field(&first(rest)?.0, "Entry"))
     }
 
-    /// The same for an entry without a request around it.
+    /// Reads an entry of this kind that is not wrapped in a request.
     pub fn read_packed(&mut self, kind: &str, packed: &Packed<'_>) -> Result<Option<ConfigEntry>, String> {
         let Ok(kind) = Kind::parse(kind) else { return Ok(None) };
         let packed = match packed {
@@ -120,7 +120,7 @@ pub(crate) fn pack_entry(entry: &ConfigEntry) -> Vec<u8> {
     pack_tree(Kind::parse(&entry.kind).ok(), tree)
 }
 
-/// The same for an entry as the API shows it.
+/// Packs an entry from the JSON that the API shows, without a request around it.
 pub(crate) fn pack_tree(kind: Option<Kind>, mut tree: Value) -> Vec<u8> {
     // Consul 1.13 has a different name for this field. Each release skips the one that it doesn't know.
     for consumer in tree.items_mut("Services").iter_mut().flat_map(|service| service.items_mut("Consumers")) {

@@ -20,7 +20,7 @@ const SERVICE_SETTINGS: [(&str, &str); 6] = [
     ("LocalRequestTimeoutMs", "local_request_timeout_ms"),
     ("MaxRequestHeadersKB", "max_request_headers_kb"),
 ];
-/// The same for an upstream.
+/// The fields of an upstream's configuration that become a proxy's settings for that upstream.
 const UPSTREAM_SETTINGS: [(&str, &str); 7] = [
     ("EnvoyListenerJSON", "envoy_listener_json"),
     ("EnvoyClusterJSON", "envoy_cluster_json"),

@@ -64,7 +64,7 @@ pub enum ConfigQuery {
     },
     /// What [`merge_defaults`](crate::merge_defaults) needs for the proxies of a service.
     ServiceDefaults(String),
-    /// The same for one proxy. This is smaller, and changes less often.
+    /// The defaults that one proxy needs. This is smaller than `ServiceDefaults`, and changes less often.
     ProxyDefaults {
         /// The service behind the proxy.
         service: String,

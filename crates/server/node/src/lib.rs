@@ -60,7 +60,7 @@ pub use self::certificates::enrolment::{Credential, Enrolment, IssuedFiles, Rene
 pub use self::certificates::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::client::Subject;
 pub use self::consul::callers::ConsulListener;
-pub use self::consul::course::{COURSE_FILE, uses_own_servers};
+pub use self::consul::migration::{MIGRATION_FILE, uses_own_servers};
 pub use self::consul::migrator::{MigrationError, Migrator};
 pub use self::federation::Gathered;
 pub use self::federation::wan::Wan;

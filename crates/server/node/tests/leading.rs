@@ -227,7 +227,7 @@ async fn a_restore_may_exceed_the_share_of_a_client_that_also_watches() {
     let account = Account::new(400_000, &Registry::default());
     let node = start_as(Config { account, restore_step_bytes: 10_000, ..config(FORMAT_NEWEST) }, Vec::new()).await;
     let client = Some([127, 0, 0, 1].into());
-    let _watch = node.wait_place(client).unwrap();
+    let _watch = node.wait_permit(client).unwrap();
     let record = |number| Record::Node(Arc::new(Node { name: format!("node-{number}"), ..Node::default() }));
     let mut restore = quorate_node::Restore::begin(&node, "", Caller::anonymous(), client).unwrap();
     restore.feed(&archive_of(&(0..2_000).map(record).collect::<Vec<_>>())).await.unwrap();

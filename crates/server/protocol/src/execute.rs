@@ -28,7 +28,7 @@ pub struct Execute {
 }
 
 impl Execute {
-    /// The same for a different datacenter, where the nodes and addresses of this one mean nothing.
+    /// Adapts this request for a different datacenter, where the nodes and addresses of this one mean nothing.
     pub fn for_remote(&self) -> Self {
         Self { near: "_ip".into(), address: None, ..self.clone() }
     }

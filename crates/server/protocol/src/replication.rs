@@ -66,7 +66,7 @@ impl Pull {
             Delta { cursor, lineage, restores: member.restores, is_full: false, rules: None, changes: Vec::new() };
         match &self.feed {
             feed if since.is_some_and(|since| feed.topics().iter().all(|topic| state.last_change(topic) <= since)) => {}
-            Feed::Acls => delta.add_acls(state, since.filter(|since| *since >= member.revocations_floor)),
+            Feed::Acls => delta.add_acls(state, since.filter(|since| *since >= member.revocations_complete_after)),
             Feed::Keys(prefix) => delta.add_keys(state, prefix, since),
             Feed::Config => delta.add_config(state, since),
         }

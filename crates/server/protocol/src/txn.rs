@@ -55,7 +55,7 @@ impl TxnAnswer {
         Self { outcome, freshness, is_filtered: false }
     }
 
-    /// The same answer without the results that the caller may not read.
+    /// Removes the results that the caller may not read.
     pub fn acl_filtered(mut self, permissions: &Permissions) -> Self {
         let acl_filter = AclFilter::new(permissions);
         if let Ok(results) = &mut self.outcome {

@@ -81,7 +81,7 @@ fn build(keys: u64) -> State {
     builder.finish()
 }
 
-/// The same keys, set by commands in random order.
+/// Builds a state with this many keys, set by commands in random order.
 fn fill(keys: u64) -> State {
     let mut order: Vec<u64> = (0..keys).collect();
     let mut random = 0x9E37_79B9_7F4A_7C15_u64;

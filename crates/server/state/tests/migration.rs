@@ -72,7 +72,7 @@ fn the_way_back_refuses_writes_until_it_is_called_off() {
     assert!(log.enters(3, Phase::Quorate) && !log.is_fenced());
     assert!(!log.takes(3, MigrationStep::HandBack) && !log.takes(4, MigrationStep::HandBack));
     assert!(log.enters(4, Phase::ToConsul) && log.takes(5, MigrationStep::HandBack) && log.is_fenced());
-    assert_eq!(log.state.migration().unwrap().course.floor, log.state.index());
+    assert_eq!(log.state.migration().unwrap().status.index_min, log.state.index());
 }
 
 #[test]

@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::metrics::Registry;
-use quorate_failover::{Controller, Desk, Failover, Lease, Settings};
+use quorate_failover::{CallHandler, Controller, Failover, Lease, Settings};
 use quorate_protocol::{BoxFuture, Caller, Consistency};
 use quorate_state::{FORMAT_NEWEST, Index};
 use quorate_topology::{ClusterFilter, Kind, Policy, PromotionRule, Request, Thread};
@@ -88,9 +88,9 @@ struct Run {
 }
 
 /// Calls a graceful takeover, whatever is asked.
-struct TakeoverDesk;
+struct TakeoverHandler;
 
-impl Desk for TakeoverDesk {
+impl CallHandler for TakeoverHandler {
     fn answer(&self, controller: Controller, _: Bytes) -> BoxFuture<'static, Bytes> {
         let request =
             Request { kind: Kind::Takeover, key: key_of(0), candidate: None, runs_hooks: true, who: "sim".into() };
@@ -278,10 +278,10 @@ impl Run {
                 ..Policy::default()
             };
             let settings = Settings { policy, seeds: vec![key_of(1)], ..Settings::default() };
-            let (access, desk) =
-                (Arc::new(Access::new(self.world.clone(), End::Observer(observer))), Arc::new(TakeoverDesk));
+            let (access, handler) =
+                (Arc::new(Access::new(self.world.clone(), End::Observer(observer))), Arc::new(TakeoverHandler));
             let failover =
-                Failover::start(node.clone(), life.host.clone(), settings, access, desk, &Registry::default());
+                Failover::start(node.clone(), life.host.clone(), settings, access, handler, &Registry::default());
             self.failovers[observer] = Some(failover);
         }
         Ok(())

@@ -51,7 +51,7 @@ impl Pair {
         said
     }
 
-    /// The same in the other direction.
+    /// Delivers the answerer's pending bytes to the caller, and returns a transcript of the frames and events.
     fn reply(&mut self) -> String {
         let (mut bytes, mut said) = (Vec::new(), String::new());
         self.answerer.transmit(&mut bytes);

@@ -12,8 +12,8 @@ use quorate_node::Asker;
 use quorate_protocol::Refusal;
 
 use super::context::{Context, Output};
-use super::guest::Guest;
 use super::method::Method;
+use super::peer::ConsulPeer;
 use super::{refusal, table};
 use crate::fields::Fields;
 use crate::request::{CALL_BYTES, Request, Unread};
@@ -36,46 +36,46 @@ pub(super) enum Scope {
 /// A result, with its own charge if it is long; or the text of an error.
 type Concluded = Result<(Output, Option<Charge>), String>;
 
-pub(super) async fn answer(guest: &Arc<Guest>, scope: Scope, request: Result<Request, Unread>) -> Answer {
+pub(super) async fn answer(peer: &Arc<ConsulPeer>, scope: Scope, request: Result<Request, Unread>) -> Answer {
     let request = match request {
         Ok(request) => request,
-        Err(unread) => return refuse(guest, unread),
+        Err(unread) => return refuse(peer, unread),
     };
     let answer = match request.decode() {
         Ok((header, arguments)) => {
             let name = format!("{:.NAME_CHARACTERS_MAX$}", field(&header, "ServiceMethod").text());
-            let concluded = contain(pin!(run(guest, scope, &name, &arguments))).await;
+            let concluded = contain(pin!(run(peer, scope, &name, &arguments))).await;
             let concluded = concluded.unwrap_or_else(|panicked| Err(panicked.to_string()));
-            encode(guest, &name, field(&header, "Seq").unsigned(), concluded)
+            encode(peer, &name, field(&header, "Seq").unsigned(), concluded)
         }
-        Err(unread) => refuse(guest, unread),
+        Err(unread) => refuse(peer, unread),
     };
     Answer { charge: answer.charge.or(Some(request.into_charge())), ..answer }
 }
 
 /// Consul doesn't look at the method and the number in an answer, which are unknown here.
-fn refuse(guest: &Guest, unread: Unread) -> Answer {
-    guest.warn(&unread);
+fn refuse(peer: &ConsulPeer, unread: Unread) -> Answer {
+    peer.warn(&unread);
     let text = if let Unread::NoRoom(no_room) = unread { refusal::text(&no_room.into()) } else { unread.to_string() };
-    encode(guest, "", 0, Err(text))
+    encode(peer, "", 0, Err(text))
 }
 
-async fn run(guest: &Arc<Guest>, scope: Scope, name: &str, arguments: &Value<'_>) -> Concluded {
-    let (method, context) = admit(guest, scope, name, arguments).await.map_err(|refusal| refusal::text(&refusal))?;
+async fn run(peer: &Arc<ConsulPeer>, scope: Scope, name: &str, arguments: &Value<'_>) -> Concluded {
+    let (method, context) = admit(peer, scope, name, arguments).await.map_err(|refusal| refusal::text(&refusal))?;
     let outcome = (method.handler)(&context, arguments).await;
     let text = if context.may_have_written() { refusal::text_after_write } else { refusal::text };
-    outcome.and_then(|output| charged(guest, output)).map_err(|refusal| text(&refusal))
+    outcome.and_then(|output| charged(peer, output)).map_err(|refusal| text(&refusal))
 }
 
 async fn admit(
-    guest: &Arc<Guest>,
+    peer: &Arc<ConsulPeer>,
     scope: Scope,
     name: &str,
     arguments: &Value<'_>,
 ) -> Result<(&'static Method, Context), Refusal> {
     let context = match scope {
-        Scope::Member => Context::admit(guest).await?,
-        Scope::Enrolment => Context::new(guest, Asker::Client(guest.address)),
+        Scope::Member => Context::admit(peer).await?,
+        Scope::Enrolment => Context::new(peer, Asker::Client(peer.address)),
     };
     let method = table::find(name).filter(|_| table::ENROLMENTS.contains(&name) == (scope == Scope::Enrolment));
     // After these words, agents fall back to older methods.
@@ -84,17 +84,17 @@ async fn admit(
     Ok((method, context.with_options(arguments)))
 }
 
-fn charged(guest: &Guest, output: Output) -> Result<(Output, Option<Charge>), Refusal> {
+fn charged(peer: &ConsulPeer, output: Output) -> Result<(Output, Option<Charge>), Refusal> {
     if output.0.len() <= CALL_BYTES {
         return Ok((output, None));
     }
-    let mut charge = guest.charge();
+    let mut charge = peer.charge();
     charge.add(output.0.len())?;
     Ok((output, Some(charge)))
 }
 
-fn encode(guest: &Guest, method: &str, sequence: u64, concluded: Concluded) -> Answer {
-    guest.shared.calls_served.increment();
+fn encode(peer: &ConsulPeer, method: &str, sequence: u64, concluded: Concluded) -> Answer {
+    peer.shared.calls_served.increment();
     let (error, (output, charge)) = match concluded {
         Ok(result) => (String::new(), result),
         // An empty text would mean success.
@@ -102,7 +102,7 @@ fn encode(guest: &Guest, method: &str, sequence: u64, concluded: Concluded) -> A
         Err(text) => (format!("{text:.ERROR_CHARACTERS_MAX$}"), (Output::empty(), None)),
     };
     if !error.is_empty() {
-        guest.shared.calls_failed.increment();
+        peer.shared.calls_failed.increment();
     }
     let header = Fields::new().with("ServiceMethod", method).with("Seq", sequence).with("Error", error);
     Answer { bytes: Bytes::from(header.to_bytes()).chain(output.0.into()), charge }

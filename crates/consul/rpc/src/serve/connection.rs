@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::calls::{self, Scope};
-use super::guest::Guest;
+use super::peer::ConsulPeer;
 use crate::yamux::{Answer, Answerer, Event, StreamId};
 
 /// The most that is read at once. Thousands of idle connections each hold this much.
@@ -29,13 +29,13 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 const LINGER: Duration = Duration::from_millis(250);
 
 pub(super) async fn serve(
-    guest: &Arc<Guest>,
+    peer: &Arc<ConsulPeer>,
     stream: Box<dyn Stream>,
     closing: watch::Receiver<bool>,
 ) -> io::Result<()> {
     let (mut reader, mut writer) = tokio::io::split(stream);
     let (mut input, mut output) = (Vec::with_capacity(READ_BYTES), Cursor::new(Vec::new()));
-    let mut connection = Connection::new(guest);
+    let mut connection = Connection::new(peer);
     let mut sweeps = interval(SWEEP_INTERVAL);
     sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut lingered, mut is_ending) = (pin!(linger(closing)), false);
@@ -75,7 +75,7 @@ async fn send(writer: &mut WriteHalf<Box<dyn Stream>>, batch: &mut Cursor<Vec<u8
 }
 
 struct Connection<'a> {
-    guest: &'a Arc<Guest>,
+    peer: &'a Arc<ConsulPeer>,
     session: Answerer,
     started_at: Instant,
     calls: FuturesUnordered<Abortable<BoxFuture<'a, (StreamId, Answer)>>>,
@@ -83,21 +83,21 @@ struct Connection<'a> {
 }
 
 impl<'a> Connection<'a> {
-    fn new(guest: &'a Arc<Guest>) -> Self {
-        let session = Answerer::new(guest.budget());
-        Self { guest, session, started_at: Instant::now(), calls: FuturesUnordered::new(), aborts: BTreeMap::new() }
+    fn new(peer: &'a Arc<ConsulPeer>) -> Self {
+        let session = Answerer::new(peer.budget());
+        Self { peer, session, started_at: Instant::now(), calls: FuturesUnordered::new(), aborts: BTreeMap::new() }
     }
 
     fn receive(&mut self, input: &mut Vec<u8>) -> io::Result<()> {
         // A connection outlasts reloads, and changes of its standing.
-        self.session.set_budget(self.guest.budget());
+        self.session.set_budget(self.peer.budget());
         let handled = self.session.handle_input(self.started_at.elapsed(), input);
-        handled.inspect_err(|reason| self.guest.warn(reason)).map_err(io::Error::other)?;
+        handled.inspect_err(|reason| self.peer.warn(reason)).map_err(io::Error::other)?;
         input.clear();
         while let Some((id, event)) = self.session.poll_event() {
             match event {
                 Event::Called(request) => {
-                    let call = calls::answer(self.guest, Scope::Member, request).map(move |answer| (id, answer));
+                    let call = calls::answer(self.peer, Scope::Member, request).map(move |answer| (id, answer));
                     let (call, abort) = abortable(call.boxed());
                     self.calls.push(call);
                     self.aborts.insert(id, abort);

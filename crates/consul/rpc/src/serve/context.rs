@@ -13,7 +13,7 @@ use quorate_protocol::{
 };
 use quorate_state::{Operation, Response};
 
-use super::guest::{Guest, PortSettings};
+use super::peer::{ConsulPeer, PortSettings};
 use super::refusal;
 use crate::fields::{Encode, Fields};
 
@@ -67,7 +67,7 @@ pub(crate) struct Context {
 
 /// What all requests of a call share.
 struct Call {
-    guest: Arc<Guest>,
+    peer: Arc<ConsulPeer>,
     asker: Asker,
     settings: Arc<PortSettings>,
     /// How many of them may have changed something.
@@ -87,13 +87,13 @@ struct Options {
 
 /// Making one.
 impl Context {
-    /// An anonymous call to this datacenter, if the guest may call at all.
-    pub(crate) async fn admit(guest: &Arc<Guest>) -> Result<Self, Refusal> {
-        Ok(Self::new(guest, guest.standing().await?))
+    /// An anonymous call to this datacenter, if the peer may call at all.
+    pub(crate) async fn admit(peer: &Arc<ConsulPeer>) -> Result<Self, Refusal> {
+        Ok(Self::new(peer, peer.standing().await?))
     }
 
-    pub(super) fn new(guest: &Arc<Guest>, asker: Asker) -> Self {
-        let call = Call { guest: guest.clone(), asker, settings: guest.settings(), writes: AtomicUsize::new(0) };
+    pub(super) fn new(peer: &Arc<ConsulPeer>, asker: Asker) -> Self {
+        let call = Call { peer: peer.clone(), asker, settings: peer.settings(), writes: AtomicUsize::new(0) };
         Self { call: Arc::new(call), options: Options::default() }
     }
 
@@ -147,11 +147,11 @@ impl Context {
 /// What it says.
 impl Context {
     pub(crate) fn node(&self) -> &Handle {
-        &self.call.guest.node
+        &self.call.peer.node
     }
 
     pub(crate) fn address(&self) -> IpAddr {
-        self.call.guest.address
+        self.call.peer.address
     }
 
     pub(crate) fn asker(&self) -> Asker {
@@ -229,7 +229,7 @@ impl Context {
     pub(crate) async fn sleep(&self, wait: Duration) -> Result<(), Refusal> {
         tokio::select! {
             () = tokio::time::sleep(wait) => Ok(()),
-            () = self.call.guest.closing() => Err(Refusal::stopping()),
+            () = self.call.peer.closing() => Err(Refusal::stopping()),
             refusal = self.node().until_standby() => Err(refusal),
         }
     }
@@ -280,7 +280,7 @@ impl Context {
     async fn until_closing(&self, served: BoxFuture<'_, Result<Reply, Refusal>>) -> Result<Reply, Refusal> {
         tokio::select! {
             biased;
-            () = self.call.guest.closing() => Err(Refusal::stopping()),
+            () = self.call.peer.closing() => Err(Refusal::stopping()),
             reply = served => reply,
         }
     }

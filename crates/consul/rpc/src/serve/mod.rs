@@ -9,7 +9,7 @@
 //! entries                       nodes, services and checks as agents get them
 //! secondary                     which calls are a secondary datacenter's replication
 //! method  context  refusal      what a method is, what it gets, and the words of its errors
-//! guest                         who is calling, and what it may hold
+//! peer                          who is calling, and what it may hold
 //! ```
 //!
 //! **Invariants**
@@ -24,8 +24,8 @@ mod connection;
 mod context;
 mod data;
 mod entries;
-mod guest;
 mod method;
+mod peer;
 mod plain;
 mod port;
 mod refusal;
@@ -35,5 +35,5 @@ mod snapshot;
 mod subscribe;
 mod table;
 
-pub use self::guest::PortSettings;
+pub use self::peer::PortSettings;
 pub use self::port::ConsulPort;

@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
 use super::calls::{self, Scope};
-use super::guest::Guest;
+use super::peer::ConsulPeer;
 use crate::request::{Budget, Request, Unread};
 use crate::yamux::{SILENCE_MAX, TRANSFER_MAX};
 
@@ -21,11 +21,11 @@ const ENROLMENT_BYTES_MAX: usize = 64 << 10;
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Answers the calls of a member.
-pub(super) async fn serve(guest: &Arc<Guest>, mut stream: Box<dyn Stream>) -> io::Result<()> {
+pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut stream: Box<dyn Stream>) -> io::Result<()> {
     loop {
-        let request = read(guest, &mut stream, guest.budget()).await?;
+        let request = read(peer, &mut stream, peer.budget()).await?;
         let is_spoiled = request.is_err();
-        answer(guest, &mut stream, Scope::Member, request).await?;
+        answer(peer, &mut stream, Scope::Member, request).await?;
         if is_spoiled {
             return close(stream).await;
         }
@@ -33,10 +33,10 @@ pub(super) async fn serve(guest: &Arc<Guest>, mut stream: Box<dyn Stream>) -> io
 }
 
 /// Answers one request for a certificate. Consul never closes such a connection itself.
-pub(super) async fn enrol(guest: &Arc<Guest>, mut stream: Box<dyn Stream>) -> io::Result<()> {
-    let request = read(guest, &mut stream, Budget { request_bytes_max: ENROLMENT_BYTES_MAX, ..guest.budget() }).await?;
+pub(super) async fn enrol(peer: &Arc<ConsulPeer>, mut stream: Box<dyn Stream>) -> io::Result<()> {
+    let request = read(peer, &mut stream, Budget { request_bytes_max: ENROLMENT_BYTES_MAX, ..peer.budget() }).await?;
     let is_spoiled = request.is_err();
-    answer(guest, &mut stream, Scope::Enrolment, request).await?;
+    answer(peer, &mut stream, Scope::Enrolment, request).await?;
     if is_spoiled { close(stream).await } else { stream.shutdown().await }
 }
 
@@ -49,7 +49,7 @@ pub(super) async fn close(mut stream: Box<dyn Stream>) -> io::Result<()> {
     timeout(DISCARD_TIMEOUT, closed).await?
 }
 
-async fn read(guest: &Guest, stream: &mut Box<dyn Stream>, budget: Budget) -> io::Result<Result<Request, Unread>> {
+async fn read(peer: &ConsulPeer, stream: &mut Box<dyn Stream>, budget: Budget) -> io::Result<Result<Request, Unread>> {
     let read = async {
         let (mut request, mut buffer) = (Request::new(&budget), Vec::with_capacity(READ_BYTES));
         while stream.read_buf(&mut buffer).await? > 0 {
@@ -62,20 +62,20 @@ async fn read(guest: &Guest, stream: &mut Box<dyn Stream>, budget: Budget) -> io
     };
     tokio::select! {
         biased;
-        () = guest.closing() => Err(io::Error::other("this server is stopping")),
+        () = peer.closing() => Err(io::Error::other("this server is stopping")),
         request = timeout(SILENCE_MAX, read) => request?,
     }
 }
 
 async fn answer(
-    guest: &Arc<Guest>,
+    peer: &Arc<ConsulPeer>,
     stream: &mut Box<dyn Stream>,
     scope: Scope,
     request: Result<Request, Unread>,
 ) -> io::Result<()> {
     let mut answer = tokio::select! {
         biased;
-        answer = calls::answer(guest, scope, request) => answer,
+        answer = calls::answer(peer, scope, request) => answer,
         _ = stream.read_u8() => return Err(io::Error::other("it did not wait for its answer")),
     };
     let sent = async {

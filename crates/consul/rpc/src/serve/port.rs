@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::{Buf as _, Bytes};
 use quorate_base::metrics::Registry;
 use quorate_node::{Asker, ConsulListener, Handle};
-use quorate_peer::{GuestConnection, GuestHandler, Opening};
+use quorate_peer::{ConsulConnection, ConsulHandler, Opening};
 use quorate_protocol::BoxFuture;
 
 use super::calls::{self, Scope};
-use super::guest::{Guest, PortSettings, Shared};
+use super::peer::{ConsulPeer, PortSettings, Shared};
 use super::{connection, plain, snapshot, subscribe};
 use crate::dial::Protocol;
 use crate::request::Request;
@@ -44,19 +44,19 @@ impl ConsulPort {
 
     /// Answers one whole request as if a client agent in the pool had sent it. For fuzzing, which has no pool.
     pub fn answer_agent(&self, node: &Handle, address: IpAddr, bytes: &[u8]) -> BoxFuture<'static, Bytes> {
-        let guest = Arc::new(Guest::new(node.clone(), self.0.clone(), address));
-        let mut request = Request::new(&guest.budget());
+        let peer = Arc::new(ConsulPeer::new(node.clone(), self.0.clone(), address));
+        let mut request = Request::new(&peer.budget());
         let request = request.feed(bytes).map(|_| request);
         Box::pin(async move {
-            guest.remember(Ok(Asker::Client(address)));
-            let mut answer = calls::answer(&guest, Scope::Member, request).await.bytes;
+            peer.remember(Ok(Asker::Client(address)));
+            let mut answer = calls::answer(&peer, Scope::Member, request).await.bytes;
             answer.copy_to_bytes(answer.remaining())
         })
     }
 }
 
 impl ConsulListener for ConsulPort {
-    fn open(&self, node: Handle) -> Arc<dyn GuestHandler> {
+    fn open(&self, node: Handle) -> Arc<dyn ConsulHandler> {
         Arc::new(Open { node, shared: self.0.clone() })
     }
 }
@@ -66,7 +66,7 @@ struct Open {
     shared: Arc<Shared>,
 }
 
-impl GuestHandler for Open {
+impl ConsulHandler for Open {
     fn opening(&self, first: u8) -> Option<Opening> {
         match first {
             PLAIN | YAMUX | SNAPSHOT | GRPC => Some(Opening::Requests),
@@ -76,16 +76,19 @@ impl GuestHandler for Open {
         }
     }
 
-    fn serve(&self, GuestConnection { stream, address, protocol, closing }: GuestConnection) -> BoxFuture<'static, ()> {
-        let guest = Arc::new(Guest::new(self.node.clone(), self.shared.clone(), address.ip()));
+    fn serve(
+        &self,
+        ConsulConnection { stream, address, protocol, closing }: ConsulConnection,
+    ) -> BoxFuture<'static, ()> {
+        let peer = Arc::new(ConsulPeer::new(self.node.clone(), self.shared.clone(), address.ip()));
         Box::pin(async move {
             // Each is boxed, so that a connection doesn't take the memory of the largest.
             let ended = match protocol {
-                PLAIN => Box::pin(plain::serve(&guest, stream)).await,
-                YAMUX => Box::pin(connection::serve(&guest, stream, closing)).await,
-                SNAPSHOT => Box::pin(snapshot::serve(&guest, stream)).await,
-                ENROLMENT => Box::pin(plain::enrol(&guest, stream)).await,
-                GRPC => Box::pin(subscribe::serve(&guest, stream)).await,
+                PLAIN => Box::pin(plain::serve(&peer, stream)).await,
+                YAMUX => Box::pin(connection::serve(&peer, stream, closing)).await,
+                SNAPSHOT => Box::pin(snapshot::serve(&peer, stream)).await,
+                ENROLMENT => Box::pin(plain::enrol(&peer, stream)).await,
+                GRPC => Box::pin(subscribe::serve(&peer, stream)).await,
                 _ => return,
             };
             if let Err(error) = ended {

@@ -13,8 +13,8 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
 use super::context::{Context, query_meta};
-use super::guest::Guest;
 use super::method::only_fields;
+use super::peer::ConsulPeer;
 use super::{plain, refusal};
 use crate::dial::{read_value, send};
 use crate::fields::Fields;
@@ -26,16 +26,16 @@ const REQUEST_BYTES_MAX: u64 = 4 << 10;
 const PIECE_BYTES: usize = 256 << 10;
 const PIECE_TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(super) async fn serve(guest: &Arc<Guest>, mut stream: Box<dyn Stream>) -> io::Result<()> {
+pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut stream: Box<dyn Stream>) -> io::Result<()> {
     let mut start = Vec::new();
     let request = timeout(PIECE_TIMEOUT, read_value(&mut (&mut stream).take(REQUEST_BYTES_MAX), &mut start)).await?;
     let request =
-        request.inspect_err(|error| guest.warn(&format!("its request for a snapshot can't be read: {error}")))?;
+        request.inspect_err(|error| peer.warn(&format!("its request for a snapshot can't be read: {error}")))?;
     let request = Value::read(&request).map_err(io::Error::other)?;
-    guest.shared.calls_served.increment();
-    match carry_out(guest, &request, &mut stream, start).await {
+    peer.shared.calls_served.increment();
+    match carry_out(peer, &request, &mut stream, start).await {
         Ok(Some(archive)) => {
-            let (index, client) = (archive.index, guest.address);
+            let (index, client) = (archive.index, peer.address);
             let failed = |error: &io::Error| tracing::warn!(index, %client, %error, "a snapshot was cut short");
             send_archive(&mut stream, archive).await.inspect_err(failed)?;
             tracing::info!(index, %client, "snapshot saved");
@@ -43,7 +43,7 @@ pub(super) async fn serve(guest: &Arc<Guest>, mut stream: Box<dyn Stream>) -> io
         Ok(None) => send_in_time(&mut stream, &Fields::new().with("Error", "").to_bytes()).await?,
         // Consul never repeats these requests, whatever the words.
         Err(refusal) => {
-            guest.shared.calls_failed.increment();
+            peer.shared.calls_failed.increment();
             send_in_time(&mut stream, &Fields::new().with("Error", refusal::text(&refusal)).to_bytes()).await?;
         }
     }
@@ -52,15 +52,15 @@ pub(super) async fn serve(guest: &Arc<Guest>, mut stream: Box<dyn Stream>) -> io
 
 /// Returns the archive to send, if there is one. `start` was read together with the request.
 async fn carry_out(
-    guest: &Arc<Guest>,
+    peer: &Arc<ConsulPeer>,
     request: &Value<'_>,
     stream: &mut Box<dyn Stream>,
     start: Vec<u8>,
 ) -> Result<Option<Archive>, Refusal> {
-    let context = Context::admit(guest).await?.with_options(request);
+    let context = Context::admit(peer).await?.with_options(request);
     let Value::Map(_) = request else { return Err(Refusal::Other("the request must be a struct".to_owned())) };
     only_fields(request, &["Datacenter", "Token", "AllowStale", "Op"])?;
-    let mut charge = guest.enter_call()?;
+    let mut charge = peer.enter_call()?;
     charge.add(PIECE_BYTES)?;
     let operation = field(request, "Op").signed();
     match u8::try_from(operation) {

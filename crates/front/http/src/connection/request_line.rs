@@ -10,7 +10,7 @@
 /// Follows a stream of requests from its start, in pieces of any size.
 #[derive(Debug, Default)]
 pub(super) struct RequestLines {
-    place: Place,
+    position: Position,
     /// The start of a header line whose end has not arrived.
     line: Vec<u8>,
     body: Body,
@@ -18,7 +18,7 @@ pub(super) struct RequestLines {
 
 /// What the next byte belongs to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Place {
+enum Position {
     /// Before a request, where empty lines are skipped.
     #[default]
     Before,
@@ -50,14 +50,14 @@ impl RequestLines {
         let mut escaped = Vec::new();
         let mut copied = 0;
         let mut at = 0;
-        while at < bytes.len() && self.place != Place::Unknown {
+        while at < bytes.len() && self.position != Position::Unknown {
             let rest = &bytes[at..];
-            if self.place == Place::Target {
+            if self.position == Position::Target {
                 let line = &rest[..end_of_line(rest)];
-                for place in (at..at + line.len()).filter(|place| is_escaped(bytes[*place])) {
-                    escaped.extend_from_slice(&bytes[copied..place]);
-                    escaped.extend_from_slice(quorate_base::percent::encode_byte(bytes[place]).as_bytes());
-                    copied = place + 1;
+                for index in (at..at + line.len()).filter(|index| is_escaped(bytes[*index])) {
+                    escaped.extend_from_slice(&bytes[copied..index]);
+                    escaped.extend_from_slice(quorate_base::percent::encode_byte(bytes[index]).as_bytes());
+                    copied = index + 1;
                 }
             }
             at += self.step(rest);
@@ -71,33 +71,33 @@ impl RequestLines {
 
     /// Whether only complete requests have passed.
     pub(super) fn is_between_requests(&self) -> bool {
-        self.place == Place::Before
+        self.position == Position::Before
     }
 
     /// Consumes some of the next bytes, which must not be empty. Returns how many.
     fn step(&mut self, next: &[u8]) -> usize {
-        match self.place {
-            Place::Before => {
+        match self.position {
+            Position::Before => {
                 let count = next.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
                 if count < next.len() {
-                    self.place = Place::Method;
+                    self.position = Position::Method;
                 }
                 count
             }
-            Place::Method => {
-                let Some(place) = next.iter().position(|byte| matches!(byte, b' ' | b'\n')) else { return next.len() };
-                self.place = if next[place] == b' ' { Place::Target } else { Place::Unknown };
-                place + 1
+            Position::Method => {
+                let Some(index) = next.iter().position(|byte| matches!(byte, b' ' | b'\n')) else { return next.len() };
+                self.position = if next[index] == b' ' { Position::Target } else { Position::Unknown };
+                index + 1
             }
-            Place::Target => {
+            Position::Target => {
                 let end = end_of_line(next);
                 if end == next.len() {
                     return end;
                 }
-                (self.place, self.body) = (Place::Header, Body::None);
+                (self.position, self.body) = (Position::Header, Body::None);
                 end + 1
             }
-            Place::Header => {
+            Position::Header => {
                 let end = end_of_line(next);
                 if end == next.len() {
                     let room = LINE_BYTES_MAX - self.line.len();
@@ -114,12 +114,12 @@ impl RequestLines {
                 }
                 end + 1
             }
-            Place::Body { bytes_left } => {
+            Position::Body { bytes_left } => {
                 let count = bytes_left.min(next.len() as u64);
-                self.place = after_head(Body::Bytes(bytes_left - count));
+                self.position = after_head(Body::Bytes(bytes_left - count));
                 count as usize
             }
-            Place::Unknown => next.len(),
+            Position::Unknown => next.len(),
         }
     }
 
@@ -127,7 +127,7 @@ impl RequestLines {
     fn header(&mut self, line: &[u8]) {
         let line = line.strip_suffix(b"\r").unwrap_or(line);
         if line.is_empty() {
-            self.place = after_head(self.body);
+            self.position = after_head(self.body);
         } else if let Some(value) = after_name(b"content-length", line) {
             let length = Some(value)
                 .filter(|_| line.len() < LINE_BYTES_MAX)
@@ -147,11 +147,11 @@ impl RequestLines {
     }
 }
 
-fn after_head(body: Body) -> Place {
+fn after_head(body: Body) -> Position {
     match body {
-        Body::None | Body::Bytes(0) => Place::Before,
-        Body::Bytes(bytes_left) => Place::Body { bytes_left },
-        Body::Unknown => Place::Unknown,
+        Body::None | Body::Bytes(0) => Position::Before,
+        Body::Bytes(bytes_left) => Position::Body { bytes_left },
+        Body::Unknown => Position::Unknown,
     }
 }
 

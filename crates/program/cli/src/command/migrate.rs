@@ -55,8 +55,8 @@ async fn status(flags: &MigrateFlags) -> Result<(), Failure> {
     if overview.phase == Phase::Quorate && !running.is_empty() {
         return Err(Failure::with_code(text::second_cluster(&running), FOUND));
     }
-    let may_be_apart = overview.phase == Phase::Consul && !overview.open_servers.is_empty();
-    if may_be_apart && running.iter().all(|server| overview.apart.contains(server)) {
+    let may_be_separate = overview.phase == Phase::Consul && !overview.open_servers.is_empty();
+    if may_be_separate && running.iter().all(|server| overview.separate.contains(server)) {
         let warning = "WARNING: No server of Consul is in the pool. If `migrate back` failed, run it again with -join.";
         return Err(Failure::with_code(warning, FOUND));
     }

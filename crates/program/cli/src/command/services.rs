@@ -110,12 +110,12 @@ fn of_files(paths: &[PathBuf]) -> Result<Vec<Map<String, Value>>, Failure> {
 /// The API numbers `Check` before `Checks`, and a file the other way round. So this starts from the agent's own reading
 /// of the file.
 fn as_body(service: &Definition) -> Map<String, Value> {
-    service.json().as_object().map(|values| object(values, Place::Block)).unwrap_or_default()
+    service.json().as_object().map(|values| object(values, Section::Block)).unwrap_or_default()
 }
 
 /// Where a key is: this decides whether its name is part of the format or chosen by the user.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum Section {
     Block,
     Check,
     /// Names chosen by the user, each with a block.
@@ -124,37 +124,37 @@ enum Place {
     Own,
 }
 
-fn object(values: &Map<String, Value>, place: Place) -> Map<String, Value> {
+fn object(values: &Map<String, Value>, section: Section) -> Map<String, Value> {
     let member = |(key, given): (&String, &Value)| {
-        let inner = match (place, key.as_str()) {
-            (Place::Own, _) => Place::Own,
-            (Place::Names, _) => Place::Block,
-            (_, "meta" | "header" | "config") => Place::Own,
-            (_, "tagged_addresses") => Place::Names,
-            (_, "check" | "checks") => Place::Check,
-            _ => Place::Block,
+        let inner = match (section, key.as_str()) {
+            (Section::Own, _) => Section::Own,
+            (Section::Names, _) => Section::Block,
+            (_, "meta" | "header" | "config") => Section::Own,
+            (_, "tagged_addresses") => Section::Names,
+            (_, "check" | "checks") => Section::Check,
+            _ => Section::Block,
         };
-        let key = match place {
-            Place::Block | Place::Check => api_key(key, place),
-            Place::Names | Place::Own => key.clone(),
+        let key = match section {
+            Section::Block | Section::Check => api_key(key, section),
+            Section::Names | Section::Own => key.clone(),
         };
         (key, value(given, inner))
     };
     values.iter().filter(|(_, given)| !given.is_null()).map(member).collect()
 }
 
-fn value(given: &Value, place: Place) -> Value {
+fn value(given: &Value, section: Section) -> Value {
     match given {
-        Value::Object(values) => Value::Object(object(values, place)),
-        Value::Array(list) => list.iter().map(|one| value(one, place)).collect(),
+        Value::Object(values) => Value::Object(object(values, section)),
+        Value::Array(list) => list.iter().map(|one| value(one, section)).collect(),
         other => other.clone(),
     }
 }
 
 /// The API's name for a key.
-fn api_key(key: &str, place: Place) -> String {
-    match (place, key) {
-        (Place::Check, "id") => return "CheckID".to_owned(),
+fn api_key(key: &str, section: Section) -> String {
+    match (section, key) {
+        (Section::Check, "id") => return "CheckID".to_owned(),
         (_, "h2ping_use_tls") => return "H2PingUseTLS".to_owned(),
         _ => {}
     }

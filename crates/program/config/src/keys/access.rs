@@ -1,7 +1,7 @@
 //! Access control.
 
 use super::Kind::{Any, Blocks, Bool, Duration, Text};
-use super::Treatment::{MootIf, Renamed, Served, WarnedThat};
+use super::Treatment::{NoEffectIf, Renamed, Served, WarnedThat};
 use super::{ENTERPRISE, Key, blocks, key};
 
 pub(super) static KEYS: &[Key] = &[
@@ -11,7 +11,7 @@ pub(super) static KEYS: &[Key] = &[
     key("acl.enable_token_persistence", Bool, Served),
     key("acl.enable_token_replication", Bool, Served),
     key("acl.enabled", Bool, Served),
-    key("acl.msp_disable_bootstrap", Bool, MootIf("false", ENTERPRISE)),
+    key("acl.msp_disable_bootstrap", Bool, NoEffectIf("false", ENTERPRISE)),
     key("acl.policy_ttl", Duration, Served),
     key("acl.role_ttl", Duration, Served),
     key("acl.token_ttl", Duration, Served),
@@ -29,7 +29,7 @@ pub(super) static KEYS: &[Key] = &[
     key("acl_default_policy", Text, Renamed("acl.default_policy")),
     key("acl_down_policy", Text, Renamed("acl.down_policy")),
     key("acl_enable_key_list_policy", Bool, Renamed("acl.enable_key_list_policy")),
-    key("acl_enforce_version_8", Any, MootIf("true", "all rules are always enforced")),
+    key("acl_enforce_version_8", Any, NoEffectIf("true", "all rules are always enforced")),
     key("acl_master_token", Text, Renamed("acl.tokens.initial_management")),
     key("acl_replication_token", Text, Renamed("acl.tokens.replication")),
     key("acl_token", Text, Renamed("acl.tokens.default")),

@@ -1,7 +1,7 @@
 //! Clusters: discovery, failure detection and consensus.
 
 use super::Kind::{Bool, Duration, Float, Int, List, Text};
-use super::Treatment::{MootIf, Served, WarnedThat};
+use super::Treatment::{NoEffectIf, Served, WarnedThat};
 use super::{ENTERPRISE, Key, key};
 
 const LOG_SIZE: &str = "the size of the log decides when snapshots are taken";
@@ -55,9 +55,9 @@ pub(super) static KEYS: &[Key] = &[
     key("ports.serf_lan", Int, Served),
     key("ports.serf_wan", Int, Served),
     key("ports.server", Int, Served),
-    key("protocol", Int, MootIf("2", REPORTED)),
+    key("protocol", Int, NoEffectIf("2", REPORTED)),
     key("raft_boltdb.NoFreelistSync", Bool, WarnedThat("the log is not kept in BoltDB")),
-    key("raft_protocol", Int, MootIf("3", REPORTED)),
+    key("raft_protocol", Int, NoEffectIf("3", REPORTED)),
     key("raft_snapshot_interval", Duration, WarnedThat(LOG_SIZE)),
     key("raft_snapshot_threshold", Int, WarnedThat(LOG_SIZE)),
     key("raft_trailing_logs", Int, WarnedThat(LOG_SIZE)),

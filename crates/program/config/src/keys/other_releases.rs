@@ -1,7 +1,7 @@
 //! Keys from Consul releases other than 1.13, so that a configuration can be migrated from any of them.
 
 use super::Kind::{AnyObject, Bool, Duration, Float, Int, List, Text, TextMap};
-use super::Treatment::{Moot, MootIf, Renamed, Served, WarnedThat};
+use super::Treatment::{NoEffect, NoEffectIf, Renamed, Served, WarnedThat};
 use super::{ENTERPRISE, GRPC, Key, MESH, key};
 
 const LOG: &str = "the log is in a format of its own";
@@ -11,11 +11,11 @@ pub(super) static KEYS: &[Key] = &[
     key("acl.tokens.config_file_service_registration", Text, Served),
     key("acl.tokens.dns", Text, Served),
     key("addresses.grpc_tls", Text, WarnedThat(GRPC)),
-    key("audit.rpc_enabled", Bool, MootIf("false", "only HTTP requests are audited")),
+    key("audit.rpc_enabled", Bool, NoEffectIf("false", "only HTTP requests are audited")),
     key("cloud", AnyObject, WarnedThat("HashiCorp's cloud service is not supported")),
     key("default_intention_policy", Text, Served),
-    key("disable_kv_key_validation", Bool, MootIf("true", "all keys are accepted")),
-    key("enable_xds_load_balancing", Bool, MootIf("false", MESH)),
+    key("disable_kv_key_validation", Bool, NoEffectIf("true", "all keys are accepted")),
+    key("enable_xds_load_balancing", Bool, NoEffectIf("false", MESH)),
     key("experiments", List, WarnedThat("Consul's experiments are not served")),
     key("http_config.idle_timeout", Duration, Served),
     key("http_config.read_header_timeout", Duration, Served),
@@ -26,21 +26,21 @@ pub(super) static KEYS: &[Key] = &[
     key("limits.request_limits.write_rate", Float, Served),
     key("locality.region", Text, WarnedThat(ENTERPRISE)),
     key("locality.zone", Text, WarnedThat(ENTERPRISE)),
-    key("performance.enable_xds_load_balancing", Bool, MootIf("false", MESH)),
+    key("performance.enable_xds_load_balancing", Bool, NoEffectIf("false", MESH)),
     key("performance.grpc_keepalive_interval", Duration, WarnedThat(GRPC)),
     key("performance.grpc_keepalive_timeout", Duration, WarnedThat(GRPC)),
-    key("ports.grpc_tls", Int, MootIf("-1", GRPC)),
+    key("ports.grpc_tls", Int, NoEffectIf("-1", GRPC)),
     key("raft_logstore.backend", Text, WarnedThat(LOG)),
     key("raft_logstore.boltdb.no_freelist_sync", Bool, WarnedThat(LOG)),
     key("raft_logstore.disable_log_cache", Bool, WarnedThat(LOG)),
-    key("raft_logstore.verification.enabled", Bool, MootIf("true", "the log is always verified when it is read")),
+    key("raft_logstore.verification.enabled", Bool, NoEffectIf("true", "the log is always verified when it is read")),
     key("raft_logstore.verification.interval", Duration, WarnedThat("the log is verified when it is read")),
     key("raft_logstore.wal.segment_size_mb", Int, WarnedThat(LOG)),
-    key("raft_prevote_disabled", Bool, MootIf("false", "pre-vote is always on")),
+    key("raft_prevote_disabled", Bool, NoEffectIf("false", "pre-vote is always on")),
     key("reporting.snapshot_retention_time", Duration, WarnedThat(ENTERPRISE)),
     key("server_rejoin_age_max", Duration, Served),
-    key("telemetry.disable_per_tenancy_usage_metrics", Bool, Moot),
-    key("telemetry.enable_host_metrics", Bool, MootIf("false", "the machine itself is not measured")),
+    key("telemetry.disable_per_tenancy_usage_metrics", Bool, NoEffect),
+    key("telemetry.enable_host_metrics", Bool, NoEffectIf("false", "the machine itself is not measured")),
     key("xds.update_max_per_second", Float, WarnedThat(MESH)),
     // Earlier ones.
     key("atlas_infrastructure", Text, WarnedThat("the service is gone")),

@@ -1,7 +1,7 @@
 //! The process: its HTTP interface, its logs, its signals and its web pages.
 
 use super::Kind::{Blocks, Bool, Duration, Int, List, Text, TextMap};
-use super::Treatment::{Moot, Renamed, Served, WarnedThat};
+use super::Treatment::{NoEffect, Renamed, Served, WarnedThat};
 use super::{Key, blocks, key};
 
 const MESH_VIEW: &str = "these metrics are for a view of the mesh, which the web UI does not have";
@@ -16,7 +16,7 @@ pub(super) static KEYS: &[Key] = &[
     key("http_config.block_endpoints", List, Served),
     key("http_config.max_header_bytes", Int, Served),
     key("http_config.response_headers", TextMap, Served),
-    key("http_config.use_cache", Bool, Moot),
+    key("http_config.use_cache", Bool, NoEffect),
     key("leave_on_terminate", Bool, Served),
     key("log_file", Text, Served),
     key("log_json", Bool, Served),

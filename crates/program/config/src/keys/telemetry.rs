@@ -1,7 +1,7 @@
 //! Where metrics are sent.
 
 use super::Kind::{Bool, Duration, List, Text};
-use super::Treatment::{Moot, Served, WarnedThat};
+use super::Treatment::{NoEffect, Served, WarnedThat};
 use super::{Key, key};
 
 pub(super) static KEYS: &[Key] = &[
@@ -24,7 +24,7 @@ pub(super) static KEYS: &[Key] = &[
     key("telemetry.filter_default", Bool, Served),
     key("telemetry.metrics_prefix", Text, Served),
     key("telemetry.prefix_filter", List, Served),
-    key("telemetry.prometheus_retention_time", Duration, Moot),
+    key("telemetry.prometheus_retention_time", Duration, NoEffect),
     key(
         "telemetry.retry_failed_connection",
         Bool,

@@ -2,7 +2,7 @@
 //! ignoring its TLS settings.
 
 use super::Kind::{Bool, List, Text, TextMap};
-use super::Treatment::{MootIf, Refused, Renamed, Served, WarnedThat};
+use super::Treatment::{NoEffectIf, Refused, Renamed, Served, WarnedThat};
 use super::{GRPC, Key, key};
 
 const AUTO_CERT: &str = "an agent uses a certificate from the servers wherever it has no cert_file";
@@ -11,7 +11,7 @@ const BETWEEN_NODES: &str = "it is about connections between nodes; set it in tl
 
 pub(super) static KEYS: &[Key] = &[
     key("auto_config.authorization.enabled", Bool, Served),
-    key("auto_config.authorization.static.allow_reuse", Bool, MootIf("true", REUSE)),
+    key("auto_config.authorization.static.allow_reuse", Bool, NoEffectIf("true", REUSE)),
     key("auto_config.authorization.static.bound_audiences", List, Served),
     key("auto_config.authorization.static.bound_issuer", Text, Served),
     key("auto_config.authorization.static.claim_assertions", List, Served),
@@ -47,7 +47,7 @@ pub(super) static KEYS: &[Key] = &[
     key("tls.defaults.key_file", Text, Served),
     key("tls.defaults.tls_cipher_suites", Text, Served),
     key("tls.defaults.tls_min_version", Text, Served),
-    key("tls.defaults.use_auto_cert", Bool, MootIf("false", AUTO_CERT)),
+    key("tls.defaults.use_auto_cert", Bool, NoEffectIf("false", AUTO_CERT)),
     key("tls.defaults.verify_incoming", Bool, Served),
     key("tls.defaults.verify_outgoing", Bool, Served),
     key("tls.defaults.verify_server_hostname", Bool, Served),
@@ -57,9 +57,9 @@ pub(super) static KEYS: &[Key] = &[
     key("tls.grpc.key_file", Text, WarnedThat(GRPC)),
     key("tls.grpc.tls_cipher_suites", Text, WarnedThat(GRPC)),
     key("tls.grpc.tls_min_version", Text, WarnedThat(GRPC)),
-    key("tls.grpc.use_auto_cert", Bool, MootIf("false", GRPC)),
-    key("tls.grpc.verify_incoming", Bool, MootIf("false", GRPC)),
-    key("tls.grpc.verify_outgoing", Bool, MootIf("false", GRPC)),
+    key("tls.grpc.use_auto_cert", Bool, NoEffectIf("false", GRPC)),
+    key("tls.grpc.verify_incoming", Bool, NoEffectIf("false", GRPC)),
+    key("tls.grpc.verify_outgoing", Bool, NoEffectIf("false", GRPC)),
     key("tls.grpc.verify_server_hostname", Bool, Refused(BETWEEN_NODES)),
     key("tls.https.ca_file", Text, Served),
     key("tls.https.ca_path", Text, Served),
@@ -67,9 +67,9 @@ pub(super) static KEYS: &[Key] = &[
     key("tls.https.key_file", Text, Served),
     key("tls.https.tls_cipher_suites", Text, Served),
     key("tls.https.tls_min_version", Text, Served),
-    key("tls.https.use_auto_cert", Bool, MootIf("false", AUTO_CERT)),
+    key("tls.https.use_auto_cert", Bool, NoEffectIf("false", AUTO_CERT)),
     key("tls.https.verify_incoming", Bool, Served),
-    key("tls.https.verify_outgoing", Bool, MootIf("false", BETWEEN_NODES)),
+    key("tls.https.verify_outgoing", Bool, NoEffectIf("false", BETWEEN_NODES)),
     key("tls.https.verify_server_hostname", Bool, Refused(BETWEEN_NODES)),
     key("tls.internal_rpc.ca_file", Text, Served),
     key("tls.internal_rpc.ca_path", Text, Served),
@@ -77,13 +77,13 @@ pub(super) static KEYS: &[Key] = &[
     key("tls.internal_rpc.key_file", Text, Served),
     key("tls.internal_rpc.tls_cipher_suites", Text, Served),
     key("tls.internal_rpc.tls_min_version", Text, Served),
-    key("tls.internal_rpc.use_auto_cert", Bool, MootIf("false", AUTO_CERT)),
+    key("tls.internal_rpc.use_auto_cert", Bool, NoEffectIf("false", AUTO_CERT)),
     key("tls.internal_rpc.verify_incoming", Bool, Served),
     key("tls.internal_rpc.verify_outgoing", Bool, Served),
     key("tls.internal_rpc.verify_server_hostname", Bool, Served),
     key("tls_cipher_suites", Text, Renamed("tls.defaults.tls_cipher_suites")),
     key("tls_min_version", Text, Renamed("tls.defaults.tls_min_version")),
-    key("tls_prefer_server_cipher_suites", Bool, MootIf("false", "the client's order decides")),
+    key("tls_prefer_server_cipher_suites", Bool, NoEffectIf("false", "the client's order decides")),
     key("verify_incoming", Bool, Renamed("tls.defaults.verify_incoming")),
     key("verify_incoming_https", Bool, Renamed("tls.https.verify_incoming")),
     key("verify_incoming_rpc", Bool, Renamed("tls.internal_rpc.verify_incoming")),

@@ -28,9 +28,9 @@ impl Resolver<'_> {
                     self.add_error(Finding::of(entry, reason));
                     continue;
                 }
-                Treatment::MootIf(value, _) if is_json(&entry.value, value) => None,
-                Treatment::MootIf(_, why) | Treatment::WarnedThat(why) => Some(why),
-                Treatment::Served | Treatment::Moot | Treatment::Refused(_) | Treatment::Renamed(_) => None,
+                Treatment::NoEffectIf(value, _) if is_json(&entry.value, value) => None,
+                Treatment::NoEffectIf(_, why) | Treatment::WarnedThat(why) => Some(why),
+                Treatment::Served | Treatment::NoEffect | Treatment::Refused(_) | Treatment::Renamed(_) => None,
             };
             let now = entry.key.path;
             let problem = match (no_effect, entry.old_name()) {

@@ -100,7 +100,7 @@ pub fn read_service(entry: &Value<'_>) -> Service {
     read_service_fields(&mut entry.fields())
 }
 
-/// The same from the names and values of its fields.
+/// Reads a service from the names and values of its fields.
 pub fn read_service_fields(fields: &mut dyn Iterator<Item = (&[u8], &Value<'_>)>) -> Service {
     let mut service = Service::default();
     for (name, value) in fields {

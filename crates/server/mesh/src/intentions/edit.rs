@@ -26,7 +26,7 @@ impl Intention {
         decode(&tree::parse(json)?, INTENTION).map(Self)
     }
 
-    /// The same with these ends, and without an id.
+    /// Sets the source and the destination, and removes the id.
     pub fn between(mut self, source: &str, destination: &str) -> Self {
         self.0.set("SourceName", source.into());
         self.0.set("DestinationName", destination.into());

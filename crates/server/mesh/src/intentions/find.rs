@@ -33,7 +33,7 @@ pub(crate) const SOURCE_FIELDS: [(&str, &str); 5] = [
     ("Permissions", "Permissions"),
     ("Description", "Description"),
 ];
-/// The same for those that clients can't set on an intention of its own.
+/// The source fields that clients can't set on a standalone intention: their names in an entry and in an intention.
 pub(crate) const OTHER_FIELDS: [(&str, &str); 6] = [
     ("LegacyID", "ID"),
     ("LegacyCreateTime", "CreatedAt"),

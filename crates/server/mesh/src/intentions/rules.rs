@@ -26,7 +26,7 @@ pub struct Rules {
     trust_domain: String,
     /// By source. Precedence is already applied, so a source's own decision beats the wildcard's.
     local: BTreeMap<String, Decision>,
-    /// The same for sources in peers, which are all denied.
+    /// The decisions for sources in peers, by source. They are all denials.
     peers: BTreeMap<String, Decision>,
     default: Decision,
 }

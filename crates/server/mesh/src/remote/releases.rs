@@ -52,7 +52,7 @@ pub fn unknown_in_entry(entry: &Entry, release: Release) -> Option<String> {
     unknown(&entry.tree, Shape::Record(entry.kind.fields()), kind, release)
 }
 
-/// The same for an intention.
+/// The path of a field that is set in an intention, and that this release would drop.
 pub fn unknown_in_intention(intention: &Intention, release: Release) -> Option<String> {
     unknown(&intention.0, Shape::Record(INTENTION), "intention", release)
 }

@@ -82,7 +82,8 @@ pub fn pack_matches_by_source(json: &str, names: &[String]) -> Vec<u8> {
     packed(&names.iter().map(|name| with_meta(answer[name].clone())).collect(), Shape::List(&INTENTIONS))
 }
 
-/// The same by destination. Agents decide about connections by it, so it allows none that [`Rules`](crate::Rules) denies.
+/// The answer to a match by destination, as a list for each name. Agents authorize connections with it, so it allows
+/// none that [`Rules`](crate::Rules) denies.
 pub fn pack_matches_by_destination(json: &str, names: &[String]) -> Vec<u8> {
     let answer = tree::stored(json);
     let list = |name: &String| Some(enforceable(answer.items(name), name)).filter(|list| !list.is_empty());

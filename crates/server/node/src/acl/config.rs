@@ -49,7 +49,7 @@ pub enum DownPolicy {
     Deny,
     /// What was last known, however old. For an unknown token, the default policy.
     ExtendCache,
-    /// The same, and a known token never waits for a server: it is refreshed in the background.
+    /// Like `ExtendCache`, but a known token never waits for a server: it is refreshed in the background.
     AsyncCache,
 }
 

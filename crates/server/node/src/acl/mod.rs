@@ -9,6 +9,7 @@
 //! - An answer is filtered while it is computed, and its caller's permissions are part of the key under which it is
 //!   shared.
 //! - A query that waits also watches its caller's permissions.
+//! - A client agent has no permissions of its own.
 
 mod admission;
 mod cache;

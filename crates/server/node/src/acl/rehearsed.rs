@@ -25,7 +25,7 @@ impl Acl {
         let Some(config) = self.config().filter(|_| is_copied) else { return Ok(stored) };
         // The operator must be able to end a move whatever has become of Consul, and a hold must not wait for it.
         let is_configured = caller.token().is_some() && config.initial_management.digest() == caller.digest();
-        if is_configured && record.course.phase.is_moving() {
+        if is_configured && record.status.phase.is_moving() {
             return Ok(stored);
         }
         match timeout(TIMEOUT, self.holder_at_consul(caller)).await.ok().flatten() {

@@ -32,7 +32,7 @@ impl Acl {
         self.unless_rehearsed(self.last_known_permissions(caller).await?).await
     }
 
-    /// The same, even on a server that [distrusts its state](Self::distrusts_its_state).
+    /// The caller's last known permissions, even on a server that [distrusts its state](Self::distrusts_its_state).
     pub(crate) async fn last_known_permissions(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
         if self.may_have_outdated_token(caller) {
             match Box::pin(self.ask_for_permissions(caller)).await {

@@ -79,7 +79,7 @@ impl Acl {
         self.cache.resolved(&caller.digest()).filter(|(_, it)| !self.store.published().is_revoked(&it.revocation))
     }
 
-    /// The same, if it still holds.
+    /// The cached resolution of the caller's token, if it has neither expired nor changed.
     pub(super) fn resolved_now(&self, caller: &Caller, config: &AclConfig) -> Option<Known> {
         self.last_resolved(caller).filter(|(_, it)| it.asked.elapsed() < config.ttl && self.is_unchanged(it))
     }

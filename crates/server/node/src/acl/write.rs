@@ -178,7 +178,7 @@ impl AclWriter {
         if is_new { AclOperation::Create(entry) } else { AclOperation::Update(entry) }
     }
 
-    /// The same operation with its entry checked, on another thread if it is a policy.
+    /// Validates the entry of an operation. A policy is validated on another thread.
     async fn checked(&self, mut operation: AclOperation) -> Result<AclOperation, Refusal> {
         use AclOperation::{Create, Update};
         let is_long = matches!(operation, Create(AclEntry::Policy(_)) | Update(AclEntry::Policy(_)));

@@ -4,6 +4,10 @@
 //! |---|---|---|
 //! | client agents | `agent_ca` | `enrolment` |
 //! | services | `service_ca` | `identities` |
+//!
+//! **Invariants**
+//! - No certificate from the client agents' CA makes a node a server.
+//! - No certificate of a service makes a node a server or a client agent, whatever its root.
 
 pub(crate) mod agent_ca;
 pub(crate) mod enrolment;

@@ -13,7 +13,7 @@ use super::{Client, Part, ViewKey};
 const IDLE: Duration = Duration::from_mins(3);
 /// How long to wait for a change before asking again.
 const WAIT: Duration = Duration::from_mins(10);
-/// The same with Consul servers, which end no wait when the caller's permissions change.
+/// How long to wait for a change at Consul's servers, which don't end a wait when the caller's permissions change.
 const CONSUL_WAIT: Duration = Duration::from_mins(1);
 /// The pause after no server has answered.
 const RETRY: Duration = Duration::from_secs(1);

@@ -88,7 +88,7 @@ impl Client {
         self.route.no_state()
     }
 
-    /// The same for a write, which waits a little for a server to be found.
+    /// The error for a write that can't be forwarded. Waits briefly for a server to be found.
     pub(crate) async fn not_leader(&self, wait: LeaderWait) -> ProposeError {
         self.store.metrics.proposals.increment();
         let deadline = self.router.deadline(Instant::now(), wait);

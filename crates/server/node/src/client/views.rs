@@ -28,7 +28,7 @@ const ENTRIES_MAX: usize = 200_000;
 pub enum Subject {
     /// The instances of a service, with their nodes and checks.
     Service(Arc<str>),
-    /// The same for its proxies and native instances.
+    /// The proxies and native instances of a service, with their nodes and checks.
     Mesh(Arc<str>),
     /// A node, without its services and checks.
     Node(Arc<str>),

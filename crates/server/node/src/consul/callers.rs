@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_consensus::BoxFuture;
-use quorate_peer::GuestHandler;
+use quorate_peer::ConsulHandler;
 use quorate_protocol::{Body, Caller, ReadError, Refusal, Reply, Request};
 
 use crate::node::Asker;
@@ -13,7 +13,7 @@ use crate::node::handle::Handle;
 /// Serves Consul's protocol on the server port.
 pub trait ConsulListener: Send + Sync + 'static {
     /// What answers such connections for a node that has just started.
-    fn open(&self, node: Handle) -> Arc<dyn GuestHandler>;
+    fn open(&self, node: Handle) -> Arc<dyn ConsulHandler>;
 }
 
 impl Handle {

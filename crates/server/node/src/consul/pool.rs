@@ -12,7 +12,7 @@ use crate::routing::members::{NEW_LEADER, Presence, Servers, collect_changes, co
 
 /// Keeps the agent's tags in line with its pool. Ends with the pool.
 pub(crate) async fn announce(gossip: Gossip, admission: Arc<Admission>, mut servers: Servers) {
-    let mut stance = admission.changes();
+    let mut pool_state = admission.changes();
     loop {
         admission.follow_servers(&servers.borrow_and_update());
         if let Err(error) = gossip.ensure_tags(admission.tags()) {
@@ -21,7 +21,7 @@ pub(crate) async fn announce(gossip: Gossip, admission: Arc<Admission>, mut serv
         let changed = tokio::select! {
             biased;
             changed = servers.changed() => changed,
-            changed = stance.changed() => changed,
+            changed = pool_state.changed() => changed,
         };
         if changed.is_err() {
             return;
@@ -34,10 +34,10 @@ pub(crate) async fn follow(gossip: Gossip, admission: Arc<Admission>, consul: Ar
     if gossip.changes().wait_for(|_| admission.kind().is_some()).await.is_err() {
         return;
     }
-    let mut stance = admission.changes();
+    let mut pool_state = admission.changes();
     tokio::select! {
         biased;
-        _ = stance.wait_for(|stance| stance.kind == Some(PoolKind::Quorate)) => {}
+        _ = pool_state.wait_for(|pool_state| pool_state.kind == Some(PoolKind::Quorate)) => {}
         _ = join(follow_servers(&gossip, &consul), follow_leader(&gossip, &consul)) => return,
     }
     consul.switch.set_pool(None, 0);

@@ -6,6 +6,10 @@
 //! - The leader's `duty`: it adopts the federation and runs `replication`, whose `progress` operators see.
 //!
 //! docs/internals/federation.md has the protocol.
+//!
+//! **Invariants**
+//! - A server of a different datacenter may ask no more than a client agent.
+//! - No commit waits for the WAN.
 
 mod config_entries;
 mod consul_source;
@@ -118,7 +122,7 @@ impl Datacenters {
         };
         let this = self.clone();
         Served::Later(Box::pin(async move {
-            let _permit = this.parked.take_place(request.client)?;
+            let _permit = this.parked.take_permit(request.client)?;
             let answered =
                 this.queries.wait(request.datacenter, request.caller, Ask { wait: None, ..ask }, wait).await?;
             Ok(Reply::Answered(Answered { is_shared: true, ..answered }))

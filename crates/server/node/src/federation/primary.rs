@@ -118,7 +118,7 @@ impl Datacenters {
         let is_own_token = ask.query == Query::Acl(AclQuery::OwnToken);
         let (this, waits) = (self.clone(), ask.wait.is_some());
         let read = Box::pin(async move {
-            let _permit = waits.then(|| this.parked.take_place(request.client)).transpose()?;
+            let _permit = waits.then(|| this.parked.take_permit(request.client)).transpose()?;
             if is_own_token {
                 // The primary would also accept its own local tokens.
                 this.acl.permissions_in_state(&request.caller).await?;

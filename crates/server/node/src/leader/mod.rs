@@ -1,5 +1,7 @@
 //! What only the leader does: its `duties`, changes to the servers that operators ask for (`govern`), and messages to
 //! the failover `controller`.
+//!
+//! **Invariant:** what a leader does as a duty is committed in its own term or not at all.
 
 mod controller;
 mod duties;
@@ -89,7 +91,7 @@ impl LeaderState {
         self.servers_health.lock().or_abort()
     }
 
-    /// The same, after making sure that it leads.
+    /// Returns the health of the servers, after confirming that this server leads.
     pub(crate) async fn ask_servers_health(&self, wait: LeaderWait) -> Result<Vec<ServerHealth>, ReadError> {
         self.role.lead(wait).await?;
         Ok(self.servers_health().clone())

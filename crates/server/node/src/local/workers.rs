@@ -56,7 +56,7 @@ impl Workers {
         if is_long { self.run(work).await } else { Ok(work()) }
     }
 
-    /// The same for work that must be done in any case and is bounded by other means. `None` if the process is ending.
+    /// Runs work that can't be refused, and is bounded elsewhere, on another thread. `None` if the process is ending.
     pub(crate) fn run_always<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -101,28 +101,28 @@ impl Default for Permits {
 impl Permits {
     /// Waits for a permit, unless too many are waiting.
     pub async fn take(&self) -> Result<Permit, Busy> {
-        let _place = Place::enter(&self.waiting)?;
+        let _waiter = PermitWaiter::enter(&self.waiting)?;
         Ok(self.wait().await)
     }
 
-    /// The same for work that can't be refused and is bounded by other means.
+    /// Waits for a permit however long the queue is. For work that can't be refused and is bounded by other means.
     pub async fn wait(&self) -> Permit {
         Permit { _permit: self.free.clone().acquire_owned().await.ok() }
     }
 }
 
-/// A slot in the wait queue.
-struct Place<'a>(&'a AtomicUsize);
+/// Counts a request as waiting for a permit, until it is dropped.
+struct PermitWaiter<'a>(&'a AtomicUsize);
 
-impl<'a> Place<'a> {
+impl<'a> PermitWaiter<'a> {
     fn enter(waiting: &'a AtomicUsize) -> Result<Self, Busy> {
         let before = waiting.fetch_add(1, Ordering::Relaxed);
-        let place = Self(waiting);
-        if before < WAITING_MAX { Ok(place) } else { Err(Busy { limit: WAITING_MAX }) }
+        let waiter = Self(waiting);
+        if before < WAITING_MAX { Ok(waiter) } else { Err(Busy { limit: WAITING_MAX }) }
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for PermitWaiter<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -137,14 +137,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_number_of_waiting_requests_is_limited_and_leaving_frees_a_place() {
+    fn the_number_of_waiting_requests_is_limited_and_leaving_makes_room() {
         let permits = Permits::default();
         let mut cx = Context::from_waker(Waker::noop());
         let mut requests: Vec<Pin<Box<_>>> = (0..AT_ONCE + WAITING_MAX).map(|_| Box::pin(permits.take())).collect();
         let mut taken = Vec::new();
         for request in &mut requests {
             taken.extend(match request.as_mut().poll(&mut cx) {
-                Poll::Ready(permit) => Some(permit.expect("there is a place")),
+                Poll::Ready(permit) => Some(permit.expect("there is room")),
                 Poll::Pending => None,
             });
         }
@@ -152,7 +152,7 @@ mod tests {
         let mut more = Box::pin(permits.take());
         assert!(matches!(more.as_mut().poll(&mut cx), Poll::Ready(Err(Busy { limit: WAITING_MAX }))));
         drop(requests.pop());
-        assert!(Box::pin(permits.take()).as_mut().poll(&mut cx).is_pending(), "leaving frees the place");
+        assert!(Box::pin(permits.take()).as_mut().poll(&mut cx).is_pending(), "leaving makes room");
     }
 
     #[test]

@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use super::duplicate;
 use super::identity::ClusterId;
-use super::stance::{Stance, TO_MIGRATE, check_newcomer, refuse_consuls_pool, witness};
+use super::pool_state::{PoolState, TO_MIGRATE, check_newcomer, refuse_consuls_pool, witness};
 use crate::routing::members::{Own, Presence, Server, Tags};
 
 /// The gossip query that only the leader answers.
@@ -35,7 +35,7 @@ pub(crate) struct Admission {
     own: Own,
     cluster: Arc<ClusterId>,
     is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-    stance: watch::Sender<Stance>,
+    pool_state: watch::Sender<PoolState>,
     /// Whether a pool of Consul may take this agent in, because the agent doesn't look for a pool itself.
     is_passive: AtomicBool,
     /// Each preview in flight holds a receiver.
@@ -54,50 +54,50 @@ impl Admission {
         is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
         kind: Option<PoolKind>,
     ) -> Self {
-        let stance = watch::Sender::new(Stance::new(kind, own.server.map(|_| own.allows_consul_agents)));
+        let pool_state = watch::Sender::new(PoolState::new(kind, own.server.map(|_| own.allows_consul_agents)));
         let (is_passive, previews, original, server) = Default::default();
-        Self { own, cluster, is_allowed, stance, is_passive, previews, original, server }
+        Self { own, cluster, is_allowed, pool_state, is_passive, previews, original, server }
     }
 
     /// `None` while this agent is undecided.
     pub(crate) fn kind(&self) -> Option<PoolKind> {
-        self.stance().kind
+        self.pool_state().kind
     }
 
-    fn stance(&self) -> Stance {
-        *self.stance.borrow()
+    fn pool_state(&self) -> PoolState {
+        *self.pool_state.borrow()
     }
 
     /// Wakes whenever the kind or the tags may have changed.
-    pub(crate) fn changes(&self) -> watch::Receiver<Stance> {
-        self.stance.subscribe()
+    pub(crate) fn changes(&self) -> watch::Receiver<PoolState> {
+        self.pool_state.subscribe()
     }
 
-    fn update(&self, change: impl FnOnce(&mut Stance)) {
-        self.stance.send_if_modified(|stance| {
-            let before = *stance;
-            change(stance);
-            *stance != before
+    fn update(&self, change: impl FnOnce(&mut PoolState)) {
+        self.pool_state.send_if_modified(|pool_state| {
+            let before = *pool_state;
+            change(pool_state);
+            *pool_state != before
         });
     }
 
     /// The tags for the current decision. A server's hold only at its start.
     pub(crate) fn tags(&self) -> Tags {
-        let stance = self.stance();
-        let allows_consul_agents = self.own.allows_consul_agents || stance.is_open();
-        Own { allows_consul_agents, ..self.own.clone() }.tags_in(stance.kind)
+        let pool_state = self.pool_state();
+        let allows_consul_agents = self.own.allows_consul_agents || pool_state.is_open();
+        Own { allows_consul_agents, ..self.own.clone() }.tags_in(pool_state.kind)
     }
 
     /// From now on, this is a pool of Quorate.
     pub(crate) fn finish_migration(&self) {
-        self.update(Stance::turn);
+        self.update(PoolState::turn);
     }
 
     /// A client agent allows Consul's agents as long as any of its servers does.
     pub(crate) fn follow_servers(&self, servers: &[Server]) {
         let there = servers.iter().filter(|server| server.presence != Presence::Left);
         let allow = there.map(|server| server.allows_consul_agents).max();
-        self.update(|stance| stance.servers_allow = allow.or(stance.servers_allow));
+        self.update(|pool_state| pool_state.servers_allow = allow.or(pool_state.servers_allow));
     }
 
     /// Notes that this node has no addresses left to try.
@@ -107,18 +107,18 @@ impl Admission {
 
     /// Decides for a kind, unless it is too late for that. Returns the kind that holds.
     fn decide(&self, kind: PoolKind) -> PoolKind {
-        self.update(|stance| {
-            if stance.kind.is_none() && kind == PoolKind::Consul {
+        self.update(|pool_state| {
+            if pool_state.kind.is_none() && kind == PoolKind::Consul {
                 tracing::info!("this is a pool of Consul; using Consul's servers");
             }
-            stance.kind.get_or_insert(kind);
+            pool_state.kind.get_or_insert(kind);
         });
         self.kind().unwrap_or(kind)
     }
 
     /// Whether this is a pool of Quorate that admits Consul's members.
     fn is_mixed(&self) -> bool {
-        self.kind() == Some(PoolKind::Quorate) && self.stance().welcome() == Welcome::All
+        self.kind() == Some(PoolKind::Quorate) && self.pool_state().welcome() == Welcome::All
     }
 
     /// Lets a client agent learn from a pool whether Quorate's servers allow Consul's agents.
@@ -126,7 +126,7 @@ impl Admission {
         if let (None, Some((witness, kind))) = (self.own.server, witness(theirs))
             && self.check(kind, witness.candidate()).is_ok()
         {
-            self.update(|stance| stance.meet(witness));
+            self.update(|pool_state| pool_state.meet(witness));
         }
     }
 
@@ -138,7 +138,7 @@ impl Admission {
                 "{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"
             ));
         }
-        let welcome = self.stance().welcome();
+        let welcome = self.pool_state().welcome();
         self.own.admit((kind, welcome), name, address, tags, self.cluster.get()).map_err(|reason| {
             match (self.own.server, kind, welcome, PoolKind::of(tags)) {
                 (Some(_), PoolKind::Quorate, Welcome::Nobody, Some(PoolKind::Consul)) => {
@@ -203,7 +203,7 @@ impl Owner for Admission {
             }
         };
         self.check(kind, candidate)?;
-        self.update(|stance| stance.knows_server |= is_server(candidate.tags));
+        self.update(|pool_state| pool_state.knows_server |= is_server(candidate.tags));
         Ok(())
     }
 

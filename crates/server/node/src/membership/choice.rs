@@ -15,7 +15,7 @@ use crate::routing::members::{Presence, Server};
 /// How long a failed server is deprioritized.
 const AVOIDED_FOR: Duration = Duration::from_secs(5);
 
-/// The same for a Consul server. Trying one that has no leader costs a request seven seconds.
+/// How long a failed Consul server is deprioritized. Trying one that has no leader costs a request seven seconds.
 const CONSUL_AVOIDED_FOR: Duration = Duration::from_mins(5);
 
 /// Remembers which servers have failed, how, and when to forget that.
@@ -39,7 +39,7 @@ impl Choice {
         })
     }
 
-    /// The same among Consul servers.
+    /// Picks the Consul server that this client agent should ask.
     pub(crate) fn best_consul_server<'a>(
         &self,
         client: NodeId,
@@ -60,7 +60,7 @@ impl Choice {
         self.avoided().insert(server, (fault, Instant::now() + AVOIDED_FOR));
     }
 
-    /// The same for a Consul server.
+    /// Deprioritizes a Consul server that has failed.
     pub(crate) fn avoid_consul(&self, server: NodeId, fault: Fault) {
         self.avoided().insert(server, (fault, Instant::now() + CONSUL_AVOIDED_FOR));
     }

@@ -175,7 +175,7 @@ impl Peers for Connections {
     }
 
     fn came_from_consul(&self) -> bool {
-        let has_moved = |consul: &ConsulRoute| consul.switch.position().course.phase.is_at_quorate();
+        let has_moved = |consul: &ConsulRoute| consul.switch.position().status.phase.is_at_quorate();
         self.switch().is_some() || self.consul.as_deref().is_some_and(has_moved)
     }
 

@@ -9,7 +9,7 @@ use quorate_gossip::MEMBERS_FILE;
 use quorate_protocol::tags::PoolKind;
 use tokio::sync::watch;
 
-use super::stance::Stance;
+use super::pool_state::PoolState;
 
 /// Says that this agent has been in a pool of Quorate.
 pub const OWN_POOL_FILE: &str = "quorate-pool";
@@ -38,8 +38,8 @@ pub(crate) fn at_start(disk: &dyn Disk, directory: &Path) -> Option<PoolKind> {
 }
 
 /// Writes [`OWN_POOL_FILE`] once the pool is Quorate's.
-pub(crate) async fn note_own_pool(host: Host, directory: PathBuf, mut stance: watch::Receiver<Stance>) {
-    if stance.wait_for(|stance| stance.kind == Some(PoolKind::Quorate)).await.is_ok() {
+pub(crate) async fn note_own_pool(host: Host, directory: PathBuf, mut pool_state: watch::Receiver<PoolState>) {
+    if pool_state.wait_for(|pool_state| pool_state.kind == Some(PoolKind::Quorate)).await.is_ok() {
         let disk = host.disk.clone();
         host.offload(move || report(text_file::replace(&*disk, &directory, OWN_POOL_FILE, ""))).await;
     }

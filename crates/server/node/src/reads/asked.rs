@@ -30,7 +30,7 @@ impl Asked {
     }
 }
 
-/// The same, with the query's filter compiled.
+/// An [`Asked`] query with its filter compiled.
 pub(crate) struct Evaluated {
     pub(crate) asked: Asked,
     pub(crate) evaluator: Arc<Evaluator>,

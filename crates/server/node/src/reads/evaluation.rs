@@ -22,8 +22,8 @@ pub(crate) async fn answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Result<(
     node.workers.run_if_long(is_long(node, evaluated), on_state(node, evaluated)).await?
 }
 
-/// The same for parked queries, with the answer ready to be compared with the last one. This runs for each change to
-/// what they watch, and the number of parked queries is already limited.
+/// Evaluates a parked query, and prepares the answer for comparison with the last one. This runs for each change to
+/// what the query watches, and the number of parked queries is already limited.
 pub(crate) async fn next_answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
     let find = on_state(node, evaluated);
     if is_long(node, evaluated) {

@@ -74,7 +74,7 @@ impl Reads {
         }
     }
 
-    /// The same for a query that came back, because this server has become the leader.
+    /// Answers a query that came back because this server has become the leader.
     fn ask_again(self: Arc<Self>, request: Request, wait: LeaderWait) -> Waiting {
         Box::pin(async move {
             let Body::Ask(ask) = &request.body else { return Err(Refusal::stopping()) };

@@ -12,14 +12,14 @@ use crate::client::{Client, ViewKey};
 pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Request, ask: &Ask) -> Served {
     if let Some(wait) = ask.wait {
         // A wait on a server also takes a local slot.
-        let place = match node.parked.take_place(request.client) {
-            Ok(place) => place,
+        let permit = match node.parked.take_permit(request.client) {
+            Ok(permit) => permit,
             Err(refusal) => return Served::Now(Err(refusal)),
         };
         let (node, client) = (node.clone(), client.clone());
         let (caller, ask) = (request.caller.clone(), Ask { wait: None, ..ask.clone() });
         return Served::Later(Box::pin(async move {
-            let _place = place;
+            let _permit = permit;
             let refusal = match client.queries.wait("".into(), caller.clone(), ask.clone(), wait).await {
                 Ok(answered) => return Ok(Reply::Answered(answered)),
                 Err(refusal @ Refusal::Denied(_)) => return Err(refusal),

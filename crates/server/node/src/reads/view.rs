@@ -1,6 +1,6 @@
 //! The catalog as a caller may see it, for code that finds an answer through many small look-ups: DNS.
 //!
-//! The same rules apply to a view as to an answer: it must be fresh enough, and whoever reads it must leave out what
+//! A view follows the rules for an answer: it must be fresh enough, and whoever reads it must leave out what
 //! its [ACL filter](View::acl_filter) hides. A server's view is its whole state. A client agent's has only what it
 //! knows of certain subjects; the others must be [added](crate::Handle::complete) first. An outdated server's view
 //! knows no subject, and the leader adds them.
@@ -75,7 +75,7 @@ impl View {
         self.about(|| Subject::service(name)).map(|(state, _)| state)
     }
 
-    /// The same with a number that changes whenever that state may differ although its indices don't.
+    /// The state that covers a service, and a number that changes whenever that state may differ but its indices don't.
     pub fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
         self.about(|| Subject::service(name))
     }
@@ -156,7 +156,7 @@ impl Reads {
         Some(self.view_of(caller, permissions, freshness, None))
     }
 
-    /// The same, after waiting until the state is fresh enough and the token was looked up.
+    /// Returns a view, after waiting until the state is fresh enough and the token has been looked up.
     pub(crate) async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
         // Denying everything would make an empty view, and that says that nothing exists. The leader has to confirm it.
         let consistency = if self.acl.distrusts_its_state() { Consistency::Default } else { consistency };

@@ -84,23 +84,23 @@ impl ConsulRoute {
         }
     }
 
-    /// The same in this datacenter. After a restore, Consul gives many queries a lower index than Quorate did before it
-    /// handed the data back, so those are raised. Every later change has a higher one.
+    /// Sends a request to a Consul server in this datacenter. After a restore, Consul gives many queries a lower index
+    /// than Quorate did before it handed the data back, so those are raised. Every later change has a higher one.
     pub(super) async fn send_locally(
         &self,
         to: NodeId,
         request: &Request,
         limit: Duration,
     ) -> Result<Reply, ConsulError> {
-        let (floor @ 1.., Body::Ask(ask)) = (self.switch.position().floor(), &request.body) else {
+        let (index_min @ 1.., Body::Ask(ask)) = (self.switch.position().index_min(), &request.body) else {
             return self.send(to, request, limit).await;
         };
-        let body = Body::Ask(Ask { wait: ask.wait.filter(|wait| wait.seen >= floor), ..ask.clone() });
+        let body = Body::Ask(Ask { wait: ask.wait.filter(|wait| wait.seen >= index_min), ..ask.clone() });
         let mut reply = self.send(to, &Request::by(request.caller.clone(), body), limit).await?;
         if let Reply::Answered(answered) = &mut reply
             && let Some(answer) = Arc::get_mut(&mut answered.answer)
         {
-            answer.index = answer.index.max(floor);
+            answer.index = answer.index.max(index_min);
         }
         Ok(reply)
     }

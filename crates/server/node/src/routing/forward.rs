@@ -115,7 +115,7 @@ impl Forwarded {
             drop(in_flight);
             let now = switch.position();
             let may_retry = matches!(reply.as_ref().map_err(Retry::after), Err(Retry::At(_) | Retry::Elsewhere));
-            if !may_retry || !now.is_unsettled() && now.course == before.course {
+            if !may_retry || !now.is_unsettled() && now.status == before.status {
                 return reply;
             }
             next_try(Instant::now() + LATE).await;
@@ -366,7 +366,7 @@ impl Router {
         })
     }
 
-    /// The same for an archive, whose pieces follow the answer.
+    /// Forwards a request for an archive, whose pieces follow the answer.
     async fn fetch(&self, from: &Target, request: &Request) -> Result<Reply, Failure> {
         let started = Instant::now();
         let (peers, bytes) = self.encode(request)?;

@@ -40,7 +40,7 @@ pub trait Peers: Send + Sync + 'static {
         at_most: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
 
-    /// The same for a request whose answer is an archive: first the encoded reply, then the pieces of the archive.
+    /// Sends a request whose answer is an archive: first the encoded reply, then the pieces of the archive.
     fn fetch(
         &self,
         to: NodeId,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use quorate_protocol::migration::HOLD_MS_MAX;
 use quorate_protocol::tags::Standing;
 use quorate_protocol::{Ask, Body, Consistency, StatusFreshness};
-use quorate_state::{Course, Index};
+use quorate_state::{Index, MigrationStatus};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
@@ -28,7 +28,7 @@ pub struct Switch {
 /// What this agent knows about a migration.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Position {
-    pub(crate) course: Course,
+    pub(crate) status: MigrationStatus,
     hold_until: Option<Instant>,
     /// When the phase last changed.
     entered: Option<Instant>,
@@ -36,14 +36,14 @@ pub(crate) struct Position {
     pub(crate) announced: Option<Standing>,
     /// How many of Consul's servers are alive.
     pub(crate) consul_servers: u64,
-    /// A floor that Consul's log is known to be below, because Consul was started afresh.
-    void_floor: Option<Index>,
+    /// An `index_min` that no longer applies: Consul was started afresh, and its log ends below it.
+    void_index_min: Option<Index>,
 }
 
 impl Position {
     /// Gossip can only keep an agent away from Consul. Quorate's servers decide for themselves whether they answer.
     pub(crate) fn uses_consul(&self) -> bool {
-        !self.course.phase.is_at_quorate() && self.announced <= Some(Standing::Serving(self.course.epoch))
+        !self.status.phase.is_at_quorate() && self.announced <= Some(Standing::Serving(self.status.epoch))
     }
 
     pub(crate) fn is_holding(&self) -> bool {
@@ -56,8 +56,8 @@ impl Position {
     }
 
     /// The least index of an answer from Consul.
-    pub(super) fn floor(&self) -> Index {
-        if self.void_floor == Some(self.course.floor) { 0 } else { self.course.floor }
+    pub(super) fn index_min(&self) -> Index {
+        if self.void_index_min == Some(self.status.index_min) { 0 } else { self.status.index_min }
     }
 }
 
@@ -66,14 +66,14 @@ impl Switch {
         *self.position.borrow()
     }
 
-    /// Follows a course from now on. Hearing the same one again doesn't extend its hold.
-    pub(crate) fn set_course(&self, course: Course) {
-        let hold = Duration::from_millis(course.hold_ms.min(HOLD_MS_MAX));
-        let hold_until = course.phase.is_moving().then(|| Instant::now() + hold);
-        self.update(|old| match old.course {
-            known if known == course => old,
-            known if known.phase == course.phase => Position { course, hold_until, ..old },
-            _ => Position { course, hold_until, entered: Some(Instant::now()), ..old },
+    /// Applies a migration status. Receiving the same one again doesn't extend its hold.
+    pub(crate) fn set_status(&self, status: MigrationStatus) {
+        let hold = Duration::from_millis(status.hold_ms.min(HOLD_MS_MAX));
+        let hold_until = status.phase.is_moving().then(|| Instant::now() + hold);
+        self.update(|old| match old.status {
+            known if known == status => old,
+            known if known.phase == status.phase => Position { status, hold_until, ..old },
+            _ => Position { status, hold_until, entered: Some(Instant::now()), ..old },
         });
     }
 
@@ -82,9 +82,9 @@ impl Switch {
         self.update(|old| Position { announced, consul_servers, ..old });
     }
 
-    /// Notes where Consul's log ends. A floor beyond that would hide changes from blocking queries.
-    pub(crate) fn check_floor(&self, floor: Index, last_index: Index) {
-        self.update(|old| Position { void_floor: (last_index < floor).then_some(floor), ..old });
+    /// Notes where Consul's log ends. An `index_min` beyond that would hide changes from blocking queries.
+    pub(crate) fn check_index_min(&self, index_min: Index, last_index: Index) {
+        self.update(|old| Position { void_index_min: (last_index < index_min).then_some(index_min), ..old });
     }
 
     fn update(&self, next: impl FnOnce(Position) -> Position) {
@@ -107,7 +107,7 @@ impl Switch {
         }
     }
 
-    /// The same for a write, which is in flight until the result is dropped.
+    /// Waits until requests are no longer held, then counts a write as in flight until the result is dropped.
     pub(super) async fn begin_write(&self) -> watch::Receiver<()> {
         loop {
             self.released().await;
@@ -151,7 +151,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_hold_ends_by_itself() {
         let (switch, started) = (Switch::default(), Instant::now());
-        switch.set_course(Course { epoch: 1, phase: Phase::ToQuorate, hold_ms: 3_000, floor: 0 });
+        switch.set_status(MigrationStatus { epoch: 1, phase: Phase::ToQuorate, hold_ms: 3_000, index_min: 0 });
         let _write = switch.begin_write().await;
         assert_eq!(
             (started.elapsed().as_secs(), switch.has_writes(), switch.position().uses_consul()),
@@ -162,8 +162,12 @@ mod tests {
     #[test]
     fn gossip_never_leads_to_consul() {
         let uses_consul = |phase, announced| {
-            Position { course: Course { epoch: 5, phase, ..Course::default() }, announced, ..Position::default() }
-                .uses_consul()
+            Position {
+                status: MigrationStatus { epoch: 5, phase, ..MigrationStatus::default() },
+                announced,
+                ..Position::default()
+            }
+            .uses_consul()
         };
         let announced = [None, Some(Standing::Waiting), Some(Standing::Serving(4)), Some(Standing::Serving(6))];
         assert_eq!(announced.map(|it| uses_consul(Phase::Consul, it)), [true, true, true, false]);
@@ -171,13 +175,13 @@ mod tests {
     }
 
     #[test]
-    fn the_floor_holds_unless_consul_is_below_it() {
+    fn index_min_holds_unless_consul_is_below_it() {
         let switch = Switch::default();
-        switch.set_course(Course { floor: 90, ..Course::default() });
-        assert_eq!(switch.position().floor(), 90);
-        for (last_index, floor) in [(91, 90), (7, 0), (90, 90)] {
-            switch.check_floor(90, last_index);
-            assert_eq!(switch.position().floor(), floor);
+        switch.set_status(MigrationStatus { index_min: 90, ..MigrationStatus::default() });
+        assert_eq!(switch.position().index_min(), 90);
+        for (last_index, index_min) in [(91, 90), (7, 0), (90, 90)] {
+            switch.check_index_min(90, last_index);
+            assert_eq!(switch.position().index_min(), index_min);
         }
     }
 }

@@ -85,8 +85,8 @@ impl Server {
         }
     }
 
-    /// The same with the servers of the published state. Operators stop the next server when this says that the last
-    /// one votes again, so it must show neither a vote that has been taken away, nor one that is not committed yet.
+    /// This server's status, listing the servers of the published state. Operators stop the next server once the last
+    /// one votes again, so this must show neither a vote that has been taken away, nor one that is not committed yet.
     pub(super) fn settled_status(&self) -> NodeStatus {
         // The leader has just confirmed this read, even if its heartbeats are late.
         let leader = self.consensus.status().borrow().leader;

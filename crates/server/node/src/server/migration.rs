@@ -1,4 +1,4 @@
-//! Tells client agents the course of a migration, and collects what they report.
+//! Sends the migration status to client agents, and collects their reports.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -20,7 +20,7 @@ const REPORT_TTL: Duration = Duration::from_secs(15);
 const GATHER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How long an agent's call waits for the next epoch. During a hold it must soon notice a server that is cut off.
-pub(crate) fn course_wait(phase: Phase) -> Duration {
+pub(crate) fn status_wait(phase: Phase) -> Duration {
     if phase.is_moving() { Duration::from_millis(500) } else { Duration::from_secs(10) }
 }
 
@@ -49,7 +49,7 @@ impl Reports {
 
 impl Server {
     /// Answers [`MigrationRequest::Follow`].
-    pub(crate) async fn course_for(
+    pub(crate) async fn migration_status_for(
         &self,
         agent: &str,
         seen: Option<u64>,
@@ -61,11 +61,11 @@ impl Server {
         }
         let mut changes = self.store.migration_changes();
         // An agent that gossip has yet to announce here should soon report again.
-        let wait = course_wait(if is_member { changes.borrow().course.phase } else { Phase::ToQuorate });
-        let _ = timeout(wait, changes.wait_for(|record| Some(record.course.epoch) != seen)).await;
+        let wait = status_wait(if is_member { changes.borrow().status.phase } else { Phase::ToQuorate });
+        let _ = timeout(wait, changes.wait_for(|record| Some(record.status.epoch) != seen)).await;
         self.ready(Consistency::Default, self.router.timeouts().leader_wait.for_others()).await?;
         let record = self.store.migration();
-        Ok(if record.is_finished { MigrationReply::Finished } else { MigrationReply::Course(record.course) })
+        Ok(if record.is_finished { MigrationReply::Finished } else { MigrationReply::Status(record.status) })
     }
 
     /// The furthest report of each agent, from all servers that answer.

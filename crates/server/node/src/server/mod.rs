@@ -5,6 +5,14 @@
 //! - `leadership`: who leads; `route`: how requests get there;
 //! - `health`: whether it makes progress; `formats`: when a newer one is activated;
 //! - `save`: the state as an archive; `migration`: what agents are told about one.
+//!
+//! **Invariants**
+//! - The watchdog never waits for openraft or a disk. Whether a server leads is `Server::leads`, not openraft's
+//!   metrics, which stand still while a vote is being synced.
+//! - A format after 12 becomes active only if an operator finalizes the upgrade or a client's write needs it.
+//! - A command's time comes from the leader's clock of its term, never directly from a wall clock. So nothing that
+//!   waits in the state, such as a lock delay, notices when a wall clock is stepped. That clock never goes back, so
+//!   certificates are dated by the wall clock, and so are tokens once it is far ahead.
 
 mod application;
 mod commit;
@@ -40,7 +48,7 @@ pub use self::health::Unready;
 pub use self::inside::Inside;
 pub use self::leadership::{Leadership, LeadershipWatch};
 use self::migration::Reports;
-pub(crate) use self::migration::course_wait;
+pub(crate) use self::migration::status_wait;
 use self::read_index::ReadIndices;
 use self::route::ToLeader;
 use self::save::Origin;
@@ -136,7 +144,7 @@ impl Server {
         self.save_archive_without(BTreeSet::new())
     }
 
-    /// The same without the membership checks of these nodes.
+    /// Streams an archive of the state, leaving out the membership checks of these nodes.
     pub(crate) fn save_archive_without(&self, unchecked: BTreeSet<String>) -> mpsc::Receiver<Bytes> {
         let origin = Origin {
             datacenter: self.local.datacenter.clone(),

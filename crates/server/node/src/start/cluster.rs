@@ -14,7 +14,7 @@ use quorate_gossip::Gossip;
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
 use quorate_protocol::tags::{MIXED_WAN_PORT, PoolKind, Standing, WAN_PORT};
 use quorate_protocol::{Caller, Govern, Refusal, calls};
-use quorate_state::Course;
+use quorate_state::MigrationStatus;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -26,7 +26,7 @@ use super::incoming::Incoming;
 use super::moves;
 use crate::consul;
 use crate::consul::callers::ConsulListener;
-use crate::consul::course;
+use crate::consul::migration;
 use crate::federation::wan::Wan;
 use crate::federation::wan::member::{WanConfig, WanMember};
 use crate::leader::Duty;
@@ -36,7 +36,7 @@ use crate::membership::connections::Connections;
 use crate::membership::duplicate;
 use crate::membership::elections;
 use crate::membership::identity::{ClusterId, KeepCluster};
-use crate::membership::pool::{CoordinateConfig, Entrance, Joining, NotJoined, join, join_once};
+use crate::membership::pool::{CoordinateConfig, JoinCheck, Joining, NotJoined, join, join_once};
 use crate::membership::pool_files;
 use crate::node::Node;
 use crate::node::config::Config;
@@ -106,7 +106,7 @@ pub enum ClusterError {
     Consensus(#[from] StartError),
     /// What the data directory says about a migration can't be read, or contradicts the configuration.
     #[error("{0}")]
-    Course(String),
+    Migration(String),
     /// None of the `join` addresses answered.
     #[error(transparent)]
     NotJoined(#[from] NotJoined),
@@ -142,7 +142,7 @@ async fn start_member(
     let is_server = config.consensus.is_some();
     let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
     let directory = cluster.gossip.directory.clone();
-    let kept = course::at_start(&mut config, &*host.disk, directory.as_deref()).map_err(ClusterError::Course)?;
+    let kept = migration::at_start(&mut config, &*host.disk, directory.as_deref()).map_err(ClusterError::Migration)?;
     let mut own = own(&config, &cluster, kept);
     let kind = pool_kind(&config).or_else(|| pool_files::at_start(&*host.disk, directory.as_deref()?));
     let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), kind));
@@ -169,7 +169,7 @@ async fn start_member(
     node.0.local.cluster.get_or_init(|| id.watch());
 
     host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
-    course::follow(&node, &connections, admission.clone(), &gossip, directory);
+    migration::follow(&node, &connections, admission.clone(), &gossip, directory);
 
     let mut listener = None;
     if let Some(server) = node.0.role.server() {
@@ -178,7 +178,7 @@ async fn start_member(
             server: server.clone(),
             cluster: id.clone(),
             bootstrap: bootstrap.clone(),
-            guests: cluster.consul_listener.map(|port| port.open(node.clone())),
+            consul_handler: cluster.consul_listener.map(|port| port.open(node.clone())),
         };
         let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
         listener = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
@@ -189,8 +189,8 @@ async fn start_member(
         admission.server.get_or_init(|| Arc::downgrade(server));
         host.spawn(cut_off::watch(Arc::downgrade(&node.0), gossip.clone()));
         if own.allows_consul_agents && node.0.consul_servers.is_some() {
-            let entrance = Entrance::new(gossip.clone(), cluster.is_allowed.clone());
-            host.spawn(node.0.pool.entrance.get_or_init(|| entrance).clone().note_pruned());
+            let join_check = JoinCheck::new(gossip.clone(), cluster.is_allowed.clone());
+            host.spawn(node.0.pool.join_check.get_or_init(|| join_check).clone().note_pruned());
         }
         host.spawn(announce(own, id, Arc::downgrade(&node.0), gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
@@ -236,7 +236,7 @@ fn connect(
     gossip: &Gossip,
     endpoint: Endpoint,
     admission: Arc<Admission>,
-    course: Course,
+    status: MigrationStatus,
 ) -> Arc<Connections> {
     let (sender, known) = watch::channel(claims(gossip));
     host.spawn(follow_servers(gossip.clone(), sender));
@@ -246,7 +246,7 @@ fn connect(
     let consul = config.consul.clone().filter(|_| config.consensus.is_none());
     let consul = consul.map(|transport| Arc::new(ConsulRoute::new(transport, &config.metrics)));
     if let Some(consul) = &consul {
-        consul.switch.set_course(course);
+        consul.switch.set_status(status);
         host.spawn(consul::pool::follow(gossip.clone(), admission.clone(), consul.clone()));
     }
     let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
@@ -305,7 +305,7 @@ async fn found(
     bootstrap.run(server, gossip, connections).await;
 }
 
-fn own(config: &Config, cluster: &ClusterConfig, kept: Course) -> Own {
+fn own(config: &Config, cluster: &ClusterConfig, kept: MigrationStatus) -> Own {
     let (port, is_read_replica) = (cluster.bind.port(), cluster.is_read_replica);
     let expected = if is_read_replica { 0 } else { cluster.expected };
     Own {
@@ -382,7 +382,7 @@ async fn announce(mut own: Own, id: Arc<ClusterId>, node: Weak<Node>, gossip: Go
             Ok(()) = migration.changed(), if own.standing.is_some() => {
                 let record = migration.borrow_and_update();
                 own.standing = (!record.is_finished).then(|| Standing::of(&record));
-                own.has_served |= record.course.phase.is_at_quorate();
+                own.has_served |= record.status.phase.is_at_quorate();
             }
             changed = condition.changed(&node) => {
                 let Some(changed) = changed else { return };

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use quorate_base::panics::contain;
 use quorate_consensus::wire;
-use quorate_peer::{CallStream, GuestHandler, Handler, Peer, Refusal, Registrar, Request, Role};
+use quorate_peer::{CallStream, ConsulHandler, Handler, Peer, Refusal, Registrar, Request, Role};
 use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 use uuid::Uuid;
 
@@ -26,7 +26,7 @@ pub(crate) struct Incoming {
     pub(crate) server: Arc<Server>,
     pub(crate) cluster: Arc<ClusterId>,
     pub(crate) bootstrap: Arc<Bootstrap>,
-    pub(crate) guests: Option<Arc<dyn GuestHandler>>,
+    pub(crate) consul_handler: Option<Arc<dyn ConsulHandler>>,
 }
 
 impl Handler for Incoming {
@@ -77,8 +77,8 @@ impl Handler for Incoming {
         self.node.datacenters.wan().is_ok()
     }
 
-    fn guests(&self) -> Option<Arc<dyn GuestHandler>> {
-        self.guests.clone()
+    fn consul_handler(&self) -> Option<Arc<dyn ConsulHandler>> {
+        self.consul_handler.clone()
     }
 
     fn registrar(&self) -> Option<Arc<dyn Registrar>> {
@@ -111,12 +111,12 @@ impl Incoming {
         Ok(vec![self.bootstrap.agree(&self.server, &initial).into()].into())
     }
 
-    /// Any node may learn the course, as it may learn who leads.
+    /// Any node may learn the migration status, as it may learn who leads.
     async fn answer_about_migration(&self, Request { from, body, .. }: &Request) -> Result<Bytes, Refusal> {
         let reply = match MigrationRequest::decode(body).map_err(|error| Refusal::Refused(error.to_string()))? {
             MigrationRequest::Follow { seen, report } => {
-                let course = self.server.course_for(&from.identity.name, seen, report).await;
-                course.map_err(|error| Refusal::Refused(error.to_string()))?
+                let status = self.server.migration_status_for(&from.identity.name, seen, report).await;
+                status.map_err(|error| Refusal::Refused(error.to_string()))?
             }
             MigrationRequest::Reports => {
                 self.check_server(from)?;

@@ -19,7 +19,7 @@ use crate::routing::members::Server;
 
 /// How often claims that are not confirmed are checked again. A server may announce itself before it listens.
 const RETRY: Duration = Duration::from_millis(500);
-/// The same once they have failed for [`EAGER_ROUNDS`]. Such a claim is probably false.
+/// How often a claim is checked once it has failed for [`EAGER_ROUNDS`]. Such a claim is probably false.
 const RETRY_LATER: Duration = Duration::from_secs(5);
 const EAGER_ROUNDS: u32 = 10;
 /// How many claims are checked at once.

@@ -49,7 +49,7 @@ pub(crate) struct Metrics {
     pub(crate) tokens_missed: Counter,
     /// The time to apply one command, in milliseconds.
     apply_time: Sample,
-    /// The same by kind of command.
+    /// The time to apply one command, by kind of command.
     kinds: Kinds,
 }
 

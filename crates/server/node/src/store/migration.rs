@@ -27,7 +27,7 @@ impl Store {
         self.migration.is_on.load(Ordering::Acquire)
     }
 
-    /// The same, or whether its cluster has finished one.
+    /// Whether this server takes part in a migration, or its cluster has finished one.
     pub(crate) fn came_from_consul(&self) -> bool {
         self.is_migrating() || self.published().migration().is_some()
     }
@@ -37,7 +37,7 @@ impl Store {
         self.published().migration().cloned().unwrap_or_default()
     }
 
-    /// The same whenever it has changed.
+    /// Subscribes to changes of the migration record.
     pub(crate) fn migration_changes(&self) -> watch::Receiver<Arc<Migration>> {
         self.migration.record.subscribe()
     }
@@ -50,7 +50,7 @@ impl Store {
 
     /// Refuses to answer programs from a state that is empty, rehearsed or handed back.
     pub(crate) fn check_has_data(&self) -> Result<(), ReadError> {
-        if !self.is_migrating() || self.published().migration().is_some_and(|it| it.course.phase.is_at_quorate()) {
+        if !self.is_migrating() || self.published().migration().is_some_and(|it| it.status.phase.is_at_quorate()) {
             return Ok(());
         }
         Err(ReadError::Stopped(

@@ -1,4 +1,10 @@
 //! Writes by clients: single operations, transactions, and the renewal of sessions.
+//!
+//! **Invariants**
+//! - No node proposes a part of a catalog entry that Consul or its client couldn't decode. `quorate_mesh::parts` reads
+//!   each, whichever way it comes in.
+//! - The state never reads a config entry. The leader validates it, and commits on the condition that no entry has
+//!   changed since.
 
 pub(crate) mod config_entries;
 

@@ -92,7 +92,7 @@ fn consul_server(world: &World, number: u8, name: String) -> Gossip {
     consul_member(world, number, name, [("role", "consul"), ("port", "8300"), ("build", "1.13.9+ent:0a")])
 }
 
-/// The same for a client agent.
+/// Starts a pool member with the tags of a Consul client agent.
 fn consul_agent(world: &World, number: u8, build: &str) -> Gossip {
     consul_member(world, number, format!("n{number}"), [("role", "node"), ("segment", ""), ("build", build)])
 }

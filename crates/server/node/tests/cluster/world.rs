@@ -64,7 +64,7 @@ impl World {
         Self::start_in(None).await
     }
 
-    /// The same for servers that have recorded that they belong to a cluster, but have no log.
+    /// Starts a world whose servers have recorded that they belong to `cluster`, if given, but have no log.
     pub(crate) async fn start_in(cluster: Option<NodeId>) -> Self {
         let world =
             Self::start_with(|config, others| others.cluster = cluster.filter(|_| config.consensus.is_some())).await;
@@ -281,7 +281,7 @@ pub(crate) fn now(query: Query, consistency: Consistency) -> Ask {
     Ask { query, consistency, wait: None, near: None }
 }
 
-/// The same, waiting for an answer that is newer than `seen`.
+/// Makes a query wait for an answer that is newer than `seen`.
 pub(crate) fn newer(ask: Ask, seen: u64, at_most: Duration) -> Ask {
     Ask { wait: Some(Wait { seen, at_most }), ..ask }
 }

@@ -59,7 +59,8 @@ impl NativeReader {
                 Some(Part::Record(bytes)) => {
                     let damaged = |error| ArchiveError::Damaged(format!("a record: {error}"));
                     let record = codec::decode_record(bytes, self.format).map_err(damaged)?;
-                    let (kind, bytes) = (kind_of(&record), bytes.len());
+                    let kind = kind_of(&record);
+                    let bytes = bytes.len();
                     records.push(match record {
                         // The cluster that restores the archive decides which format is active.
                         Record::Header(header) => Record::Header(Header { format: FORMAT_FIRST, ..header }),
@@ -160,7 +161,7 @@ fn newer(version: u32) -> ArchiveError {
 
 fn archive_error(unreadable: Unreadable) -> ArchiveError {
     match unreadable {
-        Unreadable::ConsulRoute => ArchiveError::Damaged("it does not start like one".to_owned()),
+        Unreadable::Foreign => ArchiveError::Damaged("it does not start like one".to_owned()),
         Unreadable::Version(version) => newer(version),
         Unreadable::Damaged { offset, what } => ArchiveError::Damaged(format!("at byte {offset}: {what}")),
         Unreadable::CutShort(_) => ArchiveError::CutShort,
@@ -170,6 +171,7 @@ fn archive_error(unreadable: Unreadable) -> ArchiveError {
 fn read_header(bytes: &[u8]) -> Option<Meta> {
     let (index, rest) = bytes.split_first_chunk()?;
     let (created_ms, _) = rest.split_first_chunk()?;
-    let (index, created_ms) = (u64::from_le_bytes(*index), u64::from_le_bytes(*created_ms));
+    let index = u64::from_le_bytes(*index);
+    let created_ms = u64::from_le_bytes(*created_ms);
     Some(Meta { id: format!("{index}-{created_ms}"), index, ..Meta::default() })
 }

@@ -35,7 +35,7 @@ wire_struct!(Federation {
 });
 wire_struct!(OwnedPrefix { prefix, owner });
 wire_struct!(FederationMember {
-    datacenter, incarnation, federation, restores, revocations_floor, empty_primary since 10 else None::<String>
+    datacenter, incarnation, federation, restores, revocations_complete_after, empty_primary since 10 else None::<String>
 });
 wire_enum!(Feed { 1 = Acls, 2 = Keys(prefix), 3 = Config since 9 });
 wire_struct!(Cursor { source, incarnation, index, has_tokens });

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_state::{Course, FORMAT_OF_MIGRATION, Format};
+use quorate_state::{FORMAT_OF_MIGRATION, Format, MigrationStatus};
 
 use super::operator::Report;
 use crate::codec::known;
@@ -16,7 +16,7 @@ pub const FORMAT_OF_FINISH: Format = 12;
 /// A call to one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MigrationRequest {
-    /// A client agent asks for the course.
+    /// A client agent asks for the migration status.
     Follow {
         /// The epoch of the last answer. The next answer waits a while for a different one.
         seen: Option<u64>,
@@ -30,16 +30,16 @@ pub enum MigrationRequest {
 /// The answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MigrationReply {
-    /// The course, as the leader has just confirmed it.
-    Course(Course),
+    /// The migration status, as the leader has just confirmed it.
+    Status(MigrationStatus),
     /// The reports, by the agent's name.
     Reports(BTreeMap<String, Report>),
-    /// In place of the course: Quorate's servers have the data for good.
+    /// Sent instead of a status: Quorate's servers have the data for good.
     Finished,
 }
 
 wire_enum!(MigrationRequest { 1 = Follow { seen, report }, 2 = Reports });
-wire_enum!(MigrationReply { 1 = Course(course), 2 = Reports(reports), 3 = Finished since 12 });
+wire_enum!(MigrationReply { 1 = Status(status), 2 = Reports(reports), 3 = Finished since 12 });
 wire_struct!(Report { epoch, is_drained, consul_servers });
 
 impl MigrationRequest {

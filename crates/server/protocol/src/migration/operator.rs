@@ -1,4 +1,4 @@
-//! What `quorate migrate` and a server say to each other. These types travel as JSON under their own names.
+//! What `quorate migrate` and a server say to each other. These types travel as JSON.
 
 use std::net::SocketAddr;
 
@@ -36,8 +36,8 @@ pub struct Overview {
     #[serde(default)]
     pub open_servers: Vec<String>,
     /// The names of those `members` that are still in a pool of their own, which was named in the request.
-    #[serde(default)]
-    pub apart: Vec<String>,
+    #[serde(default, rename = "Apart")]
+    pub separate: Vec<String>,
 }
 
 /// What a server knows about other datacenters.
@@ -53,7 +53,8 @@ pub struct WanView {
     /// The servers, here or elsewhere, that can't be in a WAN pool with Consul's.
     pub unfit: Vec<String>,
     /// This datacenter's servers of Consul that are in its WAN pool.
-    pub rivals: Vec<String>,
+    #[serde(rename = "Rivals")]
+    pub local_consul_servers: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -98,7 +98,7 @@ impl<'a> AclFilter<'a> {
         }
     }
 
-    /// The same for the secret of a token.
+    /// Hides the secret of a token, unless the caller may see secrets.
     pub(crate) fn redacted(&self, entry: AclEntry) -> AclEntry {
         match entry {
             AclEntry::Token(token) if !self.sees_secrets() => {

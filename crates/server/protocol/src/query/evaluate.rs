@@ -19,7 +19,7 @@ use crate::service_ca::ServiceRoots;
 /// An answer that looks at more entries than this is computed on another thread, because it takes about a millisecond,
 /// and everything else runs on this thread.
 const LONG_ENTRIES: usize = 4_096;
-/// The same applies if a filter looks at more entries than this.
+/// An answer is computed on another thread if its filter looks at more entries than this.
 const LONG_FILTERED_ENTRIES: usize = 256;
 
 /// Comparing this many tags takes about as long as looking at an entry.
@@ -444,7 +444,7 @@ fn checks_of<'a>(state: &'a State, node: &'a Node, service: &'a Service) -> impl
     state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id))
 }
 
-/// The same, if the query includes the instance.
+/// The checks of an instance and of its node, if the query includes the instance.
 fn wanted_checks(query: &HealthQuery, state: &State, node: &Node, service: &Service) -> Option<Vec<Arc<Check>>> {
     if !query.tags.matches(&service.tags) || !query.meta.matches(&node.meta) {
         return None;

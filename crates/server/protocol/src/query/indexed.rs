@@ -35,12 +35,12 @@ impl Indexed {
         Self { index, answer, is_filtered: false, signal: 0, fingerprint: OnceLock::new(), _charge: None }
     }
 
-    /// The same answer, which says whether entries were left out.
+    /// Records whether entries were left out of the answer.
     pub fn filtered(self, is_filtered: bool) -> Self {
         Self { is_filtered, ..self }
     }
 
-    /// The same answer, which counts as different whenever this number is.
+    /// Attaches a number to the answer. Two answers with different numbers count as different.
     pub(crate) fn with_signal(self, signal: u64) -> Self {
         Self { signal, ..self }
     }
@@ -50,7 +50,7 @@ impl Indexed {
         self.answer.entries() * ENTRY_BYTES
     }
 
-    /// The same answer, counted as long as anybody holds it. While it waits to be encoded, many more may be computed.
+    /// Charges the answer to `account` until it is dropped. While it waits to be encoded, many more may be computed.
     pub fn counted(self, account: &Arc<Account>) -> Self {
         let bytes = self.weight_bytes();
         Self { _charge: (bytes >= COUNTED_BYTES_MIN).then(|| account.count(bytes)), ..self }

@@ -13,7 +13,7 @@ use super::select::FilterText;
 pub enum SummaryQuery {
     /// The nodes that pass a filter, with their services and checks. Answered by [`Summary::Nodes`].
     Nodes(FilterText),
-    /// The same for one node, given by its name.
+    /// The node with this name, with its services and checks.
     Node(Box<str>),
     /// Each service, summed up over the instances that pass a filter. Answered by [`Summary::Services`].
     Services(FilterText),

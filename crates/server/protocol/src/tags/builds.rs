@@ -28,7 +28,7 @@ pub fn check_release(name: &str, version: &str) -> Result<(), String> {
     ))
 }
 
-/// The same by its tags.
+/// Checks that the Consul release in a member's tags is accepted.
 pub fn check_build(name: &str, tags: &Tags) -> Result<(), String> {
     check_release(name, version(value(tags, BUILD)))
 }

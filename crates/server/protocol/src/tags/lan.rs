@@ -9,7 +9,7 @@ use super::names::{
     PROGRAM_IN_MIXED_WAN, ROLE, ROLE_AMONG_CONSUL, SERVER, STANDING, Tags, value,
 };
 use super::own::Own;
-use super::shield;
+use super::raft_exclusion;
 
 /// Whose servers are in a LAN pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,25 +85,25 @@ pub fn refuses_consul_agents(tags: &Tags) -> bool {
 impl Own {
     /// The tags of this node in a pool of this kind, or before it has decided.
     pub fn tags_in(&self, kind: Option<PoolKind>) -> Tags {
-        if self.server.is_some() { self.server_tags() } else { self.unshielded_tags(kind) }
+        if self.server.is_some() { self.server_tags() } else { self.base_tags(kind) }
     }
 
-    /// The tags of this server in its LAN pool. Consul sees it as a server only behind the shield.
+    /// The tags of this server in its LAN pool. Consul sees it as a server only with the `raft_exclusion` tags.
     pub fn server_tags(&self) -> Tags {
         let kind = if self.standing.is_some() { PoolKind::Consul } else { PoolKind::Quorate };
-        let mut tags = self.unshielded_tags(Some(kind));
+        let mut tags = self.base_tags(Some(kind));
         if let Some(standing) = self.standing {
             tags.insert(ROLE_AMONG_CONSUL.to_owned(), SERVER.to_owned());
             tags.insert(STANDING.to_owned(), standing.to_tag());
         }
         // Also after a move back: Consul's agents forget a server only if it still is one when it leaves or fails.
         if self.allows_consul_agents && (self.standing.is_none() || self.has_served) {
-            shield::raise(&mut tags, self.id);
+            raft_exclusion::apply(&mut tags, self.id);
         }
         tags
     }
 
-    fn unshielded_tags(&self, kind: Option<PoolKind>) -> Tags {
+    fn base_tags(&self, kind: Option<PoolKind>) -> Tags {
         let mut tags = self.tags();
         if kind == Some(PoolKind::Quorate) && !self.allows_consul_agents {
             return tags;

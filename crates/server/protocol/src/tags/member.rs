@@ -13,7 +13,7 @@ use super::names::{
     READ_REPLICA, ROLE, ROLE_AMONG_CONSUL, SERVER, STANDING, Tags, USES_TLS,
 };
 use super::standing::Standing;
-use super::{builds, shield};
+use super::{builds, raft_exclusion};
 
 /// The liveness of a pool member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl From<&quorate_gossip::pool::Member> for Member {
             tags.insert(ROLE.to_owned(), role);
         }
         if allows_consul_agents(&tags) {
-            shield::lower(&mut tags);
+            raft_exclusion::undo(&mut tags);
         }
         Self {
             name: member.name().to_string(),
@@ -111,7 +111,7 @@ impl Member {
         Some(builds::version(self.tags.get(BUILD)?))
     }
 
-    /// The same as major, minor and patch.
+    /// The member's Consul version as major, minor and patch.
     pub fn release(&self) -> Option<[u32; 3]> {
         builds::release(self.consul_version()?)
     }

@@ -8,7 +8,7 @@ mod lan;
 mod member;
 mod names;
 mod own;
-mod shield;
+mod raft_exclusion;
 mod standing;
 #[cfg(test)]
 mod tests;

@@ -18,7 +18,7 @@ impl Standing {
     pub fn of(record: &Migration) -> Self {
         match record.restored_in {
             None => Self::Empty,
-            Some(_) if record.course.phase.is_at_quorate() => Self::Serving(record.course.epoch),
+            Some(_) if record.status.phase.is_at_quorate() => Self::Serving(record.status.epoch),
             Some(_) => Self::Waiting,
         }
     }

@@ -86,15 +86,15 @@ fn strangers_are_refused_with_the_reason() {
 }
 
 #[test]
-fn the_shield_changes_nothing_for_quorate() {
+fn raft_exclusion_changes_nothing_for_quorate() {
     for expected in [0, 1, 3] {
         let usual = own(Some(OwnServer { port: 8300, expected, cluster: None, is_read_replica: false }));
         let mut tags = usual.tags();
-        shield::raise(&mut tags, usual.id);
+        raft_exclusion::apply(&mut tags, usual.id);
         assert!(tags.contains_key("bootstrap") && tags["raft_vsn"] == "1" && tags["id"].len() > 36);
-        let shielded = Member { tags: tags.clone(), ..member(&usual) };
-        assert_eq!(shielded.server(), member(&usual).server(), "earlier releases read them as they are");
-        shield::lower(&mut tags);
+        let excluded = Member { tags: tags.clone(), ..member(&usual) };
+        assert_eq!(excluded.server(), member(&usual).server(), "earlier releases read them as they are");
+        raft_exclusion::undo(&mut tags);
         assert_eq!(tags, usual.tags());
     }
 }

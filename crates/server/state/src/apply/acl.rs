@@ -226,7 +226,7 @@ fn not_found(id: &AclId) -> String {
     }
 }
 
-/// The same links by id, each once.
+/// Resolves links to their ids, and drops duplicates.
 fn resolved(links: &[Link], kind: &str, find: impl Fn(&Link) -> Option<Uuid>) -> Outcome<Vec<Link>> {
     let mut seen = BTreeSet::new();
     let mut resolved = Vec::new();

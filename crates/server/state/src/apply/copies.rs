@@ -79,7 +79,7 @@ impl State {
             touch(&id, effects);
             if let Change::AclGone(_) = change {
                 Arc::make_mut(&mut self.acl).release(&id);
-                Arc::make_mut(&mut self.federated).raise_floor(effects.index);
+                Arc::make_mut(&mut self.federated).mark_revocations_incomplete(effects.index);
             }
         }
     }
@@ -140,7 +140,7 @@ impl State {
         Ok(())
     }
 
-    /// The same for a transaction.
+    /// Checks that each key operation of a transaction may be written in this datacenter.
     pub(super) fn check_steps_writable(&self, steps: &[TxnOperation]) -> Result<(), Vec<TxnError>> {
         let refused = steps.iter().enumerate().filter_map(|(operation, step)| match step {
             TxnOperation::Key(step) => Some(TxnError { operation, reason: self.check_writable(step).err()? }),

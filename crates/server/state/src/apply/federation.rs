@@ -71,7 +71,7 @@ impl State {
                 incarnation,
                 federation,
                 restores: 0,
-                revocations_floor: effects.index,
+                revocations_complete_after: effects.index,
                 empty_primary: None,
             },
         });

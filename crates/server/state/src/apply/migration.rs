@@ -15,8 +15,8 @@ impl State {
                 false
             }
             // Waiting servers need the operator's token, and their own settings.
-            Operation::Acl(_) | Operation::SetAutopilot(..) => migration.course.phase == Phase::ToConsul,
-            _ => migration.course.phase != Phase::Quorate,
+            Operation::Acl(_) | Operation::SetAutopilot(..) => migration.status.phase == Phase::ToConsul,
+            _ => migration.status.phase != Phase::Quorate,
         }
     }
 
@@ -25,43 +25,44 @@ impl State {
         if record.is_finished {
             return Err("the migration is finished".to_owned());
         }
-        if epoch != record.course.epoch {
-            return Err(format!("the migration is in epoch {}, not {epoch}", record.course.epoch));
+        if epoch != record.status.epoch {
+            return Err(format!("the migration is in epoch {}, not {epoch}", record.status.epoch));
         }
         match step {
             MigrationStep::Restore(step) => return self.restore_from_consul(record, step, effects),
             MigrationStep::Enter { phase, hold_ms, note } => {
                 check_entry(&record, phase)?;
-                if phase == Phase::Quorate && record.course.phase != phase {
+                if phase == Phase::Quorate && record.status.phase != phase {
                     // Renewals may have been held, so this gives all sessions their full time to live.
                     effects.everything();
                 }
-                (record.course.phase, record.course.hold_ms, record.note) = (phase, hold_ms, note);
+                (record.status.phase, record.status.hold_ms, record.note) = (phase, hold_ms, note);
             }
-            MigrationStep::Upload(_) | MigrationStep::HandBack if record.course.phase != Phase::ToConsul => {
+            MigrationStep::Upload(_) | MigrationStep::HandBack if record.status.phase != Phase::ToConsul => {
                 return Err("the data is not moving to Consul".to_owned());
             }
             MigrationStep::Upload(server) => record.unconfirmed = server,
             MigrationStep::HandBack => {
-                (record.course.phase, record.course.floor, record.unconfirmed) = (Phase::Consul, self.index(), None);
+                (record.status.phase, record.status.index_min, record.unconfirmed) =
+                    (Phase::Consul, self.index(), None);
             }
-            MigrationStep::Finish if record.course.phase != Phase::Quorate => {
+            MigrationStep::Finish if record.status.phase != Phase::Quorate => {
                 return Err("a migration can be finished only while Quorate's servers serve".to_owned());
             }
             MigrationStep::Finish => record.is_finished = true,
         }
-        record.course.epoch = epoch.saturating_add(1);
+        record.status.epoch = epoch.saturating_add(1);
         self.staging = None;
         self.migration = Some(Arc::new(record));
         Ok(())
     }
 
     fn restore_from_consul(&mut self, mut record: Migration, step: RestoreStep, effects: &mut Effects) -> Outcome {
-        if record.course.phase.is_at_quorate() {
+        if record.status.phase.is_at_quorate() {
             return Err("Quorate's servers already have the data".to_owned());
         }
         if matches!(step, RestoreStep::Commit { .. }) {
-            record.restored_in = Some(record.course.epoch);
+            record.restored_in = Some(record.status.epoch);
         }
         self.restore(step, effects)?;
         self.migration = Some(Arc::new(record));
@@ -70,10 +71,10 @@ impl State {
 }
 
 /// A move may begin, go on or be called off at any time. It ends only with a copy of the data.
-fn check_entry(Migration { course, restored_in, .. }: &Migration, next: Phase) -> Outcome {
-    let problem = match (course.phase, next) {
+fn check_entry(Migration { status, restored_in, .. }: &Migration, next: Phase) -> Outcome {
+    let problem = match (status.phase, next) {
         (now, next) if now.origin() == next.origin() => return Ok(()),
-        (Phase::ToQuorate, Phase::Quorate) if *restored_in == Some(course.epoch) => return Ok(()),
+        (Phase::ToQuorate, Phase::Quorate) if *restored_in == Some(status.epoch) => return Ok(()),
         (Phase::ToQuorate, Phase::Quorate) => "Consul's state was not restored in this epoch",
         (Phase::Consul | Phase::ToQuorate, _) => "Consul's servers have the data",
         (Phase::Quorate | Phase::ToConsul, _) => "Quorate's servers have the data",

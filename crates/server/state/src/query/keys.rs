@@ -28,7 +28,7 @@ impl State {
         self.key_names_where(prefix, separator, None)
     }
 
-    /// The same for those keys that pass a test. Each key is tested, so nothing is skipped.
+    /// Lists names like [`Self::key_names`], for the keys that pass a test. Each key is tested, so nothing is skipped.
     pub fn key_names_where(&self, prefix: &[u8], separator: &[u8], passes: Option<&dyn Fn(&Key) -> bool>) -> Vec<Key> {
         /// Once this many keys had the same name, a search for the next name is quicker than visiting the rest.
         const STEPS_MAX: usize = 32;

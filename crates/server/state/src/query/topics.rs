@@ -55,7 +55,7 @@ impl State {
         self.marks.get(topic).unwrap_or_else(unmarked)
     }
 
-    /// The same for a topic of the mesh. While those can't be marked, any change of the catalog counts.
+    /// The index at which a mesh topic last changed. While those can't be marked, any change of the catalog counts.
     fn marked_in_mesh(&self, topic: &Topic) -> Index {
         match self.can_mark(topic) {
             true => self.marked(topic).max(self.marked(&Topic::BeforeMesh)),

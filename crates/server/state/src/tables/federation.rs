@@ -53,13 +53,13 @@ impl Federated {
         {
             self.revoked_by_index.remove(&oldest);
             self.revoked.remove(&oldest.1);
-            self.raise_floor(oldest.0);
+            self.mark_revocations_incomplete(oldest.0);
         }
     }
 
-    pub(crate) fn raise_floor(&mut self, index: Index) {
+    pub(crate) fn mark_revocations_incomplete(&mut self, index: Index) {
         if let Some(member) = &mut self.member {
-            member.revocations_floor = member.revocations_floor.max(index);
+            member.revocations_complete_after = member.revocations_complete_after.max(index);
         }
     }
 
@@ -68,7 +68,7 @@ impl Federated {
         let Some(member) = &mut self.member else { return };
         member.restores = restores;
         if are_void {
-            member.revocations_floor = index;
+            member.revocations_complete_after = index;
             (self.revoked, self.revoked_by_index) = Default::default();
         }
     }

@@ -247,7 +247,7 @@ mod tests {
         Arc::new(KeyEntry { value: Default::default(), flags: 0, session: None, lock_index: 0, stamp })
     }
 
-    /// The same answer, found by looking at every key.
+    /// The index of the last change under a prefix, found by looking at every key.
     fn looked_up(keys: &Keys, prefix: &str) -> Index {
         let all = keys.entries().map(|(key, entry)| (key, entry.stamp.modified));
         let all = all.chain(keys.tombstones().map(|(key, index)| (key, *index)));

@@ -69,8 +69,8 @@ impl<const N: usize> std::fmt::Debug for Names<N> {
     }
 }
 
-/// The same key, borrowed, for lookups. An empty name sorts before all others, so a lookup that ends in empty names is
-/// the start of a range.
+/// A borrowed key of `N` names, for lookups. An empty name sorts before all others, so a lookup that ends in empty
+/// names is the start of a range.
 pub(crate) struct Lookup<'a, const N: usize>(pub(crate) [&'a str; N]);
 
 impl<const N: usize> Equivalent<Names<N>> for Lookup<'_, N> {

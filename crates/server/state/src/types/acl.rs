@@ -263,7 +263,7 @@ impl AclEntry {
         }
     }
 
-    /// The same, for changing it. A shared entry is copied first.
+    /// Mutable access to the entry's grants, if it has any. A shared entry is copied first.
     pub fn grants_mut(&mut self) -> Option<&mut Grants> {
         match self {
             Self::Token(token) => Some(&mut Arc::make_mut(token).grants),

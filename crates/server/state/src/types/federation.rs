@@ -59,8 +59,8 @@ impl Federation {
         Self { id, founded_ms, datacenters: vec![primary.to_owned()], ..Self::default() }.moved_to(primary)
     }
 
-    /// The same federation in this primary's next epoch. The datacenters take turns at the numbers, like proposers in
-    /// Paxos, so two that are promoted at once never choose the same. If their lists differ, the name breaks a tie.
+    /// Returns the federation in this primary's next epoch. The datacenters take turns at the numbers, like proposers
+    /// in Paxos, so two that are promoted at once never choose the same. If their lists differ, the name breaks a tie.
     pub fn moved_to(&self, primary: &str) -> Self {
         let count = self.datacenters.len() as u64;
         let place = self.datacenters.iter().position(|name| name == primary);
@@ -128,8 +128,8 @@ pub struct FederationMember {
     pub federation: Arc<Federation>,
     /// How often the primary has restored a snapshot, which voids all revocations.
     pub restores: u64,
-    /// Up to this index, global tokens may have gone without a revocation that says so.
-    pub revocations_floor: Index,
+    /// Revocations are complete only after this index. Up to it, global tokens may have been deleted without one.
+    pub revocations_complete_after: Index,
     /// The primary, if it last reported that it has no config entries. Exists since format 10.
     pub empty_primary: Option<String>,
 }

@@ -39,9 +39,9 @@ impl Phase {
     }
 }
 
-/// What agents follow.
+/// The part of a migration's state that client agents follow.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Course {
+pub struct MigrationStatus {
     /// Counts the changes.
     pub epoch: u64,
     /// Whose servers have the data.
@@ -49,14 +49,14 @@ pub struct Course {
     /// How long a move may stay in this epoch.
     pub hold_ms: u64,
     /// The last index that Quorate gave out before it handed the data back; 0 if it never has.
-    pub floor: Index,
+    pub index_min: Index,
 }
 
 /// How far a migration has come. It belongs to the cluster: archives don't have it, and restores keep it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Migration {
     /// What agents follow.
-    pub course: Course,
+    pub status: MigrationStatus,
     /// What the command has stored for its next run. The state doesn't look into it.
     pub note: String,
     /// The epoch in which Consul's state was last restored here.

@@ -33,7 +33,7 @@ proptest! {
         laws::check(commands)?;
     }
 
-    /// The same, with something to change from the first command on.
+    /// Checks the laws on sequences that have something to change from the first command on.
     #[test]
     fn lively_commands_keep_the_laws(commands in commands::lively()) {
         laws::check(commands)?;

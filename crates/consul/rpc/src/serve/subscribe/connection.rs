@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use super::follow;
 use super::grpc::{Exchange, PIECE_BYTES, STALL_TIMEOUT};
-use crate::serve::guest::Guest;
+use crate::serve::peer::ConsulPeer;
 
 /// The most subscriptions on one connection. An agent has one for each service, token and filter in use.
 const STREAMS_MAX: u32 = 16_384;
@@ -25,20 +25,20 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the agent must show that it is still there, and still admitted.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 
-pub(crate) async fn serve(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
+pub(crate) async fn serve(peer: &Arc<ConsulPeer>, stream: Box<dyn Stream>) -> io::Result<()> {
     tokio::select! {
         // After a handshake, the agent would not try the next server.
         biased;
-        () = guest.node.until_cut_off() => Ok(()),
-        _ = guest.node.until_standby() => Ok(()),
-        () = guest.closing() => Ok(()),
-        ended = run(guest, stream) => ended,
+        () = peer.node.until_cut_off() => Ok(()),
+        _ = peer.node.until_standby() => Ok(()),
+        () = peer.closing() => Ok(()),
+        ended = run(peer, stream) => ended,
     }
 }
 
-async fn run(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
+async fn run(peer: &Arc<ConsulPeer>, stream: Box<dyn Stream>) -> io::Result<()> {
     // Without a handshake, the agent goes on to the next server. Its ordinary calls tell it the reason.
-    guest.standing().await.map_err(io::Error::other)?;
+    peer.standing().await.map_err(io::Error::other)?;
     let handshake = Builder::new()
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(HEADERS_BYTES_MAX)
@@ -47,12 +47,12 @@ async fn run(guest: &Arc<Guest>, stream: Box<dyn Stream>) -> io::Result<()> {
     let mut connection = timeout(HANDSHAKE_TIMEOUT, handshake).await?.map_err(io::Error::other)?;
     let pings = connection.ping_pong().ok_or(io::ErrorKind::Unsupported)?;
     tokio::select! {
-        ended = accept(guest, connection) => ended.map_err(io::Error::other),
-        ended = keep_alive(guest, pings) => ended,
+        ended = accept(peer, connection) => ended.map_err(io::Error::other),
+        ended = keep_alive(peer, pings) => ended,
     }
 }
 
-async fn accept(guest: &Arc<Guest>, mut connection: Connection<Box<dyn Stream>, Bytes>) -> Result<(), h2::Error> {
+async fn accept(peer: &Arc<ConsulPeer>, mut connection: Connection<Box<dyn Stream>, Bytes>) -> Result<(), h2::Error> {
     let mut subscriptions = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -61,16 +61,16 @@ async fn accept(guest: &Arc<Guest>, mut connection: Connection<Box<dyn Stream>, 
             Some(()) = subscriptions.next() => {}
             accepted = connection.accept() => {
                 let Some((request, respond)) = accepted.transpose()? else { return Ok(()) };
-                subscriptions.extend(Exchange::open(request, respond).map(|exchange| follow::serve(guest, exchange)));
+                subscriptions.extend(Exchange::open(request, respond).map(|exchange| follow::serve(peer, exchange)));
             }
         }
     }
 }
 
-async fn keep_alive(guest: &Guest, mut pings: PingPong) -> io::Result<()> {
+async fn keep_alive(peer: &ConsulPeer, mut pings: PingPong) -> io::Result<()> {
     loop {
         sleep(PING_INTERVAL).await;
         timeout(STALL_TIMEOUT, pings.ping(Ping::opaque())).await?.map_err(io::Error::other)?;
-        guest.standing().await.map_err(io::Error::other)?;
+        peer.standing().await.map_err(io::Error::other)?;
     }
 }

@@ -18,7 +18,7 @@ use super::grpc::{Code, Exchange, Status};
 use super::schema;
 use crate::protobuf;
 use crate::serve::context::Context;
-use crate::serve::guest::Guest;
+use crate::serve::peer::ConsulPeer;
 use crate::serve::refusal::is_not_taken;
 
 const METHOD: &str = "/subscribe.StateChangeSubscription/Subscribe";
@@ -36,17 +36,17 @@ const PAUSE: Duration = Duration::from_millis(250);
 const RETRY_FOR: Duration = Duration::from_secs(7);
 
 /// Serves a stream until it fails or the agent cancels it.
-pub(super) async fn serve(guest: &Arc<Guest>, mut exchange: Exchange) {
-    guest.shared.calls_served.increment();
-    let Err(status) = follow(guest, &mut exchange).await;
+pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut exchange: Exchange) {
+    peer.shared.calls_served.increment();
+    let Err(status) = follow(peer, &mut exchange).await;
     if !matches!(status, Status(Code::Cancelled, _)) {
-        guest.shared.calls_failed.increment();
+        peer.shared.calls_failed.increment();
     }
     exchange.end(status);
 }
 
-async fn follow(guest: &Arc<Guest>, exchange: &mut Exchange) -> Result<Infallible, Status> {
-    let _call = guest.enter_call()?;
+async fn follow(peer: &Arc<ConsulPeer>, exchange: &mut Exchange) -> Result<Infallible, Status> {
+    let _call = peer.enter_call()?;
     if exchange.method.starts_with(PEERING) {
         return Err(Code::FailedPrecondition.because(NO_PEERING));
     }
@@ -54,7 +54,7 @@ async fn follow(guest: &Arc<Guest>, exchange: &mut Exchange) -> Result<Infallibl
         return Err(Code::Unimplemented.because(format!("Quorate's servers do not serve {}", exchange.method)));
     }
     let request = exchange.request().await?;
-    let mut subscription = Subscription::read(&Context::admit(guest).await?, &request)?;
+    let mut subscription = Subscription::read(&Context::admit(peer).await?, &request)?;
     loop {
         let next = tokio::select! {
             next = subscription.next() => next,
@@ -65,7 +65,7 @@ async fn follow(guest: &Arc<Guest>, exchange: &mut Exchange) -> Result<Infallibl
             Err(Refusal::Denied(reason)) if subscription.index > 0 => return Err(Code::Aborted.because(reason)),
             next => next?,
         };
-        let mut charge = guest.charge();
+        let mut charge = peer.charge();
         charge.add(messages.len()).map_err(Refusal::from)?;
         exchange.send(&messages).await?;
         if answer.index == subscription.index {

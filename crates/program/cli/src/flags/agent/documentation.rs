@@ -78,8 +78,8 @@ fn treatment(key: &Key) -> String {
         Treatment::Served if is_reloaded(key.path) => "served, a reload included".to_owned(),
         Treatment::Served => "served".to_owned(),
         Treatment::WarnedThat(why) => format!("a warning: {why}"),
-        Treatment::Moot => "accepted; it makes no difference".to_owned(),
-        Treatment::MootIf(value, why) => format!("a warning unless it is `{value}`: {why}"),
+        Treatment::NoEffect => "accepted; it makes no difference".to_owned(),
+        Treatment::NoEffectIf(value, why) => format!("a warning unless it is `{value}`: {why}"),
         Treatment::Renamed(now) => format!("old name of `{now}`"),
         Treatment::Refused(why) => format!("refused unless it is false or empty: {why}"),
     }

@@ -71,7 +71,7 @@ pub enum Credential {
     AgentToken,
     /// An intro token: Consul's `auto_config`.
     IntroToken(Secret),
-    /// The same from a file, which is read for each attempt.
+    /// An intro token in a file, which is read for each attempt.
     IntroTokenFile(PathBuf),
 }
 

@@ -56,7 +56,7 @@ impl Identities {
             let (over, known) = (self.end_of(request.wait), self.roots.known(&request.datacenter));
             let mut roots = self.roots.follow(&request.datacenter).await?;
             if let Some(wait) = request.wait {
-                let _permit = self.node.parked.take_place(request.client)?;
+                let _permit = self.node.parked.take_permit(request.client)?;
                 tokio::select! {
                     _ = roots.wait_for(|roots| roots.index != wait.seen) => {}
                     () = over => {}
@@ -84,7 +84,7 @@ impl Identities {
             }
             let applicant = Applicant { datacenter: request.datacenter, caller, service };
             let Some(wait) = request.wait else { return self.leaves.current(&applicant).await };
-            let _permit = self.node.parked.take_place(request.client)?;
+            let _permit = self.node.parked.take_permit(request.client)?;
             let lost = acl.permission_lost(&applicant.caller, Resource::Service, Access::Write, &applicant.service);
             tokio::select! {
                 leaf = self.leaves.next(&applicant, wait.seen, over) => leaf,

@@ -97,7 +97,7 @@ impl ServiceIssuer {
         self.store.published().service_ca().cloned().unwrap_or_else(unstored)
     }
 
-    /// The same, after a short wait if the duty is about to create it.
+    /// Returns the CA, after a short wait if the duty is about to create it.
     async fn created(&self) -> Result<Arc<ServiceCa>, Refusal> {
         let is_expected = |ca: Arc<ServiceCa>| ca.roots.is_empty() && Settings::of(&ca.config).is_ok();
         if is_expected(self.current()) {

@@ -20,7 +20,11 @@ impl Migrator {
             unreached: Vec::new(),
             acl_source: self.acl_source(),
             unfit: unfit.map(|member| member.name).collect(),
-            rivals: wan.into_iter().flat_map(Wan::rivals).map(|member| member.name).collect(),
+            local_consul_servers: wan
+                .into_iter()
+                .flat_map(Wan::local_consul_servers)
+                .map(|member| member.name)
+                .collect(),
         };
         for link in wan.into_iter().flat_map(Wan::links) {
             match link.state() {
@@ -39,10 +43,10 @@ impl Migrator {
         let servers: Vec<_> = servers.filter_map(Member::wan_address).collect();
         // While there is a note, the last of the old servers may still run.
         if let (Some(wan), Some(primary)) = (&self.node.0.datacenters.wan, self.acl_source())
-            && record.course.phase == Phase::Quorate
+            && record.status.phase == Phase::Quorate
             && record.note.is_empty()
             && !servers.is_empty()
-            && wan.rivals().is_empty()
+            && wan.local_consul_servers().is_empty()
         {
             wan.show_primary(&primary, &servers).await;
         }

@@ -44,12 +44,12 @@ impl Migrator {
     async fn upload_and_release(&self, epoch: u64, leader: SocketAddr) -> Result<u64, MigrationError> {
         self.catch_up().await?;
         let record = self.node.0.store.migration();
-        if (record.course.epoch, record.course.phase) == (epoch, Phase::Consul)
-            && (record.course.floor > 0 || self.apart.is_empty())
+        if (record.status.epoch, record.status.phase) == (epoch, Phase::Consul)
+            && (record.status.index_min > 0 || self.separate.is_empty())
         {
-            return self.bring_in_late(leader, record.course.floor).await.map(|()| epoch);
+            return self.bring_in_late(leader, record.status.index_min).await.map(|()| epoch);
         }
-        if (record.course.epoch, record.course.phase) != (epoch, Phase::ToConsul) {
+        if (record.status.epoch, record.status.phase) != (epoch, Phase::ToConsul) {
             return Err(called_off());
         }
         let id = self.check_recipient(leader, record.unconfirmed).await?;
@@ -70,7 +70,7 @@ impl Migrator {
 
     /// The id of Consul's leader, if it may be sent the state.
     async fn check_recipient(&self, leader: SocketAddr, unconfirmed: Option<Uuid>) -> Result<Uuid, MigrationError> {
-        if allows_consul_agents(&self.gossip) && !self.is_apart(leader) {
+        if allows_consul_agents(&self.gossip) && !self.is_separate(leader) {
             return Err(MigrationError::Conflict("Consul's servers were not found in a pool of their own".to_owned()));
         }
         let peers = match self.examine(leader, Depth::Local).await {
@@ -124,7 +124,7 @@ impl Migrator {
         tokio::select! {
             biased;
             done = work => Ok(done),
-            _ = changes.wait_for(|record| record.course.epoch > epoch) => Err(called_off()),
+            _ = changes.wait_for(|record| record.status.epoch > epoch) => Err(called_off()),
         }
     }
 }

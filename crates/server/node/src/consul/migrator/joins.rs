@@ -18,12 +18,12 @@ const RETRY: Duration = Duration::from_millis(200);
 impl Migrator {
     /// Fails if one of the joins would.
     pub(super) async fn check_joins(&self) -> Result<(), String> {
-        try_join_all(self.apart.iter().map(|server| self.check_lan_join(server))).await?;
+        try_join_all(self.separate.iter().map(|server| self.check_lan_join(server))).await?;
         let Some(wan) = self.node.0.datacenters.wan.as_ref().filter(|wan| wan.allows_consul()) else { return Ok(()) };
         if wan.witnesses().await?.is_empty() {
             return Ok(());
         }
-        for server in if self.apart.is_empty() { live_consul_servers(&self.gossip) } else { self.apart.clone() } {
+        for server in if self.separate.is_empty() { live_consul_servers(&self.gossip) } else { self.separate.clone() } {
             let Some(address) = server.wan_address() else { continue };
             let checked = wan.check_successor(address).await;
             checked
@@ -33,7 +33,7 @@ impl Migrator {
     }
 
     async fn check_lan_join(&self, server: &Member) -> Result<(), String> {
-        self.node.0.pool.entrance.get().map_or(Ok(()), |entrance| entrance.check(server))?;
+        self.node.0.pool.join_check.get().map_or(Ok(()), |join_check| join_check.check(server))?;
         let Member { name, address, .. } = server;
         let members = self.gossip.preview(*address).await;
         members.map(drop).map_err(|problem| format!("{name} could not join the LAN pool at {address}: {problem}"))
@@ -52,10 +52,10 @@ impl Migrator {
     }
 
     async fn try_joins(&self) -> Result<(), String> {
-        let joined = join_all(self.apart.iter().map(|server| self.gossip.join(server.address))).await;
+        let joined = join_all(self.separate.iter().map(|server| self.gossip.join(server.address))).await;
         let joined = joined.into_iter().reduce(Result::or).transpose();
         joined.map_err(|error| format!("no agent knows its servers: {error}"))?;
-        if let Some(server) = self.apart.iter().find(|server| !self.has_alive(server)) {
+        if let Some(server) = self.separate.iter().find(|server| !self.has_alive(server)) {
             return Err(format!("{} is not in the LAN pool", server.name));
         }
         // Each server joins them to the WAN pool by itself.

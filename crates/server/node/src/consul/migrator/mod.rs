@@ -2,12 +2,12 @@
 //! too late. docs/internals/migration.md says why that is safe.
 
 mod acls;
-mod apart;
 mod federation;
 mod finish;
 mod hand_back;
 mod joins;
 mod overview;
+mod separate;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -48,7 +48,7 @@ pub struct Migrator {
     consul: Arc<dyn ConsulTransport>,
     caller: Caller,
     /// Consul's servers in a pool of their own.
-    apart: Vec<Member>,
+    separate: Vec<Member>,
 }
 
 impl Migrator {
@@ -70,7 +70,7 @@ impl Migrator {
                 "these servers have keys of their own, which a migration would replace; use empty ones".to_owned(),
             )),
             (Some(server), Some(gossip), Some(consul)) => {
-                Ok(Self { node: node.clone(), server, gossip, consul, caller, apart: Vec::new() })
+                Ok(Self { node: node.clone(), server, gossip, consul, caller, separate: Vec::new() })
             }
             _ => Err(Refusal::Other("this agent is not a Quorate server with migrate_from_consul = true".to_owned())),
         }
@@ -122,7 +122,7 @@ impl Migrator {
 
     async fn check_fit(&self, consul: &[RaftPeer]) -> Result<(), String> {
         self.compare_acls(consul).await?;
-        if self.node.0.store.migration().course.phase.is_at_quorate() {
+        if self.node.0.store.migration().status.phase.is_at_quorate() {
             self.check_joins().await?;
         }
         Ok(())
@@ -171,8 +171,8 @@ impl Migrator {
 
     /// A stopped server must be examined even if the pool has forgotten it.
     fn consul_server(&self, address: SocketAddr) -> ConsulServer {
-        let apart = self.apart.iter().filter_map(|member| Some((member.consul_server()?, member.presence)));
-        let there = apart.chain(consul_servers(&self.gossip)).filter(|(server, _)| server.address == address);
+        let separate = self.separate.iter().filter_map(|member| Some((member.consul_server()?, member.presence)));
+        let there = separate.chain(consul_servers(&self.gossip)).filter(|(server, _)| server.address == address);
         match there.min_by_key(|(_, presence)| *presence != Presence::Alive) {
             Some((server, _)) => server,
             None => ConsulServer {

@@ -21,14 +21,14 @@ impl Migrator {
             let now_ms = node.local.host.wall.now_ms().max(state.clock_ms());
             let lock_delay_ms = state.lock_delays_end_ms().saturating_sub(now_ms);
             Ok(Overview {
-                epoch: record.course.epoch,
-                phase: record.course.phase,
+                epoch: record.status.epoch,
+                phase: record.status.phase,
                 open_servers: servers(&self.gossip)
                     .iter()
                     .filter(|it| it.allows_consul_agents)
                     .map(|it| it.name.clone())
                     .collect(),
-                apart: self.apart.iter().map(|it| it.name.clone()).collect(),
+                separate: self.separate.iter().map(|it| it.name.clone()).collect(),
                 wan: self.wan_view(&members),
                 note: record.note.clone(),
                 unconfirmed: record.unconfirmed.map(|id| id.to_string()),
@@ -45,8 +45,8 @@ impl Migrator {
     /// Those that have not left. A server in a pool of its own replaces its namesake.
     fn members(&self) -> Vec<Member> {
         let mut members: Vec<_> = self.gossip.members().iter().map(Member::from).collect();
-        members.retain(|it| it.presence != Presence::Left && self.apart.iter().all(|apart| apart.name != it.name));
-        members.extend_from_slice(&self.apart);
+        members.retain(|it| it.presence != Presence::Left && self.separate.iter().all(|server| server.name != it.name));
+        members.extend_from_slice(&self.separate);
         members
     }
 }

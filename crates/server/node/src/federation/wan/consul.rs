@@ -38,20 +38,20 @@ impl Wan {
     }
 
     /// This datacenter's servers of Consul that are still in the pool.
-    pub(crate) fn rivals(&self) -> Vec<Member> {
-        let is_rival = |it: &Member| !it.is_agent() && it.datacenter() == self.context.datacenter;
-        self.members().filter(|member| is_rival(member) && member.presence != Presence::Left).collect()
+    pub(crate) fn local_consul_servers(&self) -> Vec<Member> {
+        let is_local_consul = |it: &Member| !it.is_agent() && it.datacenter() == self.context.datacenter;
+        self.members().filter(|member| is_local_consul(member) && member.presence != Presence::Left).collect()
     }
 
-    /// Takes those that have stopped out of the pool. Consul would go on sending them requests for days.
-    pub(crate) async fn dismiss_stopped_rivals(&self) {
+    /// Removes this datacenter's stopped Consul servers from the pool. Consul would keep calling them for days.
+    pub(crate) async fn dismiss_stopped_consul_servers(&self) {
         let Some(consul) = self.context.consul.as_ref().map(|open| open(&self.context.datacenter)) else { return };
-        for rival in self.rivals() {
-            let Some(server) = rival.consul_server() else { continue };
-            if rival.presence == Presence::Failed
+        for member in self.local_consul_servers() {
+            let Some(server) = member.consul_server() else { continue };
+            if member.presence == Presence::Failed
                 || consul.examine(&server, &Caller::anonymous(), Depth::Local).await == Finding::Stopped
             {
-                self.dismiss(&rival.name);
+                self.dismiss(&member.name);
             }
         }
     }

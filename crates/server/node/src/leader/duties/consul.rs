@@ -11,7 +11,7 @@ use super::{Duty, Leader};
 use crate::routing::members::{NEW_LEADER, Presence, allows_consul_agents, consul_servers};
 
 /// How often the leader looks for servers of Consul. Gossip takes less to notice that a switch has stopped them.
-const RIVALS_INTERVAL: Duration = Duration::from_secs(30);
+const CONSUL_SERVERS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Tells Consul's agents that there is a leader, so that they sync what they could not write without one.
 pub(super) struct AnnounceLeader;
@@ -30,9 +30,9 @@ impl Duty for AnnounceLeader {
 }
 
 /// Complains while servers of Consul run although Quorate's have the data.
-pub(super) struct ReportRivals;
+pub(super) struct ReportConsulServers;
 
-impl Duty for ReportRivals {
+impl Duty for ReportConsulServers {
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let Some(gossip) = &leader.gossip else { return };
@@ -42,7 +42,7 @@ impl Duty for ReportRivals {
                 (false, false) => return,
             };
             loop {
-                sleep(RIVALS_INTERVAL).await;
+                sleep(CONSUL_SERVERS_INTERVAL).await;
                 let alive = consul_servers(gossip).into_iter().filter(|(_, presence)| *presence == Presence::Alive);
                 let servers: Vec<_> = alive.map(|(server, _)| server.name).collect();
                 if !servers.is_empty() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_consensus::BoxFuture;
-use quorate_state::{Course, MigrationStep, Operation, Phase, Response};
+use quorate_state::{MigrationStatus, MigrationStep, Operation, Phase, Response};
 use tokio::time::sleep;
 use tracing::warn;
 
@@ -17,17 +17,17 @@ impl Duty for EndHolds {
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut changes = leader.store.migration_changes();
-            while let Ok(course) = changes.wait_for(|it| it.course.phase.is_moving()).await.map(|it| it.course) {
-                let overtaken = async { drop(changes.wait_for(|it| it.course.epoch != course.epoch).await) };
-                if tokio::time::timeout(Duration::from_millis(course.hold_ms), overtaken).await.is_err() {
-                    call_off(&leader, course).await;
+            while let Ok(status) = changes.wait_for(|it| it.status.phase.is_moving()).await.map(|it| it.status) {
+                let overtaken = async { drop(changes.wait_for(|it| it.status.epoch != status.epoch).await) };
+                if tokio::time::timeout(Duration::from_millis(status.hold_ms), overtaken).await.is_err() {
+                    call_off(&leader, status).await;
                 }
             }
         })
     }
 }
 
-async fn call_off(leader: &Leader, Course { epoch, phase, hold_ms, .. }: Course) {
+async fn call_off(leader: &Leader, MigrationStatus { epoch, phase, hold_ms, .. }: MigrationStatus) {
     let step = MigrationStep::Enter { phase: phase.origin(), hold_ms: 0, note: leader.store.migration().note.clone() };
     let operation = Operation::Migrate(epoch, step.into());
     loop {
@@ -57,10 +57,10 @@ impl Duty for WhileServing {
         }
         Box::pin(async move {
             let mut changes = leader.store.migration_changes();
-            while changes.wait_for(|it| it.course.phase == Phase::Quorate).await.is_ok() {
+            while changes.wait_for(|it| it.status.phase == Phase::Quorate).await.is_ok() {
                 tokio::select! {
                     biased;
-                    _ = changes.wait_for(|it| it.course.phase != Phase::Quorate) => {}
+                    _ = changes.wait_for(|it| it.status.phase != Phase::Quorate) => {}
                     () = self.0.run(leader.clone()) => return,
                 }
             }

@@ -74,7 +74,7 @@ impl Leader {
         self.server.commit(operation, Some(self.term), self.server.router.timeouts().leader_wait).await
     }
 
-    /// The same, and records how long it takes.
+    /// Proposes an operation, and records how long that takes.
     async fn propose_timed(&self, operation: &Operation, times: &Sample) -> Result<Response, ProposeError> {
         let started = Instant::now();
         let response = self.propose(operation).await;
@@ -97,7 +97,7 @@ fn own_duties(state: &LeaderState) -> Vec<Arc<dyn Duty>> {
         Arc::new(formats::ActivateFormats),
         Arc::new(migration::EndHolds),
         while_serving(Arc::new(consul::AnnounceLeader)),
-        while_serving(Arc::new(consul::ReportRivals)),
+        while_serving(Arc::new(consul::ReportConsulServers)),
     ]
 }
 

@@ -2,8 +2,8 @@
 //! `coordinates`. Each agent answers for itself.
 
 mod coordinates;
-mod entrance;
 mod events;
+mod join_check;
 mod joining;
 mod requests;
 
@@ -15,9 +15,9 @@ use tokio::sync::watch;
 
 pub use self::coordinates::CoordinateConfig;
 use self::coordinates::Reports;
-pub(crate) use self::entrance::Entrance;
 use self::events::Events;
 pub use self::events::{EventReceiver, OwnService};
+pub(crate) use self::join_check::JoinCheck;
 pub use self::joining::{Discovery, Joining, NotJoined};
 pub(crate) use self::joining::{join, join_once};
 pub(crate) use self::requests::acl_filtered;
@@ -42,7 +42,7 @@ pub(crate) struct Pool {
     /// Whether this server has lost a leader that others still have. Known only with `allow_consul_agents`.
     pub(crate) is_cut_off: watch::Sender<bool>,
     /// Only on a server that may go back to Consul with `allow_consul_agents`.
-    pub(crate) entrance: OnceLock<Arc<Entrance>>,
+    pub(crate) join_check: OnceLock<Arc<JoinCheck>>,
 }
 
 impl Pool {
@@ -63,7 +63,7 @@ impl Pool {
             events,
             reports: Reports::default(),
             is_cut_off: watch::Sender::new(false),
-            entrance: OnceLock::new(),
+            join_check: OnceLock::new(),
         }
     }
 }

@@ -109,8 +109,8 @@ impl Handle {
     }
 
     /// Reserves a blocking-query slot for a request that waits on something other than the node's state.
-    pub fn wait_place(&self, client: Option<IpAddr>) -> Result<WaitPermit, Refusal> {
-        self.0.parked.take_place(client)
+    pub fn wait_permit(&self, client: Option<IpAddr>) -> Result<WaitPermit, Refusal> {
+        self.0.parked.take_permit(client)
     }
 
     /// The roots and certificates for the services on this host.
@@ -143,7 +143,7 @@ impl Handle {
         self.0.reads.view_now(caller, consistency)
     }
 
-    /// The same, after waiting until the state is fresh enough and the token was looked up.
+    /// Returns a view, after waiting until the state is fresh enough and the token has been looked up.
     pub fn view<'a>(&'a self, caller: &'a Caller, consistency: Consistency) -> BoxFuture<'a, Result<View, Refusal>> {
         Box::pin(self.0.reads.view(caller, consistency))
     }
@@ -253,7 +253,7 @@ impl Handle {
         self.0.workers.run(work)
     }
 
-    /// The same if the work takes a long time. Otherwise it is done inline.
+    /// Runs work on another thread if it takes a long time, and inline otherwise.
     pub fn offload_if_long<T: Send + 'static>(
         &self,
         is_long: bool,
@@ -262,7 +262,7 @@ impl Handle {
         self.0.workers.run_if_long(is_long, work)
     }
 
-    /// The same for work that must be done in any case and is bounded by other means. `None` if the process is ending.
+    /// Runs work that can't be refused, and is bounded elsewhere, on another thread. `None` if the process is ending.
     pub fn offload_always<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

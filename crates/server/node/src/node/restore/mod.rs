@@ -1,4 +1,6 @@
 //! Restores an archive that arrives in pieces: `staged` through our own log, or as an `upload` to Consul's servers.
+//!
+//! **Invariant:** nothing of a snapshot is visible before all of it has arrived and its checksums match.
 
 mod lock_delays;
 mod staged;

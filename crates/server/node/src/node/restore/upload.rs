@@ -27,7 +27,7 @@ impl Upload {
         Ok(Self { outcome, pieces: Some(pieces) })
     }
 
-    /// The same from one of our servers to a datacenter of Consul.
+    /// Starts an upload from one of our servers to a Consul datacenter.
     pub(super) fn across(link: Arc<Link>, caller: Caller) -> Self {
         let (pieces, archive) = mpsc::channel(1);
         Self { outcome: link.restore(caller, archive).boxed().shared(), pieces: Some(pieces) }

@@ -142,7 +142,7 @@ fn enter(
     wait: Wait,
     first: Option<&Arc<Indexed>>,
 ) -> Result<Option<Joined>, Refusal> {
-    let place = node.parked.take_place(client)?;
+    let permit = node.parked.take_permit(client)?;
     let newest = Newest { index: node.store.published().index(), is_leaders: node.role.leads() };
-    Ok(Waiter::enter(place, entry, wait, newest, first))
+    Ok(Waiter::enter(permit, entry, wait, newest, first))
 }

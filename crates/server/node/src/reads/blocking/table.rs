@@ -121,7 +121,7 @@ impl Parked {
     }
 
     /// Takes a place among all waiting requests for this client, if there is one left.
-    pub(crate) fn take_place(&self, client: Option<IpAddr>) -> Result<WaitPermit, Refusal> {
+    pub(crate) fn take_permit(&self, client: Option<IpAddr>) -> Result<WaitPermit, Refusal> {
         let mut charge = self.account.open(client);
         charge.add(WAIT_BYTES)?;
         let before = self.waiters.fetch_add(1, Ordering::AcqRel);

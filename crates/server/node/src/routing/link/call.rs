@@ -190,7 +190,7 @@ impl Link {
         }
     }
 
-    /// The same after a call has failed.
+    /// What the client gets after a failed call; `Ok` if the call should be retried first.
     fn after_failure(&self, server: &Arc<Remote>, request: &Request, error: &CallError) -> Result<Refusal, Refusal> {
         let text = format!("datacenter {:?}: {error}", self.datacenter);
         match error {
@@ -209,7 +209,7 @@ impl Link {
         }
     }
 
-    /// The same when the server is gone.
+    /// What the client gets after the server was lost; `Ok` if the call should be retried first.
     fn after_loss(
         &self,
         server: &Arc<Remote>,

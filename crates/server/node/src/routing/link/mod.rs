@@ -48,7 +48,7 @@ const SAMPLES: usize = 16;
 /// The most requests of clients in flight on a link.
 pub(crate) const REQUESTS_MAX: usize = 1_024;
 
-/// The same for blocking queries. Together they leave room on a connection for replication.
+/// The most blocking queries in flight on a link. With [`REQUESTS_MAX`], this leaves room for replication.
 pub(crate) const WAITS_MAX: usize = 4_096;
 
 const UP: &str = "quorate.federation.link.up";

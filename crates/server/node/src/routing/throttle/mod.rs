@@ -76,7 +76,7 @@ struct Debts {
     paid: u128,
     /// For each source, the value of `paid` at which it owes nothing.
     settled_at: BTreeMap<u64, u128>,
-    /// The same pairs, the smallest debt first.
+    /// The entries of `settled_at`, ordered with the smallest debt first.
     by_debt: BTreeSet<(u128, u64)>,
     total: u128,
 }

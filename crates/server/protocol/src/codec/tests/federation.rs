@@ -78,7 +78,7 @@ pub(crate) fn records() -> Vec<(&'static str, Record)> {
         incarnation: LINEAGE,
         federation: federation(),
         restores: 1,
-        revocations_floor: 2,
+        revocations_complete_after: 2,
         empty_primary: None,
     };
     let records = [

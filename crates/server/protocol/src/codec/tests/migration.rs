@@ -1,11 +1,11 @@
 //! What formats 11 and 12 have added: the record of a migration, and the calls about it. The values never change.
 
-use quorate_state::{Course, Migration, MigrationStep, Operation, Phase, Record, RestoreStep};
+use quorate_state::{Migration, MigrationStatus, MigrationStep, Operation, Phase, Record, RestoreStep};
 use uuid::Uuid;
 
 use crate::migration::{MigrationReply, MigrationRequest, Report};
 
-const COURSE: Course = Course { epoch: 7, phase: Phase::ToConsul, hold_ms: 8, floor: 9 };
+const STATUS: MigrationStatus = MigrationStatus { epoch: 7, phase: Phase::ToConsul, hold_ms: 8, index_min: 9 };
 
 pub(crate) fn operations() -> Vec<(&'static str, Operation)> {
     let enter = |phase| MigrationStep::Enter { phase, hold_ms: 8, note: "note".into() };
@@ -23,7 +23,7 @@ pub(crate) fn operations() -> Vec<(&'static str, Operation)> {
 pub(crate) fn records() -> Vec<(&'static str, Record)> {
     let unconfirmed = Some(Uuid::from_u128(2));
     let record =
-        Migration { course: COURSE, note: "note".into(), restored_in: Some(3), unconfirmed, is_finished: false };
+        Migration { status: STATUS, note: "note".into(), restored_in: Some(3), unconfirmed, is_finished: false };
     vec![("migration", Record::Migration(record.into()))]
 }
 
@@ -46,7 +46,7 @@ fn calls_keep_their_bytes() {
         assert_eq!(MigrationRequest::decode(bytes), Ok(request));
     }
     for (reply, bytes) in [
-        (MigrationReply::Course(COURSE), &[11, 1, 7, 4, 8, 9][..]),
+        (MigrationReply::Status(STATUS), &[11, 1, 7, 4, 8, 9][..]),
         (MigrationReply::Reports([("a".to_owned(), report)].into()), &[11, 2, 1, 1, b'a', 6, 1, 3]),
         (MigrationReply::Finished, &[12, 3]),
     ] {

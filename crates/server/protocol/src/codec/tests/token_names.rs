@@ -26,7 +26,7 @@ pub(crate) fn records() -> Vec<(&'static str, Record)> {
         incarnation: uuid::Uuid::nil(),
         federation: super::federation::federation(),
         restores: 1,
-        revocations_floor: 2,
+        revocations_complete_after: 2,
         empty_primary: Some("east".into()),
     };
     let member = ("member-with-empty-primary", Record::Federation(FederationRecord::Member(member).into()));

@@ -76,7 +76,7 @@ impl WanMember {
                 biased;
                 () = until(store, |store| store.check_has_data().is_err()) => {}
                 () = take_part() => return,
-                () = self.dismiss_rivals() => {}
+                () = self.dismiss_consul_servers() => {}
             }
             tokio::select! {
                 biased;
@@ -144,10 +144,10 @@ impl WanMember {
         }
     }
 
-    async fn dismiss_rivals(&self) {
+    async fn dismiss_consul_servers(&self) {
         let mut news = self.wan.news();
-        while !self.wan.rivals().is_empty() || news.changed().await.is_ok() {
-            self.wan.dismiss_stopped_rivals().await;
+        while !self.wan.local_consul_servers().is_empty() || news.changed().await.is_ok() {
+            self.wan.dismiss_stopped_consul_servers().await;
             sleep(RETRY).await;
         }
     }

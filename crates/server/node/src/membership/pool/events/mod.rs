@@ -123,7 +123,7 @@ impl Pool {
         ask: &AskEvents,
         wait: Wait,
     ) -> Result<EventList, Refusal> {
-        let _place = self.parked.take_place(client)?;
+        let _permit = self.parked.take_permit(client)?;
         let deadline = Instant::now() + wait.at_most;
         let mut news = self.events.news.subscribe();
         let nudges = news.borrow_and_update().nudges;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_base::Host;
-use quorate_state::{Course, Migration};
+use quorate_state::{Migration, MigrationStatus};
 use tokio::sync::watch;
 
 use super::file;
@@ -20,11 +20,11 @@ pub(super) async fn follow(
     mut record: watch::Receiver<Arc<Migration>>,
     admission: Arc<Admission>,
 ) {
-    let Ok(course) = record.wait_for(|it| it.course.phase.is_at_quorate()).await.map(|it| it.course) else { return };
+    let Ok(status) = record.wait_for(|it| it.status.phase.is_at_quorate()).await.map(|it| it.status) else { return };
     if let Some(directory) = directory {
         host.spawn(note_own_pool(host.clone(), directory.clone(), admission.changes()));
         let disk = host.disk.clone();
-        if let Some(Err(error)) = host.offload(move || file::save(&*disk, &directory, course)).await {
+        if let Some(Err(error)) = host.offload(move || file::save(&*disk, &directory, status)).await {
             tracing::warn!(%error, "noting the switch in the data directory failed");
         }
     }
@@ -35,7 +35,7 @@ pub(super) async fn follow(
 }
 
 /// Refuses a server that has the file, but not the setting.
-pub(super) fn check(config: &Config, kept: Course) -> Result<(), String> {
+pub(super) fn check(config: &Config, kept: MigrationStatus) -> Result<(), String> {
     if config.consensus.is_some() && kept.phase.is_at_quorate() && !config.migrates_from_consul {
         return Err(
             "this server has taken over from Consul, and its agents accept it only with migrate_from_consul = true; \

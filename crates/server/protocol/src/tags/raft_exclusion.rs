@@ -18,8 +18,8 @@ use super::names::{ALONE, EXPECTED, ID, RAFT_VERSION, RAFT_VERSION_USUAL, ROLE, 
 /// The value of a tag that is there only for its name.
 const FILLER: &str = "0";
 
-/// Turns the tags of the server with this id into those above.
-pub(super) fn raise(tags: &mut Tags, id: Uuid) {
+/// Rewrites the tags of the server with this id, so that Consul's servers can't add it to their Raft.
+pub(super) fn apply(tags: &mut Tags, id: Uuid) {
     tags.insert(ROLE.to_owned(), SERVER.to_owned());
     tags.insert(ID.to_owned(), id.urn().to_string());
     tags.insert(RAFT_VERSION.to_owned(), "1".to_owned());
@@ -30,8 +30,8 @@ pub(super) fn raise(tags: &mut Tags, id: Uuid) {
     }
 }
 
-/// Undoes that, for people and tools.
-pub(super) fn lower(tags: &mut Tags) {
+/// Restores the usual tags, for people and tools.
+pub(super) fn undo(tags: &mut Tags) {
     let Some(id) = value(tags, ID).strip_prefix("urn:uuid:").map(str::to_owned) else { return };
     tags.insert(ID.to_owned(), id);
     tags.insert(RAFT_VERSION.to_owned(), RAFT_VERSION_USUAL.to_owned());

@@ -1,5 +1,5 @@
-//! A client agent in a pool of Consul follows the course of a migration. It keeps one call waiting at one of Quorate's
-//! servers, and each call reports how far the agent has come.
+//! A client agent in a pool of Consul follows the status of a migration. It keeps one call waiting at one of
+//! Quorate's servers, and each call reports how far the agent has come.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use quorate_protocol::migration::{MigrationReply, MigrationRequest, Report};
 use quorate_protocol::tags::Standing;
-use quorate_state::{Course, Phase};
+use quorate_state::{MigrationStatus, Phase};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use super::{file, floor};
+use super::{file, index_min};
 use crate::client::Client;
 use crate::membership::admission::Admission;
 use crate::membership::connections::Connections;
 use crate::routing::{ConsulRoute, Fault, Peers as _, Position};
-use crate::server::course_wait;
+use crate::server::status_wait;
 
 /// The first pause after a failure. Requests may be held meanwhile.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -35,8 +35,8 @@ pub(super) struct Follower {
     connections: Arc<Connections>,
     consul: Arc<ConsulRoute>,
     directory: Option<PathBuf>,
-    /// The last course whose servers this agent would use after a restart.
-    durable: Course,
+    /// The latest status that is safe on disk: after a restart, this agent would use the servers that it names.
+    durable: MigrationStatus,
     /// The epoch of the last answer, unless something has failed since.
     seen: Option<u64>,
     is_finished: bool,
@@ -49,7 +49,7 @@ impl Follower {
         consul: Arc<ConsulRoute>,
         directory: Option<PathBuf>,
     ) -> Self {
-        let durable = consul.switch.position().course;
+        let durable = consul.switch.position().status;
         Self { client: Arc::downgrade(client), connections, consul, directory, durable, seen: None, is_finished: false }
     }
 
@@ -60,7 +60,7 @@ impl Follower {
             biased;
             () = async { while pool.changed().await.is_ok() {} } => {}
             () = self.keep_asking() => admission.finish_migration(),
-            () = floor::keep_checking(&consul) => {}
+            () = index_min::keep_checking(&consul) => {}
         }
     }
 
@@ -71,7 +71,7 @@ impl Follower {
             self.consul
                 .switch
                 .until(|now| {
-                    now.announced > Some(Standing::Empty) || now.course.phase.is_at_quorate() && now.consul_servers > 0
+                    now.announced > Some(Standing::Empty) || now.status.phase.is_at_quorate() && now.consul_servers > 0
                 })
                 .await;
             let Err(problem) = self.step().await else {
@@ -94,33 +94,33 @@ impl Follower {
         let position @ Position { consul_servers, .. } = switch.position();
         let is_drained = position.is_holding() && !switch.has_writes();
         let report = Report { epoch: self.durable.epoch, is_drained, consul_servers };
-        let course = tokio::select! {
+        let status = tokio::select! {
             biased;
-            course = self.ask(report, position.course.phase) => course?,
+            status = self.ask(report, position.status.phase) => status?,
             () = switch.drained(), if position.is_holding() && !is_drained => return Ok(()),
             () = switch.until(|now| now.consul_servers != consul_servers) => return Ok(()),
         };
-        let Some(mut course) = course else {
+        let Some(mut status) = status else {
             self.is_finished = true;
             // This agent may have missed the switch itself.
-            return self.follow(position.course, Course { phase: Phase::Quorate, ..position.course });
+            return self.follow(position.status, MigrationStatus { phase: Phase::Quorate, ..position.status });
         };
-        self.seen = Some(course.epoch);
-        if !course.phase.is_at_quorate() {
+        self.seen = Some(status.epoch);
+        if !status.phase.is_at_quorate() {
             // These may be new servers, which know nothing of an earlier move back.
-            course.floor = course.floor.max(position.course.floor);
+            status.index_min = status.index_min.max(position.status.index_min);
         }
-        self.follow(position.course, course)?;
-        self.keep(course).await
+        self.follow(position.status, status)?;
+        self.keep(status).await
     }
 
     /// `None` if the migration is finished.
-    async fn ask(&self, report: Report, phase: Phase) -> Result<Option<Course>, String> {
+    async fn ask(&self, report: Report, phase: Phase) -> Result<Option<MigrationStatus>, String> {
         let (id, server) = self.connections.own_server().ok_or(NO_SERVER)?;
-        let at_most = TIMEOUT + self.seen.map_or(Duration::ZERO, |_| course_wait(phase));
+        let at_most = TIMEOUT + self.seen.map_or(Duration::ZERO, |_| status_wait(phase));
         let request = MigrationRequest::Follow { seen: self.seen, report };
         let problem = match self.connections.ask_about_migration(id, &server, request, at_most).await {
-            Ok(MigrationReply::Course(course)) => return Ok(Some(course)),
+            Ok(MigrationReply::Status(status)) => return Ok(Some(status)),
             Ok(MigrationReply::Finished) => return Ok(None),
             Ok(MigrationReply::Reports(_)) => "it answered something else".to_owned(),
             Err(problem) => problem,
@@ -131,8 +131,8 @@ impl Follower {
 
     /// Calls take turns and a leader confirms each answer, so the last one has the highest epoch. The exception is a
     /// cluster that was started afresh, which must not send this agent back to Consul.
-    fn follow(&self, old: Course, new: Course) -> Result<(), String> {
-        if old.phase.is_at_quorate() && !new.phase.is_at_quorate() && new.floor <= old.floor {
+    fn follow(&self, old: MigrationStatus, new: MigrationStatus) -> Result<(), String> {
+        if old.phase.is_at_quorate() && !new.phase.is_at_quorate() && new.index_min <= old.index_min {
             return Err("Quorate's servers have lost their data, and have not handed it back to Consul".to_owned());
         }
         if new.phase != old.phase {
@@ -148,20 +148,20 @@ impl Follower {
                 client.contact().regain();
             }
         }
-        self.consul.switch.set_course(new);
+        self.consul.switch.set_status(new);
         Ok(())
     }
 
-    async fn keep(&mut self, course: Course) -> Result<(), String> {
-        let lasting = |course: Course| (course.phase.origin(), course.floor);
-        if let Some(directory) = self.directory.clone().filter(|_| lasting(course) != lasting(self.durable)) {
+    async fn keep(&mut self, status: MigrationStatus) -> Result<(), String> {
+        let lasting = |status: MigrationStatus| (status.phase.origin(), status.index_min);
+        if let Some(directory) = self.directory.clone().filter(|_| lasting(status) != lasting(self.durable)) {
             let (host, disk) = (&self.connections.host, self.connections.host.disk.clone());
-            let saved = host.offload(move || file::save(&*disk, &directory, course)).await;
+            let saved = host.offload(move || file::save(&*disk, &directory, status)).await;
             saved
                 .ok_or("this agent is stopping")?
                 .map_err(|error| format!("writing to the data directory: {error}"))?;
         }
-        self.durable = course;
+        self.durable = status;
         Ok(())
     }
 }

@@ -5,21 +5,21 @@ use std::io;
 use std::path::Path;
 
 use quorate_base::{Disk, text_file};
-use quorate_state::{Course, Phase};
+use quorate_state::{MigrationStatus, Phase};
 use serde_json::json;
 
 /// The file in the gossip directory that says whose servers a node uses.
-pub const COURSE_FILE: &str = "migration.json";
+pub const MIGRATION_FILE: &str = "migration.json";
 const VERSION: u64 = 1;
 /// Ten times what is written.
 const BYTES_MAX: usize = 1 << 10;
 
-/// The stored course, or else the one before any switch.
-pub(super) fn load(disk: &dyn Disk, directory: &Path) -> Result<Course, String> {
-    let path = directory.join(COURSE_FILE);
+/// Loads the stored status. Without a file, returns the status before any switch.
+pub(super) fn load(disk: &dyn Disk, directory: &Path) -> Result<MigrationStatus, String> {
+    let path = directory.join(MIGRATION_FILE);
     let problem = match text_file::read(disk, &path, BYTES_MAX).map(|text| text.as_deref().map(parse)) {
-        Ok(None) => return Ok(Course::default()),
-        Ok(Some(Some(course))) => return Ok(course),
+        Ok(None) => return Ok(MigrationStatus::default()),
+        Ok(Some(Some(status))) => return Ok(status),
         Ok(Some(None)) => {
             "it is damaged or from a newer release; without it, this agent asks Quorate's servers".to_owned()
         }
@@ -28,24 +28,24 @@ pub(super) fn load(disk: &dyn Disk, directory: &Path) -> Result<Course, String> 
     Err(format!("{} can't be read: {problem}", path.display()))
 }
 
-pub(super) fn save(disk: &dyn Disk, directory: &Path, course: Course) -> io::Result<()> {
-    text_file::replace(disk, directory, COURSE_FILE, &text(course))?;
+pub(super) fn save(disk: &dyn Disk, directory: &Path, status: MigrationStatus) -> io::Result<()> {
+    text_file::replace(disk, directory, MIGRATION_FILE, &text(status))?;
     directory.parent().map_or(Ok(()), |parent| disk.sync_directory(parent))
 }
 
-fn text(Course { epoch, phase, floor, hold_ms: _ }: Course) -> String {
+fn text(MigrationStatus { epoch, phase, index_min, hold_ms: _ }: MigrationStatus) -> String {
     let servers = if phase.is_at_quorate() { "quorate" } else { "consul" };
-    json!({ "Epoch": epoch, "Floor": floor, "Servers": servers, "Version": VERSION }).to_string()
+    json!({ "Epoch": epoch, "Floor": index_min, "Servers": servers, "Version": VERSION }).to_string()
 }
 
-fn parse(text: &str) -> Option<Course> {
+fn parse(text: &str) -> Option<MigrationStatus> {
     let fields = quorate_json::value(text).ok().filter(|fields| fields["Version"] == VERSION)?;
     let phase = match fields["Servers"].as_str()? {
         "quorate" => Phase::Quorate,
         "consul" => Phase::Consul,
         _ => return None,
     };
-    Some(Course { epoch: fields["Epoch"].as_u64()?, phase, hold_ms: 0, floor: fields["Floor"].as_u64()? })
+    Some(MigrationStatus { epoch: fields["Epoch"].as_u64()?, phase, hold_ms: 0, index_min: fields["Floor"].as_u64()? })
 }
 
 #[cfg(test)]
@@ -55,8 +55,8 @@ mod tests {
     #[test]
     fn version_1_is_read_and_written_as_before() {
         let stored = r#"{"Epoch":7,"Floor":9,"Servers":"quorate","Version":1}"#;
-        let course = Course { epoch: 7, phase: Phase::Quorate, hold_ms: 0, floor: 9 };
-        assert_eq!((parse(stored), &*text(course)), (Some(course), stored));
+        let status = MigrationStatus { epoch: 7, phase: Phase::Quorate, hold_ms: 0, index_min: 9 };
+        assert_eq!((parse(stored), &*text(status)), (Some(status), stored));
         assert_eq!(parse(&stored.replace(":1}", ":2}")), None);
     }
 }

@@ -21,7 +21,7 @@ mod tests {
     use super::name;
 
     #[test]
-    fn the_own_protocol_is_not_foreign() {
+    fn only_other_protocols_are_named() {
         assert_eq!((name(b'Q'), name(b'T')), (None, None));
         assert!((0..10).all(|byte| name(byte).unwrap().contains("Consul")));
         assert!(name(b'G').unwrap().contains("HTTP"));

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hyper::StatusCode;
 use quorate_base::panics::contain;
-use quorate_failover::{Controller, Desk};
+use quorate_failover::{CallHandler, Controller};
 use quorate_topology::{Picture, Policy, Refused, Registry};
 
 use crate::answer::{Answer, Outcome, refused};
@@ -18,13 +18,13 @@ use crate::routes::{self, Handler};
 use crate::v1;
 
 /// What answers the API's calls on the leader. Every server needs it, even one whose own port is off.
-pub fn desk() -> Arc<dyn Desk> {
-    Arc::new(ApiDesk(Arc::new(Places::new())))
+pub fn call_handler() -> Arc<dyn CallHandler> {
+    Arc::new(ApiHandler(Arc::new(Places::new())))
 }
 
-struct ApiDesk(Arc<Places>);
+struct ApiHandler(Arc<Places>);
 
-impl Desk for ApiDesk {
+impl CallHandler for ApiHandler {
     fn answer(&self, controller: Controller, call: Bytes) -> BoxFuture<'static, Bytes> {
         let places = self.0.clone();
         let answer = Box::pin(async move {

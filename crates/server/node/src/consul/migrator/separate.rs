@@ -35,10 +35,10 @@ impl Migrator {
         let mut members: Vec<_> = match self.gossip.preview(address).await {
             Ok(members) => members.into_iter().map(Member::from).collect(),
             // The command must still be able to end its hold. An upload is refused without these members.
-            Err(_) if self.node.0.store.migration().course.phase.is_moving() => return Ok(self),
+            Err(_) if self.node.0.store.migration().status.phase.is_moving() => return Ok(self),
             Err(problem) => return Err(failed(&problem)),
         };
-        let is_joined = if self.node.0.store.migration().course.phase.is_at_quorate() {
+        let is_joined = if self.node.0.store.migration().status.phase.is_at_quorate() {
             members.iter().any(|member| self.has_alive(member))
         } else {
             // After a join that failed on this side, that pool lists our members.
@@ -49,13 +49,13 @@ impl Migrator {
             return Ok(self);
         }
         members.iter().try_for_each(|member| self.check_successor(member)).map_err(|problem| failed(&problem))?;
-        self.apart = members;
+        self.separate = members;
         Ok(self)
     }
 
-    /// Whether the server with this RPC address is in that pool.
-    pub(super) fn is_apart(&self, server: SocketAddr) -> bool {
-        self.apart.iter().filter_map(Member::consul_server).any(|it| it.address == server)
+    /// Whether the server with this RPC address is in the separate pool.
+    pub(super) fn is_separate(&self, server: SocketAddr) -> bool {
+        self.separate.iter().filter_map(Member::consul_server).any(|it| it.address == server)
     }
 
     pub(super) fn has_alive(&self, member: &Member) -> bool {
@@ -75,7 +75,7 @@ impl Migrator {
 
     /// The nodes whose membership check is left out of the upload.
     pub(super) fn unchecked_nodes(&self) -> BTreeSet<String> {
-        if self.apart.is_empty() {
+        if self.separate.is_empty() {
             return BTreeSet::new();
         }
         let members = self.gossip.members().into_iter().map(|member| Member::from(&member));
@@ -84,29 +84,30 @@ impl Migrator {
 
     /// Joins the two pools, after the hand-back was committed.
     pub(super) async fn bring_in(&self, leader: SocketAddr, unchecked: BTreeSet<String>) -> Result<(), MigrationError> {
-        if self.is_apart(leader) {
+        if self.is_separate(leader) {
             self.node.host().spawn(self.clone().report_failures(leader, unchecked));
-        } else if !self.apart.is_empty() {
+        } else if !self.separate.is_empty() {
             return Err(MigrationError::Conflict(format!("Consul's server at {leader} is not in the pool to join")));
         }
         Ok(self.complete_joins().await?)
     }
 
-    /// The same for a command that finds the hand-back committed. It might name other servers than those with the data.
-    pub(super) async fn bring_in_late(&self, leader: SocketAddr, floor: u64) -> Result<(), MigrationError> {
-        if self.apart.is_empty() {
+    /// Joins the two pools for a command that finds the hand-back already committed. That command might name servers
+    /// that don't have the data.
+    pub(super) async fn bring_in_late(&self, leader: SocketAddr, index_min: u64) -> Result<(), MigrationError> {
+        if self.separate.is_empty() {
             return Ok(self.complete_joins().await?);
         }
         // Hosts may have died since the upload, and after a restart gossip doesn't even list them.
         let unchecked = healthy_agents(&self.node.0.store.snapshot());
-        // A pool that is apart can have learned of our members only from the upload.
+        // A separate pool can have learned of our members only from the upload.
         let is_ours = |node: &String| self.gossip.member(node).is_some_and(|member| !member.is_gone());
         // After any join, a restarted server stops looking for its own pool.
         if self.gossip.now() < ACQUAINTED_AFTER && !unchecked.is_empty() && !unchecked.iter().any(is_ours) {
             return Err(Refusal::Other("this server has restarted, and has not found the agents yet".to_owned()).into());
         }
         match self.examine(leader, Depth::Contents).await {
-            Finding::Running(view) if view.last_index >= floor && view.nodes.iter().any(is_ours) => {
+            Finding::Running(view) if view.last_index >= index_min && view.nodes.iter().any(is_ours) => {
                 self.bring_in(leader, unchecked).await
             }
             Finding::Unknown(reason) => Err(Refusal::Other(reason).into()),

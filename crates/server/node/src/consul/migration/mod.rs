@@ -1,8 +1,8 @@
-//! How a node follows the course of a migration: a client agent as a `follower`, and a server as a `successor`.
+//! How a node follows a migration: a client agent as a `follower`, and a server as a `successor`.
 
 mod file;
-mod floor;
 mod follower;
+mod index_min;
 mod successor;
 
 use std::path::{Path, PathBuf};
@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use quorate_base::Disk;
 use quorate_gossip::Gossip;
-use quorate_state::Course;
+use quorate_state::MigrationStatus;
 
-pub use self::file::COURSE_FILE;
+pub use self::file::MIGRATION_FILE;
 use self::follower::Follower;
 use crate::membership::admission::Admission;
 use crate::membership::connections::Connections;
@@ -20,9 +20,13 @@ use crate::membership::pool_files::was_in_own_pool;
 use crate::node::config::Config;
 use crate::node::handle::Handle;
 
-/// The course with which a node starts, or why it can't. A server that has finished its migration loses the setting.
-pub(crate) fn at_start(config: &mut Config, disk: &dyn Disk, directory: Option<&Path>) -> Result<Course, String> {
-    let Some(directory) = directory else { return Ok(Course::default()) };
+/// Loads the migration status that a node starts with. Clears `migrates_from_consul` if the migration is finished.
+pub(crate) fn at_start(
+    config: &mut Config,
+    disk: &dyn Disk,
+    directory: Option<&Path>,
+) -> Result<MigrationStatus, String> {
+    let Some(directory) = directory else { return Ok(MigrationStatus::default()) };
     let kept = file::load(disk, directory)?;
     if config.migrates_from_consul || kept.phase.is_at_quorate() {
         // Its programs are used to Consul, which holds a read for as long as a write.
@@ -34,7 +38,7 @@ pub(crate) fn at_start(config: &mut Config, disk: &dyn Disk, directory: Option<&
     if std::mem::take(&mut config.migrates_from_consul) {
         tracing::warn!("the migration is finished, so migrate_from_consul has no effect; remove it");
     }
-    Ok(Course::default())
+    Ok(MigrationStatus::default())
 }
 
 /// Whether the client agent with this gossip directory used Quorate's servers when it stopped.

@@ -1,5 +1,5 @@
-//! Callers that speak a different protocol on the server port. They pass the same checks of TLS as our own nodes, and
-//! have a quota of connections to themselves. What their bytes mean is up to a [`GuestHandler`].
+//! Connections that speak Consul's protocol on the server port. They pass the same TLS checks as our own nodes, and
+//! have a separate quota. Their bytes are interpreted by a [`ConsulHandler`].
 
 use std::net::SocketAddr;
 
@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use quorate_base::network::Stream;
 use tokio::sync::watch;
 
-/// What follows the first byte of a guest.
+/// What follows the first byte of a Consul connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Opening {
     /// Its requests. If TLS is required, this is accepted only inside TLS.
@@ -19,8 +19,8 @@ pub enum Opening {
     Enrolment,
 }
 
-/// A guest's connection, after its first bytes and TLS.
-pub struct GuestConnection {
+/// A connection that speaks Consul's protocol, after its first bytes and TLS.
+pub struct ConsulConnection {
     /// The rest of its bytes.
     pub stream: Box<dyn Stream>,
     /// Where it comes from.
@@ -31,11 +31,11 @@ pub struct GuestConnection {
     pub closing: watch::Receiver<bool>,
 }
 
-/// Serves guests.
-pub trait GuestHandler: Send + Sync + 'static {
+/// Serves connections that speak Consul's protocol.
+pub trait ConsulHandler: Send + Sync + 'static {
     /// What follows this first byte; `None` if that is not served.
     fn opening(&self, first: u8) -> Option<Opening>;
 
     /// Serves a connection to its end. The future is dropped when the server has stopped.
-    fn serve(&self, connection: GuestConnection) -> BoxFuture<'static, ()>;
+    fn serve(&self, connection: ConsulConnection) -> BoxFuture<'static, ()>;
 }

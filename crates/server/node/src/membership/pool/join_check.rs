@@ -13,14 +13,14 @@ use crate::routing::members::{Member, Presence, collect_changes};
 /// Each member reserves a failed one's name for 30 s, from when it hears of the failure.
 const NAME_RESERVED_FOR: Duration = Duration::from_secs(35);
 
-pub(crate) struct Entrance {
+pub(crate) struct JoinCheck {
     gossip: Gossip,
     is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     /// The servers that were pruned lately, and when. Consul's agents still reserve their names.
     pruned: ArcSwap<Vec<(Member, Duration)>>,
 }
 
-impl Entrance {
+impl JoinCheck {
     pub(crate) fn new(gossip: Gossip, is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>) -> Arc<Self> {
         Arc::new(Self { gossip, is_allowed, pruned: ArcSwap::default() })
     }

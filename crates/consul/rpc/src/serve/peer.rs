@@ -48,7 +48,7 @@ pub struct PortSettings {
     pub tls: Arc<quorate_peer::Tls>,
 }
 
-/// What all guests share.
+/// The state that all Consul connections share.
 pub(super) struct Shared {
     pub(super) settings: watch::Sender<Arc<PortSettings>>,
     pub(super) is_draining: watch::Sender<bool>,
@@ -81,7 +81,8 @@ impl Shared {
 /// The node's last word about a caller, and when that expires.
 type Verdict = (Result<Asker, Refusal>, Instant);
 
-pub(crate) struct Guest {
+/// The Consul agent or server at the other end of a connection.
+pub(crate) struct ConsulPeer {
     pub(crate) node: Handle,
     pub(crate) address: IpAddr,
     pub(super) shared: Arc<Shared>,
@@ -89,7 +90,7 @@ pub(crate) struct Guest {
     verdict: Mutex<Option<Verdict>>,
 }
 
-impl Guest {
+impl ConsulPeer {
     pub(super) fn new(node: Handle, shared: Arc<Shared>, address: IpAddr) -> Self {
         let address = address.to_canonical();
         Self { node, address, shared, connected_at: Instant::now(), verdict: Mutex::default() }

@@ -10,9 +10,9 @@ use quorate_protocol::tags::{
 /// Ends a refusal that a forgotten setting may have caused.
 pub(crate) const TO_MIGRATE: &str = "to take over from Consul's servers, Quorate's need migrate_from_consul = true";
 
-/// See the module's description.
+/// What a node knows about its LAN pool: whose it is, and whether it allows Consul's agents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Stance {
+pub(crate) struct PoolState {
     /// `None` while this agent is undecided.
     pub(crate) kind: Option<PoolKind>,
     /// Whether the kind was Consul's before it became Quorate's.
@@ -25,7 +25,7 @@ pub(crate) struct Stance {
     others_allow: bool,
 }
 
-impl Stance {
+impl PoolState {
     /// `setting` is a server's `allow_consul_agents`, and `None` for a client agent.
     pub(crate) fn new(kind: Option<PoolKind>, setting: Option<bool>) -> Self {
         Self { kind, knows_server: setting.is_some(), servers_allow: setting, ..Self::default() }
