@@ -65,7 +65,8 @@ impl Site<'_> {
 /// An archive may bring more than the limit allows, so an entry may always shrink.
 fn check_size(state: &State, edit: &ConfigEdit) -> Result<(), Refusal> {
     let ConfigEdit::Put(entry) = edit else { return Ok(()) };
-    let (old, new) = (state.config_entry(&entry.kind, &entry.name).map_or(0, |old| old.body.len()), entry.body.len());
+    let old = state.config_entry(&entry.kind, &entry.name).map_or(0, |old| old.body.len());
+    let new = entry.body.len();
     let total = state.config_bytes() - old + new;
     if new > old && total > CONFIG_BYTES_MAX {
         return Err(Refusal::Other(format!(

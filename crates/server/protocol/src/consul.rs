@@ -2,14 +2,17 @@
 //!
 //! The node chooses the server and decides about retries. The far side of the seam translates one attempt.
 
+use std::net::SocketAddr;
+
 use bytes::Bytes;
 use quorate_consensus::BoxFuture;
 use tokio::sync::mpsc;
 
 use crate::caller::Caller;
+use crate::certificates::Grant;
 use crate::error::Refusal;
 use crate::migration::{Depth, Finding};
-use crate::request::{Reply, Request};
+use crate::request::{CaRequest, Reply, Request};
 use crate::tags::ConsulServer;
 
 /// Why a Consul server gave no reply.
@@ -49,4 +52,15 @@ pub trait ConsulTransport: Send + Sync + 'static {
 
     /// Checks that a server still responds. If it doesn't, the requests in flight to it fail.
     fn probe(&self, server: &ConsulServer);
+}
+
+/// Gets a certificate from Consul's servers, for an agent that has none to show.
+pub trait ConsulRegistrar: Send + Sync + 'static {
+    /// Sends [`CaRequest::Sign`] or [`CaRequest::Introduce`], after the server has proved that it is one.
+    fn enrol<'a>(
+        &'a self,
+        server: SocketAddr,
+        caller: &'a Caller,
+        request: &'a CaRequest,
+    ) -> BoxFuture<'a, Result<Grant, String>>;
 }

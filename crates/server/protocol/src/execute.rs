@@ -64,7 +64,8 @@ impl Execute {
             (distance, BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, &node.name, &service.id)))
         });
         instances.truncate(self.limit.unwrap_or(usize::MAX));
-        let (service, peer) = (selector.service.clone(), selector.peer.clone());
+        let service = selector.service.clone();
+        let peer = selector.peer.clone();
         Ok(Execution { service, peer, dns_ttl: query.dns_ttl.clone(), instances, datacenter: None, failovers: 0 })
     }
 

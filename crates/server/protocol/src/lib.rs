@@ -44,15 +44,13 @@ mod upgrade;
 pub mod validate;
 
 pub use caller::Caller;
-pub use certificates::{Applicant, CaRequest, CertificateNames, ConsulRegistrar, Grant, LocalKey};
+pub use certificates::{Applicant, CertificateNames, Grant, LocalKey};
 pub use config::{Configured, Site};
-pub use consul::{ConsulError, ConsulTransport};
+pub use consul::{ConsulError, ConsulRegistrar, ConsulTransport};
 pub use error::{Busy, Denial, Outcome, ProposeError, RateLimited, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};
 pub use execute::Execute;
-pub use federation::{
-    Amendment, FederationReply, FederationRequest, Heartbeat, LinkState, LinkStatus, ReplicationStatus,
-};
+pub use federation::{Amendment, FederationReply, Heartbeat, LinkState, LinkStatus, ReplicationStatus};
 pub use freshness::{Consistency, Freshness};
 pub use origin::Origin;
 pub use permissions::{
@@ -60,7 +58,7 @@ pub use permissions::{
     rules_of_identities,
 };
 pub use placement::{FORMAT_OF_ZONES, Placement};
-pub use pool::{KeyRequest, PoolKeys, PoolReply, PoolRequest, PoolStatistics};
+pub use pool::{KeyRequest, PoolKeys, PoolReply, PoolStatistics};
 pub use query::{
     AclQuery, Answer, Evaluator, Execution, FilterText, HealthQuery, Indexed, Instance, LONG_BYTES, NODE_META_MAX,
     NodeEntries, NodeMeta, NodeServices, Overview, Query, ServiceSummary, Summary, SummaryQuery, TAGS_MAX, Tags, Tally,
@@ -71,24 +69,14 @@ pub use quorate_gossip::KeyReport;
 pub use quorate_mesh::{ConfigQuery, ConfigRequest, IntentionId};
 pub use replication::{Delta, Pull, Update};
 pub use request::{
-    AclRequest, Answered, Archive, Ask, AskEvents, Body, Call, CheckedBy, Effect, Govern, LEASE_PREFIX, Limit, Login,
-    LoginOutcome, LoginStep, Need, Proposal, Reply, ReplyReader, Request, Rules, Scope, StatusFreshness, Wait,
+    AclRequest, Answered, Archive, Ask, AskEvents, Body, CaRequest, Call, CheckedBy, Effect, FederationRequest, Govern,
+    LEASE_PREFIX, Limit, Login, LoginOutcome, LoginStep, Need, PoolRequest, Proposal, Reply, ReplyReader, Request,
+    Rules, Scope, ServiceCaRequest, Signed, StatusFreshness, Wait, calls,
 };
 pub use retry::Retry;
 pub use served::{Served, Waiting, unexpected};
-pub use service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots, Signed};
+pub use service_ca::{ServiceCaReply, ServiceRoots};
 pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
 pub use tags::{ConsulServer, Member as PoolMember, Presence, Tags as PoolTags};
 pub use txn::{InvalidStep, Txn, TxnAnswer};
 pub use upgrade::{FORMAT_AUTOMATIC_MAX, Upgrade, UpgradeStage};
-
-/// One function for each request, whose result knows the type of the reply.
-pub mod calls {
-    pub use crate::certificates::calls::*;
-    pub use crate::federation::calls::*;
-    pub use crate::pool::calls::*;
-    pub use crate::pool::keys_by_pool;
-    pub use crate::request::calls::*;
-    pub use crate::request::{commit, read};
-    pub use crate::service_ca::calls::*;
-}

@@ -118,7 +118,8 @@ impl Delta {
 
     /// What the replica has, and the source no longer does.
     fn surplus(&self, feed: &Feed, state: &State) -> Vec<Change> {
-        let (mut keys, mut ids) = (BTreeSet::new(), BTreeSet::from_iter(self.rules.iter().flatten().cloned()));
+        let mut keys = BTreeSet::new();
+        let mut ids = BTreeSet::from_iter(self.rules.iter().flatten().cloned());
         let mut entries = BTreeSet::new();
         for change in &self.changes {
             match change {

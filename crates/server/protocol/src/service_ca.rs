@@ -1,76 +1,8 @@
-//! Requests to the certificate authority of services, and its replies. None of them carries the key that it made.
+//! What the CA of services replies, and what everybody may know about it.
 
 use quorate_state::{Index, ServiceCaConfig, ServiceRoot, State};
 
-use crate::certificates::LocalKey;
-use crate::freshness::Consistency;
-use crate::permissions::{Access, Resource};
-use crate::request::{Reply, requests};
-
-requests! {
-    /// A request to the CA of services.
-    #[derive(Clone, Debug, PartialEq, Eq)]
-    pub enum ServiceCaRequest {
-        /// Reads the configuration. That takes write access, because it may hold a key.
-        Configuration(consistency: Consistency) => {
-            call: ca_configuration -> ServiceCaConfig = ServiceCaReply::Configuration(config) in ServiceCa => config,
-            rules: Rules::new(Read, Unlimited, Data, Server(*consistency), Need::OPERATOR_WRITE),
-        }
-        /// Replaces the configuration.
-        Configure(config: ServiceCaConfig) => {
-            call: configure_ca -> () = Reply::Done => (),
-            rules: Rules::new(Write, Unlimited, Data, Leader, Need::OPERATOR_WRITE),
-        }
-        /// Signs a leaf certificate. The reply is `None` if too many are being requested.
-        SignLeaf {
-            /// The service that it identifies.
-            service: String,
-            /// Its public key.
-            public_key: Box<[u8]>,
-            /// The other half.
-            private_key: LocalKey,
-        } => {
-            call: sign_leaf -> Option<Signed> = Reply::ServiceCa(reply) => Signed::of(*reply)?,
-            rules: {
-                let need = Need::Permission(Resource::Service, Access::Write, service);
-                Rules::new(Idempotent, Unlimited, Data, Leader, need)
-            },
-        }
-        /// Signs the intermediate certificate of a secondary datacenter. The reply is its chain.
-        SignIntermediate {
-            /// That datacenter.
-            datacenter: String,
-            /// Its public key.
-            public_key: Box<[u8]>,
-            /// The other half.
-            private_key: LocalKey,
-        } => {
-            call: sign_intermediate -> String = ServiceCaReply::Signed { chain, .. } in ServiceCa => chain,
-            rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::OPERATOR_WRITE),
-        }
-    }
-}
-
-/// A leaf certificate.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Signed {
-    /// The certificate and its intermediates, in PEM.
-    pub chain: String,
-    /// The index of the roots that it was signed under.
-    pub roots_index: Index,
-}
-
-impl Signed {
-    fn of(reply: ServiceCaReply) -> Option<Option<Self>> {
-        match reply {
-            ServiceCaReply::Signed { chain, roots_index } => Some(Some(Self { chain, roots_index })),
-            ServiceCaReply::RateLimited => Some(None),
-            ServiceCaReply::Configuration(_) => None,
-        }
-    }
-}
-
-/// The reply to a [`ServiceCaRequest`].
+/// The reply to a [`ServiceCaRequest`](crate::ServiceCaRequest).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServiceCaReply {
     /// The configuration.

@@ -6,9 +6,11 @@ use quorate_protocol::{AclQuery, Answered, Call, Caller, Consistency, Holder, Or
 use quorate_state::{ANONYMOUS_SECRET, AclEntry, Feed, Grants, Revocation, State, Token};
 
 use super::Acl;
-use super::secondary::Resolution;
 use super::tokens::AgentToken;
 use crate::routing::link::Link;
+
+/// The reply to [`calls::resolve_for`].
+pub(super) type Resolution = (Holder, Box<Grants>, Revocation, Option<uuid::Uuid>);
 
 impl Acl {
     /// What a primary of ours would reply to [`calls::resolve_for`].
@@ -25,7 +27,8 @@ impl Acl {
 
     /// Consul shows a token only those of its policies that count in the primary, so asking as the token comes last.
     async fn consul_rules(&self, link: &Link, caller: Caller, token: &Token) -> Result<Vec<Arc<str>>, Refusal> {
-        let (state, datacenter) = (self.store.snapshot(), self.local.datacenter());
+        let state = self.store.snapshot();
+        let datacenter = self.local.datacenter();
         if has_copies(&state, &token.grants) {
             return Ok(Holder::rules_of(&token.grants, &state, datacenter));
         }

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::Acl;
 use super::cache::{Resolved, Source};
 use super::config::{AclConfig, DownPolicy};
-use super::consul_primary::has_copies;
+use super::consul_primary::{Resolution, has_copies};
 use super::resolve::SHORT_RULES_BYTES_MAX;
 use super::tokens::AgentToken;
 use crate::routing::LeaderWait;
@@ -23,9 +23,6 @@ use crate::routing::link::Link;
 
 /// How long a local client waits for the primary at most.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The reply to [`calls::resolve_for`].
-pub(super) type Resolution = (Holder, Box<quorate_state::Grants>, Revocation, Option<Uuid>);
 
 type Known = (Arc<Held>, Arc<Resolved>);
 
@@ -134,7 +131,8 @@ impl Acl {
         let unchanged = self.last_resolved(caller).filter(|(_, it)| self.is_unchanged(it));
         if let Some(known) = unchanged.clone().filter(|_| config.down_policy == DownPolicy::AsyncCache) {
             if let Ok(lookup) = self.lookups.begin(caller) {
-                let (acl, caller) = (self.clone(), caller.clone());
+                let acl = self.clone();
+                let caller = caller.clone();
                 self.local.host.spawn(async move { drop((acl.ask_primary(&caller).await, lookup)) });
             }
             return Ok(known);
@@ -186,7 +184,8 @@ impl Acl {
             let primary = self.local.remote_primary(&state).ok_or_else(Refusal::unknown_token)?;
             (self.wan.as_ref().ok_or(Refusal::NoPath)?.link(primary)?, state.index().max(1))
         };
-        let (asked, secret) = (Instant::now(), caller.digest());
+        let asked = Instant::now();
+        let secret = caller.digest();
         let reply = self.send_resolve(&link, caller).await.inspect_err(|refusal| {
             if matches!(refusal, Refusal::Denied(_)) && self.last_resolved(caller).is_some() {
                 self.cache.forget(&secret);
@@ -212,8 +211,11 @@ impl Acl {
     }
 
     async fn learn_resolved(self: &Arc<Self>, caller: &Caller, resolved: Resolved) -> Result<Known, Refusal> {
-        let (acl, default, secret) = (self.clone(), self.default_policy(), caller.digest());
-        let (is_long, resolved) = (resolved.holder.bytes() > SHORT_RULES_BYTES_MAX, Arc::new(resolved));
+        let acl = self.clone();
+        let default = self.default_policy();
+        let secret = caller.digest();
+        let is_long = resolved.holder.bytes() > SHORT_RULES_BYTES_MAX;
+        let resolved = Arc::new(resolved);
         let learn = move || {
             Ok((acl.cache.learn(secret, &resolved.holder, Source::Primary(resolved.clone()), default)?, resolved))
         };

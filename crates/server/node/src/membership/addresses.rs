@@ -6,7 +6,8 @@ use std::sync::{Mutex, MutexGuard};
 use quorate_base::panics::OrAbort as _;
 use quorate_consensus::{Member, NodeId};
 
-use crate::node::Node;
+use crate::local::Local;
+use crate::role::Role;
 use crate::routing::members::{Presence, Server, distinct};
 
 /// Where the servers are. A server lists only those that differ from its Raft configuration. A client agent has no such
@@ -33,8 +34,8 @@ impl Addresses {
     }
 
     /// The claims that differ from what is in use, each with what it would replace. Drops what is no longer needed.
-    pub(crate) fn review(&self, node: &Node, claims: &[Server]) -> Vec<(Server, Member)> {
-        let configured = node.role.server().map(|server| server.consensus.status().borrow().members.clone());
+    pub(crate) fn review(&self, local: &Local, role: &Role, claims: &[Server]) -> Vec<(Server, Member)> {
+        let configured = role.server().map(|server| server.consensus.status().borrow().members.clone());
         let mut known = self.lock();
         match &configured {
             Some(configured) => known.retain(|id, member| configured.members.get(id).is_some_and(|old| old != member)),
@@ -49,7 +50,7 @@ impl Addresses {
         let in_use = |id| known.get(&id).or_else(|| configured.as_ref()?.members.get(&id));
         let alive = claims.iter().filter(|claim| claim.presence == Presence::Alive);
         // Nobody can falsify what a node's own gossip says under its own name.
-        let credible = alive.filter(|claim| claim.id != node.local.id || claim.name == node.local.name);
+        let credible = alive.filter(|claim| claim.id != local.id || claim.name == local.name);
         let differs = |claim: &Server| in_use(claim.id).filter(|old| **old != claim.raft_member()).cloned();
         credible.filter_map(|claim| Some((claim.clone(), differs(claim)?))).collect()
     }

@@ -27,10 +27,11 @@ const CHECKS_MAX: usize = 16;
 
 /// Checks the claims of gossip, for as long as the node exists.
 pub(crate) async fn follow(node: Weak<Node>, connections: Arc<Connections>) {
-    let (mut servers, mut failed_rounds) = (connections.servers.clone(), 0);
+    let mut servers = connections.servers.clone();
+    let mut failed_rounds = 0;
     while let Some(node) = node.upgrade() {
         let claims = servers.borrow_and_update().clone();
-        let open = connections.addresses.review(&node, &claims);
+        let open = connections.addresses.review(&node.local, &node.role, &claims);
         let is_server = node.role.is_server();
         drop(node);
         let checks = futures_util::stream::iter(open).map(|(claim, old)| check(&connections, claim, old));
@@ -52,7 +53,8 @@ pub(crate) async fn follow(node: Weak<Node>, connections: Arc<Connections>) {
 
 /// Accepts a claim if it is true. Otherwise returns it, with the reason.
 async fn check(connections: &Connections, claim: Server, old: Member) -> Option<(Server, String)> {
-    let (id, new) = (claim.id, claim.raft_member());
+    let id = claim.id;
+    let new = claim.raft_member();
     if id != connections.own {
         let target = |member: &Member| Target { id, name: Some(member.name.clone()), address: member.address.clone() };
         if let Err(error) = connections.endpoint.handshake(&target(&new)).await {

@@ -39,7 +39,8 @@ impl LegacyReader {
     /// A reader that was fed these bytes, if they begin with an intact head of this framing.
     pub(super) fn recognise(kind: &StreamKind, bytes: &[u8]) -> Option<Self> {
         bytes.strip_prefix(&kind.file.magic)?.strip_prefix(&VERSION.to_le_bytes())?;
-        let (record_bytes_max, fed) = (kind.record_bytes_max, bytes.to_vec());
+        let record_bytes_max = kind.record_bytes_max;
+        let fed = bytes.to_vec();
         let reader = Self { record_bytes_max, fed, consumed: PREFIX_BYTES, base: 0, frames: 0, is_done: false };
         matches!(reader.payload(), Ok(Some(fields)) if !fields.is_empty()).then_some(reader)
     }
@@ -78,7 +79,8 @@ impl LegacyReader {
     /// Where the next payload is in `fed`, if all of it has arrived.
     fn payload(&self) -> Result<Option<Range<usize>>, Unreadable> {
         let Some(&[a, b, c, d, e, f, g, h]) = self.rest().first_chunk() else { return Ok(None) };
-        let (bytes, limit) = (u32::from_le_bytes([a, b, c, d]) as usize, self.record_bytes_max);
+        let bytes = u32::from_le_bytes([a, b, c, d]) as usize;
+        let limit = self.record_bytes_max;
         if bytes > limit {
             return Err(self.damaged(Broken::TooLarge { bytes, limit }));
         }

@@ -2,40 +2,9 @@
 
 mod names;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
-use quorate_consensus::BoxFuture;
 use quorate_state::{Root, Secret};
-
-use crate::caller::Caller;
-use crate::request::{Reply, requests};
-
-requests! {
-    /// A request to the built-in CA.
-    #[derive(Clone, Debug, PartialEq, Eq)]
-    pub enum CaRequest {
-        /// The roots that are trusted. The first one signs.
-        Roots => {
-            call: agent_roots -> Vec<Root> = Reply::Roots(roots) => roots,
-            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
-        }
-        /// Replaces the root that signs. The reply has the new list of roots.
-        Rotate => {
-            call: rotate_agent_root -> Vec<Root> = Reply::Roots(roots) => roots,
-            rules: Rules::new(Write, Unlimited, Data, Leader, Need::OPERATOR_WRITE),
-        }
-        /// Issues a certificate to a caller who may write that node.
-        Sign(applicant: Applicant) => {
-            call: sign_agent -> Grant = Reply::Grant(grant) => *grant,
-            rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::Node(&applicant.names.node)),
-        }
-        /// Issues a certificate and a configuration to the holder of an intro token.
-        Introduce(applicant: Applicant, intro_token: Secret) => {
-            call: introduce -> Grant = Reply::Grant(grant) => *grant,
-            rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
-        }
-    }
-}
 
 /// Who wants a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,17 +22,6 @@ pub struct Applicant {
 /// other node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LocalKey(pub Secret);
-
-/// Gets a certificate from servers of a different kind, for an agent that has none to show.
-pub trait ConsulRegistrar: Send + Sync + 'static {
-    /// Sends [`CaRequest::Sign`] or [`CaRequest::Introduce`], after the server has proved that it is one.
-    fn enrol<'a>(
-        &'a self,
-        server: SocketAddr,
-        caller: &'a Caller,
-        request: &'a CaRequest,
-    ) -> BoxFuture<'a, Result<Grant, String>>;
-}
 
 /// What a client agent may choose about its certificate. The servers decide everything else.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

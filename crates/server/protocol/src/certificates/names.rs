@@ -51,7 +51,8 @@ fn check_dns_name(name: &str, domain: &str, node: &str) -> Result<(), String> {
     if !name.split('.').all(is_label) {
         return Err(format!("{name:?} is not a DNS name; wildcards and a dot at the end are not allowed"));
     }
-    let (folded, suffix) = (name.to_ascii_lowercase(), format!(".{}", domain.to_ascii_lowercase()));
+    let folded = name.to_ascii_lowercase();
+    let suffix = format!(".{}", domain.to_ascii_lowercase());
     // Servers of any datacenter, each of them by its name, and the service that they register.
     let within = folded.strip_suffix(&suffix).map(|within| format!(".{within}."));
     if within.as_ref().is_some_and(|within| within.contains(".server.") || within.contains(".consul.service.")) {
@@ -69,7 +70,8 @@ mod tests {
     use super::*;
 
     fn check(dns_name: &str, address: &str) -> Result<(), String> {
-        let (dns_names, ip_addresses) = (vec![dns_name.to_owned()], vec![address.parse().unwrap()]);
+        let dns_names = vec![dns_name.to_owned()];
+        let ip_addresses = vec![address.parse().unwrap()];
         let servers = [[10, 0, 0, 1].into(), Ipv4Addr::LOCALHOST.into()];
         CertificateNames { node: "a".to_owned(), dns_names, ip_addresses }.check("consul", &servers)
     }

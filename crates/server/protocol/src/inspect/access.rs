@@ -97,7 +97,8 @@ impl AccessQuery {
     fn candidates<'a>(&self, grants: &'a Grants, state: &'a State) -> Vec<Candidate<'a>> {
         let roles = grants.roles.iter().filter_map(|link| state.role(link.id)).map(|role| (&*role.name, &role.grants));
         // Many roles may share a long policy.
-        let (mut by_text, mut candidates) = (BTreeMap::new(), Vec::new());
+        let mut by_text = BTreeMap::new();
+        let mut candidates = Vec::new();
         for (role, grants) in std::iter::once(("", grants)).chain(roles) {
             let linked = grants.policies.iter().filter_map(|link| state.policy(link.id).cloned());
             for policy in linked.chain(rules_of_identities(grants).map(Arc::new)) {

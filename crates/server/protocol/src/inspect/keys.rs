@@ -75,10 +75,12 @@ impl KeySearch {
         }
         let pattern = RegexBuilder::new(&regex::escape(&self.text)).case_insensitive(true).build();
         let pattern = pattern.map_err(|error| Refusal::TooCostly(error.to_string()))?;
-        let (mut matches, mut searched_bytes) = (Vec::new(), 0);
+        let mut matches = Vec::new();
+        let mut searched_bytes = 0;
         for (key, entry) in state.keys_under(self.prefix.as_bytes()).filter(|(key, _)| is_shown(key)) {
             searched_bytes += key.as_bytes().len() + entry.value.len();
-            let (is_in_name, hit) = (pattern.is_match(key.as_bytes()), pattern.find(&entry.value));
+            let is_in_name = pattern.is_match(key.as_bytes());
+            let hit = pattern.find(&entry.value);
             let is_match = is_in_name || hit.is_some();
             if searched_bytes > SEARCHED_BYTES_MAX || (is_match && matches.len() == self.limit) {
                 return Ok(SearchResult { matches, is_truncated: true });
@@ -103,7 +105,9 @@ fn excerpt(value: &[u8], hit: Range<usize>) -> String {
 /// The locks on the keys that are shown to the caller, by key.
 pub fn locks(state: &State, is_shown: impl Fn(&Key) -> bool) -> Vec<Lock> {
     let mut locks = Vec::from_iter(state.held_keys().filter(|(key, _)| is_shown(key)).filter_map(|(key, entry)| {
-        let (lock_index, flags, modified) = (entry.lock_index, entry.flags, entry.stamp.modified);
+        let lock_index = entry.lock_index;
+        let flags = entry.flags;
+        let modified = entry.stamp.modified;
         Some(Lock { key: key.clone(), session: entry.session?, lock_index, flags, modified })
     }));
     locks.sort_by(|one, other| one.key.cmp(&other.key));

@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use quorate_gossip::KeyReport;
 
+use crate::FederationRequest;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
-use crate::federation::{
-    Amendment, FederationReply, FederationRequest, Heartbeat, LinkState, LinkStatus, ReplicationStatus,
-};
+use crate::federation::{Amendment, FederationReply, Heartbeat, LinkState, LinkStatus, ReplicationStatus};
 use crate::pool::KeyRequest;
 use crate::query::Execution;
 use crate::replication::{Delta, Pull};
@@ -112,7 +111,9 @@ impl Wire for Execution {
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (service, peer, dns_ttl) = (Wire::take(from)?, Wire::take(from)?, Wire::take(from)?);
+        let service = Wire::take(from)?;
+        let peer = Wire::take(from)?;
+        let dns_ttl = Wire::take(from)?;
         let instances = Wire::take(from)?;
         let (datacenter, failovers) = if from.knows(7) { Wire::take(from)? } else { (None, 0) };
         Ok(Self { service, peer, dns_ttl, instances, datacenter, failovers })

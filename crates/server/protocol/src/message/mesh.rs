@@ -2,9 +2,10 @@
 
 use quorate_mesh::{ConfigQuery, ConfigRequest, IntentionId};
 
+use crate::ServiceCaRequest;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 use crate::config::Configured;
-use crate::service_ca::{ServiceCaReply, ServiceCaRequest, ServiceRoots};
+use crate::service_ca::{ServiceCaReply, ServiceRoots};
 
 wire_enum!(ConfigRequest {
     1 = Put { entry, cas },

@@ -70,7 +70,8 @@ impl Wire for Reply {
             8 => Self::Counts(Wire::take(from)?),
             9 => Self::Datacenters(Wire::take(from)?),
             10 => {
-                let (index, freshness) = (Wire::take(from)?, Wire::take(from)?);
+                let index = Wire::take(from)?;
+                let freshness = Wire::take(from)?;
                 Self::Archive(Archive { index, freshness, pieces: mpsc::channel(1).1 })
             }
             11 => Self::ReadIndex(Wire::take(from)?),

@@ -1,13 +1,14 @@
 //! The layout of requests.
 
 use super::plain::{NEVER_SENT, put_hint, take_hint};
+use crate::CaRequest;
+use crate::PoolRequest;
 use crate::caller::Caller;
-use crate::certificates::{Applicant, CaRequest, CertificateNames, LocalKey};
+use crate::certificates::{Applicant, CertificateNames, LocalKey};
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct};
 use crate::events::Event;
 use crate::execute::Execute;
 use crate::freshness::Consistency;
-use crate::pool::PoolRequest;
 use crate::request::{
     AclRequest, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Request, StatusFreshness, Wait,
 };
@@ -110,9 +111,12 @@ impl Wire for Event {
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (id, payload) = (Wire::take(from)?, Box::<[u8]>::take(from)?.into_vec());
-        let (name, node_filter) = (Wire::take(from)?, Wire::take(from)?);
-        let (service_filter, tag_filter) = (Wire::take(from)?, Wire::take(from)?);
+        let id = Wire::take(from)?;
+        let payload = Box::<[u8]>::take(from)?.into_vec();
+        let name = Wire::take(from)?;
+        let node_filter = Wire::take(from)?;
+        let service_filter = Wire::take(from)?;
+        let tag_filter = Wire::take(from)?;
         Ok(Self { id, name, payload, node_filter, service_filter, tag_filter, lamport_time: Wire::take(from)? })
     }
 }

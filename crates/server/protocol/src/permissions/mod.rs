@@ -164,7 +164,8 @@ impl Permissions {
             true => format!(" on \"{}\"", String::from_utf8_lossy(name)),
             false => String::new(),
         };
-        let (resource, access) = (resource.word(), access.word());
+        let resource = resource.word();
+        let access = access.word();
         Refusal::Denied(denial(format!(
             "Permission denied: token with AccessorID '{accessor}' lacks permission '{resource}:{access}'{on}"
         )))

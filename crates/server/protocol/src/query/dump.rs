@@ -13,7 +13,9 @@ use crate::selection;
 /// The instances on these nodes that pass a filter, with the checks that affect them. This may take long.
 pub fn instances_on(nodes: &[NodeEntries], filter: &FilterText, datacenter: &str) -> Result<Vec<Instance>, Refusal> {
     let compiled = filter.compile(&HEALTH_SERVICE).map_err(|error| Refusal::Filter(error.to_string()))?;
-    let (mut filter, mut room, mut instances) = (compiled.run(), Room::ALL, Vec::new());
+    let mut filter = compiled.run();
+    let mut room = Room::ALL;
+    let mut instances = Vec::new();
     for NodeEntries { node, services, checks } in nodes {
         let Some(node) = node else { continue };
         let mut by_service = BTreeMap::<_, Vec<_>>::new();

@@ -62,7 +62,8 @@ fn neighbourhood<'a>(state: &State, prefix: &'a [u8]) -> &'a [u8] {
     let name = prefix.strip_suffix(b"/").unwrap_or(prefix);
     let parent = name.iter().rposition(|byte| *byte == b'/').map(|slash| slash + 1);
     // A binary search: if a key starts with some bytes, it also starts with fewer of them.
-    let (mut shared, mut at_most) = (0, parent.unwrap_or(prefix.len()));
+    let mut shared = 0;
+    let mut at_most = parent.unwrap_or(prefix.len());
     while shared < at_most {
         let middle = (shared + at_most).div_ceil(2);
         if has_keys(state, &prefix[..middle]) {

@@ -65,7 +65,8 @@ impl Datacenter {
     }
 
     fn adopt(&mut self, federation: Federation, incarnation: u128) {
-        let (datacenter, incarnation) = (self.name.into(), Uuid::from_u128(incarnation));
+        let datacenter = self.name.into();
+        let incarnation = Uuid::from_u128(incarnation);
         assert!(self.federate(FederationOperation::Adopt { datacenter, incarnation, federation: federation.into() }));
     }
 
@@ -87,7 +88,8 @@ impl Datacenter {
     }
 
     fn restore(&mut self, saved: &State) {
-        let (id, records) = (Uuid::nil(), saved.records().collect());
+        let id = Uuid::nil();
+        let records = saved.records().collect();
         for step in
             [RestoreStep::Begin(id), RestoreStep::Add { id, number: 0, records }, RestoreStep::Commit { id, steps: 1 }]
         {
@@ -132,7 +134,8 @@ impl Datacenter {
 
     /// Writes a config entry; an empty body deletes it.
     fn configure(&mut self, name: &str, body: &str) -> Response {
-        let (kind, name) = ("kind".to_owned(), name.to_owned());
+        let kind = "kind".to_owned();
+        let name = name.to_owned();
         let edit = match body {
             "" => ConfigEdit::Delete { kind, name },
             _ => ConfigEdit::Put(ConfigEntry { kind, name, body: body.into(), ..ConfigEntry::default() }.into()),

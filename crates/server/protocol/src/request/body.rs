@@ -6,21 +6,18 @@ use bytes::Bytes;
 use quorate_mesh::{ConfigQuery, ConfigRequest};
 use quorate_state::{AclEntry, NodeCoordinate, Operation, Response, Secret, Session, SessionId};
 
+use super::table::requests;
 use super::{
-    AclRequest, Answered, Archive, Ask, AskEvents, Call, CheckedBy, Govern, Limit, Login, Proposal, Reply, Scope,
-    StatusFreshness, requests,
+    AclRequest, Answered, Archive, Ask, AskEvents, CaRequest, CheckedBy, FederationRequest, Govern, Limit, Login,
+    PoolRequest, Proposal, Reply, Scope, ServiceCaRequest, StatusFreshness,
 };
-use crate::certificates::CaRequest;
 use crate::config::Configured;
 use crate::events::{Event, EventList};
 use crate::execute::Execute;
-use crate::federation::FederationRequest;
 use crate::freshness::{Consistency, Freshness};
 use crate::inspect::{Inspect, Inspected};
 use crate::permissions::{Access, Holder, Resource};
-use crate::pool::PoolRequest;
 use crate::query::Query;
-use crate::service_ca::ServiceCaRequest;
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
 
@@ -194,16 +191,6 @@ requests! {
             rules: Rules::new(Write, WriteRate, Global, Leader, Need::CheckedLater),
         }
     }
-}
-
-/// Commits an operation in any term.
-pub fn commit(operation: Operation) -> Call<Response> {
-    calls::propose(Proposal { operation, term: None })
-}
-
-/// Answers a query without waiting for a change.
-pub fn read(query: Query, consistency: Consistency) -> Call<Answered> {
-    calls::ask(Ask { query, consistency, wait: None, near: None })
 }
 
 /// What a step of logging in leads to.

@@ -1,12 +1,17 @@
-//! A request that knows the type of its reply, and the macro that declares requests.
+//! A request that knows the type of its reply.
 
 use std::net::IpAddr;
 
 use futures_util::FutureExt as _;
+use quorate_state::{Operation, Response};
 
-use super::{Body, Reply, Request};
+use super::body::calls;
+use super::{Answered, Ask, Body, PoolRequest, Proposal, Reply, Request};
 use crate::caller::Caller;
 use crate::error::Refusal;
+use crate::freshness::Consistency;
+use crate::pool::{KeyRequest, PoolKeys, PoolReply};
+use crate::query::Query;
 
 /// A request whose reply is an `R`. [`calls`](crate::calls) has one function for each kind.
 #[derive(Debug)]
@@ -60,7 +65,7 @@ impl<R> Call<R> {
     /// Sends a request that is meant for the LAN pool to a server's WAN pool instead.
     pub fn in_wan_pool(mut self) -> Self {
         if let Body::Pool(request) = self.request.body {
-            self.request.body = crate::PoolRequest::Wan(request.into()).into();
+            self.request.body = PoolRequest::Wan(request.into()).into();
         }
         self
     }
@@ -81,78 +86,19 @@ impl<R> Call<R> {
     }
 }
 
-/// Declares an enum of requests. Each variant says all that there is to know about it, except its bytes:
-///
-/// ```text
-/// RenewSession(id: SessionId) => {
-///     call: renew_session -> Option<Arc<Session>> = Reply::Session(session) => session,
-///     rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::Session(*id)),
-/// }
-/// ```
-///
-/// - `call` becomes a function in [`calls`](crate::calls), which takes the variant's fields. It names the type of the
-///   reply, and where that is found in a [`Reply`]. For a boxed reply, write `PATTERN in VARIANT`.
-/// - `rules` are the request's [`Rules`](super::Rules). They see its fields by reference.
-macro_rules! requests {
-    (
-        $(#[$meta:meta])*
-        pub enum $name:ident {$(
-            $(#[$doc:meta])*
-            $variant:ident
-            $(( $($part:ident: $part_type:ty),+ ))?
-            $({ $($(#[$field_doc:meta])* $field:ident: $field_type:ty,)+ })?
-            => {
-                $(call: $call:ident -> $reply:ty = $pattern:pat $(in $outer:ident)? => $value:expr,)?
-                rules: $rules:expr,
-            }
-        )+}
-    ) => {
-        $(#[$meta])*
-        pub enum $name {$(
-            $(#[$doc])*
-            $variant $(( $($part_type),+ ))? $({ $($(#[$field_doc])* $field: $field_type),+ })?,
-        )+}
-
-        impl $name {
-            /// How the request is admitted, limited and retried.
-            #[allow(unused_variables, reason = "most rules don't depend on the fields")]
-            #[inline]
-            pub fn rules(&self) -> $crate::Rules<'_> {
-                #[allow(unused_imports, reason = "each table uses some of them")]
-                use $crate::{CheckedBy::*, Effect::*, Limit::*, Need, Rules, Scope::*};
-                match self {
-                    $(Self::$variant $(( $($part),+ ))? $({ $($field),+ })? => $rules,)+
-                }
-            }
-        }
-
-        pub(crate) mod calls {
-            use super::*;
-
-            $($crate::request::requests! {
-                @call [$(#[$doc])*]
-                [$($($part: $part_type),+)? $($($field: $field_type),+)?]
-                [$name::$variant $(( $($part),+ ))? $({ $($field),+ })?]
-                $($call -> $reply = $pattern $(in $outer)? => $value)?
-            })+
-        }
-    };
-    (@call $docs:tt $parameters:tt $request:tt) => {};
-    (
-        @call [$($docs:tt)*] [$($parameters:tt)*] [$request:expr]
-        $call:ident -> $reply:ty = $pattern:pat $(in $outer:ident)? => $value:expr
-    ) => {
-        $($docs)*
-        pub fn $call($($parameters)*) -> $crate::Call<$reply> {
-            $crate::Call::new($request, |reply| {
-                $(
-                    let $crate::Reply::$outer(boxed) = reply else { return None };
-                    let reply = *boxed;
-                )?
-                if let $pattern = reply { Some($value) } else { None }
-            })
-        }
-    };
+/// Commits an operation in any term.
+pub fn commit(operation: Operation) -> Call<Response> {
+    calls::propose(Proposal { operation, term: None })
 }
 
-pub(crate) use requests;
+/// Answers a query without waiting for a change.
+pub fn read(query: Query, consistency: Consistency) -> Call<Answered> {
+    calls::ask(Ask { query, consistency, wait: None, near: None })
+}
+
+/// [`keys`](crate::calls::keys) for an agent that uses Consul's servers, which report on each pool.
+pub fn keys_by_pool(request: KeyRequest, relay_factor: u8) -> Call<Vec<PoolKeys>> {
+    Call::new(PoolRequest::Keys { request, relay_factor }, |reply| {
+        if let Reply::Pool(PoolReply::KeysByPool(pools)) = reply { Some(pools) } else { None }
+    })
+}

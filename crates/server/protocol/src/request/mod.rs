@@ -4,10 +4,15 @@
 //! A request names the caller, the datacenter and the action. A node answers it or hands it to the leader, so the
 //! caller need not know which server that is. Permissions are checked in the same place.
 
+mod agent_ca;
 mod body;
 mod call;
+mod federation;
+mod pool;
 mod reply;
 mod rules;
+mod service_ca;
+mod table;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,15 +23,27 @@ use quorate_consensus::NodeId;
 use quorate_state::{AclEntry, AclId, Index, Operation, Secret, Token};
 use uuid::Uuid;
 
-pub(crate) use self::body::calls;
-pub use self::body::{Body, LEASE_PREFIX, LoginOutcome, commit, read};
-pub(crate) use self::call::requests;
+pub use self::agent_ca::CaRequest;
+pub use self::body::{Body, LEASE_PREFIX, LoginOutcome};
 pub use self::call::{Call, ReplyReader};
+pub use self::federation::FederationRequest;
+pub use self::pool::PoolRequest;
 pub use self::reply::{Answered, Archive, Reply};
 pub use self::rules::{CheckedBy, Effect, Limit, Need, Rules, Scope};
+pub use self::service_ca::{ServiceCaRequest, Signed};
 use crate::caller::Caller;
 use crate::freshness::Consistency;
 use crate::query::Query;
+
+/// One function for each request, whose result knows the type of the reply.
+pub mod calls {
+    pub use super::agent_ca::calls::*;
+    pub use super::body::calls::*;
+    pub use super::call::{commit, keys_by_pool, read};
+    pub use super::federation::calls::*;
+    pub use super::pool::calls::*;
+    pub use super::service_ca::calls::*;
+}
 
 /// A request.
 #[derive(Clone, Debug, PartialEq)]

@@ -147,7 +147,8 @@ impl Own {
             (_, None) if tag(PROGRAM).is_empty() => return Ok(()),
             _ => {}
         }
-        let (there, here) = (tag(DATACENTER).trim_end_matches(NOT_CONSUL), &self.datacenter);
+        let there = tag(DATACENTER).trim_end_matches(NOT_CONSUL);
+        let here = &self.datacenter;
         if there != here {
             return Err(format!("{name:?} at {address} is in datacenter {there:?}, and this pool in {here:?}"));
         }

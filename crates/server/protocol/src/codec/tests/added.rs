@@ -93,8 +93,11 @@ pub(crate) fn token() -> Arc<Token> {
 
 /// An entry of each kind, by name.
 pub(crate) fn acl_entries() -> [(&'static str, AclEntry); 5] {
-    let (id, stamp, text) = (Uuid::from_u128(11), Stamp { created: 300, modified: 301 }, String::from);
-    let (rules, datacenters) = ("operator = \"read\"".into(), vec![text("dc2")]);
+    let id = Uuid::from_u128(11);
+    let stamp = Stamp { created: 300, modified: 301 };
+    let text = String::from;
+    let rules = "operator = \"read\"".into();
+    let datacenters = vec![text("dc2")];
     let policy = Policy { id, name: text("read"), description: text("reads"), rules, datacenters, stamp };
     let role = Role { id, name: text("ops"), description: text("operates"), grants: token().grants.clone(), stamp };
     let method = AuthMethod {

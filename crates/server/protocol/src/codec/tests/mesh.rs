@@ -88,7 +88,9 @@ pub(super) fn records() -> Vec<(&'static str, Record)> {
 }
 
 fn queries() -> Vec<(&'static str, Query)> {
-    let (tags, meta, filter) = (|| Tags::new(["v1"].into_iter()), NodeMeta::default, || FilterText::new(b"filter"));
+    let tags = || Tags::new(["v1"].into_iter());
+    let meta = NodeMeta::default;
+    let filter = || FilterText::new(b"filter");
     let health = HealthQuery {
         service: "web".into(),
         tags: tags(),

@@ -111,7 +111,8 @@ fn logins() -> [(String, Body); 4] {
 }
 
 fn certificates() -> [(String, Body); 4] {
-    let (dns_names, ip_addresses) = (vec!["a.example".into()], vec![[10, 0, 0, 1].into()]);
+    let dns_names = vec!["a.example".into()];
+    let ip_addresses = vec![[10, 0, 0, 1].into()];
     let names = CertificateNames { node: "Node-1".into(), dns_names, ip_addresses };
     let applicant = Applicant { names, public_key: [4, 1, 2].into(), private_key: LocalKey::default() };
     let requests = [
@@ -124,7 +125,8 @@ fn certificates() -> [(String, Body); 4] {
 }
 
 fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
-    let (configuration, agent_token) = (Some("{}".into()), Some("sesame".into()));
+    let configuration = Some("{}".into());
+    let agent_token = Some("sesame".into());
     let grant = Grant { certificate: "leaf".into(), roots: ca().roots, configuration, token: agent_token };
     let answer = Indexed::new(300, Answer::Acl(acl_entries().map(|(_, entry)| entry).into())).filtered(true);
     let holder = Holder {

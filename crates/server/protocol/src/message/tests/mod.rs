@@ -14,7 +14,7 @@ use quorate_transcript::frozen;
 use super::*;
 use crate::codec::FORMAT_FIRST;
 use crate::codec::tests::fixture;
-use crate::{Ask, Body, Event, EventList, Proposal};
+use crate::{Ask, Body, Denial, Event, EventList, Proposal, RateLimited, calls};
 use values::{replies, requests};
 
 const FIXTURES: &str = include_str!("v1.txt");
@@ -169,7 +169,7 @@ fn a_message_over_the_limit_is_not_sent() {
     let fire = Request::local(Body::Fire(event.clone()));
     assert!(matches!(encode_request(&fire, FORMAT_FIRST), Err(Unsendable::TooLong { .. })));
     let reply = Ok(Reply::Events(EventList { index: 1, events: vec![event], is_filtered: false }));
-    let Ok(Err(Refusal::Other(reason))) = decode_reply(&encode_reply(&reply, FORMAT_FIRST)) else {
+    let Ok(Err(Refusal::Unsendable(reason))) = decode_reply(&encode_reply(&reply, FORMAT_FIRST)) else {
         panic!("a reply that is too long becomes an error")
     };
     assert!(reason.contains("the limit is 67108864"), "{reason}");
@@ -185,4 +185,36 @@ fn a_short_request_cannot_take_more_memory_than_a_long_one() {
     };
     assert_eq!(with_tags(100_000), Ok(()));
     assert_eq!(with_tags(MESSAGE_BYTES_MAX / size_of::<String>() + 1), Err(Malformed::Bloated));
+}
+
+#[test]
+fn refusals_without_a_tag_travel_as_text_and_keep_their_kind() {
+    let unconfirmed = "Permission denied: token with AccessorID 'primary-dc-down' lacks permission 'key:read'";
+    let refusals = [
+        Refusal::ConnectDisabled,
+        NeedsNewerFormat { needed: 9, format: 8 }.into(),
+        Refusal::nothing_to_remove("service", "web"),
+        Refusal::RateLimited(RateLimited::RetryElsewhere),
+        Refusal::RateLimited(RateLimited::RetryLater),
+        Refusal::Other("anything else".to_owned()),
+        Refusal::unknown_token(),
+        Refusal::Denied(Denial::UnconfirmedToken(unconfirmed.to_owned())),
+        Refusal::denied("a reason"),
+    ];
+    for refusal in refusals {
+        let as_released = match &refusal {
+            Refusal::Denied(denial) => Refusal::Denied(Denial::Other(denial.to_string())),
+            other => Refusal::Other(other.to_string()),
+        };
+        let bytes = encode_reply(&Err(refusal.clone()), FORMAT_NEWEST);
+        assert_eq!(bytes, encode_reply(&Err(as_released), FORMAT_NEWEST));
+        assert_eq!(decode_reply(&bytes).unwrap().unwrap_err(), refusal);
+    }
+}
+
+#[test]
+fn a_call_refuses_a_reply_of_the_wrong_kind() {
+    let (_, reader) = calls::read_index(crate::Consistency::Default).split();
+    assert_eq!(reader.read(Reply::ReadIndex(7)), Ok(7));
+    assert_eq!(reader.read(Reply::Done), Err(Refusal::wrong_reply()));
 }

@@ -157,7 +157,9 @@ pub(super) fn requests() -> Named<Request> {
 }
 
 fn answers() -> Named<Answer> {
-    let (node, service, check) = (Arc::new(node()), Arc::new(service()), Arc::new(check(CheckStatus::Warning)));
+    let node = Arc::new(node());
+    let service = Arc::new(service());
+    let check = Arc::new(check(CheckStatus::Warning));
     let instance = Instance { node: node.clone(), service: service.clone(), checks: vec![check.clone()] };
     let of_node = NodeServices { node: node.clone(), has_services: true, services: vec![service.clone()] };
     let entries =

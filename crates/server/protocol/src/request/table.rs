@@ -1,0 +1,77 @@
+//! The macro that declares requests.
+
+/// Declares an enum of requests. Each variant says all that there is to know about it, except its bytes:
+///
+/// ```text
+/// RenewSession(id: SessionId) => {
+///     call: renew_session -> Option<Arc<Session>> = Reply::Session(session) => session,
+///     rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::Session(*id)),
+/// }
+/// ```
+///
+/// - `call` becomes a function in [`calls`](crate::calls), which takes the variant's fields. It names the type of the
+///   reply, and where that is found in a [`Reply`]. For a boxed reply, write `PATTERN in VARIANT`.
+/// - `rules` are the request's [`Rules`](super::Rules). They see its fields by reference.
+macro_rules! requests {
+    (
+        $(#[$meta:meta])*
+        pub enum $name:ident {$(
+            $(#[$doc:meta])*
+            $variant:ident
+            $(( $($part:ident: $part_type:ty),+ ))?
+            $({ $($(#[$field_doc:meta])* $field:ident: $field_type:ty,)+ })?
+            => {
+                $(call: $call:ident -> $reply:ty = $pattern:pat $(in $outer:ident)? => $value:expr,)?
+                rules: $rules:expr,
+            }
+        )+}
+    ) => {
+        $(#[$meta])*
+        pub enum $name {$(
+            $(#[$doc])*
+            $variant $(( $($part_type),+ ))? $({ $($(#[$field_doc])* $field: $field_type),+ })?,
+        )+}
+
+        impl $name {
+            /// How the request is admitted, limited and retried.
+            #[allow(unused_variables, reason = "most rules don't depend on the fields")]
+            #[inline]
+            pub fn rules(&self) -> $crate::Rules<'_> {
+                #[allow(unused_imports, reason = "each table uses some of them")]
+                use $crate::{CheckedBy::*, Effect::*, Limit::*, Need, Rules, Scope::*};
+                match self {
+                    $(Self::$variant $(( $($part),+ ))? $({ $($field),+ })? => $rules,)+
+                }
+            }
+        }
+
+        pub(crate) mod calls {
+            use super::*;
+
+            $(requests! {
+                @call [$(#[$doc])*]
+                [$($($part: $part_type),+)? $($($field: $field_type),+)?]
+                [$name::$variant $(( $($part),+ ))? $({ $($field),+ })?]
+                $($call -> $reply = $pattern $(in $outer)? => $value)?
+            })+
+        }
+    };
+    (@call $docs:tt $parameters:tt $request:tt) => {};
+    (
+        @call [$($docs:tt)*] [$($parameters:tt)*] [$request:expr]
+        $call:ident -> $reply:ty = $pattern:pat $(in $outer:ident)? => $value:expr
+    ) => {
+        $($docs)*
+        pub fn $call($($parameters)*) -> $crate::Call<$reply> {
+            $crate::Call::new($request, |reply| {
+                $(
+                    let $crate::Reply::$outer(boxed) = reply else { return None };
+                    let reply = *boxed;
+                )?
+                if let $pattern = reply { Some($value) } else { None }
+            })
+        }
+    };
+}
+
+pub(super) use requests;
