@@ -166,7 +166,8 @@ struct Output {
 
 impl<S: Subscriber> Layer<S> for Output {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-        let (level, target) = (*event.metadata().level(), event.metadata().target());
+        let level = *event.metadata().level();
+        let target = event.metadata().target();
         let (own, as_text, as_json) = {
             let readers = self.wanted.readers.read().or_abort();
             let wants = |reader: &Reader| reader.wants(level, target);
@@ -181,7 +182,8 @@ impl<S: Subscriber> Layer<S> for Output {
         }
         if as_text || as_json {
             let line = |is_wanted: bool, is_json| if is_wanted { entry.line(is_json) } else { String::new() };
-            let (text, json) = (line(as_text, false).into(), line(as_json, true).into());
+            let text = line(as_text, false).into();
+            let json = line(as_json, true).into();
             self.followers.send(Line { level, target, text, json });
         }
     }

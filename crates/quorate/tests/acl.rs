@@ -181,12 +181,14 @@ fn each_route_holds_to_the_right_that_it_states() {
                 assert!(text.contains(&right) || is_reading_query, "{method} {target}: {text}");
             }
             Needs::Sees(resource) => {
-                let (all, screened) = (send(MANAGEMENT), without(resource, Access::Read));
+                let all = send(MANAGEMENT);
+                let screened = without(resource, Access::Read);
                 let shown = |(_, text): &(u16, String)| text.matches(NAME).count() > echoes(pattern);
                 assert!(shown(&all) && !shown(&screened), "{method} {target}: {all:?} {screened:?}");
             }
             Needs::Nothing if method == "GET" && pattern != "/v1/acl/token/self" => {
-                let (all, none) = (send(MANAGEMENT), send(&nobody));
+                let all = send(MANAGEMENT);
+                let none = send(&nobody);
                 assert_eq!(all, none, "{method} {target}");
             }
             Needs::Nothing => {}
@@ -202,7 +204,8 @@ fn a_client_agent_with_laxer_acls_opens_nothing_of_the_cluster() {
     let scratch = Scratch::new("acl-lax-client");
     // Without an `acl` block, and with one that allows by default.
     for (name, acl) in [("plain", "-hcl=server = false"), ("lax", "-hcl=acl { enabled = true }")] {
-        let (node, data) = (format!("-node={name}"), format!("-data-dir={}", scratch.path(name)));
+        let node = format!("-node={name}");
+        let data = format!("-data-dir={}", scratch.path(name));
         let client = Agent::start(&["-bind=127.0.0.1", &node, &data, &format!("-retry-join=127.0.0.1:{port}"), acl]);
         let configuration = |token| ask(&client, token, "GET", "/v1/operator/raft/configuration", "").0;
         wait_until("it has found the server", || configuration(MANAGEMENT) == 200);
@@ -318,10 +321,8 @@ fn registrations_and_the_agent_keep_their_tokens_over_a_restart() {
         |agent: &Agent| manage(agent, "GET", "/v1/catalog/service/web", Value::Null).as_array().unwrap().len();
 
     let agent = Agent::start_without_umask(&flags);
-    let (web, default) = (
-        token(&agent, "web", r#"service "web" { policy = "write" }"#),
-        token(&agent, "default", r#"key "a" { policy = "read" }"#),
-    );
+    let web = token(&agent, "web", r#"service "web" { policy = "write" }"#);
+    let default = token(&agent, "default", r#"key "a" { policy = "read" }"#);
     assert_eq!(ask(&agent, &web, "PUT", "/v1/agent/service/register", r#"{"Name":"web"}"#).0, 200);
     wait_until("the service's own token registers it", || instances(&agent) == 1);
     assert_eq!(ask(&agent, "", "GET", "/v1/kv/a", "").0, 403);

@@ -82,7 +82,8 @@ fn templated_policies_are_shown_and_granted() {
 
 #[test]
 fn an_import_takes_a_token_for_each_end() {
-    let (old, new) = (Closed::start("old"), Closed::start("new"));
+    let old = Closed::start("old");
+    let new = Closed::start("new");
     old.0.tell(&["kv", "put", "-token", SECRET, "a", "1"], b"");
     let (code, _, errors) = new.0.outcome(&["import", "-token", SECRET, old.0.address()]);
     assert!(code == Some(1) && errors.contains("403"), "{errors}");
@@ -103,8 +104,10 @@ fn answer(agent: &TcpListener, answer: &Value) -> (String, Value) {
 
 #[test]
 fn a_login_with_a_browser_ends_with_a_secret_in_a_file() {
-    let (agent, scratch) = (TcpListener::bind("127.0.0.1:0").unwrap(), Scratch::new("oidc"));
-    let (callback, sink) = (format!("127.0.0.1:{}", free_port()), scratch.path("token"));
+    let agent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let scratch = Scratch::new("oidc");
+    let callback = format!("127.0.0.1:{}", free_port());
+    let sink = scratch.path("token");
     let mut command = Command::new(QUORATE);
     command.args(["login", "-method=sso", "-type=oidc", "-meta=a=b", "-token-sink-file", &sink]);
     command.args(["-oidc-callback-listen-addr", &callback, "-http-addr", &agent.local_addr().unwrap().to_string()]);

@@ -92,7 +92,8 @@ const CLI: Option<&str> = Some("dc1-cli-consul-0");
 #[test]
 fn agents_serve_only_https_to_verified_clients_and_to_their_own_watches() {
     let site = Site::new("https-only");
-    let (at_server, at_client) = (free_port(), free_port());
+    let at_server = free_port();
+    let at_client = free_port();
     let _server = site.server(&format!("{ALLOW_TLS} {}", site.only_https("server", at_server)));
     let client = site.client(&site.only_https("client", at_client), &[GOT_ONE, RUNNING]);
     assert!(std::net::TcpStream::connect(client.address()).is_err(), "there is no HTTP");
@@ -143,7 +144,8 @@ fn a_certificate_outlasts_a_restart_a_restore_and_a_rotation() {
 #[test]
 fn a_running_agent_enrols_again_when_its_servers_are_rebuilt() {
     let site = Site::new("rebuilt");
-    let (server, port) = (site.server(ALLOW_TLS), free_port());
+    let server = site.server(ALLOW_TLS);
+    let port = free_port();
     let client = site.client(&format!("ports {{ https = {port} }}"), &[GOT_ONE, RUNNING]);
     drop(server);
     std::fs::remove_dir_all(site.scratch.path("server/raft")).unwrap();
@@ -160,11 +162,13 @@ fn a_running_agent_enrols_again_when_its_servers_are_rebuilt() {
 /// A watch has such a client, and may outlive its certificate.
 #[tokio::test]
 async fn a_client_reads_its_certificate_for_each_connection() {
-    let (site, port) = (Site::new("client-certificate"), free_port());
+    let site = Site::new("client-certificate");
+    let port = free_port();
     let _server = site.server(&format!("ports {{ https = {port} }}"));
     let stranger = rcgen::generate_simple_self_signed([]).unwrap();
     let file = site.scratch.file("own.pem", &(stranger.signing_key.serialize_pem() + &stranger.cert.pem()));
-    let (certificate_file, key_file) = (Some(file.clone().into()), Some(file.into()));
+    let certificate_file = Some(file.clone().into());
+    let key_file = Some(file.into());
     let tls = TlsSettings { certificate_file, key_file, is_unverified: true, ..TlsSettings::default() };
     let address = format!("https://127.0.0.1:{port}").parse().unwrap();
     let client = Client::with_tls(address, ClientSettings::default(), &tls).unwrap();

@@ -8,7 +8,8 @@ use crate::running::{Agent, Scratch, free_port, wait_until};
 fn every_server_measures_the_health_of_the_cluster_and_no_client_agent_does() {
     let scratch = Scratch::new("autopilot");
     let start = |name: &str, flags: &[&str]| {
-        let (node, data) = (format!("-node={name}"), format!("-data-dir={}", scratch.path(name)));
+        let node = format!("-node={name}");
+        let data = format!("-data-dir={}", scratch.path(name));
         Agent::start(&[&["-bind=127.0.0.1", &node, &data], flags].concat())
     };
     let autopilot = "-hcl=autopilot { server_stabilization_time = \"1s\" }";

@@ -18,10 +18,12 @@ fn under_the_name_of_consul_it_does_the_same() {
     let consul = scratch.0.join("consul");
     std::os::unix::fs::symlink(QUORATE, &consul).unwrap();
     for arguments in [&["version"][..], &["kv", "get", "-h"], &["kv", "get"], &["kv"], &[]] {
-        let (ours, theirs) = (run(QUORATE, arguments), run(&consul, arguments));
+        let ours = run(QUORATE, arguments);
+        let theirs = run(&consul, arguments);
         // The help uses the name that it was called by.
         let renamed = |output: &[u8]| text(output).replace("quorate ", "consul ");
-        let (output, errors) = (renamed(&ours.stdout), renamed(&ours.stderr));
+        let output = renamed(&ours.stdout);
+        let errors = renamed(&ours.stderr);
         assert_eq!((ours.status, output, errors), (theirs.status, text(&theirs.stdout), text(&theirs.stderr)));
     }
     let help = text(&run(&consul, &["--help", "members"]).stdout);
@@ -33,7 +35,8 @@ fn under_the_name_of_consul_it_does_the_same() {
 #[test]
 fn keys_move_from_one_server_to_another() {
     let scratch = Scratch::new("move");
-    let (from, to) = (Agent::start_in_memory(&[]), Agent::start_in_memory(&[]));
+    let from = Agent::start_in_memory(&[]);
+    let to = Agent::start_in_memory(&[]);
     assert_eq!(
         from.tell(&["kv", "put", "-flags=7", "config/limit", "5"], b""),
         "Success! Data written to: config/limit\n"
@@ -89,7 +92,8 @@ fn usage_counts_instances_by_kind() {
         agent.ask("PUT", "/v1/catalog/register", &format!(r#"{{"Node":"a","Address":"a","Service":{{{service}}}}}"#));
     }
     let usage = |flags: &[&str]| agent.tell(&[&["operator", "usage", "instances"], flags].concat(), b"");
-    let (billable, in_mesh) = (usage(&["-billable"]), usage(&["-connect"]));
+    let billable = usage(&["-billable"]);
+    let in_mesh = usage(&["-connect"]);
     assert!(
         billable.starts_with("Billable Service Instances Total: 1\ndc1 Billable Service Instances: 1\n"),
         "{billable}"
@@ -354,12 +358,14 @@ fn saved_on_windows(text: &str) -> [Vec<u8>; 2] {
 
 #[test]
 fn files_from_windows_are_read() {
-    let (scratch, secret) = (Scratch::new("windows"), "6e2f7a52-9d4b-4c1e-8a37-0b5c1d2e3f40");
+    let scratch = Scratch::new("windows");
+    let secret = "6e2f7a52-9d4b-4c1e-8a37-0b5c1d2e3f40";
     let acl = format!(
         r#"-hcl=acl {{ enabled = true default_policy = "deny" tokens {{ initial_management = "{secret}" }} }}"#
     );
     let agent = Agent::start_in_memory(&[&acl]);
-    let (token, file) = (format!("-token-file={}", scratch.path("token")), scratch.path("s.json"));
+    let token = format!("-token-file={}", scratch.path("token"));
+    let file = scratch.path("s.json");
     std::fs::write(scratch.path("token"), secret).unwrap();
     wait_until("the token exists", || agent.outcome(&["acl", "token", "read", &token, "-self"]).0 == Some(0));
     for encoding in 0..2 {
@@ -373,7 +379,8 @@ fn files_from_windows_are_read() {
         let stored =
             agent.spawn(&["kv", "get", &token, "k"], Stdio::piped(), Stdio::null()).wait_with_output().unwrap();
         assert_eq!(stored.stdout, [saved("a"), b"\n".to_vec()].concat());
-        let (name, rules) = (format!("-name=p{encoding}"), "key \"é\" {\n  policy = \"Read\"\n}");
+        let name = format!("-name=p{encoding}");
+        let rules = "key \"é\" {\n  policy = \"Read\"\n}";
         let policy = agent.tell(&["acl", "policy", "create", &token, &name, "-rules=-"], &saved(rules));
         assert!(policy.contains("Rules:\nkey \"é\" {\r\n"), "{policy}");
         std::fs::write(&file, saved(r#"{"service": {"name": "web"}}"#)).unwrap();
@@ -386,7 +393,8 @@ fn files_from_windows_are_read() {
 
 #[test]
 fn text_that_is_not_unicode_is_refused() {
-    let (scratch, agent) = (Scratch::new("latin"), Agent::start_in_memory(&[]));
+    let scratch = Scratch::new("latin");
+    let agent = Agent::start_in_memory(&[]);
     std::fs::write(scratch.path("keys"), b"[{\"key\":\"a\"},\n{\"key\":\"caf\xe9\"}]").unwrap();
     let refused = "Error! Cannot read the data: line 2 is not UTF-8; save the text as UTF-8\n";
     assert_eq!(
@@ -403,7 +411,8 @@ fn text_that_is_not_unicode_is_refused() {
 
 #[test]
 fn a_file_numbers_the_checks_of_a_service_as_consul_does() {
-    let (scratch, agent) = (Scratch::new("numbers"), Agent::start_in_memory(&[]));
+    let scratch = Scratch::new("numbers");
+    let agent = Agent::start_in_memory(&[]);
     let service = r#"service { name = "web" weights { passing = 3 }
         check { name = "single" ttl = "1m" token = "t" } checks = [{ name = "listed" ttl = "1m" }] }"#;
     agent.tell(&["services", "register", &scratch.file("web.hcl", service)], b"");

@@ -51,7 +51,8 @@ fn saved(process: Child, scratch: &Scratch) -> String {
 
 #[test]
 fn an_interrupted_recording_is_saved() {
-    let (agent, scratch) = (Agent::start_in_memory(&[]), Scratch::new("debug-interrupted"));
+    let agent = Agent::start_in_memory(&[]);
+    let scratch = Scratch::new("debug-interrupted");
     let process = recording(&agent, &scratch);
     signal(&process, Signal::SIGINT);
     assert_eq!(saved(process, &scratch), "==> Interrupted; saving what was captured so far\n");
@@ -59,7 +60,8 @@ fn an_interrupted_recording_is_saved() {
 
 #[test]
 fn the_recording_of_an_agent_that_dies_is_saved() {
-    let (agent, scratch) = (Agent::start_in_memory(&[]), Scratch::new("debug-killed"));
+    let agent = Agent::start_in_memory(&[]);
+    let scratch = Scratch::new("debug-killed");
     let process = recording(&agent, &scratch);
     agent.signal(Signal::SIGKILL);
     let errors = saved(process, &scratch);
@@ -68,7 +70,8 @@ fn the_recording_of_an_agent_that_dies_is_saved() {
 
 #[test]
 fn the_files_stay_if_the_archive_cannot_be_written() {
-    let (agent, scratch) = (Agent::start_in_memory(&[]), Scratch::new("debug-blocked"));
+    let agent = Agent::start_in_memory(&[]);
+    let scratch = Scratch::new("debug-blocked");
     fs::create_dir(scratch.path("out.tar.gz")).unwrap();
     let output = scratch.path("out");
     let (code, _, errors) = agent.outcome(&["debug", "-capture=cluster", "-capture=members", "-output", &output]);
@@ -80,7 +83,8 @@ fn the_files_stay_if_the_archive_cannot_be_written() {
 
 #[test]
 fn whoever_asks_for_profiles_learns_that_there_are_none() {
-    let (agent, scratch) = (Agent::start_in_memory(&[]), Scratch::new("debug-pprof"));
+    let agent = Agent::start_in_memory(&[]);
+    let scratch = Scratch::new("debug-pprof");
     for (other, wanted) in [("-capture=pprof", 1), ("-capture=host", 0)] {
         let (code, _, errors) = agent.outcome(&["debug", "-capture=pprof", other, "-output", &scratch.path("out")]);
         assert!(code == Some(wanted) && errors.contains("pprof can't be captured"), "{other}: {errors}");

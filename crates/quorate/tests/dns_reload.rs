@@ -197,7 +197,8 @@ fn a_client_agent_asks_recursors_for_names_of_addresses_that_no_server_knows() {
     let server = Agent::start_in_memory(&["-node=server"]);
     let answer = server.ask("GET", "/v1/agent/members", "");
     let members: serde_json::Value = quorate_json::from_str(answer.split("\r\n\r\n").nth(1).unwrap()).unwrap();
-    let (scratch, port) = (Scratch::new("dns-client"), free_port());
+    let scratch = Scratch::new("dns-client");
+    let port = free_port();
     let _client = Agent::start(&[
         "-node=client",
         "-bind=127.0.0.1",

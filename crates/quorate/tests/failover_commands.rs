@@ -131,7 +131,8 @@ fn errors_are_found_before_anything_is_sent() {
 #[test]
 fn a_read_is_repeated_but_a_change_never() {
     let answers = || vec![(HANG_UP, Value::Null), (200, json!([]))];
-    let (read, changed) = (Stub::start(answers()), Stub::start(answers()));
+    let read = Stub::start(answers());
+    let changed = Stub::start(answers());
     assert_eq!((run(&read.url, "clusters", &[]).0, read.requests().len()), (0, 2));
     let (code, _, errors) = run(&changed.url, "skip-query -i a", &[]);
     assert_eq!((code, changed.requests().len()), (1, 1));

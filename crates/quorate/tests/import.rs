@@ -58,7 +58,8 @@ const KEYS: u64 = 7 + 200 + 3;
 
 #[test]
 fn keys_are_copied_once_and_differences_are_kept() {
-    let (from, to) = (Agent::start_in_memory(&[]), Agent::start_in_memory(&[]));
+    let from = Agent::start_in_memory(&[]);
+    let to = Agent::start_in_memory(&[]);
     fill_keys(&from);
     let url = format!("http://{}", from.address());
     let import = |flags: &[&str]| {

@@ -24,9 +24,11 @@ fn allows(agent: &Agent, source: &str) -> Option<bool> {
 
 #[test]
 fn a_client_agent_follows_intentions_and_keeps_them_without_servers() {
-    let (port, scratch) = (free_port(), Scratch::new("intentions"));
+    let port = free_port();
+    let scratch = Scratch::new("intentions");
     let server = Agent::start_in_memory(&[&format!("-serf-lan-port={port}"), CONFIGURATION]);
-    let (data, join) = (format!("-data-dir={}", scratch.path("client")), format!("-retry-join=127.0.0.1:{port}"));
+    let data = format!("-data-dir={}", scratch.path("client"));
+    let join = format!("-retry-join=127.0.0.1:{port}");
     let client = Agent::start(&["-bind=127.0.0.1", "-node=client", "-hcl=server = false", &data, &join]);
     wait_until("the router is created", || server.ask("GET", "/v1/config/service-router", "").contains("web"));
     wait_until("the client agent has the intention", || allows(&client, "web") == Some(true));

@@ -53,7 +53,9 @@ fn take_tour(scratch: &Scratch, mut script: String, first_words: &[&str]) {
     if !has_program("curl") {
         return;
     }
-    let (http, dns, directory) = (free_port().to_string(), free_port().to_string(), scratch.path("tour"));
+    let http = free_port().to_string();
+    let dns = free_port().to_string();
+    let directory = scratch.path("tour");
     for (part, by) in [
         ("cargo build -p quorate && export PATH=$PWD/target/debug:$PATH", ":"),
         ("18500", &http),
@@ -71,7 +73,8 @@ fn take_tour(scratch: &Scratch, mut script: String, first_words: &[&str]) {
     // Any failure ends the script, and the agent with it.
     let script = format!("set -eu -o pipefail\ntrap 'kill $(jobs -p) 2>/dev/null || :; wait' EXIT\n{script}");
     let output = run(&script, scratch);
-    let (printed, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{:?}\n{script}\n{printed}\n{errors}", output.status);
     assert!(!Path::new(&directory).exists(), "the tour left its directory");
 

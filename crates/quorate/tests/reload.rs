@@ -178,7 +178,8 @@ fn a_configuration_with_an_error_is_refused_whole() {
         for _ in ["by the request", "by the command"] {
             assert!(until(&mut log, "nothing has changed").contains(&sentence.replace('"', "\\\"")));
         }
-        let (services, own) = (one.get("/v1/agent/services"), one.get("/v1/agent/self"));
+        let services = one.get("/v1/agent/services");
+        let own = one.get("/v1/agent/self");
         assert!(services.contains("\"web\"") && !services.contains("\"new\""), "{services}");
         assert!(own.contains("\"KVMaxValueSize\": 10,") && own.contains("\"rack\": \"1\""), "{own}");
     }

@@ -19,7 +19,8 @@ fn entries_are_printed_up_to_the_end_or_the_damage() {
     assert_eq!((lines.len(), lines.iter().filter(|line| line["Type"] == "KVS").count()), (145, 80));
 
     let scratch = Scratch::new("decode");
-    let (bytes, path) = (std::fs::read(&archive).unwrap(), scratch.path("cut.snap"));
+    let bytes = std::fs::read(&archive).unwrap();
+    let path = scratch.path("cut.snap");
     std::fs::write(&path, &bytes[..bytes.len() - 1]).unwrap();
     let cut = run(QUORATE, &["snapshot", "decode", &path]);
     assert_eq!(text(&cut.stderr), "Error reading snapshot: the snapshot is cut short\n");
@@ -29,7 +30,8 @@ fn entries_are_printed_up_to_the_end_or_the_damage() {
 
 #[test]
 fn what_cannot_be_decoded_is_explained() {
-    let (old, missing) = (archive_of("6d91b3e"), archive_of("none"));
+    let old = archive_of("6d91b3e");
+    let missing = archive_of("none");
     for (arguments, words) in [
         (&[][..], "Missing FILE argument"),
         (&["a", "b"], "Too many arguments"),

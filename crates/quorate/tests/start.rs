@@ -21,7 +21,8 @@ impl Watched {
     /// Also returns the lines of its log.
     fn start(name: &str, hcl: &str) -> (Self, impl Iterator<Item = String> + use<>) {
         let scratch = Scratch::new(&format!("start-{name}"));
-        let (path, file) = (scratch.path("notify"), scratch.file("agent.hcl", hcl));
+        let path = scratch.path("notify");
+        let file = scratch.file("agent.hcl", hcl);
         let socket = UnixDatagram::bind(&path).unwrap();
         socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut process = Command::new(QUORATE)
@@ -138,7 +139,8 @@ fn refusal(flags: &[&str]) -> String {
 fn a_check_of_a_service_that_nobody_knows_stops_the_start() {
     let scratch = Scratch::new("start-check");
     let file = scratch.file("check.hcl", "check {\n  name = \"a\"\n  ttl = \"1h\"\n  service_id = \"web\"\n}\n");
-    let (data, with_file) = (format!("-data-dir={}", scratch.path("data")), format!("-config-file={file}"));
+    let data = format!("-data-dir={}", scratch.path("data"));
+    let with_file = format!("-config-file={file}");
     let server = ["-server", "-bootstrap-expect=1", &data];
     let line = format!("{file}:4: \"check.service_id\": ServiceID \"web\" does not exist\n");
     assert_eq!(refusal(&[&server[..], &[&with_file]].concat()), line);
@@ -165,7 +167,8 @@ fn errors_are_a_line_each_and_exit_code_1_and_nothing_starts() {
     let scratch = Scratch::new("mistakes");
     let data = scratch.0.join("data");
     let file = scratch.file("agent.json", "{\n\"datcenter\": \"x\",\n\"node_id\": 5\n}");
-    let (data_flag, file_flag) = (format!("-data-dir={}", data.display()), format!("-config-file={file}"));
+    let data_flag = format!("-data-dir={}", data.display());
+    let file_flag = format!("-config-file={file}");
     let errors = [
         format!("{file}:2: unknown key \"datcenter\"; did you mean \"datacenter\"?"),
         format!("{file}:3: \"node_id\" must be a string"),
@@ -282,7 +285,8 @@ fn a_port_in_use_ends_the_start_before_the_disk_is_touched() {
     let data = scratch.0.join("data");
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
-    let (data_flag, port_flag) = (format!("-data-dir={}", data.display()), format!("-http-port={port}"));
+    let data_flag = format!("-data-dir={}", data.display());
+    let port_flag = format!("-http-port={port}");
     let output = run(QUORATE, &["agent", "-server", "-bootstrap-expect=1", &data_flag, &port_flag, "-dns-port=-1"]);
     let said = text(&output.stderr);
     assert!(output.status.code() == Some(1) && said.contains(&format!("127.0.0.1:{port}")), "{said}");
@@ -365,7 +369,8 @@ fn validate_refuses_a_damaged_cluster_id_or_keyring() {
 fn nobody_else_can_read_the_data_whatever_the_umask() {
     use std::os::unix::fs::PermissionsExt as _;
     let scratch = Scratch::new("private");
-    let (data, log_file) = (scratch.path("data"), format!("-log-file={}/", scratch.path("logs")));
+    let data = scratch.path("data");
+    let log_file = format!("-log-file={}/", scratch.path("logs"));
     std::fs::create_dir(scratch.path("logs")).unwrap();
     let flags = ["-server", "-bootstrap-expect=1", &format!("-data-dir={data}"), &log_file];
     let agent = Agent::start_without_umask(&flags);

@@ -72,7 +72,8 @@ fn agents_and_commands_take_a_version_1_certificate_but_only_with_its_key() {
     let certificate = scratch.file("old.pem", include_str!("../../front/http/testdata/x509-v1.pem"));
     let key = scratch.file("old-key.pem", include_str!("../../front/http/testdata/x509-v1-key.pem"));
     assert_eq!(tls(&scratch, "ca create").0, Some(0));
-    let (authority, wrong_key) = (scratch.path("consul-agent-ca.pem"), scratch.path("consul-agent-ca-key.pem"));
+    let authority = scratch.path("consul-agent-ca.pem");
+    let wrong_key = scratch.path("consul-agent-ca-key.pem");
     let file = |key: &str| {
         let hcl =
             format!("cert_file = {certificate:?} key_file = {key:?} ca_file = {authority:?} verify_outgoing = true");
@@ -124,7 +125,8 @@ fn verifying(ca: &str, certificate: &str, key: &str) -> String {
 #[test]
 fn nodes_connect_with_a_shared_certificate_with_version_1_and_with_p521() {
     for (ca, certificate, key) in [("shared-bare", "shared-bare", "rsa"), ("ca", "v1", "rsa"), ("ca", "p521", "p521")] {
-        let (scratch, port) = (Scratch::new(&format!("tls-{certificate}")), free_port());
+        let scratch = Scratch::new(&format!("tls-{certificate}"));
+        let port = free_port();
         let start = |name: &str, more: &str| {
             let hcl = format!(
                 "{} node_name = {name:?} data_dir = {:?} {more}",

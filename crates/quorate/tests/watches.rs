@@ -174,7 +174,8 @@ fn a_url_gets_the_content_with_its_index() {
         reader.get_mut().write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").unwrap();
         (head, String::from_utf8(body).unwrap())
     };
-    let (mut first, mut default) = (requests(), requests());
+    let mut first = requests();
+    let mut default = requests();
     if default.0.starts_with("put") {
         std::mem::swap(&mut first, &mut default);
     }
@@ -202,7 +203,8 @@ fn a_watch_uses_the_socket_if_the_agent_has_only_that() {
 #[test]
 fn changes_during_a_run_cause_one_more_run() {
     let dir = WatchDir::new("overlap");
-    let (out, go) = (dir.path("out"), dir.path("go"));
+    let out = dir.path("out");
+    let go = dir.path("go");
     let script = format!(
         "echo begin >>{out}; cat >>{out}; while [ -e {out} -a ! -e {go} ]; do sleep 0.05; done; echo end >>{out}"
     );
@@ -224,7 +226,8 @@ fn changes_during_a_run_cause_one_more_run() {
 #[test]
 fn a_reload_keeps_unchanged_watches() {
     let dir = WatchDir::new("reload");
-    let (a, b) = ("type = \"key\" key = \"a\"", "type = \"key\" key = \"b\"");
+    let a = "type = \"key\" key = \"a\"";
+    let b = "type = \"key\" key = \"b\"";
     dir.configure(&[(a, dir.appends_to("a")), (b, dir.appends_to("b"))]);
     let agent = dir.start();
     dir.lines("a", 1);
@@ -256,10 +259,12 @@ fn a_reload_keeps_unchanged_watches() {
 fn processes_of_a_handler_end_with_its_watch_and_with_the_agent() {
     let dir = WatchDir::new("end");
     let script = |name: &str| dir.0.sleeps_apart(name, "") + " wait";
-    let (removed, kept) = (("type = \"key\" key = \"a\"", script("a")), ("type = \"key\" key = \"b\"", script("b")));
+    let removed = ("type = \"key\" key = \"a\"", script("a"));
+    let kept = ("type = \"key\" key = \"b\"", script("b"));
     dir.configure(&[removed, kept.clone()]);
     let agent = dir.start();
-    let (a, b) = (dir.lines("a", 1).remove(0), dir.lines("b", 1).remove(0));
+    let a = dir.lines("a", 1).remove(0);
+    let b = dir.lines("b", 1).remove(0);
     assert!(runs(&a) && runs(&b));
     dir.configure(&[kept]);
     agent.signal(Signal::SIGHUP);

@@ -161,7 +161,8 @@ impl Cluster {
         }
         let Some(Running { life, node, others }) = &mut self.machines[position].running else { return };
         let Some(mut others) = others.take() else { return };
-        let (node, power) = (node.clone(), life.power());
+        let node = node.clone();
+        let power = life.power();
         life.host.spawn(async move {
             node.hand_over().await;
             if leaves {

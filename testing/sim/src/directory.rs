@@ -43,7 +43,8 @@ impl Directory {
     /// Updates the list to the running nodes of this cluster.
     pub fn update(&self, cluster: &Cluster) {
         let node = |machine: &Machine| {
-            let (handle, host) = (machine.node()?.clone(), machine.life()?.host.clone());
+            let handle = machine.node()?.clone();
+            let host = machine.life()?.host.clone();
             Some(Node { id: machine.id, is_server: machine.is_server, handle, host })
         };
         *self.lock() = Known {

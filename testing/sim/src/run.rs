@@ -247,7 +247,8 @@ impl Run {
         if *life != machine.starts() {
             (*life, *committed) = (machine.starts(), 0);
         }
-        let (status, inside) = (node.status(), node.inside(*committed)?);
+        let status = node.status();
+        let inside = node.inside(*committed)?;
         *committed = status.progress.committed.map_or(0, |id| id.index);
         Some(ServerView { life: machine.starts(), is_cut_off: self.cluster.is_cut_off(machine), status, inside })
     }

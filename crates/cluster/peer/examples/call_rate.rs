@@ -29,7 +29,9 @@ impl Handler for Echo {
 }
 
 fn endpoint(number: u128) -> Endpoint {
-    let (id, name, datacenter) = (Uuid::from_u128(number), number.to_string(), "dc1".to_owned());
+    let id = Uuid::from_u128(number);
+    let name = number.to_string();
+    let datacenter = "dc1".to_owned();
     let identity = Identity { id, name, datacenter, role: Role::Server, cluster: None };
     let tls = Tls::new(&Host::real(), TlsSettings::default()).expect("plain connections need no files");
     Endpoint::new(Host::real(), identity, Arc::new(tls), &Registry::default())

@@ -270,7 +270,8 @@ fn choose_version(oldest: u8, newest: u8) -> Result<u8, String> {
 /// Whether the caller is of this datacenter and cluster.
 fn check_local(here: &Identity, caller: &Identity) -> Result<(), String> {
     if here.datacenter != caller.datacenter {
-        let (here, there) = (&here.datacenter, &caller.datacenter);
+        let here = &here.datacenter;
+        let there = &caller.datacenter;
         return Err(format!("this server is in datacenter {here:?}, and the calling node in {there:?}"));
     }
     if let (Some(here), Some(there)) = (here.cluster, caller.cluster)

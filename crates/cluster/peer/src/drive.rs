@@ -42,7 +42,8 @@ pub(crate) trait End: Send + Sync {
 /// Runs a connection until it ends.
 pub(crate) async fn drive(stream: Box<dyn Stream>, end: &dyn End, metrics: &Metrics) -> Ended {
     let timer = Box::pin(sleep_until(end.next_check()));
-    let (input, output) = (BytesMut::new(), Vec::new());
+    let input = BytesMut::new();
+    let output = Vec::new();
     let mut driver = Driver { stream, end, metrics, input, output, written: 0, must_flush: false, timer };
     let ended = poll_fn(|context| driver.poll(context)).await;
     if matches!(ended, Ended::Idle | Ended::Finished) {

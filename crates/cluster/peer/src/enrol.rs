@@ -113,7 +113,8 @@ async fn write(stream: &mut Box<dyn Stream>, kind: u8, message: &[u8]) -> io::Re
 }
 
 async fn read(stream: &mut Box<dyn Stream>) -> Result<(u8, Bytes), GreetError> {
-    let (kind, length) = (stream.read_u8().await?, usize::from(stream.read_u16_le().await?));
+    let kind = stream.read_u8().await?;
+    let length = usize::from(stream.read_u16_le().await?);
     if kind > REFUSAL || length > MESSAGE_BYTES_MAX {
         return Err(Malformed("something other than a message of an enrolment").into());
     }

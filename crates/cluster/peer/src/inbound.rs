@@ -166,7 +166,8 @@ impl Inbound {
     async fn work(self: Arc<Self>, Work { requested, stopped, progress, _permit }: Work) {
         let Requested { call, opening, deadline, message } = requested;
         let deadline = self.opened_at + deadline;
-        let (from, kind) = (self.peer.clone(), opening.kind);
+        let from = self.peer.clone();
+        let kind = opening.kind;
         let request = Request { from, kind, deadline, body: message.bytes, _charge: message.charge };
         let Shared { local, handler } = &*self.shared;
         let timing = local.metrics.requests.begin(opening.is_urgent);

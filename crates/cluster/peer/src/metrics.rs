@@ -147,7 +147,8 @@ pub(crate) struct Open(Arc<AtomicUsize>);
 impl Open {
     fn new(registry: &Registry, name: MetricName) -> Self {
         let count = Arc::new(AtomicUsize::new(0));
-        let (gauge, read) = (registry.gauge(name), count.clone());
+        let gauge = registry.gauge(name);
+        let read = count.clone();
         registry.before_reading(move || gauge.set(read.load(Ordering::Relaxed) as f64));
         Self(count)
     }

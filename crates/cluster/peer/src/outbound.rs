@@ -86,7 +86,8 @@ impl Outbound {
 
     /// Opens a stream.
     pub(crate) fn stream(self: &Arc<Self>, call: Call) -> Result<CallStream, NotStarted> {
-        let (progress, deadline) = (Arc::new(Notify::new()), call.deadline);
+        let progress = Arc::new(Notify::new());
+        let deadline = call.deadline;
         let number = self.start(call, true, Waiting::Stream { progress: progress.clone(), error: None })?;
         Ok(CallStream::new(self.clone(), number, deadline, progress))
     }

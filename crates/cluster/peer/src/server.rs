@@ -134,7 +134,9 @@ impl Inner {
             match next {
                 Ok((greeting, accepted)) => {
                     self.local.metrics.accepted.increment();
-                    let (inner, stages, end) = (self.clone(), stages.clone(), end.clone());
+                    let inner = self.clone();
+                    let stages = stages.clone();
+                    let end = end.clone();
                     self.local.host.spawn(async move {
                         inner.serve(accepted, greeting, stages).await;
                         drop(end);
@@ -176,7 +178,8 @@ impl Inner {
         if accepted.peer.identity.role == Role::Server {
             self.links.returned(accepted.peer.identity.id);
         }
-        let (_open, node) = (self.local.metrics.incoming.enter(), accepted.peer.identity.to_string());
+        let _open = self.local.metrics.incoming.enter();
+        let node = accepted.peer.identity.to_string();
         match self.answer(accepted, stages, identities).await {
             Ended::Malformed(error) => self.warn(address.ip(), || {
                 tracing::warn!(node, %address, "closed the connection of a node: {error}");

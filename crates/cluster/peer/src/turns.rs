@@ -63,9 +63,11 @@ mod tests {
 
     #[tokio::test]
     async fn others_run_between_any_two_steps() {
-        let (turns, steps) = (Arc::new(Turns::new(Host::real())), Arc::new(AtomicUsize::new(0)));
+        let turns = Arc::new(Turns::new(Host::real()));
+        let steps = Arc::new(AtomicUsize::new(0));
         let handshakes = (0..50).map(|_| {
-            let (turns, steps) = (turns.clone(), steps.clone());
+            let turns = turns.clone();
+            let steps = steps.clone();
             #[allow(clippy::disallowed_methods, reason = "only tasks of their own compete for the thread")]
             tokio::spawn(async move { turns.run(handshake(&steps)).await })
         });

@@ -12,7 +12,8 @@ use tokio::time::{Instant, sleep, timeout};
 /// Two machines, of which the second is a server.
 fn pair(limits: Limits) -> (MemoryNetwork, Endpoint, Target, Server, Answers) {
     let network = MemoryNetwork::new(1);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     let (server, answers) = serve(&callee, 2, limits);
     (network, endpoint(&caller, 1), target(2, port(2)), server, answers)
 }
@@ -23,7 +24,8 @@ async fn many_calls_share_a_connection() {
     let limits = Limits { connections_per_address_max: 1, ..Limits::default() };
     let (_network, endpoint, server, _server, answers) = pair(limits);
     let calls = (0..500).map(|number: u32| {
-        let (endpoint, server) = (endpoint.clone(), server.clone());
+        let endpoint = endpoint.clone();
+        let server = server.clone();
         async move {
             let request = Bytes::from(number.to_string().repeat(number as usize % 100 * 50));
             assert_eq!(endpoint.call(&server, call(ECHO, request.clone())).await, Ok(request));
@@ -191,7 +193,8 @@ async fn a_server_that_stops_finishes_what_it_took() {
 async fn bytes_may_arrive_one_by_one() {
     let host = Pipes::new(1).host();
     let (_server, _) = serve(&host, 1, Limits::default());
-    let (endpoint, to) = (endpoint(&host, 2), target(1, port(1)));
+    let endpoint = endpoint(&host, 2);
+    let to = target(1, port(1));
     let request = Bytes::from(vec![7; 100_000]);
     let (long, short) =
         tokio::join!(endpoint.call(&to, call(ECHO, request.clone())), endpoint.call(&to, call(ECHO, "short")),);

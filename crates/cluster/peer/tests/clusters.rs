@@ -15,7 +15,8 @@ fn cluster(number: u128) -> Option<Uuid> {
 #[tokio::test(start_paused = true)]
 async fn a_server_without_a_cluster_can_talk_to_all_and_others_only_to_their_own() {
     let network = MemoryNetwork::new(1);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     let server = endpoint(&callee, 2);
     let (_listening, _) = listen(&server, 2, Limits::default());
     let try_call = async |here, there| {
@@ -37,7 +38,8 @@ async fn a_server_without_a_cluster_can_talk_to_all_and_others_only_to_their_own
 #[tokio::test(start_paused = true)]
 async fn connections_end_when_their_sides_join_different_clusters() {
     let network = MemoryNetwork::new(2);
-    let (one, other) = (endpoint(&machine(&network, 1), 1), endpoint(&machine(&network, 2), 2));
+    let one = endpoint(&machine(&network, 1), 1);
+    let other = endpoint(&machine(&network, 2), 2);
     let (_listening, answers) = listen(&other, 2, Limits::default());
     let to = target(2, port(2));
     assert!(one.call(&to, call(ECHO, "")).await.is_ok());

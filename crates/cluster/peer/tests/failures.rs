@@ -14,9 +14,11 @@ use tokio::time::{Instant, sleep, timeout};
 #[tokio::test(start_paused = true)]
 async fn a_lost_connection_says_what_may_have_happened_and_is_replaced() {
     let network = MemoryNetwork::new(2);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     let (_server, _) = serve(&callee, 2, Limits::default());
-    let (endpoint, to) = (endpoint(&caller, 1), target(2, port(2)));
+    let endpoint = endpoint(&caller, 1);
+    let to = target(2, port(2));
     assert_eq!(endpoint.call(&to, call(ECHO, "")).await, Ok("".into()));
 
     network.cut(ip(2), ip(1));
@@ -36,7 +38,9 @@ async fn a_lost_connection_says_what_may_have_happened_and_is_replaced() {
 #[tokio::test(start_paused = true)]
 async fn a_node_that_moved_is_found_at_its_new_address() {
     let network = MemoryNetwork::new(5);
-    let (caller, old, new) = (machine(&network, 1), machine(&network, 2), machine(&network, 3));
+    let caller = machine(&network, 1);
+    let old = machine(&network, 2);
+    let new = machine(&network, 3);
     let endpoint = endpoint(&caller, 1);
     let (server, _) = serve(&old, 2, Limits::default());
     assert!(endpoint.call(&target(2, port(2)), call(ECHO, "")).await.is_ok());
@@ -57,7 +61,8 @@ async fn a_node_that_moved_is_found_at_its_new_address() {
 #[tokio::test(start_paused = true)]
 async fn errors_say_who_answered_and_why_not() {
     let network = MemoryNetwork::new(6);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     let (_server, answers) = serve(&callee, 2, Limits::default());
     let error = async |identity: Identity, to: Target| {
         let error = with_identity(&caller, identity).call(&to, call(ECHO, "")).await.unwrap_err();
@@ -108,7 +113,8 @@ async fn a_consul_server_is_recognised_and_named_in_the_log() {
     let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::default());
     let _guard = tracing::subscriber::set_default(subscriber);
     let network = MemoryNetwork::new(7);
-    let (consul, callee) = (machine(&network, 1), machine(&network, 2));
+    let consul = machine(&network, 1);
+    let callee = machine(&network, 2);
     let (_server, _) = serve(&callee, 2, Limits::default());
     for _ in 0..3 {
         let mut stream = consul.network.connect(port(2)).await.unwrap();
@@ -124,7 +130,8 @@ async fn a_consul_server_is_recognised_and_named_in_the_log() {
 #[tokio::test(start_paused = true)]
 async fn a_caller_that_says_nothing_is_disconnected() {
     let network = MemoryNetwork::new(8);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     let (_server, _) = serve(&callee, 2, Limits::default());
     let mut stream = caller.network.connect(port(2)).await.unwrap();
     assert_eq!(timeout(Duration::from_secs(6), stream.read(&mut [0])).await.unwrap().unwrap(), 0);
@@ -133,10 +140,13 @@ async fn a_caller_that_says_nothing_is_disconnected() {
 #[tokio::test(start_paused = true)]
 async fn an_idle_connection_is_closed_and_opened_again() {
     let network = MemoryNetwork::new(9);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     // So that a second one can only be opened once the first is closed.
     let (_server, _) = serve(&callee, 2, Limits { connections_per_address_max: 1, ..Limits::default() });
-    let (one, other, to) = (endpoint(&caller, 1), endpoint(&caller, 3), target(2, port(2)));
+    let one = endpoint(&caller, 1);
+    let other = endpoint(&caller, 3);
+    let to = target(2, port(2));
     assert!(one.call(&to, call(ECHO, "")).await.is_ok());
     sleep(Duration::from_secs(290)).await;
     assert!(other.call(&to, call(ECHO, "")).await.is_err());

@@ -106,7 +106,8 @@ async fn call_server(welcome: Vec<u8>) {
         stream.write_all(&fixture("piece-last")).await.unwrap();
         stream
     };
-    let (endpoint, to) = (endpoint(&pipes.host(), 1), target(2, port(2)));
+    let endpoint = endpoint(&pipes.host(), 1);
+    let to = target(2, port(2));
     let (answer, _stream) = tokio::join!(endpoint.call(&to, call(ECHO, "request")), server);
     assert_eq!(answer, Ok("request".into()));
 }

@@ -15,9 +15,12 @@ fn agent(host: &Host, number: u8) -> Endpoint {
 #[tokio::test(start_paused = true)]
 async fn connections_of_agents_leave_room_for_servers() {
     let network = MemoryNetwork::new(1);
-    let (agents, other, callee) = (machine(&network, 1), machine(&network, 3), machine(&network, 2));
+    let agents = machine(&network, 1);
+    let other = machine(&network, 3);
+    let callee = machine(&network, 2);
     let (_server, _) = serve(&callee, 2, Limits { connections_max: 3, ..Limits::default() });
-    let (agents, to) = ((10..13).map(|number| agent(&agents, number)).collect::<Vec<_>>(), target(2, port(2)));
+    let agents = (10..13).map(|number| agent(&agents, number)).collect::<Vec<_>>();
+    let to = target(2, port(2));
     for agent in &agents {
         assert!(agent.call(&to, call(ECHO, "")).await.is_ok());
     }
@@ -31,9 +34,11 @@ async fn connections_of_agents_leave_room_for_servers() {
 #[tokio::test(start_paused = true)]
 async fn too_many_connections_of_an_address_are_refused_in_words() {
     let network = MemoryNetwork::new(2);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     let (_server, _) = serve(&callee, 2, Limits { connections_per_address_max: 1, ..Limits::default() });
-    let (one, other) = (endpoint(&caller, 1), endpoint(&caller, 3));
+    let one = endpoint(&caller, 1);
+    let other = endpoint(&caller, 3);
     assert!(one.call(&target(2, port(2)), call(ECHO, "")).await.is_ok());
     let error = other.call(&target(2, port(2)), call(ECHO, "")).await.unwrap_err().to_string();
     let expected = "10.0.0.2:8300: the connection was refused: 10.0.0.1 has 1 connections, which is the limit";
@@ -43,9 +48,12 @@ async fn too_many_connections_of_an_address_are_refused_in_words() {
 #[tokio::test(start_paused = true)]
 async fn parked_calls_of_agents_leave_room_for_heartbeats() {
     let network = MemoryNetwork::new(3);
-    let (agents, other, callee) = (machine(&network, 1), machine(&network, 3), machine(&network, 2));
+    let agents = machine(&network, 1);
+    let other = machine(&network, 3);
+    let callee = machine(&network, 2);
     let (_server, answers) = serve(&callee, 2, Limits { calls_max: 100, ..Limits::default() });
-    let (agent, to) = (agent(&agents, 10), target(2, port(2)));
+    let agent = agent(&agents, 10);
+    let to = target(2, port(2));
     let parked = join_all((0..100).map(|_| agent.call(&to, call(SILENT, ""))));
     let others = async {
         sleep(Duration::from_secs(1)).await;

@@ -29,8 +29,10 @@ fn read(registry: &Registry) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn calls_are_counted_on_both_sides_by_how_they_ended() {
     let network = MemoryNetwork::new(1);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
-    let (here, there) = (Registry::default(), Registry::default());
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
+    let here = Registry::default();
+    let there = Registry::default();
     let agent = Identity { role: Role::Client, ..identity(1) };
     let agent = Endpoint::new(caller.clone(), agent, plain(&caller), &here);
     let server = Endpoint::new(callee.clone(), identity(2), plain(&callee), &there);

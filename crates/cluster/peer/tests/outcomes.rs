@@ -73,9 +73,11 @@ async fn run(seed: u64) -> [usize; 3] {
     let record = Record::default();
     let to = target(2, port(2));
     let calls = join_all((0..CALLS).map(|number| {
-        let (start, time_limit) = (below(&*dice, 20_000), Duration::from_millis(1 + below(&*dice, 3000)));
+        let start = below(&*dice, 20_000);
+        let time_limit = Duration::from_millis(1 + below(&*dice, 3000));
         let length = if number % 10 == 0 { below(&*dice, 500_000) } else { below(&*dice, 200) };
-        let (endpoint, to) = (&endpoint, &to);
+        let endpoint = &endpoint;
+        let to = &to;
         async move {
             sleep(Duration::from_millis(start)).await;
             let mut request = number.to_le_bytes().to_vec();

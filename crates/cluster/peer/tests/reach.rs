@@ -18,7 +18,8 @@ fn ms(ms: u64) -> Duration {
 #[tokio::test(start_paused = true)]
 async fn a_dead_process_is_noticed_within_milliseconds() {
     let network = MemoryNetwork::new(3);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     let mut monitor = endpoint(&caller, 1).monitor(&target(2, port(2)), SILENCE);
     // The last one dies soon after a restart, so the first attempt to reach it again has to pause.
     for (age, noticed_within) in [(Duration::from_secs(600), ms(20)), (ms(10), ms(45))] {
@@ -38,8 +39,10 @@ async fn a_dead_process_is_noticed_within_milliseconds() {
 #[tokio::test(start_paused = true)]
 async fn what_happened_before_is_no_news_for_a_monitor() {
     let network = MemoryNetwork::new(4);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
-    let (endpoint, to) = (endpoint(&caller, 1), target(2, port(2)));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
+    let endpoint = endpoint(&caller, 1);
+    let to = target(2, port(2));
     // It was never open, so nobody died.
     let mut monitor = endpoint.monitor(&to, SILENCE);
     assert!(timeout(Duration::from_secs(10), monitor.changed()).await.is_err());
@@ -58,9 +61,11 @@ async fn what_happened_before_is_no_news_for_a_monitor() {
 #[tokio::test(start_paused = true)]
 async fn a_silent_network_is_noticed_in_the_time_that_the_monitor_allows() {
     let network = MemoryNetwork::new(5);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
     let (_server, _) = serve(&callee, 2, Limits::default());
-    let (endpoint, to) = (endpoint(&caller, 1), target(2, port(2)));
+    let endpoint = endpoint(&caller, 1);
+    let to = target(2, port(2));
     let mut patient = endpoint.monitor(&to, Duration::from_secs(5));
     assert_eq!(patient.changed().await, Reach::Open);
     for silence in [ms(5_000), ms(500), ms(100)] {
@@ -83,8 +88,10 @@ async fn a_silent_network_is_noticed_in_the_time_that_the_monitor_allows() {
 /// Lets a server restart, and returns the longest time from when its port was open until a call succeeded.
 async fn restart(outage: Duration, calls_back: bool) -> Duration {
     let network = MemoryNetwork::new(6);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
-    let (endpoint, to) = (endpoint(&caller, 1), target(2, port(2)));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
+    let endpoint = endpoint(&caller, 1);
+    let to = target(2, port(2));
     let _caller_server = listen(&endpoint, 1, Limits::default());
     let _monitor = endpoint.monitor(&to, SILENCE);
     let mut slowest = Duration::ZERO;
@@ -119,8 +126,10 @@ async fn a_server_that_was_gone_for_long_is_found_when_it_calls() {
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_was_off_is_found_when_it_calls() {
     let network = MemoryNetwork::new(7);
-    let (caller, callee) = (machine(&network, 1), machine(&network, 2));
-    let (endpoint, to) = (endpoint(&caller, 1), target(2, port(2)));
+    let caller = machine(&network, 1);
+    let callee = machine(&network, 2);
+    let endpoint = endpoint(&caller, 1);
+    let to = target(2, port(2));
     let _caller_server = listen(&endpoint, 1, Limits::default());
     let mut monitor = endpoint.monitor(&to, Duration::from_secs(10));
     let (server, _) = serve(&callee, 2, Limits::default());
@@ -146,7 +155,8 @@ async fn distant_servers_that_call_each_other_at_the_same_time_both_connect() {
         let network = MemoryNetwork::new(head_start);
         network.set_distance(ip(1), ip(2), ms(40));
         network.set_distance(ip(2), ip(1), ms(40));
-        let (one, other) = (endpoint(&machine(&network, 1), 1), endpoint(&machine(&network, 2), 2));
+        let one = endpoint(&machine(&network, 1), 1);
+        let other = endpoint(&machine(&network, 2), 2);
         let _servers = (listen(&one, 1, Limits::default()), listen(&other, 2, Limits::default()));
         let first = one.monitor(&target(2, port(2)), SILENCE);
         sleep(ms(head_start)).await;

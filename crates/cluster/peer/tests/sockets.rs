@@ -29,12 +29,14 @@ fn runtime() -> Runtime {
 fn a_connection_does_not_depend_on_the_thread_that_needed_it_first() {
     let consensus = runtime();
     let (server, caller) = consensus.block_on(async {
-        let (host, at) = (Host::real(), "127.0.0.1:0".parse().unwrap());
+        let host = Host::real();
+        let at = "127.0.0.1:0".parse().unwrap();
         let server = endpoint(&host, 2).listen(at, Limits::default(), Arc::new(Answers::default())).unwrap();
         (server, endpoint(&host, 1))
     });
     let to = target(2, server.address());
-    let (opened, http) = (caller.clone(), to.clone());
+    let opened = caller.clone();
+    let http = to.clone();
     let (said, opening) = tokio::sync::oneshot::channel();
     let (release, released) = mpsc::channel();
     let http = std::thread::spawn(move || {
@@ -118,7 +120,8 @@ fn slow_way(to: SocketAddr) -> (SocketAddr, watch::Receiver<usize>) {
         let mut far = TcpStream::connect(to).await.unwrap();
         near.set_nodelay(true).unwrap();
         far.set_nodelay(true).unwrap();
-        let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (near.split(), far.split());
+        let (mut from_near, mut to_near) = near.split();
+        let (mut from_far, mut to_far) = far.split();
         let there = async {
             let mut piece = vec![0; 20_000];
             while let Ok(length @ 1..) = from_near.read(&mut piece).await {
@@ -140,10 +143,12 @@ fn a_heartbeat_overtakes_long_messages_on_a_slow_network() {
     /// About twice what the buffers on the way should hold.
     const MEANWHILE_BYTES_MAX: usize = 1 << 20;
     runtime().block_on(async {
-        let (host, at) = (Host::real(), "127.0.0.1:0".parse().unwrap());
+        let host = Host::real();
+        let at = "127.0.0.1:0".parse().unwrap();
         let server = endpoint(&host, 2).listen(at, Limits::default(), Arc::new(Answers::default())).unwrap();
         let (way, mut relayed) = slow_way(server.address());
-        let (caller, to) = (endpoint(&host, 1), target(2, way));
+        let caller = endpoint(&host, 1);
+        let to = target(2, way);
         let long = join_all((0..50).map(|_| caller.call(&to, call(ECHO, vec![0; 1 << 20]))));
         let heartbeats = async {
             // Until all buffers on the way are full.

@@ -57,7 +57,8 @@ impl Ca {
 
 /// A server on the loopback interface.
 fn serve_with(tls: Arc<Tls>) -> (Server, Target) {
-    let (endpoint, at) = (node(identity(2), tls), "127.0.0.1:0".parse().unwrap());
+    let endpoint = node(identity(2), tls);
+    let at = "127.0.0.1:0".parse().unwrap();
     let server = endpoint.listen(at, Limits::default(), Arc::new(Answers::default())).unwrap();
     let to = target(2, server.address());
     (server, to)
@@ -102,7 +103,8 @@ async fn both_sides_verify_each_other() {
 
 #[tokio::test]
 async fn strangers_are_refused() {
-    let (ours, theirs) = (Ca::new("ours"), Ca::new("theirs"));
+    let ours = Ca::new("ours");
+    let theirs = Ca::new("theirs");
     let error = try_call(theirs.strict(SERVER_NAME), ours.strict(SERVER_NAME), Role::Server).await.unwrap_err();
     assert!(error.starts_with("TLS failed: ") && error.contains(UNKNOWN_CA), "{error}");
     let careless = || TlsSettings { own: Some(theirs.sign(SERVER_NAME)), ..ours.strict(SERVER_NAME) };
@@ -137,7 +139,8 @@ async fn one_port_serves_plain_and_tls_unless_it_verifies() {
 
 #[tokio::test]
 async fn certificates_are_replaced_in_service() {
-    let (old, new) = (Ca::new("old"), Ca::new("new"));
+    let old = Ca::new("old");
+    let new = Ca::new("new");
     let server_tls = tls(old.strict(SERVER_NAME));
     let (server, to) = serve_with(server_tls.clone());
     let caller_tls = tls(old.strict(SERVER_NAME));
@@ -206,7 +209,9 @@ fn without_certificate(ca: &Ca) -> Arc<Tls> {
 
 #[tokio::test]
 async fn without_a_certificate_a_node_can_enrol_and_do_nothing_else() {
-    let (ours, issuer, host) = (Ca::new("ours"), Ca::new("issuer"), Host::real());
+    let ours = Ca::new("ours");
+    let issuer = Ca::new("issuer");
+    let host = Host::real();
     let (_server, to) = serve_issuing(ours.strict(SERVER_NAME), &issuer);
     let caller = without_certificate(&ours);
     let problem = async |to: &Target, request| {
@@ -228,7 +233,8 @@ async fn without_a_certificate_a_node_can_enrol_and_do_nothing_else() {
 
 #[tokio::test]
 async fn an_issued_certificate_is_never_a_servers_whatever_its_name() {
-    let (ours, issuer) = (Ca::new("ours"), Ca::new("issuer"));
+    let ours = Ca::new("ours");
+    let issuer = Ca::new("issuer");
     let issued = without_certificate(&ours);
     issued.present(&issuer.sign(SERVER_NAME));
     issued.replace(&without_certificate(&ours));
@@ -264,8 +270,8 @@ fn settings_that_make_no_sense_are_refused() {
 #[tokio::test]
 async fn all_nodes_may_share_one_certificate_that_is_its_own_ca() {
     let shared = || {
-        let (key, mut params) =
-            (KeyPair::generate().unwrap(), CertificateParams::new([SERVER_NAME.to_owned()]).unwrap());
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new([SERVER_NAME.to_owned()]).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         OwnCertificate::new(vec![params.self_signed(&key).unwrap().der().clone()], &key.into()).unwrap()
     };
@@ -274,7 +280,8 @@ async fn all_nodes_may_share_one_certificate_that_is_its_own_ca() {
         authorities: Roots::from_iter([trusted.certificate().clone()]),
         ..Ca::new("unused").strict(SERVER_NAME)
     };
-    let (ours, theirs) = (shared(), shared());
+    let ours = shared();
+    let theirs = shared();
     assert_eq!(try_call(settings(&ours, &ours), settings(&ours, &ours), Role::Server).await, Ok(()));
     let error = try_call(settings(&ours, &ours), settings(&theirs, &ours), Role::Server).await.unwrap_err();
     assert!(error.contains("unknown certificate authority"), "{error}");

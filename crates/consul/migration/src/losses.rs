@@ -67,7 +67,8 @@ impl Survey {
         let oldest = servers.map(|server| release(server).unwrap_or_default()).min().unwrap_or(RESTORES_SINCE);
         let mut survey = Self::of(archive, &|survey, record| match record {
             Record::Config(entry) if !RESTORED_KINDS.contains(&entry.kind.as_str()) => {
-                let (kind, name) = (&entry.kind, &entry.name);
+                let kind = &entry.kind;
+                let name = &entry.name;
                 survey.obstacles.push(format!("the config entry {kind}/{name} can crash Consul's restore; delete it"));
             }
             _ => survey.add(on_retiring_server(record, &retiring).or_else(|| dropped_by_consul(record, oldest))),
@@ -93,7 +94,8 @@ impl Survey {
     }
 
     fn read(&mut self, archive: &[u8], judge: &dyn Fn(&mut Self, &Record)) -> Result<(), ArchiveError> {
-        let (mut reader, mut records) = (ArchiveReader::default(), Vec::new());
+        let mut reader = ArchiveReader::default();
+        let mut records = Vec::new();
         reader.feed(archive);
         loop {
             match reader.next(&mut records)? {

@@ -55,7 +55,9 @@ struct State {
 
 impl Connection {
     pub(crate) fn open(host: &Host, tls: &Arc<Tls>, server: SocketAddr) -> Arc<Self> {
-        let (now, session, callers) = (Instant::now(), Session::new(LIMITS), BTreeMap::new());
+        let now = Instant::now();
+        let session = Session::new(LIMITS);
+        let callers = BTreeMap::new();
         let state = State { session, callers, connected_at: None, used_at: now, is_greeted: false, end: None };
         let connection = Arc::new(Self { dialled_at: now, state: Mutex::new(state), output: Notify::new() });
         host.spawn(Driver(connection.clone()).run(host.clone(), tls.clone(), server));

@@ -60,7 +60,8 @@ async fn local(call: &Call) -> Result<RaftView, Error> {
     let configuration =
         call.query("Operator.RaftGetConfiguration", Fields::new(), Consistency::Stale(None), None).await?;
     let stats = call.read("Status.RaftStats", Fields::new()).await?;
-    let (configuration, stats) = (configuration.value()?, stats.value()?);
+    let configuration = configuration.value()?;
+    let stats = stats.value()?;
     let [last_term, last_index] = ["LastTerm", "LastIndex"].map(|name| field(&stats, name).unsigned());
     Ok(RaftView {
         // A follower gives a duration with its unit, or "never".

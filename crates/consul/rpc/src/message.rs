@@ -148,7 +148,8 @@ mod tests {
     fn a_stream_goes_on_only_after_a_success() {
         for (error, last) in [("", Progress::Complete), ("rpc: can't find method", Progress::UntilClosed)] {
             let answer = [Fields::new().with("Error", error), Fields::new().with("Index", 300_u64)];
-            let (answer, mut scan) = (answer.map(|part| part.to_bytes()).concat(), AnswerScan::default());
+            let answer = answer.map(|part| part.to_bytes()).concat();
+            let mut scan = AnswerScan::default();
             assert!((0..answer.len()).all(|length| scan.progress(&answer[..length]) == Progress::Incomplete));
             assert_eq!(scan.progress(&answer), last);
         }

@@ -49,7 +49,8 @@ async fn keyring(call: &Call, request: &KeyRequest, relay_factor: u8, scope: Fie
 }
 
 fn pool_keys(response: &Value<'_>) -> PoolKeys {
-    let (datacenter, is_wan) = (field(response, "Datacenter").text(), field(response, "WAN").is_true());
+    let datacenter = field(response, "Datacenter").text();
+    let is_wan = field(response, "WAN").is_true();
     PoolKeys { datacenter, is_wan, report: report(response) }
 }
 
@@ -59,7 +60,8 @@ fn report(response: &Value<'_>) -> Result<KeyReport, String> {
     let messages: BTreeMap<_, _> =
         messages.map(|(name, text)| (String::from_utf8_lossy(name).into(), text.text())).collect();
     let members = field(response, "NumNodes").unsigned() as usize;
-    let (keys, primary_keys) = (counts(field(response, "Keys")), counts(field(response, "PrimaryKeys")));
+    let keys = counts(field(response, "Keys"));
+    let primary_keys = counts(field(response, "PrimaryKeys"));
     let report = KeyReport { members, answers: members, keys, primary_keys, ..KeyReport::default() };
     match field(response, "Error").text() {
         error if error.is_empty() => Ok(KeyReport { remarks: messages, ..report }),

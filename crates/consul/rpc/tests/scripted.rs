@@ -64,9 +64,12 @@ impl Network for Scripted {
 /// Takes the first frame of data for the whole request, and closes the stream after the answer.
 async fn serve(mut stream: DuplexStream, script: &Script) -> io::Result<()> {
     assert_eq!(stream.read_u8().await?, 4, "the first byte asks for yamux");
-    let (mut reader, mut input, mut requests) = (FrameReader::default(), Vec::new(), BTreeMap::<_, Vec<u8>>::new());
+    let mut reader = FrameReader::default();
+    let mut input = Vec::new();
+    let mut requests = BTreeMap::<_, Vec<u8>>::new();
     while stream.read_buf(&mut input).await? > 0 {
-        let (mut rest, mut out) = (&input[..], Vec::new());
+        let mut rest = &input[..];
+        let mut out = Vec::new();
         while let Some(Chunk { header, body, is_last }) = reader.next(&mut rest).unwrap() {
             let request = requests.entry(header.stream).or_default();
             request.extend_from_slice(body);

@@ -174,7 +174,10 @@ async fn run_once(hook: &Hook, facts: &Facts) -> Result<String, String> {
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let mut child = command.spawn().map_err(|error| format!("it can't be started: {error}"))?;
     let mut group = Group(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
-    let (stdout, stderr, mut output, mut errors) = (child.stdout.take(), child.stderr.take(), Vec::new(), Vec::new());
+    let stdout = child.stdout.take();
+    let stderr = child.stderr.take();
+    let mut output = Vec::new();
+    let mut errors = Vec::new();
     let status = {
         let mut reading = std::pin::pin!(async { tokio::join!(keep(stdout, &mut output), keep(stderr, &mut errors)) });
         let mut ending = std::pin::pin!(timeout(hook.timeout, child.wait()));

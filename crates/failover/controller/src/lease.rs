@@ -208,7 +208,8 @@ impl Database<'_> {
 /// recovery's log; `None` if it has no lease.
 pub(crate) async fn revoke(node: &Handle, term: u64, database: &InstanceKey) -> Result<Option<String>, Error> {
     let caller = Caller::itself();
-    let (mut revoked, mut since) = (None, Instant::now());
+    let mut revoked = None;
+    let mut since = Instant::now();
     while let Some(Entry { holder, ttl, .. }) = read(node, &caller, database).await? {
         match holder {
             Some(_) if revoked.is_some_and(|revoked| holder != Some(revoked)) => {
@@ -290,7 +291,8 @@ mod tests {
 
     #[tokio::test]
     async fn writes_are_stopped_without_a_resolver() {
-        let (databases, (found, address)) = (Unresolved::default(), watch::channel(None));
+        let databases = Unresolved::default();
+        let (found, address) = watch::channel(None);
         let database = Database { name: &"db1".parse().unwrap(), address, databases: &databases };
         assert!(database.stop_writes().await.is_err());
         found.send_replace("10.0.0.1".parse().ok());

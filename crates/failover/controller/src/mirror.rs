@@ -88,7 +88,9 @@ impl Entry {
 
 /// Keeps the mirror current until dropped.
 pub(crate) async fn keep(controller: &Controller, mirror: &dyn Mirror) {
-    let (mut schedule, mut is_failing, mut changes) = (Schedule::default(), false, controller.key_changes());
+    let mut schedule = Schedule::default();
+    let mut is_failing = false;
+    let mut changes = controller.key_changes();
     changes.mark_changed();
     loop {
         let due = schedule.next().map_or(Instant::now() + REFRESH, |entry| entry.due.unwrap_or_else(Instant::now));
@@ -150,7 +152,8 @@ mod tests {
 
     #[test]
     fn a_change_goes_first_and_everything_is_written_again_after_a_minute() {
-        let (mut schedule, now) = (Schedule::default(), Instant::now());
+        let mut schedule = Schedule::default();
+        let now = Instant::now();
         schedule.update(clusters(&[("a", "1"), ("b", "1")]), now);
         schedule.update(clusters(&[("a", "1"), ("b", "2")]), now);
         assert_eq!([write(&mut schedule, now), write(&mut schedule, now)], ["b=2", "a=1"]);
@@ -159,7 +162,8 @@ mod tests {
 
     #[test]
     fn a_former_alias_is_deleted_unless_a_different_cluster_has_taken_it() {
-        let (mut schedule, now) = (Schedule::default(), Instant::now());
+        let mut schedule = Schedule::default();
+        let now = Instant::now();
         schedule.update(clusters(&[("a", "1"), ("b", "2")]), now);
         schedule.update(clusters(&[("c", "1"), ("b", "2")]), now);
         schedule.update(clusters(&[("c", "1"), ("a", "2")]), now);
@@ -168,7 +172,8 @@ mod tests {
 
     #[test]
     fn retries_back_off_up_to_a_bound() {
-        let (mut schedule, now) = (Schedule::default(), Instant::now());
+        let mut schedule = Schedule::default();
+        let now = Instant::now();
         schedule.update(clusters(&[("a", "1")]), now);
         let entry = schedule.next().unwrap();
         let pauses_ms = [(); 8].map(|()| {

@@ -88,10 +88,14 @@ impl Observer {
 
     /// Reports and takes orders, until dropped. `own` has this server's controller while it leads.
     pub(crate) async fn run(self: Arc<Self>, own: watch::Receiver<Option<Controller>>) {
-        let (mut term, mut ordered_ms, mut digest, mut has_complained) = (0, 0, 0, false);
+        let mut term = 0;
+        let mut ordered_ms = 0;
+        let mut digest = 0;
+        let mut has_complained = false;
         loop {
             let sent_ms = ordered_ms + self.shared().ordered_at.elapsed().as_millis() as u64;
-            let (observer, probes) = (self.node.id().as_u128(), self.take_results());
+            let observer = self.node.id().as_u128();
+            let probes = self.take_results();
             let is_full = probes.len() >= REPORT_PROBES_MAX;
             let report = Report { observer, digest, term, sent_ms, probes };
             let controller = own.borrow().clone().filter(|_| self.node.leads());
@@ -174,7 +178,8 @@ impl Observer {
         let interval_ms = orders.borrow().interval_ms;
         let mut head_start = Duration::from_millis(self.host.random.below(interval_ms.max(1)));
         loop {
-            let (target, began) = (orders.borrow_and_update().clone(), Instant::now());
+            let target = orders.borrow_and_update().clone();
+            let began = Instant::now();
             self.probe(&target, began).await;
             loop {
                 let interval = Duration::from_millis(orders.borrow_and_update().interval_ms);

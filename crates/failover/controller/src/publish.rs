@@ -29,10 +29,12 @@ pub(crate) type Keys = Vec<(String, Bytes)>;
 
 /// The keys of a cluster with their values.
 pub(crate) async fn keys(cluster: &Cluster, settings: &Settings) -> Vec<(String, String)> {
-    let (host, port) = (cluster.primary.host(), cluster.primary.port());
+    let host = cluster.primary.host();
+    let port = cluster.primary.port();
     let addresses = addresses(&cluster.primary).await;
     let first = |is_wanted: fn(&IpAddr) -> bool| addresses.iter().find(|it| is_wanted(it)).map(ToString::to_string);
-    let (ipv4, ipv6) = (first(IpAddr::is_ipv4).unwrap_or_default(), first(IpAddr::is_ipv6).unwrap_or_default());
+    let ipv4 = first(IpAddr::is_ipv4).unwrap_or_default();
+    let ipv6 = first(IpAddr::is_ipv6).unwrap_or_default();
     let values = [cluster.primary.to_string(), host.to_owned(), port.to_string(), ipv4, ipv6];
     key_names(cluster, settings).zip(values).collect()
 }
@@ -143,7 +145,8 @@ fn service(
     picture: &Picture,
     settings: &Settings,
 ) -> Option<Service> {
-    let (server, cluster) = (picture.registry.server(key)?, picture.registry.cluster_of(key)?);
+    let server = picture.registry.server(key)?;
+    let cluster = picture.registry.cluster_of(key)?;
     let roles = [listing.is_primary.then_some(PRIMARY), listing.is_replica.then_some(REPLICA)];
     let separators = if cluster.alias.contains(['.', ':']) { "." } else { ".-" };
     let tags = separators.chars().flat_map(|it| roles.into_iter().flatten().map(move |role| tag(role, it, cluster)));

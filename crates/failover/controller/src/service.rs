@@ -138,7 +138,8 @@ impl Service {
     async fn lead_when_elected(&self) {
         let Some(mut leadership) = self.context.node.leadership() else { return };
         loop {
-            let (term, is_here) = (leadership.current().term, leadership.current().is_here);
+            let term = leadership.current().term;
+            let is_here = leadership.current().is_here;
             let has_stopped = tokio::select! {
                 biased;
                 news = leadership.changed() => news.is_none(),
@@ -188,13 +189,15 @@ impl Service {
     }
 
     fn begin(self: &Arc<Self>, controller: &Controller, call: Bytes) -> Result<Ticket, Error> {
-        let (ticket, (sender, answer)) = (Ticket(self.context.host.random.number()), oneshot::channel());
+        let ticket = Ticket(self.context.host.random.number());
+        let (sender, answer) = oneshot::channel();
         let mut calls = self.calls();
         if calls.len() >= CALLS_MAX {
             return Err(Error::cluster(format_args!("{CALLS_MAX} calls are running, which is the limit; try again")));
         }
         calls.insert(ticket, answer.shared());
-        let (answering, service) = (self.handler.answer(controller.clone(), call), self.clone());
+        let answering = self.handler.answer(controller.clone(), call);
+        let service = self.clone();
         let mut answered = controller.spawn(async move { drop(sender.send(answering.await)) });
         self.context.host.spawn(async move {
             answered.closed().await;
@@ -214,7 +217,8 @@ impl Service {
 impl quorate_node::Controller for Service {
     fn answer(self: Arc<Self>, message: Bytes) -> BoxFuture<'static, Bytes> {
         // The caller's thread also runs consensus, so the work is done on ours.
-        let (host, (sender, answer)) = (self.context.host.clone(), oneshot::channel());
+        let host = self.context.host.clone();
+        let (sender, answer) = oneshot::channel();
         host.spawn(async move {
             let answer = self.handle(Message::decode(&message)).await;
             let _ = sender.send(answer.unwrap_or_else(|error| Message::Failed(error.to_string())).encode());

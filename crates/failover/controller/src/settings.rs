@@ -25,7 +25,8 @@ pub struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        let (key_prefix, service) = ("mysql/master".to_owned(), "db".to_owned());
+        let key_prefix = "mysql/master".to_owned();
+        let service = "db".to_owned();
         Self {
             policy: Policy::default(),
             seeds: Vec::new(),

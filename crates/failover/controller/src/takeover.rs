@@ -45,7 +45,9 @@ impl Controller {
         successor: Option<&InstanceKey>,
         picture: &Picture,
     ) -> Result<(Recovery, Plan), Refused> {
-        let (key, candidate, who) = (cluster.primary.clone(), successor.cloned(), who.to_owned());
+        let key = cluster.primary.clone();
+        let candidate = successor.cloned();
+        let who = who.to_owned();
         let request = Request { kind: Kind::Takeover, key, candidate, runs_hooks: true, who };
         let mut recovery = requested(&request, picture, self.policy())?;
         let has_hooks = |kind| !self.hooks(kind).is_empty();

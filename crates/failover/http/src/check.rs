@@ -62,7 +62,8 @@ async fn review(cluster: &Cluster, picture: &Picture, controller: &Controller) -
     } else {
         "passing"
     };
-    let (cluster_alias, cluster_name) = (cluster.alias.clone(), cluster.primary.clone());
+    let cluster_alias = cluster.alias.clone();
+    let cluster_name = cluster.primary.clone();
     let (successor, obstacle) = (successor.clone().ok(), successor.err());
     Report { cluster_alias, cluster_name, status, outage, successor, obstacle, problems, risks }
 }

@@ -49,8 +49,9 @@ async fn answer(controller: Controller, call: &[u8], places: &Places) -> Outcome
         Handler::LeaderCheck => Ok(Answer::bare("OK")),
         Handler::Read(read) => {
             let _place = places.for_read().await?;
-            let (host, picture, changelog) =
-                (controller.node().host().clone(), controller.picture(), controller.changelog());
+            let host = controller.node().host().clone();
+            let picture = controller.picture();
+            let changelog = controller.changelog();
             let render = move || {
                 read(
                     &Scene { picture: &picture, policy: &controller.settings().policy, changelog: &changelog },

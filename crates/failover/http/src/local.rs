@@ -211,7 +211,8 @@ fn peer<'s>(status: &'s Status, arguments: &Arguments, fits: fn(&Server, &str) -
 
 /// Carries out a plan.
 pub(crate) async fn govern(node: &Handle, body: Body, arguments: &Arguments) -> Outcome {
-    let (peer, joins) = (arguments.get("peer"), matches!(body, Body::Pool(_)));
+    let peer = arguments.get("peer");
+    let joins = matches!(body, Body::Pool(_));
     let is_transfer = matches!(body, Body::Govern(Govern::TransferLeadership(_)));
     if let Body::Govern(Govern::TransferLeadership(Some(id))) = &body
         && node.status().leader().is_some_and(|leader| leader.id == *id)

@@ -64,7 +64,8 @@ pub async fn serve(
         TlsAcceptor::from(Arc::new(config))
     });
     let server = Arc::new(Server { tls, failover, settings });
-    let (places, clients) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), Arc::new(Clients::new(CLIENT_CONNECTIONS_MAX)));
+    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let clients = Arc::new(Clients::new(CLIENT_CONNECTIONS_MAX));
     loop {
         let (stream, peer) = match Listener::accept(&mut listener).await {
             Ok((stream, peer)) => (stream, peer.ip()),

@@ -255,7 +255,9 @@ impl<'s> Finder<'s, '_> {
             limit => limit,
         };
         let is_wanted = matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY);
-        let (mut known, mut name, mut has_address) = (HashSet::new(), None, false);
+        let mut known = HashSet::new();
+        let mut name = None;
+        let mut has_address = false;
         for instance in instances {
             let Some(location) = self.location_of(instance, family) else { continue };
             let address = match location {
@@ -289,11 +291,13 @@ impl<'s> Finder<'s, '_> {
     /// The SRV records of instances, with the addresses of their targets.
     fn instances(&mut self, instances: &[Instance<'s>], port: Option<&str>, ttl: u32, answer: &mut Answer<'s>) {
         // Instances on the same node and port are one target. Those on different ports share the records of the target.
-        let (mut known, mut targets) = (HashSet::new(), HashSet::new());
+        let mut known = HashSet::new();
+        let mut targets = HashSet::new();
         for instance in instances {
             let Some(location) = self.location_of(instance, Family::Any) else { continue };
             let Some(target) = self.target(instance, location) else { continue };
-            let (weight, port) = (instance.weight(), ports::number(instance.service, port));
+            let weight = instance.weight();
+            let port = ports::number(instance.service, port);
             if !known.insert((port, target)) {
                 continue;
             }

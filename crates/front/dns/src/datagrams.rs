@@ -95,7 +95,8 @@ impl Datagrams {
             AskedAt::V4(info) => Some(ControlMessage::Ipv4PacketInfo(info)),
             AskedAt::V6(info) => Some(ControlMessage::Ipv6PacketInfo(info)),
         };
-        let (parts, to) = ([IoSlice::new(bytes)], SockaddrStorage::from(peer.address));
+        let parts = [IoSlice::new(bytes)];
+        let to = SockaddrStorage::from(peer.address);
         Ok(sendmsg(self.socket.as_raw_fd(), &parts, from.as_slice(), flags, Some(&to))?)
     }
 }

@@ -73,8 +73,10 @@ impl Zone {
         if self.settings.translates_addresses && datacenter != self.datacenter {
             translate_instances(&mut found);
         }
-        let (obstacle, empty) = (self.obstacle(&name, service, visibility), State::new());
-        let (mut addresses, mut excluded) = (Vec::new(), Vec::new());
+        let obstacle = self.obstacle(&name, service, visibility);
+        let empty = State::new();
+        let mut addresses = Vec::new();
+        let mut excluded = Vec::new();
         for instance in &found.instances {
             let mut reasons = Vec::from_iter(obstacle.map(str::to_owned));
             reasons.extend(unreadable(instance, visibility));
@@ -117,7 +119,8 @@ impl Zone {
     /// Answers a query as if this were the only instance, and healthy.
     fn address_of(&self, Instance { node, service, .. }: &Instance, empty: &State) -> Address {
         let known = [Found { node: node.clone(), service: service.clone(), status: CheckStatus::Passing }];
-        let (foreign, mut random) = (Foreign::default(), Shuffle::new(1));
+        let foreign = Foreign::default();
+        let mut random = Shuffle::new(1);
         let mut finder = Finder::new((self, &self.domain), (empty, &foreign), &mut random, Some(&known), 1);
         let answer = finder
             .answer(Lookup::Service { reach: Reach::Direct, name: &service.name, tag: None, port: None }, Rtype::SRV);
@@ -129,8 +132,10 @@ impl Zone {
     }
 
     fn notes(&self, service: &str, included: &[Address]) -> Vec<String> {
-        let (a_limit, udp_limit) = (self.settings.a_record_limit, self.settings.udp_answer_limit);
-        let (ttl, mut notes) = (self.service_ttl(&service.to_ascii_lowercase()), Vec::new());
+        let a_limit = self.settings.a_record_limit;
+        let udp_limit = self.settings.udp_answer_limit;
+        let ttl = self.service_ttl(&service.to_ascii_lowercase());
+        let mut notes = Vec::new();
         if !service.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
             notes.push("Some resolvers refuse names with characters other than letters, digits and hyphens.".into());
         }

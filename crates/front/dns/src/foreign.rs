@@ -104,7 +104,9 @@ impl Foreign {
 
 /// A record, if it is an address or an alias.
 fn read(record: ParsedRecord<'_, [u8]>) -> Option<ForeignRecord> {
-    let (owner, ttl, kind) = (record.owner().to_vec().into_octets(), record.ttl().as_secs(), record.rtype());
+    let owner = record.owner().to_vec().into_octets();
+    let ttl = record.ttl().as_secs();
+    let kind = record.rtype();
     let mut target = None;
     let data = match kind {
         Rtype::A | Rtype::AAAA => {

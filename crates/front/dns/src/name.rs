@@ -206,7 +206,8 @@ fn query(name: &str) -> &str {
 
 /// A service in the form of RFC 2782. The protocol stands for the tag; `_tcp` stands for no tag.
 fn by_protocol<'a>(service: &'a str, protocol: &'a str) -> Option<Lookup<'a>> {
-    let (name, tag) = (service.strip_prefix('_')?, protocol.strip_prefix('_')?);
+    let name = service.strip_prefix('_')?;
+    let tag = protocol.strip_prefix('_')?;
     (!name.contains('.')).then_some(Lookup::Service {
         reach: Reach::Direct,
         name,
@@ -240,7 +241,8 @@ fn reverse(text: &str) -> Option<IpAddr> {
         return labels.next().is_none().then(|| Ipv4Addr::from(octets).into());
     }
     let digits = text.strip_suffix(".ip6.arpa")?;
-    let (mut bits, mut count) = (0u128, 0);
+    let mut bits = 0u128;
+    let mut count = 0;
     for label in digits.split('.').rev() {
         let &[digit] = label.as_bytes() else { return None };
         bits = bits << 4 | u128::from(char::from(digit).to_digit(16)?);

@@ -55,10 +55,8 @@ pub(crate) fn translate_node(node: &mut Arc<Node>) {
 /// Puts the WAN addresses of instances where answers look for addresses.
 pub(crate) fn translate_instances(found: &mut Execution) {
     for instance in &mut found.instances {
-        let (is_node_moved, port) = (
-            translate::node(&instance.node).address != instance.node.address,
-            translate::service(&instance.service).port,
-        );
+        let is_node_moved = translate::node(&instance.node).address != instance.node.address;
+        let port = translate::service(&instance.service).port;
         translate_node(&mut instance.node);
         let service = Arc::make_mut(&mut instance.service);
         service.port = port;

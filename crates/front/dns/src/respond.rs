@@ -151,7 +151,8 @@ impl Responder {
             return Outcome::Learn(finder.missing);
         }
         if let Some(name) = finder.unexecuted {
-            let (agent, address) = ((&*zone.settings.node_name).into(), query.edns.and_then(Edns::address));
+            let agent = (&*zone.settings.node_name).into();
+            let address = query.edns.and_then(Edns::address);
             return Outcome::Execute(Box::new(Execute { name, agent, address, ..Execute::default() }));
         }
         if let Some(name) = finder.unfetched {

@@ -97,7 +97,8 @@ impl Server {
         for listener in listeners {
             tcp.push(listener.tcp);
             for socket in listener.udp {
-                let (service, later) = (service.clone(), later.clone());
+                let service = service.clone();
+                let later = later.clone();
                 thread("dns-udp", move || {
                     if let Err(error) = udp::serve(&service, socket, &later) {
                         tracing::error!(%error, "a DNS socket failed and is no longer served");

@@ -167,7 +167,8 @@ impl Worker {
         } else {
             None
         };
-        let (inner, zone) = (&*self.service.0, self.responder.zone());
+        let inner = &*self.service.0;
+        let zone = self.responder.zone();
         let place = match outcome {
             Some(Outcome::Forward) => inner.waits.outside(client),
             Some(Outcome::Execute(_)) => inner.waits.query(client),
@@ -194,7 +195,8 @@ impl Worker {
 
     /// The state to answer from; `None` if that takes a wait.
     fn view(&self) -> Option<View> {
-        let (inner, settings) = (&*self.service.0, &self.responder.zone().settings);
+        let inner = &*self.service.0;
+        let settings = &self.responder.zone().settings;
         if !settings.allow_stale {
             return inner.node.view_now(&inner.caller(), Consistency::Default);
         }
@@ -218,7 +220,8 @@ impl Service {
     }
 
     async fn respond_later(&self, packet: &[u8], transport: Transport, wait: &mut Wait) -> Vec<u8> {
-        let (inner, zone) = (&*self.0, &wait.zone);
+        let inner = &*self.0;
+        let zone = &wait.zone;
         let mut outcome = wait.outcome.take();
         if outcome == Some(Outcome::Forward) {
             return self.forward(zone, packet, transport).await;
@@ -228,8 +231,11 @@ impl Service {
             true => Consistency::Stale(Some(zone.settings.max_stale)),
             false => Consistency::Default,
         };
-        let (mut out, mut foreign, mut outside_rounds) = (Vec::new(), Foreign::default(), 0);
-        let (mut executed, mut fetched) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut foreign = Foreign::default();
+        let mut outside_rounds = 0;
+        let mut executed = Vec::new();
+        let mut fetched = Vec::new();
         let mut view = inner.node.subject_view(&inner.caller(), consistency).await;
         for _ in 0..ROUNDS_MAX {
             match outcome {

@@ -109,7 +109,8 @@ impl Frame<'_> {
         }
         let selection = if self.is_udp { AdditionalRecords::Once } else { AdditionalRecords::Fitting };
         // The largest number of answers that fits is in `fitting..too_many`.
-        let (mut fitting, mut too_many) = (0, wanted + usize::from(!self.is_udp));
+        let mut fitting = 0;
+        let mut too_many = wanted + usize::from(!self.is_udp);
         while too_many - fitting > 1 {
             let middle = fitting.midpoint(too_many);
             self.write_part(answer, middle, selection, out);

@@ -189,7 +189,8 @@ pub(crate) fn policy(policy: &Policy) -> api::Policy {
 }
 
 fn role(role: &Role) -> api::Role {
-    let (name, description) = (role.name.clone(), role.description.clone());
+    let name = role.name.clone();
+    let description = role.description.clone();
     let content = api::Role { id: role.id.to_string(), name, description, ..grants(&role.grants) };
     api::Role { hash: hash(&content), create_index: role.stamp.created, modify_index: role.stamp.modified, ..content }
 }
@@ -250,7 +251,9 @@ fn binding_rule(rule: &BindingRule) -> api::BindingRule {
 
 /// A token with everything that its permissions come from. `entries` are the token, its roles and all their policies.
 fn expanded(own: &Token, entries: &[AclEntry], node: &Handle) -> api::ExpandedToken {
-    let (mut policies, mut roles, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let mut policies = Vec::new();
+    let mut roles = Vec::new();
+    let mut seen = BTreeSet::new();
     for entry in entries {
         match entry {
             AclEntry::Policy(it) => policies.push(policy(it)),
@@ -348,7 +351,8 @@ pub(crate) fn stored_policy(sent: api::Policy) -> Result<AclEntry, String> {
 /// The role that a client sent.
 pub(crate) fn stored_role(sent: api::Role) -> Result<AclEntry, String> {
     let id = id_or_nil(&sent.id, "Role ID invalid UUID")?;
-    let (name, description) = (sent.name.clone(), sent.description.clone());
+    let name = sent.name.clone();
+    let description = sent.description.clone();
     Ok(AclEntry::Role(Role { id, name, description, grants: stored_grants(sent)?, ..Role::default() }.into()))
 }
 

@@ -154,7 +154,8 @@ mod tests {
     #[test]
     fn rendered_answers_are_reused_for_the_same_answer_and_form() {
         let table = RenderedAnswers::new(1 << 20, &Registry::default());
-        let (one, equal) = (answer(), answer());
+        let one = answer();
+        let equal = answer();
         render(&table, &one, 10);
         assert!(table.slot(&one, Form::Names, false).initialized());
         assert!(!table.slot(&one, Form::Names, true).initialized());
@@ -181,7 +182,8 @@ mod tests {
 
     #[test]
     fn a_bound_of_zero_keeps_nothing() {
-        let (table, answer) = (RenderedAnswers::new(0, &Registry::default()), answer());
+        let table = RenderedAnswers::new(0, &Registry::default());
+        let answer = answer();
         render(&table, &answer, 1);
         assert!(!table.slot(&answer, Form::Names, false).initialized());
     }

@@ -186,8 +186,11 @@ impl Asker {
     }
 
     async fn render(&self, answered: &Answered) -> Result<Arc<Rendered>, Refused> {
-        let (server, answer) = (self.server.clone(), answered.answer.clone());
-        let (form, key, pretty) = (self.form, self.key.clone(), self.pretty);
+        let server = self.server.clone();
+        let answer = answered.answer.clone();
+        let form = self.form;
+        let key = self.key.clone();
+        let pretty = self.pretty;
         let remote = match &answer.answer {
             Answer::Execution(Some(found)) if found.datacenter.is_some() => found.datacenter.as_deref().map(Box::from),
             _ => self.remote.clone(),
@@ -225,7 +228,8 @@ impl Asker {
     /// The reply that carries an answer.
     async fn send(&self, answered: &Answered, rendered: &Arc<Rendered>) -> Reply {
         if self.accepts_gzip && rendered.is_long_to_compress() {
-            let (rendered, server) = (rendered.clone(), self.server.clone());
+            let rendered = rendered.clone();
+            let server = self.server.clone();
             self.server.node.offload_always(move || drop(rendered.compress(&server.large).clone())).await;
         }
         let mut reply = rendered.to_reply(self.accepts_gzip, &self.server.large);

@@ -74,7 +74,8 @@ impl Operation {
 
     fn write(&self, stage: &'static str, response: Option<Response<'_>>) {
         let Auditor { host, sink, .. } = &*self.auditor;
-        let (now, nobody) = (Time::from_ms(host.wall.now_ms()), Auth::default());
+        let now = Time::from_ms(host.wall.now_ms());
+        let nobody = Auth::default();
         let payload = Payload {
             id: host.random.uuid().to_string(),
             version: "1",

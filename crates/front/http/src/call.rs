@@ -131,7 +131,9 @@ impl Call {
 
     /// Ends when the caller may no longer read this, with the refusal. Boxed, because long requests keep it.
     pub(crate) fn read_permission_lost(&self, resource: Resource, name: &str) -> BoxFuture<'static, Refused> {
-        let (node, caller, name) = (self.server.node.clone(), self.caller(), name.to_owned());
+        let node = self.server.node.clone();
+        let caller = self.caller();
+        let name = name.to_owned();
         match node.acl() {
             Some(_) => {
                 Box::pin(async move { node.permission_lost(&caller, resource, Access::Read, &name).await.into() })

@@ -41,7 +41,8 @@ pub(crate) struct Line {
 impl Line {
     /// `None` if the log level hides it.
     pub(crate) fn of(registration: &Registration) -> Option<Self> {
-        let (node, service) = (&registration.node, registration.service.as_ref());
+        let node = &registration.node;
+        let service = registration.service.as_ref();
         let address = service.map(|service| &service.address).filter(|address| !address.is_empty());
         tracing::enabled!(Level::INFO).then(|| Self {
             node: node.name.clone(),
@@ -70,7 +71,8 @@ impl CatalogLog {
     /// Logs a deregistration that succeeded. The next registration of what it removed is logged again.
     pub(crate) fn deregistered(&self, what: &Deregistration, client: Peer) {
         let [service, check] = [&what.service_id, &what.check_id].map(|id| Some(id).filter(|id| !id.is_empty()));
-        let (node, only) = (self.hash_name(&what.node), service.map(|id| self.hash_name(id)));
+        let node = self.hash_name(&what.node);
+        let only = service.map(|id| self.hash_name(id));
         let removed = [node, only.unwrap_or(0), 0]..=[node, only.unwrap_or(u64::MAX), u64::MAX];
         self.logged().extract_if(removed, |_, _| true).for_each(drop);
         tracing::info!(node = what.node, service, check, client = %ClientAddress(client), "catalog entry deregistered");

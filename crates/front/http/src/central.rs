@@ -13,7 +13,9 @@ pub(crate) fn is_asked(call: &Call, form: Form) -> bool {
 
 /// Answers a query about instances. A wait also ends when their defaults change.
 pub(crate) async fn serve(call: &Call, ask: Ask) -> Served {
-    let (node, caller, client) = (call.server.node.clone(), call.caller(), call.peer);
+    let node = call.server.node.clone();
+    let caller = call.caller();
+    let client = call.peer;
     let datacenter = Box::<str>::from(call.parameters.first("dc"));
     let send = move |ask| -> Waiting {
         let request = Request { datacenter: datacenter.clone(), caller: caller.clone(), client, body: Body::Ask(ask) };

@@ -343,7 +343,8 @@ fn no_route(server: &Shared, path: &str) -> Reply {
 /// `a/b`, and `DELETE /v1/kv/a/..?recurse` all keys. No client can rely on that redirect: with Consul, it makes them
 /// turn the write into a read (hashicorp/consul #15933), or repeat it without its body (python-consul #141).
 fn redirect_to_clean(head: &Parts, mut clean: String) -> Reply {
-    let (raw, is_read) = (head.uri.path(), matches!(head.method, Method::GET | Method::HEAD | Method::OPTIONS));
+    let raw = head.uri.path();
+    let is_read = matches!(head.method, Method::GET | Method::HEAD | Method::OPTIONS);
     let (pattern_bytes, lacks_slash) = match routes::find(&clean) {
         Found::Route(_, rest_at) => (Some(rest_at), false),
         Found::SlashMissing => (Some(clean.len()), true),

@@ -70,7 +70,8 @@ fn escaped(json: Vec<u8>) -> Vec<u8> {
     const SEPARATOR_START: u8 = 0xe2;
     let first = [memchr::memchr3(b'<', b'>', b'&', &json), memchr::memchr(SEPARATOR_START, &json)];
     let Some(first) = first.into_iter().flatten().min() else { return json };
-    let (mut out, mut copied) = (Vec::with_capacity(json.len() + json.len() / 8), 0);
+    let mut out = Vec::with_capacity(json.len() + json.len() / 8);
+    let mut copied = 0;
     for at in first..json.len() {
         let (escape, length) = match json[at..] {
             [b'<', ..] => (b"\\u003c", 1),

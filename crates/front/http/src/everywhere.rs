@@ -33,11 +33,14 @@ pub(crate) fn is_asked(call: &Call, datacenter: Option<&str>, form: Form) -> boo
 }
 
 pub(crate) async fn answer(call: Call, ask: Ask, form: Form) -> Outcome {
-    let (waits, pretty) = (ask.wait.is_some(), call.pretty());
+    let waits = ask.wait.is_some();
+    let pretty = call.pretty();
     let consistency = Options { consistency: ask.consistency, ..Options::default() }.consistency_word();
-    let (gathered, server) = (call.server.node.ask_everywhere(call.caller(), call.peer, ask), call.server);
+    let gathered = call.server.node.ask_everywhere(call.caller(), call.peer, ask);
+    let server = call.server;
     let reply = async move {
-        let (gathered, node) = (gathered.await?, server.node.clone());
+        let gathered = gathered.await?;
+        let node = server.node.clone();
         node.offload(move || reply(&server, &gathered, form, consistency, pretty)).await?
     };
     let refusal = move |refused: Refused| refused.into_query_reply(form.extra_headers().shows_on_error);

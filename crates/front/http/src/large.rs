@@ -94,7 +94,8 @@ mod tests {
     #[test]
     fn unread_answers_count_against_their_client() {
         let large = large(400_000);
-        let (one, other) = (Some([10, 0, 0, 1].into()), Some([10, 0, 0, 2].into()));
+        let one = Some([10, 0, 0, 1].into());
+        let other = Some([10, 0, 0, 2].into());
         let body = || Bytes::from(vec![1; 70_000]);
         let sent = large.send(one, body());
         assert!(sent.is_ok() && large.send(one, body()).is_err());

@@ -88,7 +88,8 @@ impl AllowedPages {
 
     /// The answer to a request from a page that may not use the API; `None` for any other request.
     pub(crate) fn refuse(&self, head: &Parts) -> Option<Reply> {
-        let (origin, site) = (head.headers.get(ORIGIN), head.headers.get(SEC_FETCH_SITE));
+        let origin = head.headers.get(ORIGIN);
+        let site = head.headers.get(SEC_FETCH_SITE);
         if origin.is_none() && site.is_none() {
             return None;
         }
@@ -193,7 +194,8 @@ mod tests {
 
     #[test]
     fn pages_of_other_sites_are_refused_and_clients_without_a_page_are_not() {
-        let (pages, local) = (AllowedPages(Vec::new()), "localhost:8500");
+        let pages = AllowedPages(Vec::new());
+        let local = "localhost:8500";
         for (method, host, headers, expected) in [
             (PUT, "consul.example.com:8500", &[][..], false),
             // A current browser, and one that sends `Origin` alone.

@@ -77,7 +77,9 @@ struct Found {
 async fn find(server: &Shared, ui: &Ui, rest: &str) -> Result<Found, Refused> {
     let path = path::decode(rest.as_bytes()).map_err(|_| Refused::bad_request("400 Bad Request"))?;
     let path = encode::text_of(&path).into_owned();
-    let (files, root, settings) = (ui.files.clone(), upwards(rest), settings(server, ui));
+    let files = ui.files.clone();
+    let root = upwards(rest);
+    let settings = settings(server, ui);
     let work = move || file_or_index(&files, &path).map(|file| file.map(|file| filled_in(file, &root, &settings)));
     match server.node.offload(work).await? {
         Ok(found) => found.ok_or_else(|| Refused::not_found("The web UI has no such file.\n")),

@@ -114,7 +114,8 @@ async fn a_certificate_of_version_1_is_served() {
 #[test]
 fn an_error_names_the_file_that_is_wrong() {
     let other = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-    let (certificate, key) = (other.cert.pem(), other.signing_key.serialize_pem());
+    let certificate = other.cert.pem();
+    let key = other.signing_key.serialize_pem();
     let cut = certificate.replacen("MII", "MIA", 1);
     let not_its_key = "it is not the key of the certificate in ";
     for (name, certificate, key, is_of_key, problem) in [

@@ -53,7 +53,8 @@ impl Destination {
         retain: NonZeroUsize,
         interval: Duration,
     ) -> BoxFuture<'a, Result<()>> {
-        let (saved, bytes) = (saved.id, saved.bytes);
+        let bytes = saved.bytes;
+        let saved = saved.id;
         Box::pin(in_time(async move {
             if matches!(self, Self::S3(bucket) if bucket.static_name.is_some()) {
                 return Ok(());

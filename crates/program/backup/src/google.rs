@@ -77,7 +77,8 @@ impl<'a> Objects<'a> {
 
     /// Returns the URL for the parts. The server refuses the last one unless all of them together match `checksum`.
     async fn start_upload(&self, snapshot: &Snapshot, checksum: &str) -> Result<String> {
-        let (Bucket { name: bucket, endpoint, .. }, name) = (self.bucket, snapshot.id.name());
+        let Bucket { name: bucket, endpoint, .. } = self.bucket;
+        let name = snapshot.id.name();
         let url = format!("{endpoint}/upload/storage/v1/b/{bucket}/o");
         let url = with_query(url, &[("uploadType", "resumable"), ("name", &name)]);
         let object = serde_json::json!({ "name": name, "crc32c": checksum, "contentType": "application/octet-stream" });

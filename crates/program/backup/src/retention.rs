@@ -26,7 +26,8 @@ pub(crate) fn expired(
     interval: Duration,
 ) -> Result<Vec<Id>> {
     ensure!(listing.get(&saved) == Some(&bytes), "{} is not listed with its {bytes} bytes", saved.name());
-    let (mut early, mut regular) = (Vec::new(), Vec::new());
+    let mut early = Vec::new();
+    let mut regular = Vec::new();
     for (&id, _) in listing.range(..saved) {
         let is_early = regular.last().is_some_and(|&last| id.since(last) < interval * 9 / 10);
         if is_early { &mut early } else { &mut regular }.push(id);

@@ -45,7 +45,8 @@ impl Snapshot {
         Box::pin(in_time(async move {
             let directory = scratch.to_owned();
             let file = offload(move || Ok(scratch_file(&directory)?)).await.with_context(|| unwritable(scratch))?;
-            let (now_ms, datacenter) = (Host::real().wall.now_ms(), datacenter.to_owned());
+            let now_ms = Host::real().wall.now_ms();
+            let datacenter = datacenter.to_owned();
             let id = Id::new(now_ms, &datacenter, "");
             let answer = client.snapshot_save(query).await.map_err(plain)?;
             let mut snapshot = Self { id, index: answer.index, bytes: 0, file: Arc::new(file) };
@@ -68,7 +69,8 @@ impl Snapshot {
     /// Reads every entry, as a restore does. Returns the cluster's id, which is empty in Consul's snapshots.
     fn verify(&self) -> Result<String> {
         let mut cluster = String::new();
-        let (mut archive, mut chunks) = (ArchiveReader::default(), self.chunks());
+        let mut archive = ArchiveReader::default();
+        let mut chunks = self.chunks();
         loop {
             match archive.next(&mut Vec::new())? {
                 Next::End => return Ok(cluster),

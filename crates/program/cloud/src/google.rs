@@ -65,8 +65,8 @@ impl Login {
                 Ok(Call::post_form(url, form(&[grant, ("assertion", assertion.expose())]))?.hiding(&assertion))
             }
             "authorized_user" => {
-                let (secret, token) =
-                    (required(credentials, "client_secret")?, required(credentials, "refresh_token")?);
+                let secret = required(credentials, "client_secret")?;
+                let token = required(credentials, "refresh_token")?;
                 let fields = form(&[
                     ("grant_type", "refresh_token"),
                     ("client_id", required(credentials, "client_id")?),

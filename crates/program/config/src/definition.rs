@@ -69,7 +69,8 @@ pub struct Definition {
 impl std::fmt::Debug for Definition {
     /// On one line, as JSON after its place.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (kind, json) = (self.kind.name(), self.json());
+        let kind = self.kind.name();
+        let json = self.json();
         write!(f, "{kind} of {}:{}: {json}", self.file.display(), self.line)
     }
 }

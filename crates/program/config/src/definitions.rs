@@ -51,7 +51,9 @@ impl Definitions {
     pub(super) fn of(mut written: Vec<Definition>, may_have_mesh: bool, findings: &mut Findings) -> Self {
         written.retain_mut(|definition| definition.settle(&mut findings.warnings));
         findings.warnings.extend(written.iter_mut().filter_map(|it| it.take_unusable_sidecar(may_have_mesh)));
-        let (mut services, mut checks, mut watches) = (Vec::new(), Vec::new(), Vec::new());
+        let mut services = Vec::new();
+        let mut checks = Vec::new();
+        let mut watches = Vec::new();
         // Drop invalid definitions, so that the rest line up with their converted forms.
         written.retain(|definition| {
             let taken = definition.check().and_then(|()| {

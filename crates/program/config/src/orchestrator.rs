@@ -59,7 +59,8 @@ struct Given {
 impl Given {
     /// `None` for an unknown key, a wrong value and `null`.
     fn of(path: &Arc<PathBuf>, member: quorate_hcl::Member, findings: &mut Findings) -> Option<Self> {
-        let (name, line) = (&member.key, member.line);
+        let name = &member.key;
+        let line = member.line;
         // Go reads names in any case.
         let Some(setting) = table::all().find(|setting| setting.name.eq_ignore_ascii_case(name)) else {
             if !shape::is_comment(name) && !name.starts_with('#') {

@@ -286,7 +286,8 @@ fn server_name(datacenter: &str, domain: &str) -> String {
 impl Resolver<'_> {
     /// Watches are clients of the agent itself, and count among its connections.
     fn warn_of_watches(&self, definitions: &Definitions, limits: &Limits) {
-        let (watches, max) = (definitions.watches.len(), limits.connections_per_client_max);
+        let watches = definitions.watches.len();
+        let max = limits.connections_per_client_max;
         if watches >= max {
             let problem = format!("{watches} watches use up all {max} connections that this machine may have");
             self.warn("limits.http_max_conns_per_client", problem);

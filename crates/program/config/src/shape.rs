@@ -132,7 +132,8 @@ impl Checker<'_> {
                 self.report(member.line, format_args!("unknown key {key:?}{suggestion}"));
                 continue;
             };
-            let (is_alias, path) = (field.name != key, format!("{path}.{}", field.name));
+            let is_alias = field.name != key;
+            let path = format!("{path}.{}", field.name);
             given.add(self.file, &path, &member, self.findings);
             let mut value = self.value(&path, field.kind, member.value);
             // Templates read tokens from files, line end included.

@@ -148,7 +148,8 @@ fn login(reader: &mut Reader<'_>, meta: BTreeMap<String, String>) -> Option<Logi
         reader.warn_of_block("login.", "it has no effect without an auth method");
         return None;
     };
-    let (bearer_token, bearer_token_file) = (reader.text("login.bearer_token"), reader.text("login.bearer_token_file"));
+    let bearer_token = reader.text("login.bearer_token");
+    let bearer_token_file = reader.text("login.bearer_token_file");
     if bearer_token.is_none() && bearer_token_file.is_none() {
         reader.refuse("login.auth_method", "it needs a bearer token, or a file with one");
     }

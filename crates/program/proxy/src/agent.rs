@@ -55,7 +55,9 @@ pub async fn sidecar_of(client: &Client, service_id: &str) -> Result<String, Err
 /// Calls `changed` with a route's answer, and again with each different one. Errors are logged, and it never ends.
 pub(crate) async fn follow(client: &Client, path: &str, changed: &(dyn Fn(&Value) -> Result<(), Error> + Sync)) {
     let fresh = Query { wait: Some(WAIT), ..Query::default() };
-    let (mut query, mut last, mut pause) = (fresh.clone(), None, PAUSE_MIN);
+    let mut query = fresh.clone();
+    let mut last = None;
+    let mut pause = PAUSE_MIN;
     loop {
         let asked_at = Instant::now();
         let answer = within(WAIT + ANSWER_TIMEOUT, client.raw_get(path, &[], &query)).await.and_then(|answer| {

@@ -115,7 +115,8 @@ impl Inbound {
     }
 
     fn read(service: &Value, warnings: &mut Vec<String>) -> Result<Option<Self>, Error> {
-        let (proxy, config) = (&service["Proxy"], &service["Proxy"]["Config"]);
+        let proxy = &service["Proxy"];
+        let config = &service["Proxy"]["Config"];
         let host = string(config, "bind_address")?.unwrap_or(text(&service["Address"]));
         let listen = match (port(config, "bind_port")?.or(port(service, "Port")?), string(service, "SocketPath")?) {
             (Some(port), _) => Endpoint::Tcp(host.to_owned(), port),

@@ -62,7 +62,8 @@ impl Identity {
 }
 
 fn read_roots(answer: &Value) -> Result<TrustBundle, Error> {
-    let (mut roots, mut domains) = (Roots::default(), vec![text(&answer["TrustDomain"]).to_owned()]);
+    let mut roots = Roots::default();
+    let mut domains = vec![text(&answer["TrustDomain"]).to_owned()];
     for root in list(&answer["Roots"]) {
         roots.extend(pem::certificates(text(&root["RootCert"]).as_bytes())?);
         domains.push(format!("{}.consul", text(&root["ExternalTrustDomain"])));

@@ -124,7 +124,8 @@ impl Resolver {
 
 /// `None` for gateways, and for instances without an address or a port.
 fn instance(name: &str, entry: &Value) -> Option<Instance> {
-    let (node, service) = (&entry["Node"], &entry["Service"]);
+    let node = &entry["Node"];
+    let service = &entry["Service"];
     let host = [service, node].into_iter().map(|part| text(&part["Address"])).find(|host| !host.is_empty())?;
     let port = u16::try_from(service["Port"].as_u64()?).ok().filter(|port| *port != 0)?;
     (service["Kind"] == "connect-proxy" || service["Connect"]["Native"] == true).then(|| Instance {

@@ -70,7 +70,8 @@ struct Route {
 impl Route {
     fn report(&self, from: Option<SocketAddr>, error: &Error) {
         let from = from.map(|from| SocketAddr::new(from.ip().to_canonical(), from.port()));
-        let (listener, from) = (self.role.name(), from.map(tracing::field::display));
+        let listener = self.role.name();
+        let from = from.map(tracing::field::display);
         // Applications reset their connections all the time.
         if matches!(error, Error::Io(error) if error.kind() == ErrorKind::ConnectionReset) {
             tracing::debug!(listener, from, "Connection reset");
@@ -113,7 +114,8 @@ impl Listeners {
         let upstreams = config.upstreams.iter().cloned().map(Role::Upstream);
         let roles: Vec<_> = config.inbound.iter().cloned().map(Role::Inbound).chain(upstreams).collect();
         self.close_all_but(&roles);
-        let (mut kept, mut errors) = (std::mem::take(&mut self.open), Vec::new());
+        let mut kept = std::mem::take(&mut self.open);
+        let mut errors = Vec::new();
         for role in roles {
             let position = kept.iter().position(|(_, route)| route.role.endpoint() == role.endpoint());
             let listener = match position.map(|position| kept.swap_remove(position)) {
@@ -150,8 +152,8 @@ impl Listeners {
     fn route(&self, service: &str, role: Role) -> Route {
         let (handler, permits) = match &role {
             Role::Inbound(config) => {
-                let (meter, handshakes_max) =
-                    (Meter::inbound(&self.metrics, service), self.connections_max.div_ceil(2));
+                let meter = Meter::inbound(&self.metrics, service);
+                let handshakes_max = self.connections_max.div_ceil(2);
                 (
                     Handler::Inbound(Acceptor::new(config.clone(), self.client.clone(), meter, handshakes_max).into()),
                     &self.inbound_permits,

@@ -40,7 +40,8 @@ impl Registration {
 
     /// Stays registered, also with an agent that has lost its data, and deregisters when `stop`'s sender is dropped.
     pub(crate) async fn maintain(self, client: Client, mut stop: oneshot::Receiver<()>) {
-        let (id, mut is_registered) = (self.id.as_str(), false);
+        let id = self.id.as_str();
+        let mut is_registered = false;
         loop {
             if !is_registered || put(&client, &format!("check/pass/{id}-ttl"), "").await.is_err() {
                 let outcome = put(&client, "service/register", &self.definition).await;

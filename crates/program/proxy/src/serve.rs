@@ -54,7 +54,8 @@ impl Proxy {
         Box::pin(async move {
             let Self { client, source, registration, metrics, set_telemetry } = self;
             let (sender, configs) = watch::channel(Config::default());
-            let (is_fixed, mut watcher) = (matches!(source, Source::Fixed(_)), JoinSet::new());
+            let is_fixed = matches!(source, Source::Fixed(_));
+            let mut watcher = JoinSet::new();
             match source {
                 Source::Fixed(config) => drop(sender.send_replace(*config)),
                 Source::Agent(id) => drop(watcher.spawn(follow_config(client.clone(), id, sender, set_telemetry))),
@@ -112,11 +113,14 @@ impl Server {
     /// Serves until the configuration names a different service. Nothing listens before there is a certificate, so a
     /// TCP check passes only when the proxy works.
     async fn serve_as(&mut self, service: String) -> Result<(), Error> {
-        let ((sender, mut identities), mut watcher) = (watch::channel(None), JoinSet::new());
+        let (sender, mut identities) = watch::channel(None);
+        let mut watcher = JoinSet::new();
         watcher.spawn(identity::follow(self.client.clone(), service.clone(), sender));
-        let (mut errors, mut is_ready) = (Vec::new(), false);
+        let mut errors = Vec::new();
+        let mut is_ready = false;
         loop {
-            let (config, identity) = (self.configs.borrow_and_update().clone(), identities.borrow_and_update().clone());
+            let config = self.configs.borrow_and_update().clone();
+            let identity = identities.borrow_and_update().clone();
             if config.service != service {
                 return Ok(());
             }

@@ -46,14 +46,17 @@ impl Dialer {
 
     /// Nothing of the application has been sent yet, so trying a different instance is always safe.
     async fn dial(&self, identity: Arc<Identity>) -> Result<(Stream, ClientConnection), Error> {
-        let (started, turn) = (Instant::now(), self.turn.fetch_add(1, Ordering::Relaxed));
+        let started = Instant::now();
+        let turn = self.turn.fetch_add(1, Ordering::Relaxed);
         let time_left = || self.config.connect_timeout.saturating_sub(started.elapsed());
         let mut instances = self.resolver.cached().await?;
-        let (mut tried, mut errors) = (Vec::new(), Vec::new());
+        let mut tried = Vec::new();
+        let mut errors = Vec::new();
         while tried.len() < ATTEMPTS_MAX {
             let untried: Vec<_> = instances.iter().filter(|instance| !tried.contains(&instance.endpoint)).collect();
             let Some(position) = turn.checked_rem(untried.len()) else { break };
-            let (instance, attempts_left) = (untried[position], untried.len().min(ATTEMPTS_MAX - tried.len()));
+            let instance = untried[position];
+            let attempts_left = untried.len().min(ATTEMPTS_MAX - tried.len());
             match within(time_left() / attempts_left as u32, self.attempt(instance, &identity)).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) => {
@@ -76,7 +79,8 @@ impl Dialer {
             .expect("it is one short label");
         let stream = records::whole(socket::connect(&instance.endpoint).await?);
         let (stream, session) = TlsConnector::from(identity.client.clone()).connect(name, stream).await?.into_inner();
-        let (id, Instance { service, datacenter, .. }) = (identity.peer(&session)?.id, instance);
+        let id = identity.peer(&session)?.id;
+        let Instance { service, datacenter, .. } = instance;
         // ACLs tell `DB` from `db`, so those are two identities.
         if id.service != *service || !id.datacenter.eq_ignore_ascii_case(datacenter) {
             return Err(Error::Other(format!(

@@ -74,7 +74,8 @@ pub(super) fn take_over(settings: &Settings, host: &Host) -> anyhow::Result<Opti
     let lock = running::lock(host, directory)?;
     running::refuse_taken_port(host, settings.addresses.gossip)?;
     let snapshot = Snapshot::read(host, directory)?;
-    let (digest, now_ms) = (snapshot.digest(), host.wall.now_ms());
+    let digest = snapshot.digest();
+    let now_ms = host.wall.now_ms();
     note_services(settings);
     let marker = match Marker::read(host, directory)? {
         Some(marker) if marker.digest == digest => marker,

@@ -17,11 +17,13 @@ use quorate_config::{Settings, introduced};
 
 /// How this server issues certificates, if it does.
 pub(super) fn issuing(settings: &Settings, host: &Host) -> anyhow::Result<Option<Issuing>> {
-    let (accepts_tokens, introductions) = (settings.certificates.accepts_tokens, &settings.certificates.introductions);
+    let accepts_tokens = settings.certificates.accepts_tokens;
+    let introductions = &settings.certificates.introductions;
     let introducer = introductions.as_ref().map(|rules| JwtIntroducer::new(rules, host)).transpose()?;
     let introducer = introducer.map(|introducer| Arc::new(introducer) as Arc<dyn Introducer>);
     let usual = Issuing::new(settings.dns.zone.domain.trim_end_matches('.').to_owned());
-    let (is_on, allows_consul_agents) = (accepts_tokens || introducer.is_some(), settings.cluster.allows_consul_agents);
+    let is_on = accepts_tokens || introducer.is_some();
+    let allows_consul_agents = settings.cluster.allows_consul_agents;
     Ok(is_on.then_some(Issuing { accepts_tokens, allows_consul_agents, introducer, ..usual }))
 }
 
@@ -83,7 +85,8 @@ impl Enrolled {
 
     /// Renews the certificate for as long as the agent runs. `https` may be serving it.
     pub(super) fn keep(self, node: &Handle, https: Option<Arc<quorate_http::tls::Tls>>) {
-        let (Self { enrolment, due, takes_token }, renewed) = (self, node.clone());
+        let Self { enrolment, due, takes_token } = self;
+        let renewed = node.clone();
         node.host().spawn(enrolment.keep(node.identities().clone(), due, move |grant| {
             if let Some(token) = grant.token.as_ref().filter(|_| takes_token) {
                 renewed.tokens().set(AgentToken::Agent, &token.exposed);

@@ -106,7 +106,8 @@ fn is_allowed(networks: &[quorate_http::Network]) -> Arc<dyn Fn(IpAddr) -> bool 
 }
 
 fn keep_cluster(host: &Host, directory: &Path, id: NodeId) -> Arc<KeepCluster> {
-    let (host, directory) = (host.clone(), directory.to_owned());
+    let host = host.clone();
+    let directory = directory.to_owned();
     Arc::new(move |cluster| identity::join_cluster(&host, &directory, id, cluster).map_err(io::Error::other))
 }
 

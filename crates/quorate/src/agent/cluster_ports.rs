@@ -64,7 +64,8 @@ impl ClusterPorts {
             }
             PortsNeeded::IfJoined { .. } | PortsNeeded::Always => return plain(false),
         };
-        let (gossip, server) = (settings.addresses.gossip, settings.addresses.nodes);
+        let gossip = settings.addresses.gossip;
+        let server = settings.addresses.nodes;
         match Reserved::open(host.network.clone(), gossip, server) {
             Ok(reserved) => Self { network: Arc::new(reserved), ..plain(true) },
             Err((address, error)) => {

@@ -33,7 +33,8 @@ pub(super) async fn bootstrap(node: Handle, entries: Vec<Entry>) {
 }
 
 async fn create_all(node: &Handle, entries: &[Entry]) {
-    let (mut missing, mut pause) = (Vec::from_iter(entries), RETRY_MIN);
+    let mut missing = Vec::from_iter(entries);
+    let mut pause = RETRY_MIN;
     while !missing.is_empty() && node.primary_datacenter() == node.datacenter() {
         let mut failures = Vec::new();
         for entry in &missing {

@@ -76,7 +76,8 @@ impl<'a> Prepared<'a> {
             let _within = thread.runtime().enter();
             bind("failover API", &settings.api.addresses)?
         };
-        let (databases, tls) = (databases(settings, host.clone())?, certificates(&settings.api)?);
+        let databases = databases(settings, host.clone())?;
+        let tls = certificates(&settings.api)?;
         let consul = settings.consul.as_ref().map(Consul::new).transpose()?;
         Ok(Self { settings, thread, host, databases, consul, listeners, tls })
     }
@@ -84,7 +85,8 @@ impl<'a> Prepared<'a> {
     /// Starts watching database servers, and serves orchestrator's API and the routes under `/v1`.
     pub(super) fn start(self, node: &Handle, metrics: &Registry) -> (Running, Api) {
         let Self { settings, thread, host, databases, consul, listeners, tls } = self;
-        let (control, handler) = (settings.control.clone(), quorate_failover_http::call_handler());
+        let control = settings.control.clone();
+        let handler = quorate_failover_http::call_handler();
         let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), handler, metrics);
         if let Some(consul) = consul {
             host.spawn(failover.clone().mirror(consul));
@@ -96,7 +98,8 @@ impl<'a> Prepared<'a> {
             if let Ok(address) = listener.local_addr() {
                 info!(%address, "serving the failover API");
             }
-            let (tls, rules) = (tls.as_ref().map(Tls::server_config), rules.subscribe());
+            let tls = tls.as_ref().map(Tls::server_config);
+            let rules = rules.subscribe();
             host.spawn(quorate_failover_http::serve(listener, tls, failover.clone(), rules));
         }
         (Running { thread, _gateway: gateway }, Api { tls, rules })

@@ -36,7 +36,8 @@ impl Introducer for JwtIntroducer {
         Box::pin(async move {
             let verified = self.method.verify(&intro_token.exposed).await;
             let identity = verified.map_err(|error| format!("Failed JWT authorization: {error}"))?;
-            let (settings, node) = (self.settings.clone(), node.to_owned());
+            let settings = self.settings.clone();
+            let node = node.to_owned();
             let check = move || {
                 settings.assertions.iter().try_for_each(|assertion| match holds(assertion, &node, &identity)? {
                     true => Ok(()),

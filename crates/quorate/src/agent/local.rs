@@ -50,7 +50,8 @@ pub(super) fn start(
     let inherits_statuses = adopted.is_some_and(|adopted| adopted.is_recent);
     let agent_settings = AgentSettings { directory, inherits_statuses, ..agent_settings(settings, node) };
     let catalog = Arc::new(NodeCatalog(node.clone()));
-    let (services, checks) = (settings.definitions.services.clone(), settings.definitions.checks.clone());
+    let services = settings.definitions.services.clone();
+    let checks = settings.definitions.checks.clone();
     let runs_host = Host { tasks: thread, ..host.clone() };
     let agent = Agent::start(agent_settings, host.clone(), runs_host, catalog, services, checks);
     let agent = agent.with_context(|| format!("the registrations in {}", files.display()))?;

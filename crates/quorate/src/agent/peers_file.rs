@@ -103,7 +103,8 @@ mod tests {
         let plain =
             read(r#"[{"id":"ONE","address":"10.1.0.1:8300","non_voter":false},{"id":"TWO","address":"[::2]:8300"}]"#);
         let typed = "\u{feff}[\r\n{\"ID\":\"TWO\\n\",\"Address\":\"[::2]:8300\"},\r\n{\"id\":\"ONE\",\"address\":\"10.1.0.1:8300\"}]\r\n";
-        let (plain, typed) = (plain.unwrap(), read(typed).unwrap());
+        let plain = plain.unwrap();
+        let typed = read(typed).unwrap();
         assert_eq!((plain.len(), &plain), (2, &typed));
     }
 

@@ -315,7 +315,8 @@ impl Reloader {
         let review = apart(move || settings.review_certificates()).await?;
         review.error.map_or(Ok(()), Err)?;
         review.warnings.iter().for_each(|warning| warn!("{warning}"));
-        let (host, files) = (self.parts.node.host().clone(), fresh.peers.tls.clone());
+        let host = self.parts.node.host().clone();
+        let files = fresh.peers.tls.clone();
         let load =
             move || quorate_peer::Tls::new(&host, files.load()?).map_err(|error| format!("TLS between nodes: {error}"));
         let between_nodes = apart(load).await??;
@@ -399,7 +400,8 @@ mod tests {
             let name = key.trim_end_matches('.').rsplit('.').next().unwrap();
             assert!(FRESH.contains(&format!("{name} ")), "the test lacks {key}");
         }
-        let (mut now, fresh) = (read(STARTED), read(FRESH));
+        let mut now = read(STARTED);
+        let fresh = read(FRESH);
         Changeable { https: true, sizes: true, failover: true }.adopt(&mut now, fresh.clone());
         assert_eq!(format!("{now:#?}"), format!("{fresh:#?}"));
     }
@@ -417,7 +419,8 @@ mod tests {
         ] {
             assert_eq!(changeable.applies(key), applies, "{key}");
         }
-        let (mut now, fresh) = (read(""), read("limits { kv_max_value_size = 5 txn_max_ops = 5 }"));
+        let mut now = read("");
+        let fresh = read("limits { kv_max_value_size = 5 txn_max_ops = 5 }");
         changeable.adopt(&mut now, fresh);
         assert_eq!((now.limits.kv_value_bytes_max, now.limits.txn_operations_max), (512 << 10, 5));
     }

@@ -58,7 +58,9 @@ impl RemoteExec {
         let Ok(place) = self.places.clone().try_acquire_owned() else {
             return warn!(id = %event.id, limit = COMMANDS_MAX, "a remote command was refused: too many are running");
         };
-        let (this, payload, id) = (self.clone(), event.payload.clone(), event.id);
+        let this = self.clone();
+        let payload = event.payload.clone();
+        let id = event.id;
         self.node.host().spawn(async move {
             let _place = place;
             if let Err(problem) = this.serve(&payload).await {
@@ -130,7 +132,9 @@ async fn follow(
     report: &mut Report<'_>,
     wait: Duration,
 ) -> Result<ExitStatus, String> {
-    let (mut piece, mut total, mut is_open) = (Vec::with_capacity(PIECE_BYTES), 0, true);
+    let mut piece = Vec::with_capacity(PIECE_BYTES);
+    let mut total = 0;
+    let mut is_open = true;
     let mut buffer = [0; PIECE_BYTES];
     let mut last = Instant::now();
     let status = loop {

@@ -267,7 +267,8 @@ async fn start_node(
 ) -> anyhow::Result<(Handle, Cluster, Option<ConsulPort>)> {
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
-    let (account, name) = (config.account.clone(), &settings.node.name);
+    let account = config.account.clone();
+    let name = &settings.node.name;
     let consul =
         Arc::new(ConsulServers::new(calling_host(settings, host), tls.clone(), account, &settings.datacenter, name));
     let config = Config { issuing: certificates::issuing(settings, host)?, consul: Some(consul.clone()), ..config };
@@ -303,7 +304,9 @@ async fn say_what_was_recovered(node: Handle) {
     let counts = node.call(calls::counts()).await;
     let index = node.status().progress.applied.map_or(0, |at| at.index);
     if let Ok(counts) = counts {
-        let (keys, nodes, services) = (counts.keys, counts.nodes, counts.instances);
+        let keys = counts.keys;
+        let nodes = counts.nodes;
+        let services = counts.instances;
         info!(index, keys, nodes, services, "recovered the data");
     }
 }

@@ -77,7 +77,8 @@ impl Tokens {
             let mut next = kept.clone();
             next.insert(purpose.word().to_owned(), secret.exposed.clone());
             next.retain(|_, secret| !secret.is_empty());
-            let (disk, tokens) = (self.host.disk.clone(), next.clone());
+            let disk = self.host.disk.clone();
+            let tokens = next.clone();
             let written = self.host.offload(move || write(&*disk, &directory, &tokens)).await;
             written
                 .ok_or("the agent is stopping")?

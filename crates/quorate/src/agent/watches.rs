@@ -104,7 +104,9 @@ impl Watches {
         let consistency = if watch.is_stale { Consistency::Stale } else { Consistency::Default };
         let query = Query { consistency, ..Query::default() };
         let mut plan = Plan::new(client, watch.question.clone(), query);
-        let (handler, name, runner) = (watch.handler.clone(), watch.name.clone(), self.runner.clone());
+        let handler = watch.handler.clone();
+        let name = watch.name.clone();
+        let runner = self.runner.clone();
         self.host.spawn(async move {
             let _ends = ends;
             let _ = after.changed().await;

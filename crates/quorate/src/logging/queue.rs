@@ -66,7 +66,9 @@ impl Queue {
         lost: Lost,
         say_lost: impl Fn(u64) -> String + Send + 'static,
     ) -> std::io::Result<Self> {
-        let (waiting, filled, emptied) = (Mutex::default(), Condvar::new(), Condvar::new());
+        let waiting = Mutex::default();
+        let filled = Condvar::new();
+        let emptied = Condvar::new();
         let shared = Arc::new(Shared { waiting, bytes_max, filled, emptied, lost });
         let writer = shared.clone();
         std::thread::Builder::new().name(name.to_owned()).spawn(move || writer.write_to(place, say_lost))?;
@@ -152,7 +154,8 @@ mod tests {
     }
 
     fn start() -> (Queue, Lost, Receiver<String>, Sender<u64>) {
-        let ((asked, is_asked), (go, go_on)) = (channel(), channel());
+        let (asked, is_asked) = channel();
+        let (go, go_on) = channel();
         let lost = Lost::default();
         let say = |count| format!("{count} lost\n");
         let queue = Queue::start("test", Stalling { asked, go_on }, lost.clone(), say).unwrap();

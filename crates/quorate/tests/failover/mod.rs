@@ -11,7 +11,8 @@ const PASSWORD: &str = "sesame";
 
 #[test]
 fn failover_starts_from_a_file_of_orchestrator_keeps_its_password_and_needs_a_restart_to_change() {
-    let (scratch, api) = (Scratch::new("failover"), format!("127.0.0.1:{}", free_port()));
+    let scratch = Scratch::new("failover");
+    let api = format!("127.0.0.1:{}", free_port());
     let write = |poll_seconds: u8| {
         let file = serde_json::json!({
             "ListenAddress": api,
@@ -72,7 +73,9 @@ fn an_agent_holds_the_lease_of_its_database() {
 
 #[test]
 fn primaries_reach_a_separate_consul_that_was_down_at_first() {
-    let (database, api_port, consul_port) = (primary::start(), free_port(), free_port());
+    let database = primary::start();
+    let api_port = free_port();
+    let consul_port = free_port();
     let block = format!(
         r#"-hcl=failover {{
             seeds = ["{database}"] aliases = [{{ pattern = ".", alias = "shop" }}]
@@ -98,7 +101,8 @@ fn primaries_reach_a_separate_consul_that_was_down_at_first() {
 
 #[test]
 fn a_reload_replaces_the_users_of_the_api() {
-    let (scratch, port) = (Scratch::new("failover-users"), free_port());
+    let scratch = Scratch::new("failover-users");
+    let port = free_port();
     let write = |token: &str| {
         let api = format!(r#"port = {port} users = [{{ name = "ann", token = "{token}", access = "write" }}]"#);
         scratch.file("failover.hcl", &format!(r#"failover {{ database {{ user = "watcher" }} api {{ {api} }} }}"#))

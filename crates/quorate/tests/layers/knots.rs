@@ -43,7 +43,9 @@ pub(crate) fn edges_by_parent(modules: &Modules) -> BTreeMap<Names, Vec<Edge>> {
             // A line that imports several items of one module counts once.
             let is_new = |last: &Edge| (&last.file, last.line, &last.to) != (&module.file, import.line, other);
             if edges.last().is_none_or(is_new) {
-                let (from, to, file) = (one.clone(), other.clone(), module.file.clone());
+                let from = one.clone();
+                let to = other.clone();
+                let file = module.file.clone();
                 edges.push(Edge { from, to, file, line: import.line, import: import.names.join("::") });
             }
         }

@@ -43,7 +43,8 @@ fn story<'a>(address: &'a str, provider: &'a Provider) -> Story<'a> {
 #[test]
 #[ignore = "needs Consul 1.13.9 as CONSUL_BIN"]
 fn the_record_is_what_consul_does() {
-    let (provider, port) = (Provider::start(), free_port());
+    let provider = Provider::start();
+    let port = free_port();
     let mut consul = Command::new(std::env::var("CONSUL_BIN").unwrap())
         .args(["agent", "-dev", "-dns-port=-1", "-grpc-port=-1", "-serf-wan-port=-1", &format!("-http-port={port}")])
         .args(ports_for_nodes())
@@ -60,15 +61,18 @@ fn the_record_is_what_consul_does() {
 
 #[test]
 fn a_server_answers_and_asks_kubernetes_as_consul_does() {
-    let (provider, server) = (Provider::start(), Agent::start_in_memory(&[&closed()]));
-    let (ours, consuls) = (story(server.address(), &provider).tell(), std::fs::read_to_string(RECORD).unwrap());
+    let provider = Provider::start();
+    let server = Agent::start_in_memory(&[&closed()]);
+    let ours = story(server.address(), &provider).tell();
+    let consuls = std::fs::read_to_string(RECORD).unwrap();
     let differences: Vec<_> = consuls.lines().zip(ours.lines()).filter(|(consuls, ours)| consuls != ours).collect();
     assert!(ours == consuls, "Consul's lines and ours: {differences:#?}");
 }
 
 #[test]
 fn new_keys_count_immediately_and_metadata_is_limited() {
-    let ([old, new], server) = ([Provider::start(), Provider::start()], Agent::start_in_memory(&[&closed()]));
+    let [old, new] = [Provider::start(), Provider::start()];
+    let server = Agent::start_in_memory(&[&closed()]);
     let agent = story(server.address(), &old);
     let status = |issuer: &Provider, meta: &str| {
         let login = json!({ "AuthMethod": "keys", "BearerToken": issuer.token(&json!({})), "Meta": { "a": meta } });
@@ -84,9 +88,12 @@ fn new_keys_count_immediately_and_metadata_is_limited() {
 
 #[test]
 fn an_oidc_login_can_start_and_finish_at_any_agent() {
-    let (provider, scratch, port) = (Provider::start(), Scratch::new("login"), free_port());
+    let provider = Provider::start();
+    let scratch = Scratch::new("login");
+    let port = free_port();
     let start = |name: &str, flags: &[&str]| {
-        let (node, data) = (format!("-node={name}"), format!("-data-dir={}", scratch.path(name)));
+        let node = format!("-node={name}");
+        let data = format!("-data-dir={}", scratch.path(name));
         Agent::start(&[&["-bind=127.0.0.1", &node, &data, &closed()], flags].concat())
     };
     let join = format!("-retry-join=127.0.0.1:{port}");
@@ -106,7 +113,8 @@ fn an_oidc_login_can_start_and_finish_at_any_agent() {
         });
         let (_, answer) = first.ask("POST /v1/acl/oidc/auth-url", "", &started);
         let url = answer["AuthURL"].as_str().unwrap_or_else(|| panic!("{answer}"));
-        let (state, code) = (parameter(url, "state"), parameter(url, "nonce"));
+        let state = parameter(url, "state");
+        let code = parameter(url, "nonce");
         let callback = json!({ "AuthMethod": "sso", "State": state, "Code": code, "ClientNonce": "n" });
         let (_, token) = second.ask("POST /v1/acl/oidc/callback", "", &callback);
         assert_eq!(token["Description"], r#"token created via OIDC login: {"a":"b"}"#, "{token}");

@@ -43,7 +43,8 @@ impl Provider {
             key: rcgen::KeyPair::generate().unwrap(),
             reviews: Mutex::default(),
         });
-        let (serving, tls) = (provider.clone(), Arc::new(tls.unwrap()));
+        let serving = provider.clone();
+        let tls = Arc::new(tls.unwrap());
         // A client that doesn't trust the certificate hangs up.
         std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| drop(serving.serve(stream, &tls))));
         provider
@@ -80,7 +81,8 @@ impl Provider {
             true => self.kubernetes(request, header("Authorization"), header("Content-Type"), &body),
             false => self.oidc(request, &body),
         };
-        let (answer, stream) = (answer.to_string(), stream.get_mut());
+        let answer = answer.to_string();
+        let stream = stream.get_mut();
         let headers =
             format!("Connection: close\r\nContent-Type: application/json\r\nContent-Length: {}", answer.len());
         stream.write_all(format!("HTTP/1.1 {status}\r\n{headers}\r\n\r\n{answer}").as_bytes())?;
@@ -88,7 +90,8 @@ impl Provider {
     }
 
     fn oidc(&self, request: &str, body: &str) -> (&'static str, Value) {
-        let (url, point) = (&self.url, self.key.der_bytes());
+        let url = &self.url;
+        let point = self.key.der_bytes();
         let answer = match request {
             "GET /.well-known/openid-configuration" => json!({
                 "issuer": url,

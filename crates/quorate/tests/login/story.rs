@@ -19,8 +19,9 @@ pub(crate) struct Story<'a> {
 impl Story<'_> {
     /// The status and the body of the answer. A body that is not JSON becomes a string.
     pub(crate) fn ask(&self, request: &str, token: &str, body: &Value) -> (u16, Value) {
-        let (mut stream, body, mut answer) =
-            (TcpStream::connect(self.address).unwrap(), body.to_string(), String::new());
+        let mut stream = TcpStream::connect(self.address).unwrap();
+        let body = body.to_string();
+        let mut answer = String::new();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let headers = format!("X-Consul-Token: {token}\r\nContent-Length: {}", body.len());
         stream.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).unwrap();
@@ -170,7 +171,8 @@ impl Story<'_> {
     }
 
     fn tokens(&mut self) {
-        let (valid, other) = (self.token(&json!({})), self.token(&json!({ "team": "admin" })));
+        let valid = self.token(&json!({}));
+        let other = self.token(&json!({ "team": "admin" }));
         let forged = format!("{}.{}", other.rsplit_once('.').unwrap().0, valid.rsplit_once('.').unwrap().1);
         for method in ["keys", "set", "issuer"] {
             for (title, token) in [

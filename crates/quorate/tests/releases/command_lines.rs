@@ -99,7 +99,8 @@ fn the_address_of_a_server_on_its_own_need_not_be_of_this_machine() {
 #[test]
 fn a_server_on_its_own_runs_although_it_reaches_nobody() {
     let scratch = Scratch::new("nobody");
-    let (data, join) = (format!("-data-dir={}", scratch.path("data")), format!("-join=127.0.0.1:{}", free_port()));
+    let data = format!("-data-dir={}", scratch.path("data"));
+    let join = format!("-join=127.0.0.1:{}", free_port());
     // With a region, a key and an endpoint, it asks neither a metadata service nor AWS.
     let access = format!("region=none access_key_id=a secret_access_key=b endpoint=http://127.0.0.1:{}", free_port());
     let cloud = format!("-retry-join=provider=aws tag_key=consul {access}");

@@ -30,7 +30,8 @@ struct Server {
 
 impl Server {
     fn start(commit: &str, scratch: &Scratch, name: &str, more: &[&str]) -> Self {
-        let (api_port, gossip_port) = (free_port(), free_port());
+        let api_port = free_port();
+        let gossip_port = free_port();
         let mut flags = vec![format!("-node={name}"), format!("-serf-lan-port={gossip_port}")];
         flags.push(format!("-data-dir={}", scratch.path(&format!("{name}/data"))));
         flags.push(r#"-hcl=autopilot { server_stabilization_time = "0s" }"#.to_owned());
@@ -166,7 +167,9 @@ fn the_archives_are_restored() {
 
 /// How many records an archive has that arrives in pieces of this length.
 fn read_archive(bytes: &[u8], piece: usize) -> Result<usize, ArchiveError> {
-    let (mut reader, mut records, mut pieces) = (ArchiveReader::default(), Vec::new(), bytes.chunks(piece));
+    let mut reader = ArchiveReader::default();
+    let mut records = Vec::new();
+    let mut pieces = bytes.chunks(piece);
     loop {
         match (reader.next(&mut records)?, &mut pieces) {
             (Next::End, _) => return Ok(records.len()),

@@ -83,7 +83,8 @@ impl Agent {
         let (sender, log) = std::sync::mpsc::channel();
         std::thread::spawn(move || lines.for_each(|line| drop(sender.send(line))));
         let agent = Self { process, address: format!("127.0.0.1:{port}"), log };
-        let (mut missing, started) = (words.to_vec(), Instant::now());
+        let mut missing = words.to_vec();
+        let started = Instant::now();
         while !missing.is_empty() {
             let line = agent.log.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("the agent never logged {missing:?}"));
             assert!(started.elapsed() < LOG_TIMEOUT, "the agent never logged {missing:?}, but: {line}");
@@ -110,7 +111,8 @@ impl Agent {
 
     /// The next lines of its log, up to one with these words.
     pub(crate) fn log_up_to(&self, words: &str) -> String {
-        let (mut said, started) = (String::new(), Instant::now());
+        let mut said = String::new();
+        let started = Instant::now();
         while !said.contains(words) {
             assert!(started.elapsed() < LOG_TIMEOUT, "{words:?} is missing in: {said}");
             let line = self.log.recv_timeout(TIMEOUT);

@@ -215,7 +215,9 @@ impl Agent {
         body: api::ServiceDefinition,
         replace_checks: bool,
     ) -> Result<Vec<Receipt>, AgentError> {
-        let (id, for_envoy, before) = (definition.service.id.clone(), definition.keys_for_envoy(), machine.entries());
+        let id = definition.service.id.clone();
+        let for_envoy = definition.keys_for_envoy();
+        let before = machine.entries();
         machine.register_service(now, definition, Source::Api, replace_checks)?;
         self.log_service(&id, &before, &machine.entries(), &for_envoy);
         Ok(self.keep_service(&id, body))
@@ -377,7 +379,8 @@ impl Agent {
             let checks: Vec<_> = entries.checks_of(id).map(|entry| entry.definition.clone()).collect();
             Some((service, checks))
         };
-        let (before, after) = (registered(before), registered(after));
+        let before = registered(before);
+        let after = registered(after);
         let checks = after.as_ref().map(|(_, checks)| checks.len());
         let client = self.client();
         if before.is_none() {
@@ -395,7 +398,8 @@ impl Agent {
 
     /// Logs a new status, in Consul's words where it has a line for it.
     fn log_status(&self, check: &str, before: CheckStatus, status: CheckStatus) {
-        let (was, client) = (before.as_str(), self.client());
+        let was = before.as_str();
+        let client = self.client();
         match status {
             CheckStatus::Passing => tracing::info!(check, was, client, "Check is now passing"),
             CheckStatus::Warning => tracing::warn!(check, was, client, "Check is now warning"),

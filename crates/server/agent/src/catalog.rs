@@ -156,7 +156,8 @@ impl Catalog for NodeCatalog {
             Step::Register(registration) => Operation::Register(registration.clone()),
             Step::Deregister(what) => Operation::Deregister(what.clone()),
         };
-        let (catalog, agent) = (self.clone(), self.0.agent_caller());
+        let catalog = self.clone();
+        let agent = self.0.agent_caller();
         let caller = match writer {
             Writer::Agent => agent.clone(),
             Writer::Owner(token, source) => self.owner(token, *source),
@@ -172,7 +173,8 @@ impl Catalog for NodeCatalog {
     }
 
     fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>> {
-        let (catalog, query) = (self.clone(), Query::NodeChange(node.into()));
+        let catalog = self.clone();
+        let query = Query::NodeChange(node.into());
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
             loop {
@@ -203,7 +205,8 @@ impl Catalog for NodeCatalog {
     }
 
     fn defaults(&self, query: &DefaultsQuery, seen: Index) -> BoxFuture<Result<(Index, Arc<str>), Refusal>> {
-        let (catalog, caller) = (self.clone(), self.owner(&query.token, query.source));
+        let catalog = self.clone();
+        let caller = self.owner(&query.token, query.source);
         let query =
             ConfigQuery::ProxyDefaults { service: query.destination.clone(), upstreams: query.upstreams.clone() }
                 .into();
@@ -215,7 +218,8 @@ impl Catalog for NodeCatalog {
     }
 
     fn permissions(&self, token: &Secret) -> BoxFuture<Result<Permissions, Refusal>> {
-        let (node, caller) = (self.0.clone(), self.caller(token, AgentToken::Default));
+        let node = self.0.clone();
+        let caller = self.caller(token, AgentToken::Default);
         Box::pin(async move { node.permissions(&caller).await })
     }
 
@@ -224,7 +228,9 @@ impl Catalog for NodeCatalog {
     }
 
     fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, String>> {
-        let (catalog, alias, caller) = (self.clone(), alias.clone(), self.caller(token, AgentToken::Default));
+        let catalog = self.clone();
+        let alias = alias.clone();
+        let caller = self.caller(token, AgentToken::Default);
         Box::pin(async move {
             let (_, entries) = catalog.entries(caller, &alias.node).await.map_err(|refusal| refusal.to_string())?;
             let of_service = entries.checks.iter().filter(|check| {

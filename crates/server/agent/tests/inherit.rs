@@ -42,7 +42,8 @@ fn nothing_is_written_before_the_catalog_is_read() {
 
 #[test]
 fn a_report_or_an_expired_ttl_is_newer_than_the_catalog() {
-    let (mut reported, mut expired) = (machine_with(TTL), machine_with(TTL));
+    let mut reported = machine_with(TTL);
+    let mut expired = machine_with(TTL);
     reported.update_ttl(0, "c", Critical, String::new()).unwrap();
     expired.forget_state("c");
     for mut machine in [reported, expired] {

@@ -89,7 +89,8 @@ async fn a_refused_sidecar_takes_its_service_with_it() {
 
 #[tokio::test]
 async fn defaults_are_followed_and_survive_a_restart() {
-    let (disk, catalog) = (disk(), mesh());
+    let disk = disk();
+    let catalog = mesh();
     let agent = start(&disk, &catalog, files(&["a"]), Vec::new());
     agent.register_service(with_sidecar("b"), false).await.unwrap();
     let merged = |held: &Held| held.services.values().filter(|service| service.proxy.json().contains("grpc")).count();

@@ -126,7 +126,8 @@ async fn http_sends_what_is_defined_and_keeps_the_end_of_the_answer() {
 
 #[tokio::test]
 async fn http_fails_in_the_words_of_go() {
-    let (at, closed) = (http1_server().await, closed_port().await);
+    let at = http1_server().await;
+    let closed = closed_port().await;
     let deadline = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
     for (url, problem) in [
         (format!("http://{closed}/"), format!("dial tcp {closed}: connect: connection refused")),
@@ -162,7 +163,8 @@ where
     tokio::spawn(async move {
         loop {
             let (stream, _) = listener.accept().await.unwrap();
-            let (acceptor, serve) = (acceptor.clone(), serve.clone());
+            let acceptor = acceptor.clone();
+            let serve = serve.clone();
             tokio::spawn(async move {
                 if let Ok(stream) = acceptor.accept(stream).await {
                     serve(stream).await;
@@ -191,7 +193,8 @@ async fn https_verifies_unless_it_is_disabled() {
 
 #[tokio::test]
 async fn tcp_connects_also_with_tls() {
-    let (at, closed) = (http1_server().await, closed_port().await);
+    let at = http1_server().await;
+    let closed = closed_port().await;
     let result = run(&format!(r#"{{"Name":"c","TCP":"{at}","Interval":"1s"}}"#)).await;
     assert_result(&result, Passing, &format!("TCP connect {at}: Success"));
     let result = run(&format!(r#"{{"Name":"c","TCP":"{closed}","Interval":"1s"}}"#)).await;
@@ -261,7 +264,8 @@ async fn http2_server() -> SocketAddr {
 
 #[tokio::test]
 async fn grpc_asks_the_health_service() {
-    let (at, closed) = (http2_server().await, closed_port().await);
+    let at = http2_server().await;
+    let closed = closed_port().await;
     for (endpoint, status, output) in [
         (format!("{at}"), Passing, format!("gRPC check {at}: success")),
         (format!("{at}/good"), Passing, format!("gRPC check {at}/good: success")),
@@ -378,7 +382,8 @@ async fn a_time_out_kills_the_orphans_of_that_script_only() {
         run(&json.to_string()).await;
         std::fs::read_to_string(file).unwrap().trim().parse::<u32>().unwrap()
     };
-    let (spared, killed) = (orphan_of("ends", "true").await, orphan_of("hangs", "sleep 600").await);
+    let spared = orphan_of("ends", "true").await;
+    let killed = orphan_of("hangs", "sleep 600").await;
     let gone = async {
         while is_running(killed) {
             tokio::time::sleep(Duration::from_millis(5)).await;

@@ -37,7 +37,8 @@ pub(crate) fn read(reader: &mut archived::Reader, bytes: &[u8]) -> Result<Record
 
 /// The config entries that stand for all intentions of a Consul from before 1.9.
 pub fn read_old_intentions(intentions: &[Value<'_>]) -> Result<Vec<ConfigEntry>, String> {
-    let (mut old, mut reader) = (OldIntentions::default(), archived::Reader::default());
+    let mut old = OldIntentions::default();
+    let mut reader = archived::Reader::default();
     for intention in intentions {
         if let Err(Unfit::LeftOut(what)) = old.add(intention) {
             return Err(format!("it has {what}"));
@@ -77,7 +78,8 @@ impl OldIntentions {
             "LegacyMeta": text_map(field(entry, "Meta")),
         });
         let times = [("LegacyCreateTime", "CreatedAt"), ("LegacyUpdateTime", "UpdatedAt")];
-        let (name, mut source) = (text("DestinationName"), Vec::new());
+        let name = text("DestinationName");
+        let mut source = Vec::new();
         put_struct(&mut source, &fields, &times.map(|(new, old)| (new, field(entry, old).bytes().to_vec())));
         self.bytes += name.len() + source.len();
         if self.bytes > CONFIG_BYTES_MAX {

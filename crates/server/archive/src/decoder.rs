@@ -89,7 +89,8 @@ impl ArchiveDecoder {
         let Some(length) = self.scan.end(rest)? else { return Ok(None) };
         self.read += 1 + length;
         self.scan = Scan::default();
-        let (kind, entry) = (Kind::from_number(number), Value::read(&rest[..length])?);
+        let kind = Kind::from_number(number);
+        let entry = Value::read(&rest[..length])?;
         let unwrapped = if kind == Kind::CONFIG_ENTRY { config_request(entry.bytes()) } else { None };
         Ok(Some((kind, unwrapped.unwrap_or(entry))))
     }

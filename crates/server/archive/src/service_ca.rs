@@ -118,7 +118,8 @@ impl CaReader {
 
     /// Takes a key, if it is the newest of the active root.
     pub(crate) fn add_key(&mut self, entry: &Value<'_>) {
-        let (root, index) = (field(entry, "RootCert").text(), field(entry, "ModifyIndex").unsigned());
+        let root = field(entry, "RootCert").text();
+        let index = field(entry, "ModifyIndex").unsigned();
         if self.active_root().is_some_and(|active| active.certificate.trim() == root.trim()) && index >= self.key_index
         {
             self.key_index = index;
@@ -150,7 +151,8 @@ pub fn read_ca_config(entry: &Value<'_>) -> Option<ServiceCaConfig> {
 
 /// Reads a root of the CA.
 pub fn read_root(entry: &Value<'_>) -> ServiceRoot {
-    let (text, number) = (|name| field(entry, name).text(), |name| field(entry, name).unsigned());
+    let text = |name| field(entry, name).text();
+    let number = |name| field(entry, name).unsigned();
     let time_ms = |name| {
         let ns = time::read(field(entry, name).bytes()).ok().flatten().unwrap_or(0);
         u64::try_from(ns / NS_PER_MS).unwrap_or(0)

@@ -176,7 +176,8 @@ fn read(archive: &[u8], piece: usize) -> Result<Vec<Record>, ArchiveError> {
 /// All records of an archive, and what is left out.
 fn read_all(archive: &[u8], piece: usize) -> Result<(Vec<Record>, Vec<&'static str>), ArchiveError> {
     let mut reader = ArchiveReader::default();
-    let (mut records, mut left_out_all) = (Vec::new(), Vec::new());
+    let mut records = Vec::new();
+    let mut left_out_all = Vec::new();
     let mut pieces = archive.chunks(piece);
     loop {
         match reader.next(&mut records)? {
@@ -311,7 +312,8 @@ fn acl_records() -> Vec<Record> {
         bind_variables: map("name", "${value.a}"),
         stamp: STAMP,
     };
-    let (rules, datacenters) = ("acl = \"read\"".into(), vec![text("dc1")]);
+    let rules = "acl = \"read\"".into();
+    let datacenters = vec![text("dc1")];
     let policy =
         Policy { id: policy, name: text("p"), description: text("a policy"), rules, datacenters, stamp: STAMP };
     let role = Role { id: role, name: text("r"), description: text("a role"), grants, stamp: STAMP };
@@ -441,7 +443,8 @@ fn intentions_for_all_namespaces_hold_where_the_default_one_is_silent() {
     let everywhere = [("web", "allow"), ("api", "allow"), ("*", "deny")];
     for (here, expected) in [("web", "web deny, api allow, * deny"), ("*", "* deny")] {
         for (is_old, first) in [(false, 0), (false, 1), (true, 0), (true, 1)] {
-            let (both, mut state) = ([("*", &everywhere[..]), ("default", &[(here, "deny")])], b"\x80".to_vec());
+            let both = [("*", &everywhere[..]), ("default", &[(here, "deny")])];
+            let mut state = b"\x80".to_vec();
             for (namespace, sources) in [both[first], both[1 - first]] {
                 put_wildcard(&mut state, is_old, namespace, sources);
             }
@@ -479,7 +482,8 @@ fn unknown_entries_are_named_and_left_out() {
 
 #[test]
 fn a_file_that_the_checksums_miss_is_refused() {
-    let (meta, state) = (("meta.json", &b"{}"[..]), ("state.bin", &b"\x81\xa9LastIndex\x07"[..]));
+    let meta = ("meta.json", &b"{}"[..]);
+    let state = ("state.bin", &b"\x81\xa9LastIndex\x07"[..]);
     let extras = ("extras", &b"8 a=bcd\n".repeat(100_000)[..]);
     for (files, expected) in [
         (&[meta, state][..], None),

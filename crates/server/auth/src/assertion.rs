@@ -59,7 +59,8 @@ impl AssertionSigner {
             "iss": client_id, "sub": client_id, "aud": self.audience, "jti": id, "iat": now_s, "exp": now_s + LIFE_S,
         });
         let message = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-        let (key, padding) = (self.key.clone(), self.padding);
+        let key = self.key.clone();
+        let padding = self.padding;
         let signed = host.offload(move || {
             let _permit = permit;
             let mut signature = vec![0; key.public().modulus_len()];

@@ -85,7 +85,8 @@ impl Claims {
             return refused(format!("token is expired (Token Expiry: {})", date(self.expires_s)));
         }
         if now_s + SKEW_DEFAULT_S < self.starts_s {
-            let (now, start) = (date(now_s), date(self.starts_s));
+            let now = date(now_s);
+            let start = date(self.starts_s);
             return refused(format!("current time {now} before the nbf (not before) time: {start}"));
         }
         self.check_issuer(settings)?;
@@ -122,7 +123,8 @@ impl Claims {
 
     /// The mapped claims.
     pub(crate) fn identity(&self, settings: &JwtSettings) -> Result<Identity, String> {
-        let (mut values, mut lists) = (BTreeMap::new(), BTreeMap::new());
+        let mut values = BTreeMap::new();
+        let mut lists = BTreeMap::new();
         let present = |(claim, name)| Some((claim, name, self.find(String::as_str(claim)).filter(|it| !it.is_null())?));
         for (claim, name, value) in settings.values.iter().filter_map(present) {
             let unfit = || format!("error converting claim '{claim}' to string from unknown type {}", go_type(value));

@@ -104,7 +104,9 @@ impl Verifier {
 
     /// Tries the keys on a different thread, so that a flood of tokens delays no heartbeat.
     async fn is_signed(&self, token: &Arc<Token>, keys: &Arc<[Key]>) -> bool {
-        let (permit, token, keys) = (self.threads.clone().acquire_owned().await, token.clone(), keys.clone());
+        let permit = self.threads.clone().acquire_owned().await;
+        let token = token.clone();
+        let keys = keys.clone();
         let verified = self.host.offload(move || {
             let _permit = permit;
             keys.iter().any(|key| key.has_signed(&token))

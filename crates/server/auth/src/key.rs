@@ -83,7 +83,8 @@ impl Key {
         if !token.key_id.is_empty() && self.id.as_ref().is_some_and(|id| *id != token.key_id) {
             return false;
         }
-        let (message, signed) = (token.signed.as_bytes(), &token.signature[..]);
+        let message = token.signed.as_bytes();
+        let signed = &token.signature[..];
         let by = |algorithm: &'static dyn VerificationAlgorithm, key: &[u8]| {
             UnparsedPublicKey::new(algorithm, key).verify(message, signed).is_ok()
         };
@@ -99,7 +100,8 @@ impl Key {
 
 impl Material {
     fn of(info: &SubjectPublicKeyInfo<'_>) -> Result<Self, String> {
-        let (kind, bytes) = (&info.algorithm.algorithm, info.subject_public_key.data.to_vec());
+        let kind = &info.algorithm.algorithm;
+        let bytes = info.subject_public_key.data.to_vec();
         if *kind == OID_SIG_ED25519 {
             return Ok(Self::Ed25519(bytes));
         }
@@ -118,7 +120,8 @@ impl Material {
 
     fn rsa(modulus: &[u8], exponent: &[u8]) -> Result<Self, String> {
         let trimmed = |number: &[u8]| number.iter().copied().skip_while(|&byte| byte == 0).collect::<Vec<u8>>();
-        let (n, e) = (trimmed(modulus), trimmed(exponent));
+        let n = trimmed(modulus);
+        let e = trimmed(exponent);
         if !MODULUS_BYTES.contains(&n.len()) {
             return Err(format!("RSA keys of {} bits are not supported; use 2048 to 8192 bits", n.len() * 8));
         }

@@ -100,7 +100,8 @@ impl Oidc {
             return Err(format!("unauthorized redirect_uri: {redirect_uri}"));
         }
         let endpoint = self.discovery().await?.authorization_endpoint;
-        let (state, nonce) = (self.random_text(), self.random_text());
+        let state = self.random_text();
+        let nonce = self.random_text();
         let code_verifier = self.client.uses_pkce.then(|| CodeVerifier::new(self.random_bytes()));
         let query = self.query(redirect_uri, &state, &nonce, code_verifier.as_ref());
         let mut attempts = self.attempts();
@@ -145,7 +146,8 @@ impl Oidc {
     }
 
     fn take(&self, state: &str) -> Option<Attempt> {
-        let (state, mut attempts) = (Fingerprint::of(state), self.attempts());
+        let state = Fingerprint::of(state);
+        let mut attempts = self.attempts();
         let position = attempts.iter().position(|attempt| attempt.state == state)?;
         attempts.remove(position)
     }
@@ -214,7 +216,8 @@ impl Oidc {
 
     /// Exchanges a code for tokens.
     async fn exchange(&self, discovery: &Discovery, code: &str, attempt: &Attempt) -> Result<Tokens, String> {
-        let (url, redirect_uri) = (&discovery.token_endpoint, &attempt.redirect_uri[..]);
+        let url = &discovery.token_endpoint;
+        let redirect_uri = &attempt.redirect_uri[..];
         let mut fields = vec![("code", code), ("grant_type", "authorization_code"), ("redirect_uri", redirect_uri)];
         fields.extend(attempt.code_verifier.as_ref().map(|verifier| ("code_verifier", verifier.exposed())));
         let answer = self.post_as_client(url, &fields).await?;

@@ -98,7 +98,8 @@ impl Provider {
         }
         *paid_until = now.max(*paid_until) + FETCH_INTERVAL;
         // In a task of its own. Otherwise a caller could keep a withdrawn key in use by leaving during each fetch.
-        let (provider, (done, waiting)) = (self.clone(), tokio::sync::oneshot::channel::<()>());
+        let provider = self.clone();
+        let (done, waiting) = tokio::sync::oneshot::channel::<()>();
         self.remote.host.tasks.spawn(Box::pin(async move {
             provider.refresh().await;
             drop((paid_until, done));

@@ -15,7 +15,8 @@ pub fn fill_in(text: &str, value_of: impl Fn(&str) -> Option<String>) -> Result<
     if !text.contains("${") {
         return Ok(text.to_owned());
     }
-    let (mut filled, mut rest) = (String::new(), text);
+    let mut filled = String::new();
+    let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
         filled.push_str(before);
         let Some(inside) = after.strip_prefix('{') else {

@@ -38,12 +38,15 @@ impl Token {
             return Err("square/go-jose: compact JWS format must have three parts".to_owned());
         };
         let signed = format!("{header}.{payload}");
-        let (header, payload, signature) = (decode(header)?, decode(payload)?, decode(signature)?);
+        let header = decode(header)?;
+        let payload = decode(payload)?;
+        let signature = decode(signature)?;
         let header: Header = quorate_json::from_slice(&header).map_err(|_| "the header of the JWT is malformed")?;
         if header.crit.is_some() {
             return Err("the JWT needs extensions (crit), and none are supported".to_owned());
         }
-        let (algorithm, key_id) = (header.alg.unwrap_or_default(), header.kid.unwrap_or_default());
+        let algorithm = header.alg.unwrap_or_default();
+        let key_id = header.kid.unwrap_or_default();
         Ok(Self { algorithm, key_id, signed, payload, signature })
     }
 }

@@ -129,7 +129,8 @@ fn generate_with_ring(algorithm: &'static EcdsaSigningAlgorithm) -> Option<Vec<u
 
 fn generate_p521() -> Option<Vec<u8>> {
     let key: p521::SecretKey = p521::elliptic_curve::Generate::try_generate_from_rng(&mut getrandom::SysRng).ok()?;
-    let (scalar, point) = (key.to_bytes(), p521::ecdsa::VerifyingKey::from(key.public_key()).to_sec1_point(false));
+    let scalar = key.to_bytes();
+    let point = p521::ecdsa::VerifyingKey::from(key.public_key()).to_sec1_point(false);
     let parameters = Some(sec1::EcParameters::NamedCurve(OID_NIST_EC_P521.as_bytes().try_into().ok()?));
     sec1::EcPrivateKey { private_key: &scalar, parameters, public_key: Some(point.as_bytes()) }.to_der().ok()
 }

@@ -82,7 +82,8 @@ fn new_root(ca: &mut ServiceCa, settings: &Settings, fresh_id: Uuid, now_ms: u64
         Some(own) => own.exposed.clone(),
         None => {
             let subject = Party { name: &ca_name("pri", &ca.cluster_id)?, key_id: &key_id(&key.public) };
-            let (uri, valid_ms) = (&spiffe::of_ca(&ca.cluster_id), validity(now_ms, settings.root_ttl_ms));
+            let uri = &spiffe::of_ca(&ca.cluster_id);
+            let valid_ms = validity(now_ms, settings.root_ttl_ms);
             Template { subject, public_key: &key.public, names: &uri_name(uri), is_ca: true, valid_ms }
                 .sign(subject, &key)?
         }

@@ -55,7 +55,8 @@ impl SigningRequest {
 
     /// The request for this private key. Both are in PEM.
     pub fn sign(&self, key: &Secret) -> Result<String, Error> {
-        let (key, critical) = (Key::read(key)?, construct_der(|out| out.write_bool(true)));
+        let key = Key::read(key)?;
+        let critical = construct_der(|out| out.write_bool(true));
         let names = sequence(&[&oid(ALTERNATIVE_NAMES), &critical, &octets(&sequence(&[&self.names]))]);
         let extensions = construct_der(|out| out.write_set(|set| set.next().write_der(&sequence(&[&names]))));
         let attribute = sequence(&[&oid(EXTENSION_REQUEST), &extensions]);
@@ -65,7 +66,8 @@ impl SigningRequest {
             &key.public,
             &construct_der(|out| out.write_tagged(Tag::context(0), |out| out.write_der(&attribute))),
         ]);
-        let (algorithm, signature) = (sequence(&[key.algorithm.as_ref()]), key.sign(&content)?);
+        let algorithm = sequence(&[key.algorithm.as_ref()]);
+        let signature = key.sign(&content)?;
         Ok(text::pem("CERTIFICATE REQUEST", &sequence(&[&content, &algorithm, &bits(&signature, 8 * signature.len())])))
     }
 }

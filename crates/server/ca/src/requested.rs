@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn a_request_has_exactly_one_identity() {
-        let (key, mut request) = (Key::generate(KeyKind::P256).unwrap(), SigningRequest::of_agent("id", "dc1", "a b"));
+        let key = Key::generate(KeyKind::P256).unwrap();
+        let mut request = SigningRequest::of_agent("id", "dc1", "a b");
         request.add_address([10, 0, 0, 1].into());
         let read = Requested::read(&request.sign(&key.pem).unwrap()).unwrap();
         assert_eq!((&*read.public_key, read.ip_addresses), (&key.public[..], vec![[10, 0, 0, 1].into()]));

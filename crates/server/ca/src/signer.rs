@@ -31,8 +31,10 @@ pub struct Signer<'a> {
 impl<'a> Signer<'a> {
     /// The signer of a stored CA.
     pub fn of(ca: &'a ServiceCa, now_ms: u64) -> Result<Self, Error> {
-        let (settings, certificate) = (Settings::of(&ca.config)?, signing_certificate(ca)?);
-        let (root, key) = (active_root(&ca.roots).ok_or(Error::Uninitialized)?, Key::read(&ca.key)?);
+        let settings = Settings::of(&ca.config)?;
+        let certificate = signing_certificate(ca)?;
+        let root = active_root(&ca.roots).ok_or(Error::Uninitialized)?;
+        let key = Key::read(&ca.key)?;
         key.check_against(&certificate)?;
         if certificate.valid_ms.end.min(root.not_after_ms) <= now_ms {
             return Err(Error::unusable("the CA's certificate", "it has expired"));
@@ -86,7 +88,8 @@ impl<'a> Signer<'a> {
     }
 
     fn sign_ca(&self, subject: Party<'_>, public_key: &[u8], ttl_ms: u64) -> Result<String, Error> {
-        let (uri, valid_ms) = (&spiffe::of_ca(self.cluster_id), validity(self.now_ms, ttl_ms));
+        let uri = &spiffe::of_ca(self.cluster_id);
+        let valid_ms = validity(self.now_ms, ttl_ms);
         self.sign(Template { subject, public_key, names: &uri_name(uri), is_ca: true, valid_ms })
     }
 

@@ -54,7 +54,8 @@ fn leaf(ca: &ServiceCa, now: u64) -> String {
 
 fn trusts(ca: &ServiceCa, chain: &str, now: u64) -> bool {
     let roots: Roots = ca.roots.iter().flat_map(|root| certificate::all(&root.certificate).unwrap()).collect();
-    let (chain, now) = (certificate::all(chain).unwrap(), UnixTime::since_unix_epoch(Duration::from_millis(now)));
+    let chain = certificate::all(chain).unwrap();
+    let now = UnixTime::since_unix_epoch(Duration::from_millis(now));
     roots.verify(&chain[0], &chain[1..], Purpose::Server, None, now).is_ok()
 }
 
@@ -65,7 +66,9 @@ fn all_trust_each_other(all: &[&ServiceCa], now: u64) -> bool {
 #[test]
 fn two_datacenters_trust_each_other_before_and_after_every_renewal() {
     // Until after 2049, when dates change their form.
-    let (mut first, mut roots, mut intermediates) = (maintained(&empty(), START), 0, 0);
+    let mut first = maintained(&empty(), START);
+    let mut roots = 0;
+    let mut intermediates = 0;
     let mut second = followed(&empty(), &first, START);
     for now in (0..60).map(|step| START + step * 150 * DAY) {
         let next_first = maintained(&first, now);
@@ -110,7 +113,8 @@ fn a_promoted_datacenter_cross_signs_its_root() {
 #[test]
 fn an_operators_root_is_never_replaced_but_can_be_after_it_has_expired() {
     let source = maintained(&empty(), START);
-    let (root, end) = (&source.roots[0].certificate, source.roots[0].not_after_ms);
+    let root = &source.roots[0].certificate;
+    let end = source.roots[0].not_after_ms;
     let bundle = format!("{root}{}", source.key.exposed);
     let ca = configured(&empty(), json!({"private_key": bundle, "root_cert": bundle}), START).unwrap();
     assert_eq!(ca.roots[0].certificate, *root, "the key is not published");
@@ -140,7 +144,8 @@ fn the_number_of_roots_is_bounded() {
 
 #[test]
 fn nothing_is_signed_but_one_public_key() {
-    let (ca, public) = (maintained(&empty(), START), key().public);
+    let ca = maintained(&empty(), START);
+    let public = key().public;
     for bytes in [&[][..], &public[..40], &[&public[..], &[0xa3, 0]].concat()] {
         assert!(Signer::of(&ca, START).unwrap().sign_leaf("dc1", "web", bytes).is_err());
     }

@@ -127,7 +127,8 @@ pub(crate) fn pack_tree(kind: Option<Kind>, mut tree: Value) -> Vec<u8> {
         let peer = consumer["Peer"].clone();
         consumer.fill("PeerName", peer);
     }
-    let (mut packed, mut out) = (Vec::new(), Vec::new());
+    let mut packed = Vec::new();
+    let mut out = Vec::new();
     pack(&mut packed, &tree, kind.map_or(Shape::Any, |kind| Shape::Record(kind.fields())));
     match kind {
         Some(Kind::ProxyDefaults) => msgpack::put_text(&mut out, &packed),
@@ -197,7 +198,8 @@ fn unpack_time(bytes: &[u8]) -> Option<Time> {
 
 fn pack_time(text: &str) -> Vec<u8> {
     let ns = Time::parse(text).and_then(Time::ns).unwrap_or_default();
-    let (seconds, fraction) = (ns.div_euclid(NS_PER_SECOND) + EPOCH_SECONDS, ns.rem_euclid(NS_PER_SECOND) as u32);
+    let seconds = ns.div_euclid(NS_PER_SECOND) + EPOCH_SECONDS;
+    let fraction = ns.rem_euclid(NS_PER_SECOND) as u32;
     [&[1][..], &seconds.to_be_bytes(), &fraction.to_be_bytes(), &(-1_i16).to_be_bytes()].concat()
 }
 

@@ -35,7 +35,8 @@ const INHERITED_BYTES_MAX: usize = 4 << 20;
 
 /// The entries that apply to the proxies of a service, and the protocols of their upstreams, or else of all services.
 pub(crate) fn collect(state: &State, context: &Context<'_>, service: &str, upstreams: Option<&[String]>) -> Value {
-    let (kind, own) = (Kind::ServiceDefaults.word(), read(state, Kind::ServiceDefaults, service));
+    let kind = Kind::ServiceDefaults.word();
+    let own = read(state, Kind::ServiceDefaults, service);
     let central = own["UpstreamConfig"].items("Overrides").iter().map(|it| it.text("Name"));
     let entries: Vec<_> = match upstreams {
         Some(names) => {
@@ -65,8 +66,10 @@ fn protocol_in(body: &str) -> Value {
 /// A service's `Proxy` in the API's JSON, merged with the answer to
 /// [`ConfigQuery::ServiceDefaults`](crate::ConfigQuery::ServiceDefaults).
 pub fn merge_defaults(defaults: &str, proxy: &str) -> String {
-    let (defaults, own) = (tree::stored(defaults), tree::stored(proxy));
-    let (service, global) = (&defaults["Service"], &defaults["Global"]);
+    let defaults = tree::stored(defaults);
+    let own = tree::stored(proxy);
+    let service = &defaults["Service"];
+    let global = &defaults["Global"];
     let mut merged = own.clone();
     inherit_settings(&mut merged, service, &SERVICE_SETTINGS);
     for entry in [service, global] {
@@ -91,7 +94,8 @@ pub fn resolve_defaults(defaults: &str, proxy: &Value) -> Value {
     let overridden = central.items("Overrides").iter().filter(|it| has_gateway(it)).map(|it| it.text("Name"));
     let overridden: BTreeSet<_> = overridden.collect();
     let upstream = |it: &Value| {
-        let (name, mut settings) = (it.text("DestinationName"), it["Config"].clone());
+        let name = it.text("DestinationName");
+        let mut settings = it["Config"].clone();
         // The mode in the entries themselves reaches the agent through the discovery chain.
         if has_gateway(proxy) || has_gateway(&central["Defaults"]) || overridden.contains(name) {
             settings.fill("mesh_gateway", it["MeshGateway"].clone());
@@ -108,13 +112,15 @@ pub fn resolve_defaults(defaults: &str, proxy: &Value) -> Value {
 }
 
 fn merge_upstreams(upstreams: &mut [Value], proxy: &Value, defaults: &Value) {
-    let (service, global) = (&defaults["Service"], &defaults["Global"]);
+    let service = &defaults["Service"];
+    let global = &defaults["Global"];
     let general = &service["UpstreamConfig"]["Defaults"];
     let overrides = service["UpstreamConfig"].items("Overrides").iter();
     let overrides: BTreeMap<_, _> = overrides.map(|it| ((it.text("Name"), it.text("Peer")), it)).collect();
     let mut bytes = 0;
     for upstream in upstreams.iter_mut().filter(|it| it.text_or("DestinationType", "service") == "service") {
-        let (name, peer) = (upstream.text("DestinationName").to_owned(), upstream.text("DestinationPeer").to_owned());
+        let name = upstream.text("DestinationName").to_owned();
+        let peer = upstream.text("DestinationPeer").to_owned();
         let specific = overrides.get(&(&*name, &*peer)).copied().unwrap_or(&Value::Null);
         if bytes > INHERITED_BYTES_MAX {
             for from in [specific, general] {

@@ -43,7 +43,8 @@ pub(crate) fn check(state: &State, kind: Kind, name: &str, new: &Value) -> Check
 }
 
 fn name_is_free(state: &State, kind: Kind, name: &str, other: Kind) -> Checked {
-    let (kind, other) = (kind.word(), other.word());
+    let kind = kind.word();
+    let other = other.word();
     ensure!(
         state.config_entry(other, name).is_none(),
         "cannot create a {kind:?} config entry with name {name:?}, a {other:?} config entry with that name already exists"

@@ -201,7 +201,8 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn answer(&mut self, query: &ConfigQuery) -> Result<String, String> {
-        let (state, context) = (self.state, self.context);
+        let state = self.state;
+        let context = self.context;
         // Clusters without service identities have always answered for any kind.
         if let ConfigQuery::Entry { kind, .. } | ConfigQuery::Entries { kind, .. } = query
             && !kind.is_empty()
@@ -283,7 +284,8 @@ impl Reader<'_> {
             "filtering not supported for config entry kind={kind}"
         );
         let filter = Filter::parse(text, &SERVICE_DEFAULTS).map_err(|error| error.to_string())?;
-        let (mut budget, mut shown) = (Budget::default(), Vec::new());
+        let mut budget = Budget::default();
+        let mut shown = Vec::new();
         for entry in all {
             if self.shows_entry(entry) && (text.is_empty() || passes(&filter, &tree::stored(&entry.body), &mut budget)?)
             {
@@ -295,7 +297,8 @@ impl Reader<'_> {
 
     fn intentions(&mut self, filter: &str) -> Result<String, String> {
         let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
-        let (mut budget, mut shown) = (Budget::default(), Vec::new());
+        let mut budget = Budget::default();
+        let mut shown = Vec::new();
         for intention in intentions::all(self.state) {
             if self.shows_intention(&intention) && passes(&filter, &intention, &mut budget)? {
                 shown.push(intention);
@@ -311,7 +314,8 @@ pub(crate) fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Res
 
 fn matches(state: &State, names: &[String], find: fn(&State, &str) -> Vec<Value>) -> Result<String, String> {
     ensure!(names.len() <= MATCH_NAMES_MAX, "at most {MATCH_NAMES_MAX} names can be matched at once");
-    let (mut answer, mut count) = (json!({}), 0);
+    let mut answer = json!({});
+    let mut count = 0;
     for name in names {
         ensure!(count <= MATCHES_MAX, "more than {MATCHES_MAX} intentions match; ask for fewer names at once");
         let found = find(state, unqualified(name));

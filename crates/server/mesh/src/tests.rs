@@ -89,7 +89,8 @@ fn newer_kinds_are_validated_and_stored_with_a_warning() {
             "empty",
         ),
     ] {
-        let (mut cluster, valid) = (Cluster::default(), format!("name = \"global\"\n{valid}\n"));
+        let mut cluster = Cluster::default();
+        let valid = format!("name = \"global\"\n{valid}\n");
         assert!(cluster.put(kind, &valid).unwrap().contains("has no effect"), "{kind}");
         assert_eq!(cluster.0.keys().next().unwrap().0, kind);
         assert_refused(cluster.put(kind, &(valid + addition)), error);
@@ -155,7 +156,8 @@ fn an_intention_can_be_deleted_by_name_beside_one_with_metadata() {
 fn a_permission_for_another_spelling_does_not_reach_an_entry() {
     let mut cluster = Cluster::default();
     cluster.put("service-defaults", r#"name = "db""#).unwrap();
-    let (kind, name) = ("service-defaults".to_owned(), "DB".to_owned());
+    let kind = "service-defaults".to_owned();
+    let name = "DB".to_owned();
     let context = Context { allows: &|_, _, name| name == "DB", ..OPEN };
     let read = ConfigQuery::Entry { kind: kind.clone(), name: name.clone() }.evaluate(&cluster.state(), &context);
     assert_eq!(Outcome::of(&read.json), Outcome::Denied);

@@ -22,7 +22,8 @@ const BATCH: u64 = 4096;
 
 fn main() {
     let argument = |at, default| std::env::args().nth(at).map_or(default, |text| text.parse().expect("a number"));
-    let (sessions, services) = (argument(1, SESSIONS_DEFAULT), argument(2, SERVICES_DEFAULT));
+    let sessions = argument(1, SESSIONS_DEFAULT);
+    let services = argument(2, SERVICES_DEFAULT);
     flips();
     catalog(services);
     locks();

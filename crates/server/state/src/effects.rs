@@ -86,7 +86,8 @@ impl State {
         effects: &mut Effects,
         step: impl FnOnce(&mut Self, &mut Effects) -> Result<T, E>,
     ) -> Result<T, E> {
-        let (before, savepoint) = (self.clone(), effects.savepoint());
+        let before = self.clone();
+        let savepoint = effects.savepoint();
         let result = step(self, effects);
         if result.is_err() {
             *self = before;
@@ -186,7 +187,8 @@ mod tests {
         flip(&mut state, 4, CheckStatus::Critical, &mut Changes::default());
         let marked: Vec<_> =
             state.marks.iter().filter(|(_, index)| *index == 4).map(|(topic, _)| topic.clone()).collect();
-        let (passing, critical) = (CheckStatus::Passing, CheckStatus::Critical);
+        let passing = CheckStatus::Passing;
+        let critical = CheckStatus::Critical;
         let expected = [Topic::node_checks("n"), Topic::Checks, Topic::ChecksIn(passing), Topic::ChecksIn(critical)];
         assert_eq!(marked, expected);
         for number in 0..SERVICES {

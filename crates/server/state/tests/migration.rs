@@ -45,7 +45,8 @@ impl Log {
 
 /// Restores an archive that brings a record of its own.
 fn restore() -> [RestoreStep; 3] {
-    let (id, records) = (Uuid::nil(), vec![Record::Migration(Default::default())]);
+    let id = Uuid::nil();
+    let records = vec![Record::Migration(Default::default())];
     [RestoreStep::Begin(id), RestoreStep::Add { id, number: 0, records }, RestoreStep::Commit { id, steps: 1 }]
 }
 

@@ -107,7 +107,8 @@ impl User {
     /// Takes or releases a lock. Returns whether that worked, if it is known.
     async fn change(&mut self, key: &str, id: SessionId, takes: bool, router: &mut Router) -> Option<bool> {
         self.values += 1;
-        let (value, session) = (self.client << 32 | self.values, number_of(id));
+        let value = self.client << 32 | self.values;
+        let session = number_of(id);
         let call = if takes { LockCall::Acquire { value, session } } else { LockCall::Release { value, session } };
         let position = router.accounts.begin_lock_call(self.client, key, call);
         let content = KeyValue { value: value.to_be_bytes().into(), flags: 0 };

@@ -48,7 +48,8 @@ impl Router {
 
     /// A router for a concurrent call.
     pub(super) fn fork(&mut self) -> Self {
-        let (directory, accounts) = (self.directory.clone(), self.accounts.clone());
+        let directory = self.directory.clone();
+        let accounts = self.accounts.clone();
         Self { directory, accounts, random: self.random.fork() }
     }
 

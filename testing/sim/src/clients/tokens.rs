@@ -111,7 +111,8 @@ async fn expect(router: &mut Router, caller: &Caller, expected: Verdict) {
 /// Picks an agent, and returns it if it lets a token do something on its own routes.
 async fn accepting_agent(router: &mut Router, caller: &Caller) -> Option<NodeId> {
     let node = router.pick()?;
-    let (handle, caller) = (node.handle.clone(), caller.clone());
+    let handle = node.handle.clone();
+    let caller = caller.clone();
     let permissions = timeout(TIMEOUT, node.run(async move { handle.permissions(&caller).await })).await.ok()??.ok()?;
     permissions.allows(Resource::Agent, Access::Read, "any").then_some(node.id)
 }

@@ -51,7 +51,8 @@ pub async fn run(seed: u64, servers: usize, variant: Variant) -> Result<u64, Vio
     cluster.machines.drain(spare);
     cluster.machines.iter_mut().for_each(|machine| machine.format_newest = FORMAT_NEWEST);
     let world = Shared::new(Databases::new(seed, DATABASES), has_leases, variant);
-    let (failovers, random) = (vec![None; servers], fastrand::Rng::with_seed(!seed));
+    let failovers = vec![None; servers];
+    let random = fastrand::Rng::with_seed(!seed);
     let mut run = Run {
         cluster,
         world,
@@ -174,7 +175,8 @@ impl Run {
     /// Sometimes puts a replica below another, or makes it a co-primary, as an operator would.
     fn reshape(&mut self) {
         let mut world = self.world.lock();
-        let (lower, upper) = (self.random.usize(..DATABASES), self.random.usize(..DATABASES));
+        let lower = self.random.usize(..DATABASES);
+        let upper = self.random.usize(..DATABASES);
         let is_direct =
             |it: usize| world.databases.all[it].link.as_ref().is_some_and(|link| link.source == world.primary);
         let is_alone = lower == world.primary && world.databases.all[lower].link.is_none();
@@ -198,7 +200,8 @@ impl Run {
 
     /// Sometimes lets a replica purge its binary logs. It can be promoted, so that what only it has need not be lost.
     fn purge(&mut self) {
-        let (all, number) = (&mut self.world.lock().databases.all, self.quirks.usize(..2 * DATABASES));
+        let all = &mut self.world.lock().databases.all;
+        let number = self.quirks.usize(..2 * DATABASES);
         let is_source = all.iter().flat_map(|it| &it.link).any(|link| link.source == number);
         if let Some(server) = all.get_mut(number).filter(|it| !is_source && it.rule != PromotionRule::MustNot) {
             server.purged = server.log.len();
@@ -237,7 +240,8 @@ impl Run {
 
     async fn interfere(&mut self, primary: usize) {
         let leader = self.leader();
-        let (server, observer) = (self.random.usize(..DATABASES), self.random.usize(..self.failovers.len()));
+        let server = self.random.usize(..DATABASES);
+        let observer = self.random.usize(..self.failovers.len());
         match (self.random.u8(..6), leader) {
             (0..=1, Some(leader)) => self.cluster.kill(leader).await,
             (2, Some(leader)) => {
@@ -278,8 +282,8 @@ impl Run {
                 ..Policy::default()
             };
             let settings = Settings { policy, seeds: vec![key_of(1)], ..Settings::default() };
-            let (access, handler) =
-                (Arc::new(Access::new(self.world.clone(), End::Observer(observer))), Arc::new(TakeoverHandler));
+            let access = Arc::new(Access::new(self.world.clone(), End::Observer(observer)));
+            let handler = Arc::new(TakeoverHandler);
             let failover =
                 Failover::start(node.clone(), life.host.clone(), settings, access, handler, &Registry::default());
             self.failovers[observer] = Some(failover);
@@ -312,7 +316,8 @@ impl Run {
         self.until("writers", |run| run.is_in_order(false)).await?;
         {
             let mut world = self.world.lock();
-            let (number, primary) = (world.primary, world.databases.all[world.primary].clone());
+            let number = world.primary;
+            let primary = world.databases.all[world.primary].clone();
             for server in world.databases.all.iter_mut().filter(|it| !it.is_writable && is_out(it, &primary)) {
                 server.received.clear();
                 (server.log, server.committed) = (primary.log.clone(), primary.committed.clone());

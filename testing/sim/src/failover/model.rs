@@ -167,7 +167,8 @@ impl Databases {
     }
 
     fn commit_own(&mut self, number: usize) -> Transaction {
-        let (is_mariadb, server) = (self.is_mariadb, &mut self.all[number]);
+        let is_mariadb = self.is_mariadb;
+        let server = &mut self.all[number];
         let counted = server.log.iter().filter(|(origin, _)| is_mariadb || *origin == number);
         // A server that was rebuilt must not use a number again.
         server.last_number = counted.map(|(_, number)| *number).fold(server.last_number, u64::max) + 1;
@@ -230,7 +231,8 @@ impl Databases {
 
     /// Carries out an action on a server that answers.
     pub(super) fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
-        let (is_mariadb, server) = (self.is_mariadb, &mut self.all[number]);
+        let is_mariadb = self.is_mariadb;
+        let server = &mut self.all[number];
         match (action, &mut server.link) {
             (Action::SetReadOnly { .. } | Action::Fence { .. }, _) if server.is_stalled => {
                 return Err("it waits for a commit".to_owned());

@@ -129,7 +129,8 @@ impl World {
     }
 
     fn promote(&mut self, number: usize) {
-        let (all, old) = (&self.databases.all, self.primary);
+        let all = &self.databases.all;
+        let old = self.primary;
         let is_missing = |it: &&Transaction| !all[number].committed.contains(it) && !self.written_off.contains(it);
         let answering = (0..all.len()).filter(|it| !self.troubled.contains(it));
         let lost = answering.filter_map(|it| Some((it, all[it].received.iter().find(is_missing)?))).next();

@@ -75,14 +75,16 @@ impl Clients {
 
     /// May begin a request.
     pub(super) fn step(&mut self, world: &World) {
-        let (kind, number) = (self.random.u32(..100), self.random.u32(..) as usize);
+        let kind = self.random.u32(..100);
+        let number = self.random.u32(..) as usize;
         let datacenter = match kind {
             0..10 => world.calm,
             10..20 => self.owner,
             _ => self.random.usize(..NAMES.len()),
         };
         let Some((node, host)) = world.node_in(datacenter, &mut self.random) else { return };
-        let (history, is_exact) = (self.history.clone(), !self.may_force && !self.is_hasty);
+        let history = self.history.clone();
+        let is_exact = !self.may_force && !self.is_hasty;
         let forces = self.is_hasty || self.may_force && self.random.bool();
         host.spawn(async move {
             match kind {

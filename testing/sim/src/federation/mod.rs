@@ -43,7 +43,8 @@ pub enum Variant {
 
 /// Runs one seed, and returns a line about it.
 pub async fn run(plan: &Plan, variant: Variant) -> Result<String, Violation> {
-    let (hides_revocations, tears_copies) = (variant == Variant::HiddenRevocations, variant == Variant::TornCopies);
+    let hides_revocations = variant == Variant::HiddenRevocations;
+    let tears_copies = variant == Variant::TornCopies;
     quorate_node::Sabotage {
         hides_revocations,
         tears_copies,
@@ -52,7 +53,8 @@ pub async fn run(plan: &Plan, variant: Variant) -> Result<String, Violation> {
     }
     .begin();
     let mut random = fastrand::Rng::with_seed(plan.seed);
-    let (may_force, owner) = (plan.seed % 2 == 1, random.usize(..NAMES.len()));
+    let may_force = plan.seed % 2 == 1;
+    let owner = random.usize(..NAMES.len());
     let copies_tokens = [true, true, !plan.seed.is_multiple_of(3) && variant != Variant::Dependent];
     let mut world = World::start(plan, &mut random, copies_tokens, variant == Variant::Dependent).await?;
     let mut observer = Observer::new(may_force, copies_tokens);
@@ -78,7 +80,8 @@ pub async fn run(plan: &Plan, variant: Variant) -> Result<String, Violation> {
     settle(&world, &mut observer, &clients).await?;
     let history = clients.history();
     observer.check_outcome(&history)?;
-    let (created, deleted) = (history.created.len(), history.deleted.len());
+    let created = history.created.len();
+    let deleted = history.deleted.len();
     Ok(format!("{} epochs, {created} tokens and {deleted} deletions kept all properties", observer.epochs()))
 }
 

@@ -46,7 +46,8 @@ impl World {
         copies_tokens: [bool; 3],
         is_dependent: bool,
     ) -> Result<Self, Violation> {
-        let (seed, network) = (plan.seed, MemoryNetwork::new(plan.seed));
+        let seed = plan.seed;
+        let network = MemoryNetwork::new(plan.seed);
         let places = (0..NAMES.len()).chain(std::iter::repeat_n(random.usize(..NAMES.len()), plan.servers - 1));
         let machine = |position| Machine { format_newest: FORMAT_NEWEST, ..Machine::new(seed, position, true) };
         let machines: Vec<_> =
@@ -79,7 +80,8 @@ impl World {
 
     /// Now and then, causes or repairs a fault.
     pub(super) async fn disturb(&mut self, random: &mut Rng) -> Result<(), Violation> {
-        let (one, position) = (random.usize(..NAMES.len()), random.usize(..self.machines.len()));
+        let one = random.usize(..NAMES.len());
+        let position = random.usize(..self.machines.len());
         let (datacenter, machine) = &mut self.machines[position];
         match random.u32(..300) {
             0..2 => self.between(one, (one + 1) % 3, MemoryNetwork::cut),
@@ -120,7 +122,8 @@ impl World {
         let seed = self.seed.wrapping_mul(31) ^ (position as u64) << 32 ^ machine.starts;
         let life = Life::new(seed, &machine.disk, &self.network, machine.address, self.started);
         let (config, others) = self.settings(*datacenter, machine, &life);
-        let (host, (sender, receiver)) = (life.host.clone(), oneshot::channel());
+        let host = life.host.clone();
+        let (sender, receiver) = oneshot::channel();
         life.host.spawn(async move { drop(sender.send(start_cluster(config, others, Vec::new(), &host).await)) });
         let (node, others) = receiver.await.expect("it has power").map_err(|error| violation("start", error))?;
         let machine = &mut self.machines[position].1;

@@ -46,7 +46,8 @@ fn violation(property: &str, what: impl ToString) -> Violation {
 pub async fn run(plan: &Plan, variant: Variant) -> Result<String, Violation> {
     let has_faults = !plan.seed.is_multiple_of(4);
     let world = World::start(plan, has_faults).await;
-    let (clients, operator) = (Clients::new(&world, !has_faults), Operator { world: &world, variant, has_faults });
+    let clients = Clients::new(&world, !has_faults);
+    let operator = Operator { world: &world, variant, has_faults };
     sleep(2 * REST).await;
     let runs = tokio::select! {
         biased;

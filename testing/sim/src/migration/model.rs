@@ -64,7 +64,8 @@ impl Consul {
 
     /// Elects, restores and replicates, as far as there is a quorum.
     pub(super) fn settle(&mut self) {
-        let (quorum, now) = (self.quorum(), Instant::now());
+        let quorum = self.quorum();
+        let now = Instant::now();
         let Some(best) = quorum.iter().copied().max_by_key(|it| self.logs[*it].index) else { return };
         if !quorum.contains(&self.leader) || !self.leads(self.leader) {
             self.leader = best;

@@ -49,7 +49,8 @@ impl Seam {
 
 impl ConsulTransport for Seam {
     fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, ConsulError>> {
-        let (seam, server) = (self.clone(), server_at(server.address));
+        let seam = self.clone();
+        let server = server_at(server.address);
         Box::pin(async move {
             seam.travel().await;
             if !seam.is_running(server) {
@@ -90,7 +91,8 @@ impl ConsulTransport for Seam {
     }
 
     fn examine(&self, server: &ConsulServer, _: &Caller, depth: Depth) -> BoxFuture<'static, Finding> {
-        let (seam, server) = (self.clone(), server_at(server.address));
+        let seam = self.clone();
+        let server = server_at(server.address);
         Box::pin(async move {
             seam.travel().await;
             seam.consul.lock().examine(server, depth)
@@ -108,7 +110,8 @@ impl ConsulTransport for Seam {
 
 /// `None` if that takes a leader, and this server has none.
 fn answer(consul: &mut Consul, server: usize, body: Body) -> Option<Reply> {
-    let (has_leader, log) = (consul.has_leader(server), &consul.logs[server]);
+    let has_leader = consul.has_leader(server);
+    let log = &consul.logs[server];
     match body {
         Body::Propose(proposal) => consul.commit(server, proposal.operation).map(Reply::Written),
         Body::Save(_) => Some(Reply::Archive(save(log))),
@@ -129,7 +132,8 @@ fn answer(consul: &mut Consul, server: usize, body: Body) -> Option<Reply> {
 }
 
 fn save(Log { state, index, .. }: &Log) -> Archive {
-    let (records, mut contents) = (Vec::from_iter(state.records()), Contents::new("dc1", *index));
+    let records = Vec::from_iter(state.records());
+    let mut contents = Contents::new("dc1", *index);
     contents.count(&records, state);
     let mut writer = ArchiveWriter::begin(contents, 1, 0).expect("memory takes it");
     writer.write(&records, state).expect("memory takes it");
@@ -139,7 +143,9 @@ fn save(Log { state, index, .. }: &Log) -> Archive {
 }
 
 fn read(archive: &[u8]) -> State {
-    let (mut reader, mut records, mut state) = (ArchiveReader::default(), Vec::new(), State::from_records());
+    let mut reader = ArchiveReader::default();
+    let mut records = Vec::new();
+    let mut state = State::from_records();
     reader.feed(archive);
     reader.end_input();
     while reader.next(&mut records).expect("the archive is intact") != Next::End {}

@@ -75,7 +75,8 @@ impl World {
     }
 
     fn join_as_consul(&self, server: usize) -> (Life, Gossip) {
-        let (peer, seed) = (self.consul.lock().peer(server), self.random.borrow_mut().u64(..));
+        let peer = self.consul.lock().peer(server);
+        let seed = self.random.borrow_mut().u64(..);
         let life = Life::new(seed, &empty_disk(seed), &self.network, peer.address.ip(), self.started);
         let tags = [("role", "consul"), ("dc", "dc1"), ("id", &peer.id), ("port", "8300"), ("build", "1.13.9:")];
         let settings = quorate_gossip::Settings {
@@ -84,7 +85,8 @@ impl World {
             ..quorate_gossip::Settings::new(peer.name, (peer.address.ip(), settings::GOSSIP_PORT).into())
         };
         let gossip = Gossip::start(&life.host, settings, Arc::new(())).expect("its port is free");
-        let (joining, known) = (gossip.clone(), (self.machines.borrow()[0].address, settings::GOSSIP_PORT).into());
+        let joining = gossip.clone();
+        let known = (self.machines.borrow()[0].address, settings::GOSSIP_PORT).into();
         life.host.spawn(async move {
             while joining.join(known).await.is_err() {
                 sleep(Duration::from_secs(1)).await;
@@ -152,7 +154,8 @@ impl World {
         }
         let (sender, receiver) = oneshot::channel();
         let life = {
-            let (machines, seed) = (self.machines.borrow(), self.random.borrow_mut().u64(..));
+            let machines = self.machines.borrow();
+            let seed = self.random.borrow_mut().u64(..);
             let machine = &machines[position];
             let life = Life::new(seed, &machine.disk, &self.network, machine.address, self.started);
             let seam = Seam { consul: self.consul.clone(), host: life.host.clone(), may_stall: self.has_faults };
@@ -174,7 +177,8 @@ where
     T: Send + 'static,
     Work: Future<Output = Result<T, Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
 {
-    let (node, (sender, receiver)) = (node.ok_or("the machine is down")?, oneshot::channel());
+    let node = node.ok_or("the machine is down")?;
+    let (sender, receiver) = oneshot::channel();
     let work = work(node.clone());
     node.host().spawn(async move { drop(sender.send(work.await)) });
     drop(node);

@@ -28,7 +28,8 @@ impl Property for AppliedStates {
     fn check(&mut self, view: &View<'_>) -> Result<(), String> {
         for server in view.servers {
             let Some(applied) = server.inside.applied else { continue };
-            let (id, state) = (server.id(), &server.inside.state);
+            let id = server.id();
+            let state = &server.inside.state;
             if self.last.insert(id, applied) == Some(applied) {
                 continue;
             }
@@ -65,6 +66,7 @@ fn digest(state: &State) -> u64 {
 /// The records that only one of two states has.
 fn difference(one: &State, other: &State) -> String {
     let records = |state: &State| state.records().map(|record| format!("{record:?}")).collect::<BTreeSet<_>>();
-    let (one, other) = (records(one), records(other));
+    let one = records(one);
+    let other = records(other);
     format!("{:?} and {:?}", one.difference(&other).collect::<Vec<_>>(), other.difference(&one).collect::<Vec<_>>())
 }

@@ -25,7 +25,8 @@ impl CommittedEntries {
                 (id.term, server.status.term)
             });
             if seen.0 != id.term {
-                let (index, first) = (id.index, seen.0);
+                let index = id.index;
+                let first = seen.0;
                 return Err(format!("index {index} was committed in term {first} and again in term {}", id.term));
             }
         }
@@ -59,7 +60,8 @@ impl CommittedEntries {
 
     /// Checks that a leader has everything that was committed in earlier terms.
     fn check_leader(&self, leader: &ServerView) -> Result<(), String> {
-        let (id, term) = (leader.id(), leader.status.term);
+        let id = leader.id();
+        let term = leader.status.term;
         let earlier =
             |(index, (of, seen)): (&u64, &(u64, u64))| (*seen < term).then_some(LogId { term: *of, index: *index });
         let newest = self.committed.iter().rev().find_map(earlier);

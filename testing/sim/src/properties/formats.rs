@@ -9,7 +9,8 @@ pub(super) struct Formats;
 impl Property for Formats {
     fn check(&mut self, view: &View<'_>) -> Result<(), String> {
         for server in view.servers {
-            let (active, newest) = (server.inside.state.format(), server.status.format_newest);
+            let active = server.inside.state.format();
+            let newest = server.status.format_newest;
             if active > newest {
                 return Err(format!("format {active} is active on {}, which reads {newest}", server.status.name));
             }

@@ -14,7 +14,8 @@ pub(super) struct OneLeader {
 impl Property for OneLeader {
     fn check(&mut self, view: &View<'_>) -> Result<(), String> {
         for server in view.servers {
-            let (status, vote) = (&server.status, server.inside.vote);
+            let status = &server.status;
+            let vote = server.inside.vote;
             let known = status.leader().map(|leader| (status.term, leader.id));
             let voted = vote.committed.then_some((vote.term, vote.node));
             for (term, leader) in known.into_iter().chain(voted) {

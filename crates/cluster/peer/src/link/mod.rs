@@ -92,7 +92,8 @@ impl Link {
 
     /// Starts connecting, unless there is already a connection or an attempt.
     fn need(self: &Arc<Self>, target: &Target) {
-        let (now, mut begins) = (Instant::now(), false);
+        let now = Instant::now();
+        let mut begins = false;
         self.state.send_if_modified(|state| {
             let has_news = state.update(target);
             begins = state.need(now);

@@ -251,7 +251,8 @@ mod tests {
 
     /// How many attempts a caller makes if it always gets the shortest pause.
     fn attempts(within_ms: u64, caller: Role) -> u32 {
-        let (mut out_for, mut attempts) = (Duration::ZERO, 0);
+        let mut out_for = Duration::ZERO;
+        let mut attempts = 0;
         while out_for < Duration::from_millis(within_ms) {
             out_for += pause(out_for, caller, &Fixed(0));
             attempts += 1;

@@ -285,7 +285,8 @@ impl Answerer {
             Taken::Nothing if call.incoming.owes_credit() => self.ready.add(number, Turn::Urgent),
             Taken::Nothing => {}
             Taken::Message(message) => {
-                let (opening, deadline) = (call.opening, call.deadline);
+                let opening = call.opening;
+                let deadline = call.deadline;
                 self.events.push(Event::Requested(Requested { call: number, opening, deadline, message }));
             }
             Taken::Readable => self.events.push(Event::Progress { call: number }),

@@ -153,7 +153,8 @@ impl Incoming {
     }
 
     fn reserve(&mut self, more: usize, budget: &Budget) -> Result<(), Refusal> {
-        let (held, length) = (self.bytes.capacity(), self.bytes.len() + more);
+        let held = self.bytes.capacity();
+        let length = self.bytes.len() + more;
         if length > MESSAGE_BYTES_MAX {
             return Err(Refusal::Refused(format!("the message is longer than {MESSAGE_BYTES_MAX} bytes")));
         }

@@ -35,7 +35,8 @@ impl Pair {
 
     /// Carries what the caller sends next. Returns the frames and what the answerer does.
     fn send(&mut self) -> String {
-        let (mut bytes, mut said) = (Vec::new(), String::new());
+        let mut bytes = Vec::new();
+        let mut said = String::new();
         if let Err(ended) = self.caller.transmit(self.now, &mut bytes) {
             writeln!(said, "caller: {ended}").unwrap();
         }
@@ -53,7 +54,8 @@ impl Pair {
 
     /// Delivers the answerer's pending bytes to the caller, and returns a transcript of the frames and events.
     fn reply(&mut self) -> String {
-        let (mut bytes, mut said) = (Vec::new(), String::new());
+        let mut bytes = Vec::new();
+        let mut said = String::new();
         self.answerer.transmit(&mut bytes);
         self.answerer.events().iter().for_each(|event| answerer_event(event, &mut said));
         frames('<', &bytes, &mut said);
@@ -86,7 +88,8 @@ impl Pair {
     fn requests(&mut self) -> Vec<answerer::Event> {
         let mut requests = Vec::new();
         loop {
-            let (mut there, mut back) = (Vec::new(), Vec::new());
+            let mut there = Vec::new();
+            let mut back = Vec::new();
             self.caller.transmit(self.now, &mut there).unwrap();
             self.answerer.receive(self.now, &there).unwrap();
             requests.extend(self.answerer.events());
@@ -102,7 +105,8 @@ impl Pair {
     fn wait(&mut self, ms: u64) -> String {
         let end = self.now + Duration::from_millis(ms);
         loop {
-            let (caller, answerer) = (self.caller.next_check(), self.answerer.next_check());
+            let caller = self.caller.next_check();
+            let answerer = self.answerer.next_check();
             self.now = caller.min(answerer).clamp(self.now, end);
             let checks = [("caller", self.caller.check(self.now)), ("answerer", self.answerer.check(self.now))];
             if let Some((side, Err(ended))) = checks.into_iter().find(|(_, check)| check.is_err()) {
@@ -120,7 +124,8 @@ impl Pair {
         let bytes = |position: usize| Bytes::from(vec![b'.'; number(position) as usize]);
         Some(match words[0] {
             "call" => {
-                let (is_urgent, is_stream) = (words.contains(&"urgent"), words.contains(&"stream"));
+                let is_urgent = words.contains(&"urgent");
+                let is_stream = words.contains(&"stream");
                 let deadline = self.now + Duration::from_secs(5);
                 let start = Start { kind: 7, is_urgent, is_stream, deadline, request: bytes(1) };
                 match self.caller.start(self.now, start) {
@@ -332,7 +337,9 @@ fn a_request_that_is_too_long_is_not_sent() {
 
 /// Carries bytes in pieces of these lengths, in turn. Returns what is left, the beginning of a frame.
 fn in_pieces(bytes: &[u8], lengths: &[usize], mut receive: impl FnMut(&[u8]) -> usize) {
-    let (mut held, mut rest, mut lengths) = (Vec::new(), bytes, lengths.iter().cycle());
+    let mut held = Vec::new();
+    let mut rest = bytes;
+    let mut lengths = lengths.iter().cycle();
     while !rest.is_empty() {
         let (piece, later) = rest.split_at(rest.len().min(*lengths.next().unwrap()));
         held.extend_from_slice(piece);
@@ -356,13 +363,15 @@ proptest! {
         let mut pair = Pair::new();
         let request = |call: usize| -> Bytes { (0..sizes[call]).map(|at| (at * 31 + at / 256 + call) as u8).collect() };
         for call in 0..sizes.len() {
-            let (is_urgent, deadline) = (urgent && call == 0, Duration::from_secs(1));
+            let is_urgent = urgent && call == 0;
+            let deadline = Duration::from_secs(1);
             let start = Start { kind: 0, is_urgent, is_stream: false, deadline, request: request(call) };
             prop_assert_eq!(pair.caller.start(pair.now, start), Ok(call as u64 + 1));
         }
         let mut answers = vec![None; sizes.len()];
         loop {
-            let (mut there, mut back) = (Vec::new(), Vec::new());
+            let mut there = Vec::new();
+            let mut back = Vec::new();
             pair.caller.transmit(pair.now, &mut there).unwrap();
             in_pieces(&there, &lengths, |bytes| pair.answerer.receive(pair.now, bytes).unwrap());
             for event in pair.answerer.events() {

@@ -191,7 +191,8 @@ impl<'a> Frame<'a> {
                     return Err(Malformed("a call without its head"));
                 };
                 let time_left_ms = u32::from_le_bytes(time_left_ms);
-                let (is_urgent, is_stream) = (flags & URGENT != 0, flags & STREAM != 0);
+                let is_urgent = flags & URGENT != 0;
+                let is_stream = flags & STREAM != 0;
                 let opening = Opening { kind, is_urgent, is_stream, time_left_ms };
                 Ok(Self::Open { call, opening, piece, is_last })
             }

@@ -34,7 +34,8 @@ pub(super) fn instances(reach: Reach, query: &HealthQuery) -> Result<Read, Error
     if *is_imported {
         return Err(no_gateways());
     }
-    let (wanted, worst) = (tags.clone(), if *only_passing { CheckStatus::Passing } else { CheckStatus::Critical });
+    let wanted = tags.clone();
+    let worst = if *only_passing { CheckStatus::Passing } else { CheckStatus::Critical };
     let is_wanted =
         move |it: &Instance| has_tags(&it.service, &wanted) && it.checks.iter().all(|check| check.status <= worst);
     let read = Read::new("Health.ServiceNodes", |result| {

@@ -84,7 +84,8 @@ async fn count(call: &Call, ask: &Ask) -> Result<Answered, Error> {
 async fn evaluate(call: &Call, query: Query, entries: Read, ask: &Ask) -> Result<Answered, Error> {
     let compiled = call.host().offload(move || Evaluator::new(query)).await.ok_or_else(Refusal::stopping)?;
     let evaluator = compiled.map_err(|error| Refusal::Filter(error.to_string()))?;
-    let (entries, datacenter) = (entries.ask(call, ask).await?, call.datacenter().to_owned());
+    let entries = entries.ask(call, ask).await?;
+    let datacenter = call.datacenter().to_owned();
     let evaluated = call.host().offload(move || {
         let site = Site { datacenter: &datacenter, allows_by_default: false };
         let found = evaluator.evaluate(&state_of(&entries.answer.answer), site, &Permissions::all(Caller::anonymous()));

@@ -19,7 +19,8 @@ fn instances_are_filtered_by_status_and_tags() {
     let instance = |id, tag, status| json!({"Service": {"ID": id, "Tags": [tag]}, "Checks": [{"Status": status}]});
     let all = [instance("a", "V1", "passing"), instance("b", "v1", "warning"), instance("c", "v2", "passing")];
     for (only_passing, expected) in [(true, &["a"][..]), (false, &["a", "b"])] {
-        let ((meta, filter), tags) = (Default::default(), Tags::new(["v1"].into_iter()));
+        let (meta, filter) = Default::default();
+        let tags = Tags::new(["v1"].into_iter());
         let query = HealthQuery { service: "web".into(), tags, only_passing, is_imported: false, meta, filter };
         let read = health::instances(Reach::Mesh, &query).unwrap();
         let Some(Answer::Health(found)) = answer(read, &json!({"Nodes": all})) else { panic!("no instances") };

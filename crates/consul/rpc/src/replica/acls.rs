@@ -30,7 +30,8 @@ const ATTEMPTS_MAX: usize = 4;
 const REDACTED: &str = "<hidden>";
 
 pub(super) async fn pull(call: &Call, pull: &Pull) -> Result<Delta, Error> {
-    let (deadline, mut pause) = (Instant::now() + pull.wait, PAUSES[0]);
+    let deadline = Instant::now() + pull.wait;
+    let mut pause = PAUSES[0];
     loop {
         let mut delta = version(call).await?.delta(call, pull);
         if delta.is_full {

@@ -34,11 +34,13 @@ pub(super) async fn serve(
     closing: watch::Receiver<bool>,
 ) -> io::Result<()> {
     let (mut reader, mut writer) = tokio::io::split(stream);
-    let (mut input, mut output) = (Vec::with_capacity(READ_BYTES), Cursor::new(Vec::new()));
+    let mut input = Vec::with_capacity(READ_BYTES);
+    let mut output = Cursor::new(Vec::new());
     let mut connection = Connection::new(peer);
     let mut sweeps = interval(SWEEP_INTERVAL);
     sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut lingered, mut is_ending) = (pin!(linger(closing)), false);
+    let mut lingered = pin!(linger(closing));
+    let mut is_ending = false;
     loop {
         if output.get_ref().is_empty() {
             connection.session.poll_output(output.get_mut());
@@ -110,7 +112,8 @@ impl<'a> Connection<'a> {
 
     /// Takes the calls that have ended, so that their answers share a packet. Abandoned ones are only dropped.
     async fn answer_ready(&mut self, first: Result<(StreamId, Answer), Aborted>) {
-        let (now, mut count) = (self.started_at.elapsed(), 0);
+        let now = self.started_at.elapsed();
+        let mut count = 0;
         let others = std::iter::from_fn(|| self.calls.next().now_or_never().flatten());
         for (id, answer) in std::iter::once(first).chain(others).flatten().take(ANSWERS_PER_TURN) {
             self.aborts.remove(&id);

@@ -205,7 +205,8 @@ impl Context {
 
     /// Sends a request and returns its reply unchecked. Not generic, so that there is one copy of its code.
     pub(crate) fn serve(&self, body: Body) -> BoxFuture<'_, Result<Reply, Refusal>> {
-        let (writes, waits) = (body.is_write(), matches!(body, Body::Ask(Ask { wait: Some(_), .. })));
+        let writes = body.is_write();
+        let waits = matches!(body, Body::Ask(Ask { wait: Some(_), .. }));
         let request = Request { client: Some(self.address()), ..Request::by(self.caller().clone(), body) };
         let served = self.node().serve_consul_caller(request.to(self.datacenter()), self.asker());
         match (writes, waits) {

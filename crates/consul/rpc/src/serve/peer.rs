@@ -63,7 +63,8 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn new(settings: PortSettings, metrics: &Registry) -> Self {
         let accounts = [STREAMS_BYTES_MAX, CALLS_BYTES_MAX].map(|bytes| Account::new(bytes, &Registry::default()));
-        let ([streams, calls], held) = (accounts.clone(), metrics.gauge("quorate.consul_rpc.held_bytes"));
+        let [streams, calls] = accounts.clone();
+        let held = metrics.gauge("quorate.consul_rpc.held_bytes");
         metrics.before_reading(move || held.set(accounts.iter().map(|account| account.bytes() as f64).sum()));
         Self {
             settings: watch::Sender::new(Arc::new(settings)),

@@ -51,7 +51,8 @@ pub(super) async fn close(mut stream: Box<dyn Stream>) -> io::Result<()> {
 
 async fn read(peer: &ConsulPeer, stream: &mut Box<dyn Stream>, budget: Budget) -> io::Result<Result<Request, Unread>> {
     let read = async {
-        let (mut request, mut buffer) = (Request::new(&budget), Vec::with_capacity(READ_BYTES));
+        let mut request = Request::new(&budget);
+        let mut buffer = Vec::with_capacity(READ_BYTES);
         while stream.read_buf(&mut buffer).await? > 0 {
             match request.feed(&buffer) {
                 Ok(false) => buffer.clear(),

@@ -35,7 +35,8 @@ pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut stream: Box<dyn Stream>) -
     peer.shared.calls_served.increment();
     match carry_out(peer, &request, &mut stream, start).await {
         Ok(Some(archive)) => {
-            let (index, client) = (archive.index, peer.address);
+            let index = archive.index;
+            let client = peer.address;
             let failed = |error: &io::Error| tracing::warn!(index, %client, %error, "a snapshot was cut short");
             send_archive(&mut stream, archive).await.inspect_err(failed)?;
             tracing::info!(index, %client, "snapshot saved");
@@ -90,7 +91,8 @@ async fn restore(context: &Context, stream: &mut Box<dyn Stream>, mut piece: Vec
 
 /// The node checks each step too, but only a caller that may restore should make this server unpack anything.
 async fn check_restore(context: &Context) -> Result<(), Refusal> {
-    let (node, caller) = (context.node(), context.caller());
+    let node = context.node();
+    let caller = context.caller();
     let permissions = match (context.asker(), context.is_remote()) {
         (Asker::Client(_) | Asker::Remote(_), false) => node.cluster_permissions(caller).await?,
         (Asker::Client(_), true) => node.permissions_in(context.datacenter(), caller).await?,

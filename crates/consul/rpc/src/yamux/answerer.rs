@@ -224,7 +224,8 @@ impl Answerer {
             self.signal(id, RST, 0);
             return Ok(());
         }
-        let (phase, window_bytes) = (Phase::Idle, WINDOW_BYTES);
+        let phase = Phase::Idle;
+        let window_bytes = WINDOW_BYTES;
         self.streams.insert(id, Stream { phase, is_spoiled: false, window_bytes, received_bytes: 0, _charge: charge });
         self.signal(id, ACK, 0);
         Ok(())

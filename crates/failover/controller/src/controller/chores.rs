@@ -79,7 +79,9 @@ impl Controller {
             Ok(message) if chore == Chore::Evict && message == DONE => true,
             Ok(message) => {
                 info!(server = %key, chore = chore.name(), "{message}");
-                let (who, operation, key) = (String::new(), chore.name().to_owned(), Some(key.clone()));
+                let who = String::new();
+                let operation = chore.name().to_owned();
+                let key = Some(key.clone());
                 let noted = self.change(|registry, at_ms| {
                     registry.note(AuditEntry { at_ms, who, operation, key, message });
                     Ok(())

@@ -194,7 +194,8 @@ impl Controller {
     }
 
     pub(crate) fn take_report(&self, Report { observer, digest, term, sent_ms, mut probes }: Report) -> Orders {
-        let (mut memory, now_ms) = (self.memory(), self.now_ms());
+        let mut memory = self.memory();
+        let now_ms = self.now_ms();
         // The observer sends these again when it knows our clock.
         probes.retain(|_| term == self.0.term);
         probes.iter_mut().for_each(|probe| probe.age_ms = probe.age_ms.saturating_add(now_ms.saturating_sub(sent_ms)));
@@ -208,7 +209,8 @@ impl Controller {
 
     /// Starts a task that ends with the term at the latest. The sender is closed then.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> oneshot::Sender<()> {
-        let (mut ended, (sender, running)) = (self.0.ended.clone(), oneshot::channel());
+        let mut ended = self.0.ended.clone();
+        let (sender, running) = oneshot::channel();
         self.0.context.host.spawn(async move {
             let _running = running;
             tokio::select! {

@@ -56,7 +56,8 @@ impl Controller {
             registry.begin_rebuild(&plan.key, plan.cluster, who, self.0.term, now_ms)
         });
         begun.await?;
-        let (this, who) = (self.clone(), who.to_owned());
+        let this = self.clone();
+        let who = who.to_owned();
         self.spawn(async move {
             let outcome = Rebuilding { controller: &this, plan: &plan }.run().await.map_err(|error| error.to_string());
             this.end_rebuild(who, &plan.key, outcome).await;
@@ -122,7 +123,8 @@ impl Rebuilding<'_> {
         if self.plan.closes_donor {
             self.close_donor().await?;
         }
-        let (of_donor, began_ms) = (self.controller.probe(donor).await?.executed.clone(), self.controller.now_ms());
+        let of_donor = self.controller.probe(donor).await?.executed.clone();
+        let began_ms = self.controller.now_ms();
         self.say(format!("copying the data of {donor}")).await?;
         self.copy().await?;
         self.say(format!("waiting for {key} to start with the copy")).await?;
@@ -131,7 +133,8 @@ impl Rebuilding<'_> {
     }
 
     async fn close_and_save(&self) -> Result<(), Error> {
-        let (controller, key) = (self.controller, &self.plan.key);
+        let controller = self.controller;
+        let key = &self.plan.key;
         let stops: Vec<_> =
             controller.probe(key).await?.channels.iter().map(|it| Action::Stop(it.name.clone())).collect();
         for action in [Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients].iter().chain(&stops) {
@@ -158,7 +161,8 @@ impl Rebuilding<'_> {
     }
 
     async fn close_donor(&self) -> Result<(), Error> {
-        let (controller, RebuildPlan { donor, cluster, .. }) = (self.controller, self.plan);
+        let controller = self.controller;
+        let RebuildPlan { donor, cluster, .. } = self.plan;
         self.say(format!("making {donor} read-only until the end: its commits wait for a replica")).await?;
         controller.act(donor, &Action::Fence { grace_ms: 0 }).await?;
         // The registry forgets the note if it sees the primary writable.
@@ -171,7 +175,8 @@ impl Rebuilding<'_> {
     }
 
     async fn copy(&self) -> Result<(), Error> {
-        let (controller, RebuildPlan { key, donor, .. }) = (self.controller, self.plan);
+        let controller = self.controller;
+        let RebuildPlan { key, donor, .. } = self.plan;
         let hooks = controller.hooks(HookKind::Rebuild);
         let copying = async {
             if hooks.is_empty() {
@@ -204,8 +209,10 @@ impl Rebuilding<'_> {
 
     /// Waits for proof that the copy is in place: the server has what the donor had, and nothing of its own.
     async fn await_copy(&self, of_donor: &Gtids, began_ms: u64) -> Result<(), Error> {
-        let (controller, key) = (self.controller, &self.plan.key);
-        let (deadline, is_cloned) = (Instant::now() + RESTART_TIMEOUT, controller.hooks(HookKind::Rebuild).is_empty());
+        let controller = self.controller;
+        let key = &self.plan.key;
+        let deadline = Instant::now() + RESTART_TIMEOUT;
+        let is_cloned = controller.hooks(HookKind::Rebuild).is_empty();
         loop {
             if controller.probe(key).await.is_ok() && controller.probe(&self.primary()?).await.is_ok() {
                 let picture = controller.picture();
@@ -227,7 +234,9 @@ impl Rebuilding<'_> {
     }
 
     async fn follow_primary(&self, delay_s: u64) -> Result<(), Error> {
-        let (controller, key, primary) = (self.controller, &self.plan.key, self.primary()?);
+        let controller = self.controller;
+        let key = &self.plan.key;
+        let primary = self.primary()?;
         self.say(format!("pointing it at {primary}")).await?;
         let instance = controller.probe(key).await?;
         let mut actions = vec![Action::DisableEvents, Action::SetReadOnly { grace_ms: Some(0) }];

@@ -75,10 +75,12 @@ impl Controller {
         if react(finding, picture, self.policy()).is_none() || !self.memory().reacting.insert(finding.key.clone()) {
             return;
         }
-        let (this, key) = (self.clone(), finding.key.clone());
+        let this = self.clone();
+        let key = finding.key.clone();
         self.spawn(async move {
             let begun = this.change(|registry, _| {
-                let (picture, policy) = (this.picture_of(registry.clone().into()), this.policy());
+                let picture = this.picture_of(registry.clone().into());
+                let policy = this.policy();
                 let findings = analyse(&picture, policy);
                 let Some(finding) = findings.iter().find(|finding| finding.key == key) else { return Ok(()) };
                 let Some(recovery) = react(finding, &picture, policy) else { return Ok(()) };
@@ -99,7 +101,8 @@ impl Controller {
     fn begin(&self, registry: &mut Registry, mut recovery: Recovery) -> Result<u64, Refused> {
         if recovery.kind != Kind::Takeover {
             for server in self.node().status().servers {
-                let (key, id) = (&recovery.failed, server.id.as_u128());
+                let key = &recovery.failed;
+                let id = server.id.as_u128();
                 recovery.votes.push(self.memory().observations.vote(key, id, &server.name, self.now_ms()));
             }
         }
@@ -114,7 +117,8 @@ impl Controller {
     pub(super) fn resume_recoveries(&self, picture: &Picture) {
         for recovery in picture.registry.recoveries().filter(|recovery| recovery.ended_ms.is_none()) {
             if self.memory().running.insert(recovery.id) {
-                let (this, id) = (self.clone(), recovery.id);
+                let this = self.clone();
+                let id = recovery.id;
                 self.spawn(async move {
                     if let Err(error) = this.drive(id).await {
                         warn!(recovery = id, %error, "the recovery was interrupted");
@@ -155,7 +159,8 @@ impl Controller {
                 }
             };
             self.metrics().step_time.record_duration(began.elapsed());
-            let (last_line, was_waiting) = (recovery.log.last().cloned(), recovery.is_waiting());
+            let last_line = recovery.log.last().cloned();
+            let was_waiting = recovery.is_waiting();
             recovery.advance(&event, &self.picture(), self.policy());
             let first_new =
                 recovery.log.iter().rposition(|line| Some(line) == last_line.as_ref()).map_or(0, |at| at + 1);
@@ -259,7 +264,8 @@ impl Controller {
     }
 
     async fn run_hook(&self, hook: &Hook, facts: Facts) -> Result<String, String> {
-        let (this, own) = (self.clone(), hook.clone());
+        let this = self.clone();
+        let own = hook.clone();
         let run =
             async move { hooks::run(&own, &facts).await.inspect_err(|_| this.metrics().failed_hooks.increment()) };
         if !hook.is_background {
@@ -282,6 +288,7 @@ fn audit_entry(recovery: &Recovery, at_ms: u64, message: String) -> AuditEntry {
         Kind::Forced => "force-failover",
         Kind::Takeover => "graceful-takeover",
     };
-    let (who, key) = (recovery.requested_by.clone().unwrap_or_default(), Some(recovery.failed.clone()));
+    let who = recovery.requested_by.clone().unwrap_or_default();
+    let key = Some(recovery.failed.clone());
     AuditEntry { at_ms, who, operation: operation.to_owned(), key, message }
 }

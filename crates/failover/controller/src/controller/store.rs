@@ -29,7 +29,8 @@ impl Controller {
         let clock = (Instant::now(), context.host.wall.now_ms().max(state.clock_ms()));
         let stored = Stored(Some(state.documents_changed())).into();
         let memory = Memory { registry: Arc::new(read(&state)?), ..Memory::default() }.into();
-        let (news, key_changes) = (Notify::new(), watch::Sender::new(()));
+        let news = Notify::new();
+        let key_changes = watch::Sender::new(());
         Ok(Self(Arc::new(Inner {
             context,
             term,

@@ -90,7 +90,8 @@ impl Controller {
     }
 
     fn note_outages(&self, picture: &Picture) {
-        let (old, mut new) = (std::mem::take(&mut self.memory().outages), BTreeSet::new());
+        let old = std::mem::take(&mut self.memory().outages);
+        let mut new = BTreeSet::new();
         for cluster in picture.registry.clusters() {
             let reason = outage(cluster, picture, self.policy());
             match (&reason, old.contains(&cluster.id)) {
@@ -140,7 +141,8 @@ impl Controller {
             warn!(count, "a former primary has more transactions that its successor lacks");
             self.metrics().lost_transactions.add(count as f64);
         }
-        let (registry, now_ms) = (self.registry(), self.now_ms());
+        let registry = self.registry();
+        let now_ms = self.now_ms();
         let mut memory = self.memory();
         memory.observations.retain(|key| registry.server(key).is_some(), now_ms);
         memory.chores.retain(|_, not_before_ms| *not_before_ms > now_ms);

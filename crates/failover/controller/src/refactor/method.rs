@@ -35,7 +35,8 @@ pub(super) fn choose(
     means: Means,
 ) -> Result<Method, String> {
     let answer = |key| picture.instance(key).ok_or_else(|| format!("{key} has not answered"));
-    let (replica, source) = (answer(key)?, answer(below)?);
+    let replica = answer(key)?;
+    let source = answer(below)?;
     let parent = source_of(picture, key);
     let is_same = parent == Some(below);
     let is_sibling = parent.is_some() && parent == source_of(picture, below);
@@ -123,7 +124,8 @@ pub(super) fn best_of_replicas<'a>(picture: &'a Picture, source: &InstanceKey) -
     let replicas: Vec<_> = replicas.filter_map(|key| Some((key, picture.current(key)?))).collect();
     let is_fed = picture.current(source).is_some();
     let ranked = replicas.iter().filter_map(|(key, instance)| {
-        let (channel, rule) = (instance.channel()?, picture.rule(key));
+        let channel = instance.channel()?;
+        let rule = picture.rule(key);
         let is_fit = instance.relays() && channel.delay_s == 0 && rule != PromotionRule::MustNot;
         let followers = replicas.iter().filter(|(_, other)| obstacle_between(other, instance).is_none()).count();
         // While the source lives, whoever replicates will get everything. Otherwise nobody will get any more.

@@ -39,7 +39,8 @@ impl Controller {
             let cluster = picture.registry.cluster_of(key).map(|cluster| cluster.id);
             cluster.ok_or_else(|| refused(format!("{key} is not known; discover it first")))
         };
-        let (own, other) = (cluster(key)?, refactoring.destination().map(cluster).transpose()?);
+        let own = cluster(key)?;
+        let other = refactoring.destination().map(cluster).transpose()?;
         // Killing a statement may be just what a recovery is waiting for, and locating changes nothing.
         let needs_reservation = !matches!(refactoring, Refactoring::Kill(..) | Refactoring::LocateErrant(_));
         let reserved =
@@ -73,7 +74,9 @@ impl Controller {
         result: &Result<Refactored, Error>,
     ) {
         let message = result.as_ref().map_or_else(|error| format!("failed: {error}"), Refactored::to_string);
-        let (who, operation, key) = (who.to_owned(), refactoring.name().to_owned(), key.clone());
+        let who = who.to_owned();
+        let operation = refactoring.name().to_owned();
+        let key = key.clone();
         tracing::info!(who, operation, server = %key, outcome = message, "refactoring ended");
         let noted = self.change(|registry, at_ms| {
             registry.note(AuditEntry { at_ms, who, operation, key: Some(key), message });

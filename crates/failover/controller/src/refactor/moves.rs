@@ -88,7 +88,8 @@ impl<A: Access> Work<'_, A> {
         below: &InstanceKey,
         means: Means,
     ) -> Result<(Arc<Instance>, Method), Error> {
-        let (replica, source) = (self.probe(key).await?, self.probe(below).await?);
+        let replica = self.probe(key).await?;
+        let source = self.probe(below).await?;
         let method = choose(&self.picture(), key, below, means).map_err(refused)?;
         check_move((key, &replica), (below, &source), &method)?;
         Ok((replica, method))
@@ -128,7 +129,8 @@ impl<A: Access> Work<'_, A> {
     /// Stops a replica once its new source has all that it has received.
     async fn stop_for_gtids(&self, key: &InstanceKey, before: &Channel, below: &InstanceKey) -> Result<Channel, Error> {
         self.act(key, Action::StopReceiver(before.name.clone())).await?;
-        let (received, executed) = (self.channel(key).await?.received, &self.probe(key).await?.executed);
+        let received = self.channel(key).await?.received;
+        let executed = &self.probe(key).await?.executed;
         // The new source never gets what is errant, and a move discards nothing that is applied.
         let picture = self.picture();
         let errant =
@@ -251,13 +253,16 @@ impl<A: Access> Work<'_, A> {
             return Err(refused(format!("{parent} is a primary; use graceful-master-takeover")));
         }
         let top = &self.source(parent).await?;
-        let (lower, middle, upper) = (self.probe(key).await?, self.probe(parent).await?, self.probe(top).await?);
+        let lower = self.probe(key).await?;
+        let middle = self.probe(parent).await?;
+        let upper = self.probe(top).await?;
         let is_errant = !self.picture().errant(key).union(&self.picture().errant(parent)).is_empty();
         let obstacle = obstacle_between(&lower, &upper).or(obstacle_between(&middle, &lower));
         if let Some(obstacle) = obstacle.or(is_errant.then_some("one of them has errant transactions")) {
             return Err(refused(format!("{key} and {parent} can't change places: {obstacle}")));
         }
-        let (own, theirs) = (&self.channel(key).await?, &self.channel(parent).await?);
+        let own = &self.channel(key).await?;
+        let theirs = &self.channel(parent).await?;
         let steps = async {
             let (own_stopped, theirs_stopped) = self.stop_in_line(key, own, parent, theirs).await?;
             let end = Resume::At(self.binlog_end(key).await?);
@@ -275,7 +280,8 @@ impl<A: Access> Work<'_, A> {
 
     pub(super) async fn make_co_primary(&self, key: &InstanceKey) -> Result<Refactored, Error> {
         let source = &self.source(key).await?;
-        let (replica, primary) = (self.probe(key).await?, self.probe(source).await?);
+        let replica = self.probe(key).await?;
+        let primary = self.probe(source).await?;
         if self.picture().co_primary(key) == Some(source) {
             return Err(refused(format!("instance {key} is already co master of {source}")));
         }

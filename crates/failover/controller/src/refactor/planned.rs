@@ -45,7 +45,8 @@ impl Controller {
         decided.plan().check(confirmed)?;
         // So that the audit has it even if this leader dies halfway.
         self.change(|registry, at_ms| {
-            let (operation, message) = (decided.refactoring().name().to_owned(), format!("requested below {below}"));
+            let operation = decided.refactoring().name().to_owned();
+            let message = format!("requested below {below}");
             registry.note(AuditEntry { at_ms, who: who.to_owned(), operation, key: Some(key.clone()), message });
             Ok(())
         })
@@ -152,7 +153,8 @@ impl Access for Watched<'_> {
     }
 
     async fn act(&self, key: &InstanceKey, action: &Action) -> Result<Vec<String>, Error> {
-        let (notes, controller) = (self.reserved.act(key, action).await?, self.reserved.controller);
+        let notes = self.reserved.act(key, action).await?;
+        let controller = self.reserved.controller;
         controller.moves().update(self.id, |progress| {
             for line in describe(key, action).into_iter().chain(notes.clone()) {
                 // A move starts the threads once more at its end, to be sure.

@@ -21,7 +21,8 @@ impl<A: Access> Work<'_, A> {
         let theirs = self.channel(sibling).await?;
         let steps = async {
             let (own, other) = join(self.drain(key, &before.name), self.drain(sibling, &theirs.name)).await;
-            let (mut own, mut other) = (own?, other?);
+            let mut own = own?;
+            let mut other = other?;
             applied(key, &own).and(applied(sibling, &other))?;
             let drained_at = own.received_position.clone();
             for _ in 0..CATCH_UPS_MAX {

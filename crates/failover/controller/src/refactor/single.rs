@@ -51,7 +51,8 @@ impl<A: Access> Work<'_, A> {
     }
 
     pub(super) async fn set_gtid(&self, key: &InstanceKey, is_on: bool) -> Result<(), Error> {
-        let (before, source) = (&self.channel(key).await?, &self.last_source(key)?);
+        let before = &self.channel(key).await?;
+        let source = &self.last_source(key)?;
         if before.uses_gtids == is_on {
             return Ok(());
         }

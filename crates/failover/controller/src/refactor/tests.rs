@@ -14,9 +14,11 @@ fn key(name: &str) -> InstanceKey {
 /// A MariaDB primary `p` with the replicas `a` and `b`, and `c` below `a`. All go by position until `edit` says
 /// otherwise.
 fn picture(edit: impl Fn(&str, &mut Instance)) -> Picture {
-    let (mut registry, mut sightings) = (Registry::default(), BTreeMap::new());
+    let mut registry = Registry::default();
+    let mut sightings = BTreeMap::new();
     for (server_id, (name, source)) in (1..).zip([("p", None), ("a", Some("p")), ("b", Some("p")), ("c", Some("a"))]) {
-        let (receiver, applier) = (Thread::Running, Thread::Running);
+        let receiver = Thread::Running;
+        let applier = Thread::Running;
         let channel =
             source.map(|source| Channel { source: Some(key(source)), receiver, applier, ..Channel::default() });
         let mut instance = Instance {

@@ -45,7 +45,8 @@ pub(crate) fn forget_cluster(editing: &mut Editing, arguments: &Arguments) -> Do
 pub(crate) fn set_alias(editing: &mut Editing, arguments: &Arguments) -> Done {
     let name = arguments.text("name")?;
     let cluster = editing.registry.cluster_named(name).ok_or_else(|| Refused(format!("{name:?} names no cluster")))?;
-    let (id, primary) = (cluster.id, cluster.primary.clone());
+    let id = cluster.id;
+    let primary = cluster.primary.clone();
     if !arguments.query.contains_key("alias") {
         return Err(refused("set-cluster-alias needs ?alias=; an empty one leaves the alias to the configuration"));
     }
@@ -59,14 +60,16 @@ pub(crate) fn set_alias(editing: &mut Editing, arguments: &Arguments) -> Done {
 
 /// The hold that a path describes, and the same in words.
 fn hold(editing: &mut Editing, arguments: &Arguments) -> Result<(Hold, String), Refused> {
-    let (owner, reason) = (arguments.text("owner")?, arguments.text("reason")?);
+    let owner = arguments.text("owner")?;
+    let reason = arguments.text("reason")?;
     let duration = arguments.get("duration").unwrap_or(HOLD_DEFAULT);
     let hold = editing.registry.new_hold(owner, reason, editing.now_ms, duration_ms(duration)?)?;
     Ok((hold, format!("for {duration}, by {owner}: {reason}")))
 }
 
 pub(crate) fn begin_downtime(editing: &mut Editing, arguments: &Arguments) -> Done {
-    let (key, (hold, words)) = (arguments.known_server(editing.registry)?, hold(editing, arguments)?);
+    let key = arguments.known_server(editing.registry)?;
+    let (hold, words) = hold(editing, arguments)?;
     editing.registry.set_downtime(&key, Some(hold))?;
     done(format!("Downtime begun: {key} {words}"), wire::key(&key))
 }
@@ -78,7 +81,8 @@ pub(crate) fn end_downtime(editing: &mut Editing, arguments: &Arguments) -> Done
 }
 
 pub(crate) fn begin_maintenance(editing: &mut Editing, arguments: &Arguments) -> Done {
-    let (key, (hold, words)) = (arguments.known_server(editing.registry)?, hold(editing, arguments)?);
+    let key = arguments.known_server(editing.registry)?;
+    let (hold, words) = hold(editing, arguments)?;
     editing.registry.begin_maintenance(&key, hold)?;
     done(format!("Maintenance begun: {key} {words}"), wire::key(&key))
 }
@@ -97,7 +101,8 @@ pub(crate) fn end_maintenance(editing: &mut Editing, arguments: &Arguments) -> D
 }
 
 pub(crate) fn set_rule(editing: &mut Editing, arguments: &Arguments) -> Done {
-    let (key, name) = (arguments.known_server(editing.registry)?, arguments.text("rule")?);
+    let key = arguments.known_server(editing.registry)?;
+    let name = arguments.text("rule")?;
     let unknown = || Refused(format!("{name:?} is no promotion rule; use prefer, neutral, prefer_not or must_not"));
     let until_ms = editing.now_ms.saturating_add(editing.policy.registration_ttl_ms);
     editing.registry.set_rule(&key, PromotionRule::named(name).ok_or_else(unknown)?, until_ms)?;
@@ -112,7 +117,8 @@ pub(crate) fn set_unresolve(editing: &mut Editing, arguments: &Arguments) -> Don
 }
 
 pub(crate) fn tag(editing: &mut Editing, arguments: &Arguments) -> Done {
-    let (key, term) = (arguments.known_server(editing.registry)?, Term::named_by(arguments)?);
+    let key = arguments.known_server(editing.registry)?;
+    let term = Term::named_by(arguments)?;
     let value = term.value.unwrap_or_default();
     editing.registry.set_tag(&key, term.name, Some(value))?;
     done(format!("{key} tagged with {}={value}", term.name), wire::key(&key))
@@ -140,8 +146,9 @@ fn remove_tag(registry: &mut Registry, term: Term, is_meant: impl Fn(&InstanceKe
 
 /// Without `{value}`, removes it.
 pub(crate) fn set_attribute(editing: &mut Editing, arguments: &Arguments) -> Done {
-    let (key, name, value) =
-        (arguments.known_server(editing.registry)?, arguments.text("name")?, arguments.get("value"));
+    let key = arguments.known_server(editing.registry)?;
+    let name = arguments.text("name")?;
+    let value = arguments.get("value");
     editing.registry.set_attribute(&key, name, value)?;
     let change = value.map_or("removed".to_owned(), |value| format!("set to {value}"));
     done(format!("Attribute {name} of {key} {change}"), wire::key(&key))
@@ -168,7 +175,8 @@ pub(crate) fn enable_recoveries(editing: &mut Editing, _: &Arguments) -> Done {
 }
 
 pub(crate) fn acknowledge(editing: &mut Editing, arguments: &Arguments) -> Done {
-    let (comment, selection) = (arguments.required("comment")?, Selection::of(arguments, editing.registry)?);
+    let comment = arguments.required("comment")?;
+    let selection = Selection::of(arguments, editing.registry)?;
     let details = match &selection {
         Selection::All => comment.into(),
         Selection::One(id) => match editing.registry.recovery(*id) {

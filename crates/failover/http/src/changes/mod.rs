@@ -36,7 +36,8 @@ impl Editing<'_> {
         let key = arguments.server.as_ref().map(|name| self.registry.canonical(name).clone());
         let Edited { message, details } = edit(&mut self, arguments)?;
         let answer = Answer::ok(&message, details);
-        let (who, operation) = (self.user.to_owned(), arguments.operation.to_owned());
+        let who = self.user.to_owned();
+        let operation = arguments.operation.to_owned();
         self.registry.note(AuditEntry { at_ms: self.now_ms, who, operation, key, message });
         Ok(answer)
     }
@@ -53,7 +54,8 @@ pub(crate) async fn edit(controller: &Controller, user: &str, edit: Edit, argume
 pub(crate) async fn note(controller: &Controller, call: &Call, arguments: &Arguments) -> Result<(), Refused> {
     let change = controller.change(|registry, at_ms| {
         let key = arguments.server.as_ref().map(|name| registry.canonical(name).clone());
-        let (who, operation) = (call.user.clone(), arguments.operation.to_owned());
+        let who = call.user.clone();
+        let operation = arguments.operation.to_owned();
         registry.note(AuditEntry { at_ms, who, operation, key, message: format!("requested {}", call.target) });
         Ok(())
     });
@@ -64,7 +66,8 @@ pub(crate) async fn refactor(controller: &Controller, user: &str, refactoring: R
     use Refactoring::{MoveReplicasByGtid, MoveUpReplicas, Regroup, RegroupByGtid, RelocateReplicas, RepointReplicas};
     let Refactored { servers, lines, failures } =
         controller.refactor(user, refactoring.clone()).await.map_err(refused)?;
-    let (picture, policy) = (controller.picture(), &controller.settings().policy);
+    let picture = controller.picture();
+    let policy = &controller.settings().policy;
     let subject = picture.registry.canonical(refactoring.key());
     let first = servers.first().unwrap_or(subject);
     let verdict = if failures.is_empty() { "is done" } else { "is only partly done" };
@@ -137,8 +140,8 @@ impl Operation {
             Self::Force => self.recover(Kind::Forced, controller, call, arguments).await,
             Self::Rebuild => {
                 let registry = &controller.picture().registry;
-                let (key, donor) =
-                    (arguments.known_server(registry)?, arguments.other.as_ref().map(|it| registry.canonical(it)));
+                let key = arguments.known_server(registry)?;
+                let donor = arguments.other.as_ref().map(|it| registry.canonical(it));
                 controller.rebuild(&call.user, &key, donor, arguments.switch("force")?).await.map_err(refused)?;
                 Ok(Answer::ok(format!("The rebuild of {key} has begun"), wire::key(&key)))
             }
@@ -161,8 +164,8 @@ impl Operation {
         let runs_hooks = self != Self::RecoverWithoutHooks && !arguments.switch("skipProcesses")?;
         let request = Request { kind, key: key.clone(), candidate, runs_hooks, who: call.user.clone() };
         let recovery = controller.recover(request).await.map_err(refused)?;
-        let (operation, details) =
-            (arguments.operation, wire::recovery(&recovery, &controller.picture(), &controller.settings().policy));
+        let operation = arguments.operation;
+        let details = wire::recovery(&recovery, &controller.picture(), &controller.settings().policy);
         let loss = Some(recovery.lost_transactions).filter(|count| *count > 0);
         let loss = loss.map(|count| format!("; at least {count} transactions are lost")).unwrap_or_default();
         Ok(match (&recovery.failure, &recovery.successor) {

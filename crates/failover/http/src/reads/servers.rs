@@ -93,7 +93,8 @@ type Obstacle = fn(&Instance, &Instance) -> Option<&'static str>;
 
 /// The message is `true` or `false` and nothing else, because clients search it for the word.
 fn verdict(scene: &Scene, arguments: &Arguments, obstacle: Obstacle) -> Outcome {
-    let (key, other) = (arguments.known_server(scene.registry())?, known(scene.registry(), &arguments.other()?)?);
+    let key = arguments.known_server(scene.registry())?;
+    let other = known(scene.registry(), &arguments.other()?)?;
     let seen = |key| scene.picture.instance(key).ok_or_else(|| Refused(format!("{key} has not answered yet")));
     let obstacle = obstacle(seen(&key)?, seen(&other)?);
     let details = wire::merged([wire::key(&other), json!({ "Obstacle": obstacle })]);
@@ -144,7 +145,8 @@ pub(crate) fn tags(scene: &Scene, arguments: &Arguments) -> Outcome {
 }
 
 pub(crate) fn tag_value(scene: &Scene, arguments: &Arguments) -> Outcome {
-    let ((key, server), name) = (named(scene, arguments)?, Term::named_by(arguments)?.name);
+    let (key, server) = named(scene, arguments)?;
+    let name = Term::named_by(arguments)?.name;
     server.tags.get(name).map(Answer::bare).ok_or_else(|| Refused(format!("{key} has no tag {name}")))
 }
 

@@ -67,11 +67,13 @@ pub(crate) fn find(target: &str) -> Result<Option<(Handler, Arguments)>, Refused
 
 /// The arguments in a path, if it has the shape of a pattern.
 fn fit(pattern: &'static str, segments: &[String]) -> Option<Result<Arguments, Refused>> {
-    let (mut parts, mut segments) = (pattern.split('/'), segments.iter());
+    let mut parts = pattern.split('/');
+    let mut segments = segments.iter();
     let first = segments.next()?;
     let operation = parts.next()?.split('|').find(|name| name == first)?;
     let mut arguments = Arguments { operation, ..Arguments::default() };
-    let (mut server, mut other) = (None, None);
+    let mut server = None;
+    let mut other = None;
     for part in parts {
         if segments.len() == 0 && part.ends_with('?') {
             break;
@@ -85,7 +87,8 @@ fn fit(pattern: &'static str, segments: &[String]) -> Option<Result<Arguments, R
         }
     }
     (segments.len() == 0).then(|| {
-        let (server, other) = (server.map(key).transpose()?, other.map(key).transpose()?);
+        let server = server.map(key).transpose()?;
+        let other = other.map(key).transpose()?;
         Ok(Arguments { server, other, ..arguments })
     })
 }

@@ -77,7 +77,8 @@ impl World {
     /// Probes all servers a few times, a second apart.
     fn observe(&mut self) {
         for _ in 0..3 {
-            let (mut registry, now_ms) = (Registry::clone(&self.picture.registry), self.picture.now_ms + 1_000);
+            let mut registry = Registry::clone(&self.picture.registry);
+            let now_ms = self.picture.now_ms + 1_000;
             let probes = self.servers.iter().map(|(key, result)| {
                 registry.add(key, now_ms).unwrap();
                 Probed { key: key.clone(), age_ms: 0, valid_ms: 5_000, result: result.clone().map(Arc::new) }

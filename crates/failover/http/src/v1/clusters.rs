@@ -31,7 +31,8 @@ pub(super) fn list(picture: &Picture, policy: &Policy) -> Value {
 }
 
 pub(super) fn one(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Value {
-    let (health, successor) = (&survey(picture, policy)[&cluster.id], forecast(cluster, picture, policy));
+    let health = &survey(picture, policy)[&cluster.id];
+    let successor = forecast(cluster, picture, policy);
     let all: Vec<_> = picture.registry.servers_of(cluster.id).collect();
     let servers = all.iter().map(|&(key, record)| {
         let targets = all.iter().map(|(below, _)| below).filter(|below| may_move(picture, key, below));

@@ -62,7 +62,8 @@ impl Gateway {
 
     /// Returns the caller's name for the audit.
     fn admit_change(&self, accessor: Option<Uuid>) -> Result<String, Failure> {
-        let (settings, forbidden) = (self.settings.borrow(), |text| Failure::new(StatusCode::FORBIDDEN, text));
+        let settings = self.settings.borrow();
+        let forbidden = |text| Failure::new(StatusCode::FORBIDDEN, text);
         match accessor {
             _ if settings.is_read_only => Err(forbidden("failover.api.read_only is set on the server")),
             Some(accessor) => Ok(format!("token {accessor}")),

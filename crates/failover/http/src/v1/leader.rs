@@ -30,7 +30,8 @@ pub(crate) async fn answer(controller: &Controller, call: &[u8], places: &Places
 
 async fn read(controller: &Controller, what: Read, places: &Places) -> Result<Answer, Failure> {
     let _place = places.for_read().await.map_err(busy)?;
-    let (there, picture) = (controller.clone(), controller.picture());
+    let there = controller.clone();
+    let picture = controller.picture();
     let render = move || render(&what, &picture, &there.settings().policy).map(Answer::bare);
     let rendered = controller.node().host().offload(render).await;
     rendered.unwrap_or_else(|| Err(Failure::unavailable("the leader is stopping")))
@@ -52,21 +53,24 @@ fn render(what: &Read, picture: &Picture, policy: &Policy) -> Result<Value, Fail
 }
 
 async fn plan(controller: &Controller, change: &Change, places: &Places) -> Result<Value, Failure> {
-    let (_place, picture) = (places.for_search().map_err(busy)?, &*controller.picture());
+    let _place = places.for_search().map_err(busy)?;
+    let picture = &*controller.picture();
     let (name, plan) = match change {
         Change::Move(key, below) => {
-            let (key, below) = (server(picture, key)?, server(picture, below)?);
+            let key = server(picture, key)?;
+            let below = server(picture, below)?;
             (recoveries::move_name(key, below), controller.plan_move(key, below).await)
         }
         Change::Takeover(alias, named) => {
-            let (cluster, named) =
-                (cluster(picture, alias)?, named.as_ref().map(|it| server(picture, it)).transpose()?);
+            let cluster = cluster(picture, alias)?;
+            let named = named.as_ref().map(|it| server(picture, it)).transpose()?;
             let plan = controller.plan_takeover(cluster, named).await;
             let successor = plan.as_ref().map_or(named, |plan| plan.successor.as_ref());
             (recoveries::takeover_name(&cluster.alias, successor), plan)
         }
     };
-    let (refusal, plan) = (plan.as_ref().err(), plan.as_ref().ok());
+    let refusal = plan.as_ref().err();
+    let plan = plan.as_ref().ok();
     Ok(json!({
         "ID": plan.map(Plan::id),
         "Name": name,
@@ -83,8 +87,8 @@ async fn begin(controller: &Controller, who: &str, change: &Change, confirmed: &
             controller.begin_move(who, server(picture, key)?, server(picture, below)?, confirmed).await
         }
         Change::Takeover(alias, named) => {
-            let (cluster, named) =
-                (cluster(picture, alias)?, named.as_ref().map(|it| server(picture, it)).transpose()?);
+            let cluster = cluster(picture, alias)?;
+            let named = named.as_ref().map(|it| server(picture, it)).transpose()?;
             controller.begin_takeover(who, cluster, named, confirmed).await.map(recoveries::takeover_id)
         }
     };

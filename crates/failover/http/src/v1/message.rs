@@ -74,7 +74,8 @@ pub(super) fn encode_outcome(outcome: Result<Answered, Failure>) -> Bytes {
 
 fn decode_outcome(bytes: &Bytes) -> Option<Result<Answered, Failure>> {
     let end = bytes.iter().position(|byte| *byte == b'\n')?;
-    let ((status, age_ms), body) = (quorate_json::from_slice(&bytes[..end]).ok()?, bytes.slice(end + 1..));
+    let (status, age_ms) = quorate_json::from_slice(&bytes[..end]).ok()?;
+    let body = bytes.slice(end + 1..);
     Some(match StatusCode::from_u16(status).ok()? {
         StatusCode::OK => Ok(Answered { body, age_ms }),
         status => Err(Failure::new(status, String::from_utf8_lossy(&body))),

@@ -16,7 +16,8 @@ pub(super) fn recovery(recovery: &Recovery, registry: &Registry) -> Value {
         Kind::Takeover => "takeover",
         Kind::Rehome => "rehome",
     };
-    let (acknowledgement, outcome) = (recovery.acknowledgement.as_ref(), outcome(recovery));
+    let acknowledgement = recovery.acknowledgement.as_ref();
+    let outcome = outcome(recovery);
     json!({
         "ID": recovery.id,
         "Kind": kind,

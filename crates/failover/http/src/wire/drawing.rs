@@ -75,7 +75,8 @@ fn tree<'a>(cluster: &'a Cluster, picture: &'a Picture) -> Vec<(&'a InstanceKey,
     // Members of a larger ring have no top, so every server gets its turn as one.
     let tops = [&cluster.primary].into_iter().chain(below.get(&None).into_iter().flatten().chain(&members).copied());
     let mut pending: Vec<_> = pair.iter().map(|key| (*key, 1)).chain(tops.map(|top| (top, 0))).rev().collect();
-    let (mut order, mut drawn) = (Vec::new(), BTreeSet::new());
+    let mut order = Vec::new();
+    let mut drawn = BTreeSet::new();
     while let Some((key, depth)) = pending.pop() {
         if drawn.insert(key) {
             order.push((key, depth));
@@ -87,7 +88,8 @@ fn tree<'a>(cluster: &'a Cluster, picture: &'a Picture) -> Vec<(&'a InstanceKey,
 
 fn line(key: &InstanceKey, depth: usize, picture: &Picture, policy: &Policy) -> Line {
     let known = Known::of(key, picture);
-    let (instance, state) = (known.instance, known.state(policy));
+    let instance = known.instance;
+    let state = known.state(policy);
     let mark = match &instance.group {
         Some(group) if !group.is_primary => '‡',
         _ if known.is_up() && instance.is_replicating() => '+',

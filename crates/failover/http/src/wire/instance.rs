@@ -215,7 +215,8 @@ impl<'a> Known<'a> {
 
     /// Semi-synchronous replication and group replication.
     fn agreement(&self) -> Value {
-        let (semi_sync, group) = (&self.instance.semi_sync, self.instance.group.clone().unwrap_or_default());
+        let semi_sync = &self.instance.semi_sync;
+        let group = self.instance.group.clone().unwrap_or_default();
         let role = self.instance.group.as_ref().map(|group| if group.is_primary { "PRIMARY" } else { "SECONDARY" });
         json!({
             "SemiSyncAvailable": semi_sync.is_available,
@@ -240,7 +241,8 @@ impl<'a> Known<'a> {
         let Self { key, server, picture, .. } = self;
         let sighting = picture.sightings.get(key);
         let seen_ms = sighting.map(|sighting| sighting.seen_ms).filter(|seen_ms| *seen_ms > 0);
-        let (downtime, is_checked) = (server.downtime.as_ref(), picture.verdict(key) != Verdict::Unknown);
+        let downtime = server.downtime.as_ref();
+        let is_checked = picture.verdict(key) != Verdict::Unknown;
         let age_ms = |ms: u64| picture.now_ms.saturating_sub(ms);
         let standing = match server.standing {
             Standing::Member => "member",

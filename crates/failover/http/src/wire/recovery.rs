@@ -39,7 +39,9 @@ pub(crate) fn analysis(finding: &Finding, picture: &Picture, policy: &Policy) ->
 /// What an analysis says of the server itself.
 fn subject(name: &InstanceKey, picture: &Picture) -> Value {
     let known = Known::of(name, picture);
-    let (server, instance, downtime) = (known.server, known.instance, known.server.downtime.as_ref());
+    let server = known.server;
+    let instance = known.instance;
+    let downtime = known.server.downtime.as_ref();
     json!({
         "AnalyzedInstanceKey": key(name),
         "AnalyzedInstanceMasterKey": known.source_key(),
@@ -98,7 +100,8 @@ fn replicas(source: &InstanceKey, picture: &Picture) -> Value {
 }
 
 pub(crate) fn recovery(recovery: &Recovery, picture: &Picture, policy: &Policy) -> Value {
-    let (successor, acknowledgement) = (recovery.successor.as_ref(), recovery.acknowledgement.as_ref());
+    let successor = recovery.successor.as_ref();
+    let acknowledgement = recovery.acknowledgement.as_ref();
     let is_recent = |ended_ms: u64| picture.now_ms.saturating_sub(ended_ms) < policy.block_ms;
     let blocks = recovery.is_successful() && acknowledgement.is_none() && recovery.ended_ms.is_some_and(is_recent);
     json!({

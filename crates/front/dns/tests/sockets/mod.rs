@@ -300,7 +300,8 @@ fn a_busy_connection_delays_others_by_a_few_answers_at_most() {
     let running = start(Settings::default());
     running.register_webs(250);
     // Both connections are accepted before it starts.
-    let (mut hog, mut other) = (running.tcp(), running.tcp());
+    let mut hog = running.tcp();
+    let mut other = running.tcp();
     let little = framed(&query(1, "n1.node.consul", Rtype::A));
     for stream in [&mut hog, &mut other] {
         stream.write_all(&little).unwrap();

@@ -267,7 +267,8 @@ fn recursor_answer(query: &[u8], code: Rcode, bytes_max: usize) -> Vec<u8> {
     let query = Message::from_slice(query).unwrap();
     let question = query.sole_question().unwrap();
     let mut builder = domain::base::MessageBuilder::new_vec().start_answer(query, code).unwrap();
-    let (name, ttl) = (question.qname(), Ttl::from_secs(300));
+    let name = question.qname();
+    let ttl = Ttl::from_secs(300);
     match question.qtype() {
         _ if code != Rcode::NOERROR => {}
         Rtype::A => builder.push((name, Class::IN, ttl, A::from_octets(192, 0, 2, 1))).unwrap(),

@@ -175,7 +175,8 @@ impl Machine {
     }
 
     fn remote(&mut self, words: &[&str]) {
-        let (name, mut query) = (words[1], PreparedQuery::default());
+        let name = words[1];
+        let mut query = PreparedQuery::default();
         query.selector.service = name.into();
         let mut found = Execute::default().run(&query, &self.state, 7, |_| true).expect("a small answer");
         found.datacenter = Some(words[2].into());
@@ -214,7 +215,8 @@ impl Machine {
         let transport = if words.contains(&"tcp") { Transport::Tcp } else { Transport::Udp };
         let mut out = Vec::new();
         let mut responder = Responder::new(zone, Shuffle::new(7));
-        let (mut learnt, mut executed) = (String::new(), Vec::new());
+        let mut learnt = String::new();
+        let mut executed = Vec::new();
         let outcome = loop {
             let parts = self.known.as_ref().map(|known| Parts(&self.state, known));
             let source: &dyn Source = parts.as_ref().map_or(&self.state, |parts| parts);

@@ -32,7 +32,9 @@ pub(crate) fn answer(bytes: &[u8]) -> String {
             if record.rtype() == Rtype::OPT {
                 continue;
             }
-            let (owner, ttl, class) = (record.owner(), record.ttl().as_secs(), record.class());
+            let owner = record.owner();
+            let ttl = record.ttl().as_secs();
+            let class = record.class();
             let data = record.to_any_record::<AllRecordData<_, ParsedName<_>>>().expect("known data");
             let _infallible = writeln!(text, "{title}: {owner}. {ttl} {class} {} {}", record.rtype(), data.data());
         }

@@ -83,7 +83,9 @@ impl Identities {
         };
         // So that other requests don't ask, too.
         self.keep(accessor, auth.clone());
-        let (this, caller, (sender, found)) = (self.clone(), caller.clone(), oneshot::channel());
+        let this = self.clone();
+        let caller = caller.clone();
+        let (sender, found) = oneshot::channel();
         self.node.host().spawn(async move {
             if let Some(auth) = this.look_up(caller).await {
                 this.keep(accessor, auth.clone());

@@ -70,7 +70,8 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     let traffic = wire.traffic();
     let port = audited::client_port(server, wire.stream());
     let service = {
-        let (server, traffic) = (server.clone(), traffic.clone());
+        let server = server.clone();
+        let traffic = traffic.clone();
         service_fn(move |request| {
             let can_leave = is_plain && can_leave(&request);
             // Before hyper reads again: what is read depends on it.
@@ -243,7 +244,8 @@ impl Timers {
 
     /// Checks what the connection is waiting for; true if it has waited too long.
     fn is_over(&mut self, traffic: &Traffic, settings: &Settings) -> bool {
-        let (waiting, now) = (traffic.waiting(), Instant::now());
+        let waiting = traffic.waiting();
+        let now = Instant::now();
         let is_same_request = std::mem::replace(&mut self.progress, traffic.progress()) == traffic.progress();
         self.fresh = std::mem::replace(&mut self.waiting, waiting) != waiting;
         if self.fresh || !is_same_request {

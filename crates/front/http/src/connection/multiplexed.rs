@@ -59,7 +59,8 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
     let progress = Arc::new(Progress::default());
     let port = audited::client_port(server, &stream);
     let service = {
-        let (server, progress) = (server.clone(), progress.clone());
+        let server = server.clone();
+        let progress = progress.clone();
         service_fn(move |request| serve(server.clone(), progress.clone(), peer, port, request))
     };
     let settings = &server.settings;

@@ -57,7 +57,8 @@ fn debug_config(
     terms: &Terms,
     member: Option<&PoolMember>,
 ) -> BTreeMap<Cow<'static, str>, serde_json::Value> {
-    let (settings, datacenter) = (&call.server.settings, call.server.node.datacenter());
+    let settings = &call.server.settings;
+    let datacenter = call.server.node.datacenter();
     let entries = [
         ("ACLsEnabled", json!(call.server.node.acl().is_some())),
         ("AdvertiseAddrLAN", json!(settings.advertise_address)),

@@ -34,12 +34,14 @@ fn collected(directory: &str, id: &str, now_ms: u64) -> Value {
             String::new()
         }
     };
-    let (memory, cpus) = (memory(&read("/proc/meminfo")), cpus(&read("/proc/cpuinfo")));
+    let memory = memory(&read("/proc/meminfo"));
+    let cpus = cpus(&read("/proc/cpuinfo"));
     let host = this_host(&read("/proc/uptime"), &read("/etc/os-release"), id, now_ms);
     let disk = match rustix::fs::statvfs(directory) {
         Ok(disk) => {
             let total = disk.f_blocks * disk.f_frsize;
-            let (free, used) = (disk.f_bavail * disk.f_frsize, (disk.f_blocks - disk.f_bfree) * disk.f_frsize);
+            let free = disk.f_bavail * disk.f_frsize;
+            let used = (disk.f_blocks - disk.f_bfree) * disk.f_frsize;
             let inodes_used = disk.f_files - disk.f_ffree;
             json!({"path": directory, "fstype": "", "total": total, "free": free, "used": used,
                 "usedPercent": percent(used, used + free), "inodesTotal": disk.f_files, "inodesUsed": inodes_used,

@@ -121,8 +121,8 @@ fn client(call: &Call, pool: &PoolStatistics) -> Texts {
 
 fn serf(pool: &PoolStatistics) -> Texts {
     let gossip = &pool.gossip;
-    let ([members, events, queries], [intents_waiting, events_waiting, queries_waiting]) =
-        (gossip.times, gossip.waiting);
+    let [members, events, queries] = gossip.times;
+    let [intents_waiting, events_waiting, queries_waiting] = gossip.waiting;
     part([
         ("encrypted", gossip.is_encrypted.to_string()),
         ("event_queue", events_waiting.to_string()),

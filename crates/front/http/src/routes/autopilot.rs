@@ -66,7 +66,8 @@ type Known = (ServerHealth, Option<PoolMember>);
 async fn servers(call: &Call) -> Result<(ClusterHealth, Vec<Known>), Refused> {
     call.options()?;
     let servers = call.ask(calls::servers()).await?;
-    let (together, mut known) = (ClusterHealth::of(&servers), Vec::new());
+    let together = ClusterHealth::of(&servers);
+    let mut known = Vec::new();
     for server in servers {
         let member = match call.remote_datacenter() {
             None => member_named(call, &server.name).await?,

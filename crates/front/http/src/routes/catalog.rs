@@ -42,7 +42,9 @@ fn ask_service(call: &Call, reach: Reach) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
-    let (tags, meta, filter) = (narrowing::tags(call)?, narrowing::node_meta(call)?, narrowing::filter(call));
+    let tags = narrowing::tags(call)?;
+    let meta = narrowing::node_meta(call)?;
+    let filter = narrowing::filter(call);
     let query = match reach {
         Reach::Direct => Query::Instances { service, tags, meta, filter },
         Reach::Mesh => Query::MeshInstances { service, tags, meta, filter },

@@ -114,7 +114,9 @@ fn amend(call: Call, parse: fn(&Call) -> Result<Amendment, Refused>) -> HandlerF
 
 async fn change(call: &Call, datacenter: &str, request: protocol::Call<()>) -> Result<Outcome, Refused> {
     call.ask_in(datacenter, request).await?;
-    let (method, path, client) = (&call.head.method, call.head.uri.path(), ClientAddress(call.peer));
+    let method = &call.head.method;
+    let path = call.head.uri.path();
+    let client = ClientAddress(call.peer);
     tracing::info!(%method, path, %client, "federation changed over HTTP");
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }

@@ -36,7 +36,8 @@ async fn fire(mut call: Call) -> Result<Outcome, Refused> {
         lamport_time: 0,
     };
     let reply = call.json(&view(&event));
-    let (name, id) = (event.name.clone(), event.id);
+    let name = event.name.clone();
+    let id = event.id;
     call.ask(calls::fire(event)).await?;
     tracing::info!(name, %id, client = %ClientAddress(call.peer), "user event fired");
     Ok(Outcome::Ready(reply))

@@ -72,7 +72,8 @@ pub(super) async fn produce<T: Send + 'static>(
     is_long: bool,
     make: impl FnOnce(&Shared, bool) -> Result<T, Refused> + Send + 'static,
 ) -> Result<T, Refused> {
-    let (server, pretty) = (call.server.clone(), call.pretty());
+    let server = call.server.clone();
+    let pretty = call.pretty();
     call.server.node.offload_if_long(is_long, move || make(&server, pretty)).await?
 }
 

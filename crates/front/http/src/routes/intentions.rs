@@ -72,7 +72,8 @@ async fn update(mut call: Call) -> Result<Outcome, Refused> {
 }
 
 async fn upsert(mut call: Call) -> Result<Outcome, Refused> {
-    let (source, destination) = (end(&call, "source")?, end(&call, "destination")?);
+    let source = end(&call, "source")?;
+    let destination = end(&call, "destination")?;
     let intention = take_intention(&mut call).await?.between(&source, &destination);
     write(&call, ConfigRequest::UpsertIntention(intention.to_json()), is_done).await
 }

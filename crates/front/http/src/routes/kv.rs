@@ -68,7 +68,8 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let flags = number(&call, "flags")?.unwrap_or(0);
     let cas = number(&call, "cas")?;
     let session = |name| call.parameters.has(name).then(|| SessionReference(call.parameters.first(name).into_owned()));
-    let (acquire, release) = (session("acquire"), session("release"));
+    let acquire = session("acquire");
+    let release = session("release");
     let body = take_value(&mut call).await?;
     let value = KeyValue { value: (&*body).into(), flags };
     let is_plain = cas.is_none() && acquire.is_none() && release.is_none();

@@ -124,7 +124,8 @@ async fn join(call: Call) -> Result<Outcome, Refused> {
 async fn force_leave(call: Call) -> Result<Outcome, Refused> {
     call.refuse_partition()?;
 
-    let (node, prune) = (call.rest_text().into_owned(), call.parameters.has("prune"));
+    let node = call.rest_text().into_owned();
+    let prune = call.parameters.has("prune");
     tracing::info!(node, prune, client = %ClientAddress(call.peer), "force-leave requested over HTTP");
     let request = calls::force_leave(node, prune);
     change(&call, call.parameters.has("wan"), request, "force-leave a node from the WAN cluster").await?;

@@ -72,7 +72,8 @@ async fn agent_roots(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
 
 async fn leaf(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
     call.refuse_namespace()?;
-    let (service, request) = (call.rest_text().into_owned(), identity_request(&call, wait));
+    let service = call.rest_text().into_owned();
+    let request = identity_request(&call, wait);
     let leaf = call.server.node.identities().leaf(call.caller(), service.clone(), request).await?;
     match call.remote_permissions().await {
         Ok(Some(permissions)) => permissions.require(Resource::Service, Access::Write, &service)?,

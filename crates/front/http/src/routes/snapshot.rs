@@ -28,7 +28,8 @@ async fn save(call: Call) -> Result<Outcome, Refused> {
 /// Answers with an archive.
 pub(super) fn send(call: &Call, archive: Archive) -> Outcome {
     let (sender, pieces) = mpsc::channel(1);
-    let (client, index) = (ClientAddress(call.peer), archive.index);
+    let client = ClientAddress(call.peer);
+    let index = archive.index;
     let pace = Pace::of_archive(call.server.settings.stall_timeout);
     call.server.node.host().spawn(async move {
         match pass_on(archive.pieces, sender, pace).await {

@@ -63,7 +63,8 @@ fn ask_node(call: &Call) -> Result<Ask, Refused> {
 }
 
 fn ask_services(call: &Call) -> Result<Ask, Refused> {
-    let (options, filter) = (options(call)?, narrowing::filter(call));
+    let options = options(call)?;
+    let filter = narrowing::filter(call);
     let query = match narrowing::instances(call) {
         Instances::Own => Query::Summary(SummaryQuery::Services(filter)),
         Instances::Unserved => Query::nothing(filter),
@@ -108,7 +109,8 @@ fn ask_exported_services(call: &Call) -> Result<Ask, Refused> {
 }
 
 fn ask_federation_state(call: &Call) -> Result<Ask, Refused> {
-    let (node, name) = (&call.server.node, call.named("Missing datacenter name")?.to_lowercase());
+    let node = &call.server.node;
+    let name = call.named("Missing datacenter name")?.to_lowercase();
     let form = if node.is_remote(&name) && node.lacks_datacenter(&name) {
         SummaryForm::NotFound
     } else {

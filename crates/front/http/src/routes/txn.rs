@@ -71,7 +71,9 @@ async fn send(call: &mut Call, answer: TxnAnswer, reads_only: bool) -> Result<Ou
         let bytes = answer.bytes() / 3 * 4;
         if reads_only { call.held.add(bytes)? } else { wait_for_room(call, bytes).await? }
     }
-    let (server, remote, pretty) = (call.server.clone(), call.remote_datacenter(), call.pretty());
+    let server = call.server.clone();
+    let remote = call.remote_datacenter();
+    let pretty = call.pretty();
     let encode = move || {
         let mut reply =
             encode_answer(&answer, remote.as_deref().unwrap_or(server.node.datacenter()), pretty, reads_only);

@@ -49,7 +49,8 @@ impl<'a> Objects<'a> {
     }
 
     async fn upload(&self, snapshot: &Snapshot) -> Result<()> {
-        let (key, headers) = (self.bucket.key(&snapshot.id.name()), self.bucket.encryption.headers());
+        let key = self.bucket.key(&snapshot.id.name());
+        let headers = self.bucket.encryption.headers();
         if snapshot.bytes <= PART_BYTES {
             return self.put(&self.url(&key, &[]), &headers, snapshot, 0).await.map(drop);
         }
@@ -90,7 +91,8 @@ impl<'a> Objects<'a> {
     }
 
     async fn list(&self, token: Option<&str>) -> Result<Page> {
-        let (folder, prefix) = (self.bucket.key(""), self.bucket.key(NAME_PREFIX));
+        let folder = self.bucket.key("");
+        let prefix = self.bucket.key(NAME_PREFIX);
         let mut query = vec![("list-type", "2"), ("delimiter", "/"), ("prefix", &prefix)];
         query.extend(token.map(|token| ("continuation-token", token)));
         let page = self.send(Method::GET, &self.url("", &query), &[], Bytes::new()).await?;

@@ -78,7 +78,8 @@ struct Check {
 
 /// Starts or ends maintenance mode, or prints what is in it.
 pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
-    let (enable, disable) = (flags.enable.unwrap_or(false), flags.disable.unwrap_or(false));
+    let enable = flags.enable.unwrap_or(false);
+    let disable = flags.disable.unwrap_or(false);
     if enable && disable {
         return Err(Failure::new("Only one of -enable or -disable may be provided"));
     }

@@ -66,7 +66,8 @@ async fn health(flags: &AutopilotGetFlags) -> Result<(), Failure> {
     let state = client.autopilot_state(&query(&flags.http)).await;
     let state = state.map_err(Failure::of("Error querying Autopilot health"))?;
     let row = |server: &AutopilotServer<'_>| {
-        let (healthy, last_contact) = (server.healthy.to_string(), server.last_contact.to_string());
+        let healthy = server.healthy.to_string();
+        let last_contact = server.last_contact.to_string();
         [&*server.name, &server.address, &server.status, &healthy, &last_contact].map(str::to_owned).to_vec()
     };
     let mut rows: Vec<_> = state.servers.values().map(row).collect();

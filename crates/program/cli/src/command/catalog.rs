@@ -32,7 +32,9 @@ async fn read<T: DeserializeOwned>(client: &Client, path: &str, query: &Query, f
 pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
     let client = client(&flags.http, Some(&flags.tenant)).await?;
-    let (filter, node_meta, near) = (flags.filter, flags.node_meta, flags.near);
+    let filter = flags.filter;
+    let node_meta = flags.node_meta;
+    let near = flags.near;
     let query = Query { filter, node_meta, near, ..query(&flags.http) };
     let failed = "Error listing nodes";
     let nodes: Vec<Node<'static>> = if flags.service.is_empty() {

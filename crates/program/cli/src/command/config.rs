@@ -47,10 +47,11 @@ async fn write(flags: &ConfigWriteFlags) -> Result<(), Failure> {
     let [path] = &flags.rest.arguments[..] else {
         return Err(Failure::new("Must provide exactly one positional argument to specify the config entry to write"));
     };
-    let (entry, index) = (load_entry(path)?, cas(flags)?);
+    let entry = load_entry(path)?;
+    let index = cas(flags)?;
     let id = format!("{}/{}", entry.kind().word(), entry.name());
-    let (parameter, failed) =
-        (index.as_deref().map(|index| ("cas", index)), format!("Error writing config entry {id}"));
+    let parameter = index.as_deref().map(|index| ("cas", index));
+    let failed = format!("Error writing config entry {id}");
     let answer =
         put(&agent(&flags.rest).await?, "/v1/config", parameter.as_slice(), entry.to_json().into(), &failed).await?;
     if !answer.starts_with(b"true") {
@@ -90,8 +91,8 @@ async fn delete(flags: &ConfigDeleteFlags) -> Result<(), Failure> {
     if index.as_deref() == Some("0") {
         return Err(Failure::new("Must specify a -modify-index greater than 0 with -cas"));
     }
-    let (parameter, failed) =
-        (index.as_deref().map(|index| ("cas", index)), format!("Error deleting config entry {id}"));
+    let parameter = index.as_deref().map(|index| ("cas", index));
+    let failed = format!("Error deleting config entry {id}");
     let answer =
         agent(&flags.write.rest).await?.raw_delete_with(&format!("/v1/config/{id}"), parameter.as_slice()).await;
     if answer.and_then(RawAnswer::success).map_err(Failure::of(&failed))?.starts_with(b"false") {

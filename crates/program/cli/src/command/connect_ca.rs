@@ -31,7 +31,8 @@ pub(super) async fn run(command: ConnectCaCommand) -> Result<(), Failure> {
 
 async fn get_config(flags: &BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let (client, failed) = (client(&flags.http, None).await?, "Error querying CA configuration");
+    let client = client(&flags.http, None).await?;
+    let failed = "Error querying CA configuration";
     let configuration: Configuration = get(&client, ROUTE, &[], &query(&flags.http), failed).await?;
     print_block(go_json(&configuration, "\t").map_err(Failure::of(failed))?)
 }
@@ -45,7 +46,8 @@ async fn set_config(flags: SetCaConfigFlags) -> Result<(), Failure> {
     // Only the flag counts: a file from get-config may still have the value of an earlier change.
     given.retain(|name, _| !name.replace('_', "").eq_ignore_ascii_case(FORCE));
     given.insert(FORCE.to_owned(), flags.force_without_cross_signing.unwrap_or(false).into());
-    let (client, body) = (client(&flags.rest.http, None).await?, Value::Object(given).to_string());
+    let client = client(&flags.rest.http, None).await?;
+    let body = Value::Object(given).to_string();
     put(&client, ROUTE, &[], body.into_bytes(), "Error setting CA configuration").await?;
     print("Configuration updated!")
 }

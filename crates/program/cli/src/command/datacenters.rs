@@ -15,7 +15,8 @@ pub(super) async fn run(command: DatacentersCommand) -> Result<(), Failure> {
         DatacentersCommand::Accept(flags) => accept(flags).await,
         DatacentersCommand::Replicate(flags) => replicate(flags).await,
         DatacentersCommand::Promote(PromoteFlags { force, rest }) => {
-            let (name, force) = (argument(&rest, "DATACENTER")?, force.unwrap_or(false).to_string());
+            let name = argument(&rest, "DATACENTER")?;
+            let force = force.unwrap_or(false).to_string();
             put(&rest, &format!("promote/{name}"), &[("force", &force)]).await?;
             print(format!("The primary datacenter is {name:?}"))
         }
@@ -81,7 +82,8 @@ async fn list(flags: &FederationFlags) -> Result<(), Failure> {
     let federation: Federation = get(&client, ROUTE, &[], &query(&flags.http), "Error listing datacenters").await?;
     let heading = |names: &[&str]| vec![names.iter().map(ToString::to_string).collect::<Vec<_>>()];
     let mut links = heading(&["Datacenter", "Link", "Servers", "RoundTrip"]);
-    let (mut copies, mut problems) = (heading(&["Datacenter", "Copies", "From", "Index", "Lag"]), Vec::new());
+    let mut copies = heading(&["Datacenter", "Copies", "From", "Index", "Lag"]);
+    let mut problems = Vec::new();
     for Datacenter { name, link, error, servers, round_trip_ms, replication } in federation.datacenters.iter().cloned()
     {
         let round_trip = if round_trip_ms > 0.0 { format!("{round_trip_ms:.1}ms") } else { "-".to_owned() };

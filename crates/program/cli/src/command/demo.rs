@@ -50,7 +50,8 @@ pub(super) async fn demo(flags: DemoFlags) -> Result<(), Failure> {
 
 async fn run(ports: &Ports, processes: &mut Processes<'_>) -> Result<(), Failure> {
     print("Starting two datacenters on 127.0.0.1...")?;
-    let (started, probes) = (Instant::now(), Probes::new(ports).map_err(Failure::of(FAILED))?);
+    let started = Instant::now();
+    let probes = Probes::new(ports).map_err(Failure::of(FAILED))?;
     start(processes, &probes).await.map_err(|error| Failure::new(format!("{FAILED}: {error:#}")).multiline())?;
     print(format!("Ready after {:.1} s.", started.elapsed().as_secs_f64()))?;
     Shell { ports, processes, probes }.run().await

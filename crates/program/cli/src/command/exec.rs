@@ -119,7 +119,8 @@ impl Exec {
     }
 
     async fn upload(&self, job: &Job) -> Result<(), String> {
-        let (key, value) = (self.order.key(JOB), serde_json::to_vec(job).map_err(|error| error.to_string())?);
+        let key = self.order.key(JOB);
+        let value = serde_json::to_vec(job).map_err(|error| error.to_string())?;
         let write = Write { condition: PutCondition::Acquire(self.order.session().to_owned()), ..Write::default() };
         match self.client.kv_put(&key, &value, &write).await {
             Ok(true) => Ok(()),
@@ -132,7 +133,8 @@ impl Exec {
     async fn follow(&self) -> Result<(), Failure> {
         let directory = self.order.key("") + "/";
         let mut results = Results::default();
-        let (mut index, mut last) = (0, Instant::now());
+        let mut index = 0;
+        let mut last = Instant::now();
         loop {
             let time_limit = self.time_limit(&results);
             let query = Query { index, wait: Some(time_limit), ..Query::default() };

@@ -109,7 +109,9 @@ async fn watch(flags: &GridWatchFlags) -> Result<(), Failure> {
 
 async fn print_changes(store: &Store, detail: Detail) -> Result<(), Failure> {
     // Only the first read may fail for good: without an agent, it would retry forever.
-    let (mut grid, mut printed, mut noted) = (store.read().await?, String::new(), None);
+    let mut grid = store.read().await?;
+    let mut printed = String::new();
+    let mut noted = None;
     loop {
         let status = text::status(&grid, detail);
         if status != printed {

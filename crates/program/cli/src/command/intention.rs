@@ -144,7 +144,8 @@ async fn is_allowed(flags: &EntryFlags) -> Result<bool, Failure> {
     let [source, destination] = &flags.arguments[..] else {
         return Err(Failure::new("Error: command requires exactly two arguments: src and dst"));
     };
-    let (path, ends) = (format!("{PATH}/check"), Address::between(source, destination).parameters);
+    let path = format!("{PATH}/check");
+    let ends = Address::between(source, destination).parameters;
     let answer: Value =
         get(&agent(flags).await?, &path, &ends, &query(&flags.http), "Error checking the connection").await?;
     Ok(answer["Allowed"] == true)
@@ -199,7 +200,8 @@ async fn matching(IntentionMatchFlags { source, destination, rest }: &IntentionM
         (Some(true), _) => "source",
         _ => "destination",
     };
-    let (path, failed) = (format!("{PATH}/match"), "Error matching the connection");
+    let path = format!("{PATH}/match");
+    let failed = "Error matching the connection";
     let found: Value =
         get(&agent(rest).await?, &path, &[("by", by), ("name", name)], &query(&rest.http), failed).await?;
     found[name].as_array().into_iter().flatten().try_for_each(|intention| print(summary(intention)))

@@ -72,7 +72,8 @@ async fn list(
     flags: &KeyringFlags,
     keys: for<'a> fn(&'a Keyring<'static>) -> &'a BTreeMap<Cow<'static, str>, usize>,
 ) -> Result<(), Failure> {
-    let (relay_factor, is_local) = (flags.relay_factor.to_string(), flags.local_only.unwrap_or(false).to_string());
+    let relay_factor = flags.relay_factor.to_string();
+    let is_local = flags.local_only.unwrap_or(false).to_string();
     let parameters = [("relay-factor", &*relay_factor), ("local-only", &is_local)];
     let keyrings: Vec<Keyring<'static>> =
         get(client, "/v1/operator/keyring", &parameters, &Query::default(), "error").await?;

@@ -14,7 +14,8 @@ use quorate_base::printable;
 /// Prints the value of a key, or the keys under a prefix.
 pub(super) async fn get(flags: KvGetFlags) -> Result<(), Failure> {
     let key = key_of(flags.arguments)?;
-    let (keys, recurse) = (flags.keys.unwrap_or(false), flags.recurse.unwrap_or(false));
+    let keys = flags.keys.unwrap_or(false);
+    let recurse = flags.recurse.unwrap_or(false);
     if key.is_empty() && !keys && !recurse {
         return Err(Failure::new("Error! Missing KEY argument"));
     }
@@ -53,7 +54,8 @@ pub(super) async fn put(flags: KvPutFlags) -> Result<(), Failure> {
         true => from_base64(&value)?,
         false => value,
     };
-    let (acquire, release) = (flags.acquire.unwrap_or(false), flags.release.unwrap_or(false));
+    let acquire = flags.acquire.unwrap_or(false);
+    let release = flags.release.unwrap_or(false);
     if (acquire || release) && flags.session.is_empty() {
         return Err(Failure::new("Error! Missing -session (required with -acquire and -release)"));
     }
@@ -97,7 +99,8 @@ fn from_base64(data: &[u8]) -> Result<Vec<u8>, Failure> {
 /// Deletes a key, or all keys under a prefix.
 pub(super) async fn delete(flags: KvDeleteFlags) -> Result<(), Failure> {
     let key = key_of(flags.arguments)?;
-    let (cas, recurse) = (flags.cas.unwrap_or(false), flags.recurse.unwrap_or(false));
+    let cas = flags.cas.unwrap_or(false);
+    let recurse = flags.recurse.unwrap_or(false);
     let refused = match (cas, recurse, flags.modify_index) {
         (_, false, _) if key.is_empty() => Some("Error! Missing KEY argument"),
         (true, _, 0) => Some("Cannot delete a key that does not exist. Provide a -modify-index greater than than 0."),

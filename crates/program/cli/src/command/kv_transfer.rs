@@ -102,7 +102,8 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
     let total = keys.len();
     // Both together would mix on the screen.
     let is_terminal = std::io::stdout().is_terminal();
-    let (is_listed, is_counted) = (!is_terminal || total <= LISTED_MAX, !is_terminal || total > LISTED_MAX);
+    let is_listed = !is_terminal || total <= LISTED_MAX;
+    let is_counted = !is_terminal || total > LISTED_MAX;
     let mut progress = Progress::new();
     let mut keys = keys.into_iter().peekable();
     let mut imported = 0;

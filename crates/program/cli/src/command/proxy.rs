@@ -37,7 +37,8 @@ pub(super) async fn run(flags: ProxyFlags, agent: &dyn Agent) -> Result<(), Fail
         audit: Vec::new(),
     };
     let flush_log = agent.start_log(&log).map_err(Failure::of("Error starting"))?;
-    let (metrics, (settings, current)) = (Registry::default(), watch::channel(TelemetrySettings::default()));
+    let metrics = Registry::default();
+    let (settings, current) = watch::channel(TelemetrySettings::default());
     agent.send_metrics(current, metrics.clone());
     let sender = settings.clone();
     let set_telemetry = Box::new(move |block: &serde_json::Value| {

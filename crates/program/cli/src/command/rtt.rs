@@ -28,7 +28,8 @@ pub(super) async fn rtt(flags: RttFlags) -> Result<(), Failure> {
         false => ("LAN", between_nodes(&client, &one, &other).await?),
     };
     let missing = |name: &str| Failure::new(format!("Could not find a coordinate for node {name:?}"));
-    let (here, there) = (found.0.ok_or_else(|| missing(&one))?, found.1.ok_or_else(|| missing(&other))?);
+    let here = found.0.ok_or_else(|| missing(&one))?;
+    let there = found.1.ok_or_else(|| missing(&other))?;
     let ms = here.distance_to(&there).as_secs_f64() * 1_000.0;
     print(format!("Estimated {one} <-> {other} rtt: {ms:.3} ms (using {area} coordinates)"))
 }
@@ -55,7 +56,8 @@ async fn between_servers(client: &Client, one: &str, other: &str) -> Result<Pair
         Some((node, datacenter)) => Ok((node.to_owned(), datacenter.to_owned())),
         _ => Err(Failure::new(NO_WAN_NAME)),
     };
-    let (one, other) = (parts(one)?, parts(other)?);
+    let one = parts(one)?;
+    let other = parts(other)?;
     let all = client.coordinate_datacenters().await.map_err(Failure::of(FAILED))?;
     let in_area = |area: &str, (node, datacenter): &(String, String)| {
         let is_it = |known: &&DatacenterCoordinates<'_>| known.area_id == area && known.datacenter == *datacenter;

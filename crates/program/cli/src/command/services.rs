@@ -45,7 +45,8 @@ pub(super) async fn deregister(flags: ServicesDeregisterFlags) -> Result<(), Fai
             .into_iter()
             .map(|service| {
                 let text = |key: &str| service.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-                let (id, name) = (text("ID"), text("Name"));
+                let id = text("ID");
+                let name = text("Name");
                 if id.is_empty() { (name.clone(), name) } else { (id, name) }
             })
             .collect(),
@@ -98,7 +99,9 @@ fn of_files(paths: &[PathBuf]) -> Result<Vec<Map<String, Value>>, Failure> {
             definitions_of(path, &mut skipped).map_err(Failure::of("Error")).map_err(Failure::multiline)?;
         skipped.iter().for_each(note);
         for other in definitions.iter().filter(|definition| definition.kind != DefinitionKind::Service) {
-            let (file, line, kind) = (other.file.display(), other.line, other.kind.name());
+            let file = other.file.display();
+            let line = other.line;
+            let kind = other.kind.name();
             note(format_args!("{file}:{line}: skipped, because this {kind} is not part of a service"));
         }
         let of_file = definitions.iter().filter(|definition| definition.kind == DefinitionKind::Service);

@@ -72,7 +72,8 @@ async fn once(connector: &Connector<'_>, settings: &Settings, shutdown: &mut Shu
 
 async fn daemon(connector: &Connector<'_>, settings: &Settings, shutdown: &mut Shutdown) -> Result<(), Failure> {
     tracing::info!("Snapshot agent running");
-    let (registration, mut schedule) = (Registration::new(settings), Schedule::new(settings));
+    let registration = Registration::new(settings);
+    let mut schedule = Schedule::new(settings);
     loop {
         let ended = match connector.open().await {
             Ok(connection) if connection.is_remote => {

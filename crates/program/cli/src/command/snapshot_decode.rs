@@ -22,7 +22,8 @@ pub(super) fn decode(flags: SnapshotDecodeFlags) -> Result<(), Failure> {
         let remedy = "restore it into `quorate agent -dev`, and save it again";
         return Err(Failure::new(format!("{failed}: it is in the format of Quorate's first release; {remedy}")));
     }
-    let (mut decoder, mut lines) = (ArchiveDecoder::default(), Vec::new());
+    let mut decoder = ArchiveDecoder::default();
+    let mut lines = Vec::new();
     loop {
         let decoded = decoder.next(&mut lines);
         if decoded != Ok(Decoded::Line) || lines.len() >= CHUNK_BYTES {

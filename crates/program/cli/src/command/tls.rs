@@ -88,7 +88,8 @@ pub(super) fn create_certificate(flags: TlsCertCreateFlags) -> Result<(), Failur
     let read = |file: &str, what: &str| {
         std::fs::read(file).map_err(|error| Failure::new(format!("Error reading {what}: open {file}: {error}")))
     };
-    let (certificate, key) = (read(&ca_file, "CA")?, read(&key_file, "CA key")?);
+    let certificate = read(&ca_file, "CA")?;
+    let key = read(&key_file, "CA key")?;
     if kind == "server" {
         print_block(SERVER_WARNING)?;
     }
@@ -101,7 +102,8 @@ pub(super) fn create_certificate(flags: TlsCertCreateFlags) -> Result<(), Failur
 
 /// Who the certificate is for.
 fn subject(flags: &TlsCertCreateFlags, kind: &str) -> Result<Subject, Failure> {
-    let (datacenter, domain) = (&flags.dc, &flags.domain);
+    let datacenter = &flags.dc;
+    let domain = &flags.domain;
     let name = format!("{kind}.{datacenter}.{domain}");
     let given = |values: &[String]| -> Vec<String> {
         values.iter().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty()).collect()

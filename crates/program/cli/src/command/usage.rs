@@ -19,7 +19,8 @@ pub(super) async fn instances(flags: &UsageFlags) -> Result<(), Failure> {
     if only_billable && only_mesh {
         return Err(Failure::new("Cannot specify both -billable and -connect"));
     }
-    let (client, query) = (client(&flags.http, None).await?, query(&flags.http));
+    let client = client(&flags.http, None).await?;
+    let query = query(&flags.http);
     let usage = if of_all { client.usage_everywhere(&query).await } else { client.usage(&query).await };
     let counts = usage.map_err(Failure::of("Error fetching usage information"))?.usage;
     let table = if of_all { with_datacenters } else { without_datacenters };

@@ -55,7 +55,9 @@ pub fn sign(
     let now = jiff::Timestamp::from_millisecond(now_ms as i64).map_err(Error::new)?;
     let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();
     let scope = format!("{}/{region}/{service}/aws4_request", now.strftime("%Y%m%d"));
-    let (method, uri, payload) = (request.method().clone(), request.uri().clone(), sha256(request.body()));
+    let method = request.method().clone();
+    let uri = request.uri().clone();
+    let payload = sha256(request.body());
 
     let headers = request.headers_mut();
     headers.remove("authorization");
@@ -72,12 +74,14 @@ pub fn sign(
         percent::encode(uri.path().as_bytes(), PATH).to_string()
     };
 
-    let (query, (names, lines)) = (canonical_query(uri.query().unwrap_or_default()), canonical_headers(headers));
+    let query = canonical_query(uri.query().unwrap_or_default());
+    let (names, lines) = canonical_headers(headers);
     let canonical = format!("{method}\n{path}\n{query}\n{lines}\n{names}\n{payload}");
     let text = format!("{ALGORITHM}\n{time}\n{scope}\n{}", sha256(canonical.as_bytes()));
     let secret = format!("AWS4{}", credentials.secret_access_key.expose()).into_bytes();
     let key = scope.split('/').fold(secret, |key, part| mac(&key, part));
-    let (id, signature) = (&credentials.access_key_id, hex(&mac(&key, &text)));
+    let id = &credentials.access_key_id;
+    let signature = hex(&mac(&key, &text));
     let value = format!("{ALGORITHM} Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
     set(headers, "authorization", &value)
 }

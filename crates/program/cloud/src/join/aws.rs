@@ -84,7 +84,8 @@ impl Aws {
     }
 
     async fn instances(&self, environment: &Environment, address: &str) -> Result<Vec<Machine>, Error> {
-        let (session, mut pages) = (self.session(environment, "ec2").await?, Pages::new());
+        let session = self.session(environment, "ec2").await?;
+        let mut pages = Pages::new();
         while let Some(token) = pages.token() {
             let fields = form(&[
                 ("Action", "DescribeInstances"),

@@ -32,7 +32,8 @@ impl Azure {
         let (path, tag) = match (tag, options.text("resource_group"), options.text("vm_scale_set")) {
             ((Some(name), Some(value)), None, None) => ("providers/Microsoft.Network".to_owned(), Some((name, value))),
             ((None, None), Some(group), Some(set)) => {
-                let (group, set) = (escaped(&group), escaped(&set));
+                let group = escaped(&group);
+                let set = escaped(&set);
                 (format!("resourceGroups/{group}/providers/Microsoft.Compute/virtualMachineScaleSets/{set}"), None)
             }
             _ => {

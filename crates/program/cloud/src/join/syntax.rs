@@ -9,7 +9,8 @@ const OPTIONS_MAX: usize = 64;
 const NEEDS_QUOTES: &str = "a value needs double quotes if it is empty, or has a space or an equals sign";
 
 pub(super) fn pairs(text: &str) -> Result<Vec<(String, String)>, String> {
-    let (mut rest, mut pairs) = (text.trim(), Vec::<(String, String)>::new());
+    let mut rest = text.trim();
+    let mut pairs = Vec::<(String, String)>::new();
     while !rest.is_empty() {
         let number = pairs.len() + 1;
         let (key, value) = pair(&mut rest).map_err(|problem| format!("option {number} of the entry: {problem}"))?;

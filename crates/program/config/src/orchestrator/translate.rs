@@ -148,7 +148,8 @@ pub(super) fn listen_address(value: &Value, _: &Values<'_>) -> Translation {
 }
 
 pub(super) fn users(method: &Value, values: &Values<'_>) -> Translation {
-    let (name, password) = (values.text("HTTPAuthUser"), values.text("HTTPAuthPassword"));
+    let name = values.text("HTTPAuthUser");
+    let password = values.text("HTTPAuthPassword");
     match &*method.as_str().unwrap_or_default().to_ascii_lowercase() {
         "" => Ok(Vec::new()),
         "basic" | "multi" if name.is_empty() || password.is_empty() => {

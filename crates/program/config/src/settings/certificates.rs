@@ -96,7 +96,8 @@ impl Resolver<'_> {
     }
 
     fn check_roles(&self) {
-        let (is_server, between_nodes) = (self.is_server(), self.tls("tls.internal_rpc"));
+        let is_server = self.is_server();
+        let between_nodes = self.tls("tls.internal_rpc");
         for key in [ASKS_WITH_TOKEN, ASKS_WITH_INTRO_TOKEN].into_iter().filter(|key| self.is_on(key)) {
             if is_server {
                 self.report(key, "it is for client agents; a server needs cert_file and key_file");

@@ -62,6 +62,7 @@ impl Resolver<'_> {
 /// Whether two listeners would meet.
 fn overlap(one: &SocketAddr, other: &SocketAddr) -> bool {
     let takes_all = one.ip().is_unspecified() || other.ip().is_unspecified();
-    let (one_is_v4, other_is_v4) = (one.is_ipv4(), other.is_ipv4());
+    let one_is_v4 = one.is_ipv4();
+    let other_is_v4 = other.is_ipv4();
     one.port() == other.port() && (one.ip() == other.ip() || (takes_all && one_is_v4 == other_is_v4))
 }

@@ -134,7 +134,8 @@ mod tests {
         assert_eq!(settings.version_min, TlsVersion::V1_3);
         for name in ["one", "two"] {
             let [certificate, key] = ["pem", "key"].map(|kind| directory.join(format!("{name}.{kind}")));
-            let (own, now) = (files::own_certificate(&certificate, &key).unwrap(), UnixTime::now());
+            let own = files::own_certificate(&certificate, &key).unwrap();
+            let now = UnixTime::now();
             assert_eq!(settings.authorities.verify(own.certificate(), &[], Purpose::Server, None, now), Ok(()));
         }
         assert_eq!((settings.verify_incoming, settings.verify_outgoing), (true, true));

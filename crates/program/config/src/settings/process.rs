@@ -161,7 +161,8 @@ impl Resolver<'_> {
             // Without a port, it is that of StatsD.
             Some(if text.contains(':') { text.to_owned() } else { format!("{text}:8125") })
         };
-        let (statsd, dogstatsd) = (address("telemetry.statsd_address"), address("telemetry.dogstatsd_addr"));
+        let statsd = address("telemetry.statsd_address");
+        let dogstatsd = address("telemetry.dogstatsd_addr");
         let mut rules = Vec::new();
         for rule in self.texts("telemetry.prefix_filter") {
             match rule.split_at_checked(1) {

@@ -31,7 +31,8 @@ impl Resolver<'_> {
             self.nearest(key, given.max(0), 0..=u16::MAX.into()) as u16
         };
         let (first, last) = MeshSettings::SIDECAR_PORTS.into_inner();
-        let (first, last) = (port(MIN, first), port(MAX, last));
+        let first = port(MIN, first);
+        let last = port(MAX, last);
         if first > last {
             let key = if self.entry(MIN).is_some() { MIN } else { MAX };
             self.warn(

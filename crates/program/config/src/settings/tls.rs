@@ -36,7 +36,8 @@ impl<'a> Resolver<'a> {
     pub(super) fn https_files(&self) -> Option<TlsFiles> {
         let group = self.tls("tls.https");
         // Checked even without a certificate, or the errors would only surface once one is added.
-        let (version_min, cipher_suites) = (group.version(), group.cipher_suites());
+        let version_min = group.version();
+        let cipher_suites = group.cipher_suites();
         group.check_authority(&["verify_incoming"]);
         let (certificate_file, key_file, issuer_file) = match group.certificate() {
             Some((certificate, key)) => (certificate, key, None),
@@ -136,7 +137,8 @@ impl<'a> TlsGroup<'_, 'a> {
             }
             return Vec::new();
         }
-        let (mut suites, mut unsafe_suites) = (Vec::new(), 0);
+        let mut suites = Vec::new();
+        let mut unsafe_suites = 0;
         for name in text.split(',').map(str::trim) {
             match CipherSuite::by_name(name) {
                 Some(suite) => suites.push(suite),

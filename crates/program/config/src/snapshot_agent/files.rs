@@ -26,7 +26,8 @@ pub(super) struct Given {
 }
 
 pub(super) fn read(paths: &[PathBuf], findings: &mut Findings) -> Given {
-    let (mut given, mut has_block) = (Given::default(), false);
+    let mut given = Given::default();
+    let mut has_block = false;
     let files: Vec<_> = paths.iter().flat_map(|path| file::read_values(path, file::Format::ByName, findings)).collect();
     for (path, values) in files {
         let mut walk = Walk { file: Arc::new(path), findings };

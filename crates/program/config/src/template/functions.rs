@@ -21,7 +21,8 @@ pub(super) fn call(function: &str, arguments: Vec<Value>, all: &[InterfaceAddres
         "GetInterfaceIP" => first(named(all, &arguments.text()?)?),
         "GetInterfaceIPs" => spaced(named(all, &arguments.text()?)?.into_iter()),
         "include" | "exclude" => {
-            let (selector, parameter) = (arguments.text()?, arguments.text()?);
+            let selector = arguments.text()?;
+            let parameter = arguments.text()?;
             Value::Addresses(filtered(arguments.addresses()?, &selector, &parameter, function == "include")?)
         }
         "sort" => {
@@ -53,13 +54,15 @@ pub(super) fn call(function: &str, arguments: Vec<Value>, all: &[InterfaceAddres
             Value::Text(first.map(|one| attribute(&one, &name)).transpose()?.unwrap_or_default())
         }
         "join" => {
-            let (name, separator) = (arguments.text()?, arguments.text()?);
+            let name = arguments.text()?;
+            let separator = arguments.text()?;
             let addresses = arguments.addresses()?;
             let attributes: Result<Vec<_>, _> = addresses.iter().map(|one| attribute(one, &name)).collect();
             Value::Text(attributes?.join(&separator))
         }
         "math" => {
-            let (operation, number) = (arguments.text()?, arguments.text()?);
+            let operation = arguments.text()?;
+            let number = arguments.text()?;
             let moved = arguments.addresses()?.into_iter().map(|one| math(one, &operation, &number));
             Value::Addresses(moved.collect::<Result<_, _>>()?)
         }

@@ -118,7 +118,8 @@ impl Question {
             self.parameters.iter().map(|(name, value)| (*name, value.as_str())).collect();
         let answer = client.raw_get(&self.path, &parameters, query).await.map_err(|error| error.to_string())?;
         let is_absent = answer.status == 404 && matches!(self.kind, Kind::Key | Kind::KeyPrefix);
-        let (index, hash) = (answer.index, answer.hash.clone());
+        let index = answer.index;
+        let hash = answer.hash.clone();
         if is_absent {
             return Ok(Answered { index, hash, text: "null".to_owned() });
         }

@@ -26,7 +26,8 @@ const MEMBERS_BYTES_MAX: usize = 1 << 20;
 /// Hands the directory back. Unless forced, it refuses if Consul has run there since the takeover, or if the
 /// agent has moved to Quorate's servers.
 pub(crate) fn hand_back(directory: &Path, is_forced: bool) -> anyhow::Result<HandedBack> {
-    let (host, place) = (&Host::real(), directory.display());
+    let host = &Host::real();
+    let place = directory.display();
     let marker = Marker::read(host, directory)?;
     let marker = marker.with_context(|| format!("Quorate has not taken over {place} from a Consul client agent"))?;
     let _lock = running::lock(host, directory)?;

@@ -17,7 +17,8 @@ const FILE_BYTES_MAX: usize = 64 << 20;
 /// Updates the file after the configuration was read, if the data directory was Consul's.
 pub(crate) fn note_services(settings: &Settings) {
     let Some(directory) = directory_of_consul(settings) else { return };
-    let (host, adopted) = (Host::real(), adopted_directory(directory));
+    let host = Host::real();
+    let adopted = adopted_directory(directory);
     let services = settings.definitions.services.iter().map(|definition| &definition.service);
     let defined: Defined = services.map(|it| (it.id.clone(), (it.name.clone(), it.tags.to_vec()))).collect();
     if !adopted.exists() || read(&host, directory).is_ok_and(|noted| noted == defined) {

@@ -38,7 +38,8 @@ impl Marker {
     }
 
     pub(super) fn write(&self, host: &Host, directory: &Path) -> anyhow::Result<()> {
-        let (Self { digest, taken_ms }, adopted) = (self, adopted_directory(directory));
+        let Self { digest, taken_ms } = self;
+        let adopted = adopted_directory(directory);
         text_file::replace(&*host.disk, &adopted, FILE, &format!("{HEAD}\n{digest}\n{taken_ms}\n"))
             .with_context(|| adopted.join(FILE).display().to_string())
     }

@@ -53,7 +53,9 @@ impl Agent {
 
     /// Asks the servers whether they have a mesh, while configuration files have sidecars that wait for one.
     pub(super) async fn watch_for_mesh(self) {
-        let (mut changes, mut delay, mut has_warned) = (self.changes(), RETRY_MIN, false);
+        let mut changes = self.changes();
+        let mut delay = RETRY_MIN;
+        let mut has_warned = false;
         while !self.look(Machine::has_mesh) {
             if !self.look(Machine::awaits_mesh) {
                 // The sender is in `self`, so this is never an error.
@@ -93,7 +95,9 @@ impl Agent {
     }
 
     async fn follow_defaults(&self, run: u64, id: &str, query: &DefaultsQuery) {
-        let (mut seen, mut delay, mut has_warned) = (0, RETRY_MIN, false);
+        let mut seen = 0;
+        let mut delay = RETRY_MIN;
+        let mut has_warned = false;
         loop {
             match self.inner.catalog.defaults(query, seen).await {
                 Ok((index, defaults)) => {

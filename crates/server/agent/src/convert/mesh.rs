@@ -97,7 +97,8 @@ fn add_of_gateway(kind: &str, proxy: &ConnectProxy, errors: &mut Vec<String>) {
 }
 
 fn add_of_upstreams(upstreams: &[Upstream], errors: &mut Vec<String>) {
-    let (mut destinations, mut places) = (BTreeSet::new(), BTreeSet::new());
+    let mut destinations = BTreeSet::new();
+    let mut places = BTreeSet::new();
     for upstream in upstreams {
         if let Some(error) = error_of(upstream) {
             errors.push(error);
@@ -121,7 +122,8 @@ fn add_of_upstreams(upstreams: &[Upstream], errors: &mut Vec<String>) {
 }
 
 fn error_of(upstream: &Upstream) -> Option<String> {
-    let (has_port, has_socket) = (upstream.local_bind_port != 0, !upstream.local_bind_socket_path.is_empty());
+    let has_port = upstream.local_bind_port != 0;
+    let has_socket = !upstream.local_bind_socket_path.is_empty();
     let error = match &*upstream.destination_type {
         "service" | "prepared_query" if upstream.destination_name.is_empty() => {
             "upstream destination name cannot be empty"
@@ -147,7 +149,8 @@ fn error_of(upstream: &Upstream) -> Option<String> {
 /// What identifies the destination of an upstream.
 fn destination(upstream: &Upstream) -> String {
     let Upstream { destination_type, destination_name, destination_partition, destination_namespace, .. } = upstream;
-    let (peer, datacenter) = (&upstream.destination_peer, upstream.datacenter.as_str());
+    let peer = &upstream.destination_peer;
+    let datacenter = upstream.datacenter.as_str();
     format!(
         "[type={destination_type:?}, name={destination_name:?}, partition={destination_partition:?}, \
          namespace={destination_namespace:?}, peer={peer:?}, datacenter={datacenter:?}]"

@@ -40,7 +40,9 @@ impl Machine {
         let mut there: Vec<_> = view.services.iter().collect();
         there.sort_by(|one, other| one.id.cmp(&other.id));
         let mut there = there.into_iter().peekable();
-        let (mut different, mut unknown, mut overridden) = (Vec::new(), Vec::new(), Vec::new());
+        let mut different = Vec::new();
+        let mut unknown = Vec::new();
+        let mut overridden = Vec::new();
         for (id, here) in &self.services {
             while let Some(there) = there.next_if(|there| *there.id < **id) {
                 unknown.push(there);
@@ -81,7 +83,8 @@ impl Machine {
         let mut sorted: Vec<_> = view.checks.iter().collect();
         sorted.sort_by(|one, other| one.id.cmp(&other.id));
         let mut there = sorted.iter().copied().peekable();
-        let (mut different, mut unknown) = (Vec::new(), Vec::new());
+        let mut different = Vec::new();
+        let mut unknown = Vec::new();
         for (id, here) in &self.checks {
             while let Some(there) = there.next_if(|there| *there.id < **id) {
                 unknown.push(there);

@@ -251,7 +251,8 @@ impl Machine {
         }
         gone_checks.iter().for_each(|id| self.remove_check(now, id));
         for service in services {
-            let (id, name) = (Id::from(&*service.service.id), service.service.name.clone());
+            let id = Id::from(&*service.service.id);
+            let name = service.service.name.clone();
             let same = |entry: &ServiceEntry| entry.of_file.as_deref() == Some(&service);
             if self.services.get(&id).is_some_and(same) {
                 continue;

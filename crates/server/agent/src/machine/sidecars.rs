@@ -67,7 +67,8 @@ impl Machine {
         taken.extend(sidecars.iter().map(|sidecar| sidecar.body.port));
         // New ones choose last.
         sidecars.sort_by_key(|sidecar| self.settled_port(sidecar, &taken).is_none());
-        let (mut placed, mut refused) = (Vec::new(), Vec::new());
+        let mut placed = Vec::new();
+        let mut refused = Vec::new();
         for sidecar in sidecars {
             match self.place_sidecar(sidecar, &taken) {
                 Ok(definition) => {
@@ -107,7 +108,8 @@ impl Machine {
         if sidecar.body.port > 0 {
             return Some(sidecar.body.port);
         }
-        let (port, range) = (self.sidecar_port(sidecar.id())?, self.settings.mesh.sidecar_ports.as_ref()?);
+        let port = self.sidecar_port(sidecar.id())?;
+        let range = self.settings.mesh.sidecar_ports.as_ref()?;
         (range.contains(&u16::try_from(port).ok()?) && !taken.contains(&port)).then_some(port)
     }
 }

@@ -65,7 +65,8 @@ fn named_port(protocol: Protocol, name: &str) -> Option<u16> {
 fn listed_port(list: &str, protocol: Protocol, name: &str) -> Option<u16> {
     list.lines().find_map(|line| {
         let mut words = line.split('#').next()?.split_whitespace();
-        let (first, place) = (words.next()?, words.next()?);
+        let first = words.next()?;
+        let place = words.next()?;
         let (port, of) = place.split_once('/')?;
         let is_it = of == protocol.word() && (first == name || words.any(|alias| alias == name));
         if is_it { port.parse().ok() } else { None }

@@ -21,7 +21,8 @@ use super::response_head::{Lenient, MALFORMED};
 
 /// Polls a connection until the work is done.
 pub(super) async fn while_connected<T>(connection: impl Future, work: impl Future<Output = T>) -> T {
-    let (mut connection, mut work) = (pin!(connection), pin!(work));
+    let mut connection = pin!(connection);
+    let mut work = pin!(work);
     tokio::select! {
         biased;
         done = &mut work => done,

@@ -199,7 +199,8 @@ pub fn read_health_reply(body: &[u8]) -> Option<HealthReply> {
     if head[0] != 0 || message.len() != length {
         return None;
     }
-    let (mut rest, mut status) = (message, 0);
+    let mut rest = message;
+    let mut status = 0;
     while !rest.is_empty() {
         let key = take_number(&mut rest)?;
         match key & 7 {

@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn scripts_that_are_left_are_killed() {
-        let ((mut ended, ended_pid), (mut left, left_pid)) = (sleeping(), sleeping());
+        let (mut ended, ended_pid) = sleeping();
+        let (mut left, left_pid) = sleeping();
         guard(format!("+{ended_pid}\n+{left_pid}\n-{ended_pid}\nodd\n").as_bytes(), |_| false);
         assert!(!left.wait().unwrap().success());
         assert_eq!(ended.try_wait().unwrap(), None);

@@ -30,7 +30,9 @@ fn judge(name: &str, properties: &str) -> RunResult {
         let mut lines = properties.lines().filter_map(|line| line.split_once('='));
         lines.find(|(key, _)| *key == property).map_or("", |(_, value)| value)
     };
-    let (loaded, active, sub) = (value("LoadState"), value("ActiveState"), value("SubState"));
+    let loaded = value("LoadState");
+    let active = value("ActiveState");
+    let sub = value("SubState");
     if loaded == "not-found" {
         return critical(format!("OS service {name:?} does not exist"));
     }

@@ -176,7 +176,8 @@ impl Head {
             return if self.is_in_kept_header { self.keep(&[b" ", line.trim_ascii()]) } else { Ok(()) };
         }
         let mut parts = line.splitn(2, |byte| *byte == b':');
-        let (name, value) = (parts.next().unwrap_or_default(), parts.next().map(<[u8]>::trim_ascii));
+        let name = parts.next().unwrap_or_default();
+        let value = parts.next().map(<[u8]>::trim_ascii);
         // To Go, a space before the colon makes it a different header. Only a redirect is lost that way.
         let name = Some(name.trim_ascii()).filter(|name| name.eq_ignore_ascii_case(b"location")).unwrap_or(name);
         let kept = KEPT_HEADERS.into_iter().find(|kept| name.eq_ignore_ascii_case(kept.as_bytes()));
@@ -218,7 +219,8 @@ mod tests {
             ("HTTP/1.1 200 OK\r\nLocation: a\r\n", " x\r\n", KEPT_BYTES_MAX),
             ("", "HTTP/1.1 102 Processing\r\n\r\n", HEAD_BYTES_MAX),
         ] {
-            let (mut parser, piece) = (Parser::default(), repeated.repeat(1000));
+            let mut parser = Parser::default();
+            let piece = repeated.repeat(1000);
             parser.push(start.as_bytes()).unwrap();
             let error = std::iter::repeat_with(|| parser.push(piece.as_bytes())).find_map(Result::err).unwrap();
             assert_eq!(error.to_string(), too_large(limit).to_string());

@@ -100,8 +100,8 @@ mod tests {
     async fn shake_hands(client: ClientConfig, server: ServerConfig, name: &str) -> String {
         let (here, there) = tokio::io::duplex(1 << 16);
         let name = ServerName::try_from(name.to_owned()).unwrap();
-        let (connector, acceptor) =
-            (TlsConnector::from(Arc::new(client)), tokio_rustls::TlsAcceptor::from(Arc::new(server)));
+        let connector = TlsConnector::from(Arc::new(client));
+        let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(server));
         let (connected, _) = tokio::join!(connector.connect(name, here), acceptor.accept(there));
         connected.map_or_else(|error| words(&error), |_| "trusted".to_owned())
     }
@@ -186,7 +186,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_may_have_the_trusted_certificate_itself() {
-        let ((own, key), (other, _)) = (authority(), authority());
+        let (own, key) = authority();
+        let (other, _) = authority();
         assert_eq!(handshake((&own, &key), &own, "localhost").await, "trusted");
         let words = handshake((&own, &key), &own, "elsewhere").await;
         assert_eq!(words, "tls: failed to verify certificate: x509: certificate is valid for localhost, not elsewhere");

@@ -52,7 +52,8 @@ impl Url {
         if scheme.is_empty() && first.contains(':') {
             return Err("first path segment in URL cannot contain colon".into());
         }
-        let (mut user, mut host) = (None, String::new());
+        let mut user = None;
+        let mut host = String::new();
         if let Some(after) = rest.strip_prefix("//") {
             let (authority, path) = after.split_at(after.find('/').unwrap_or(after.len()));
             (user, host) = read_authority(authority)?;

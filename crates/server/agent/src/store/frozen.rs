@@ -148,7 +148,8 @@ fn damaged_files_are_kept_under_another_name() {
 #[test]
 fn damaged_reports_are_removed() {
     let (key, report) = records().pop().unwrap();
-    let (name, mut bytes) = (file_name(&key), report.encode());
+    let name = file_name(&key);
+    let mut bytes = report.encode();
     bytes[20] ^= 1;
     // After a power failure a file may be empty or full of zeroes.
     for damaged in [bytes, Vec::new(), vec![0; 100]] {

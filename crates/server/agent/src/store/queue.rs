@@ -119,7 +119,9 @@ impl Queue {
     }
 
     async fn write_batch(&self, batch: Batch) -> Vec<(String, Write, io::Result<()>)> {
-        let (host, directory, durability) = (self.host.clone(), self.directory.clone(), self.durability);
+        let host = self.host.clone();
+        let directory = self.directory.clone();
+        let durability = self.durability;
         let (sender, receiver) = oneshot::channel();
         self.host.tasks.spawn_blocking(Box::new(move || {
             // This fails only if the process is ending.

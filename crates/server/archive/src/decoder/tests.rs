@@ -14,7 +14,9 @@ const CATALOG: &[u8] = include_bytes!("../../tests/consul-1.13.snap");
 const ACL: &[u8] = include_bytes!("../../tests/consul-1.13-acl.snap");
 
 fn decode(archive: &[u8], piece: usize) -> Result<Vec<Value>, ArchiveError> {
-    let (mut decoder, mut pieces, mut lines) = (ArchiveDecoder::default(), archive.chunks(piece), Vec::new());
+    let mut decoder = ArchiveDecoder::default();
+    let mut pieces = archive.chunks(piece);
+    let mut lines = Vec::new();
     loop {
         let mut line = Vec::new();
         match decoder.next(&mut line)? {
@@ -50,7 +52,8 @@ fn decode_entry(entry: &[u8]) -> Result<Value, ArchiveError> {
 
 #[test]
 fn every_entry_of_consuls_archives_is_shown_however_the_bytes_arrive() {
-    let (catalog, acl) = (decode(CATALOG, usize::MAX).unwrap(), decode(ACL, usize::MAX).unwrap());
+    let catalog = decode(CATALOG, usize::MAX).unwrap();
+    let acl = decode(ACL, usize::MAX).unwrap();
     assert_eq!((catalog.len(), acl.len()), (17, 36));
     let header = json!({ "Version": 1, "ID": "2-21-1798224063934", "Index": 21, "Term": 2, "Size": 7013 });
     assert_eq!(acl[0], json!({ "Type": "SnapshotHeader", "Data": header }));
@@ -65,7 +68,8 @@ fn every_entry_of_consuls_archives_is_shown_however_the_bytes_arrive() {
 fn config_entries_are_unwrapped() {
     for kind in ["service-defaults", "proxy-defaults", "mesh"] {
         let meta = json!({ "Hash": "text", "BuiltAt": "noon" });
-        let (body, mut bytes) = (json!({ "Name": "global", "Meta": meta }).to_string(), Vec::new());
+        let body = json!({ "Name": "global", "Meta": meta }).to_string();
+        let mut bytes = Vec::new();
         let entry = ConfigEntry { kind: kind.into(), name: "global".into(), body, stamp: Stamp::default() };
         crate::config::write(&mut bytes, &entry);
         let shown = &decode_entry(&bytes).unwrap()["Data"]["Entry"];
@@ -107,7 +111,8 @@ fn damage_is_an_error() {
 fn memory_does_not_grow_with_the_archive() {
     let entry = [&b"\x63\xda\x10\x00"[..], &[0; 0x1000]].concat();
     let state = [vec![0x80], entry.repeat(500)].concat();
-    let (mut decoder, mut count) = (ArchiveDecoder::default(), 0);
+    let mut decoder = ArchiveDecoder::default();
+    let mut count = 0;
     decoder.feed(&pack(&state, &state));
     while decoder.next(&mut Vec::new()).unwrap() == Decoded::Line {
         count += 1;

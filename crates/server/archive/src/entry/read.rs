@@ -78,7 +78,8 @@ impl EntryReader {
 
     fn read_registration(&mut self, entry: &Value<'_>, records: &mut Vec<Record>) {
         let mut node = read_node(entry);
-        let (service, check) = (given(entry, "Service").map(read_service), given(entry, "Check").map(read_check));
+        let service = given(entry, "Service").map(read_service);
+        let check = given(entry, "Check").map(read_check);
         let name = node.name.clone();
         if name != self.last_node {
             self.last_node.clone_from(&name);

@@ -82,7 +82,8 @@ struct Sources {
 /// Reads the settings of the type `jwt`.
 pub(crate) fn jwt(config: &str) -> Result<(JwtSettings, KeySource), String> {
     let mut fields = Fields::parse(config)?;
-    let (settings, sources) = (JwtSettings::read(&mut fields), Sources::read(&mut fields));
+    let settings = JwtSettings::read(&mut fields);
+    let sources = Sources::read(&mut fields);
     fields.finish()?;
     let source = sources.only_one()?;
     settings.check()?;
@@ -92,7 +93,8 @@ pub(crate) fn jwt(config: &str) -> Result<(JwtSettings, KeySource), String> {
 /// Reads the settings of the type `oidc`.
 pub(crate) fn oidc(config: &str) -> Result<(JwtSettings, Endpoint, OidcClient), String> {
     let mut fields = Fields::parse(config)?;
-    let (settings, sources) = (JwtSettings::read(&mut fields), Sources::read(&mut fields));
+    let settings = JwtSettings::read(&mut fields);
+    let sources = Sources::read(&mut fields);
     let client = OidcClient::read(&mut fields, &sources.issuer_url);
     fields.finish()?;
     let client = client?;

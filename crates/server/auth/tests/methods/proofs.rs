@@ -109,7 +109,8 @@ impl Provider {
             "RS384" => &signature::RSA_PKCS1_2048_8192_SHA384,
             _ => &signature::RSA_PKCS1_2048_8192_SHA512,
         };
-        let (message, id) = (jwt.rsplit_once('.').unwrap().0, claims["jti"].as_str().unwrap());
+        let message = jwt.rsplit_once('.').unwrap().0;
+        let id = claims["jti"].as_str().unwrap();
         let expected =
             json!({ "iss": "us", "sub": "us", "aud": self.audience, "jti": id, "iat": NOW_S, "exp": NOW_S + 300 });
         UnparsedPublicKey::new(algorithm, &self.public_key).verify(message.as_bytes(), &parts[2]).is_ok()

@@ -57,7 +57,8 @@ async fn known_keys_outlast_an_outage_whose_text_nobody_sees() {
 
 #[tokio::test(start_paused = true)]
 async fn logins_at_a_silent_provider_are_limited_and_share_its_fetches() {
-    let (world, started) = (World::new(), Instant::now());
+    let world = World::new();
+    let started = Instant::now();
     let method = Arc::new(world.jwt(json!({ "JWKSURL": "https://silent.example/" })));
     let mut logins = JoinSet::new();
     for method in std::iter::repeat_n(method, 520) {
@@ -71,7 +72,8 @@ async fn logins_at_a_silent_provider_are_limited_and_share_its_fetches() {
 
 #[tokio::test]
 async fn redirects_are_followed_a_few_times_and_never_to_plain_http() {
-    let (world, moved) = (World::new(), format!("{ISSUER}/moved"));
+    let world = World::new();
+    let moved = format!("{ISSUER}/moved");
     world.answer("http://id.example/keys", 200, json!({ "keys": [] }));
     for (location, words) in [("/keys", ""), (KEYS, ""), ("http://id.example/keys", "302"), ("/moved", "3 redirects")] {
         world.answer(&moved, 302, location);

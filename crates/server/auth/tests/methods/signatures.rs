@@ -14,7 +14,8 @@ fn signed() -> Value {
 
 #[tokio::test]
 async fn a_key_verifies_what_openssl_signed_with_it_and_nothing_else() {
-    let (world, signed) = (World::new(), signed());
+    let world = World::new();
+    let signed = signed();
     for owner in SUPPORTED {
         world.publish(&[signed[owner]["jwk"].clone()]);
         let given =
@@ -33,7 +34,8 @@ async fn a_key_verifies_what_openssl_signed_with_it_and_nothing_else() {
 
 #[tokio::test]
 async fn what_ring_lacks_is_named_and_does_not_spoil_a_key_set() {
-    let (world, signed) = (World::new(), signed());
+    let world = World::new();
+    let signed = signed();
     for (key, words) in [("RSA-1024", "RSA keys of 1024 bits are not supported"), ("P-521", "use P-256 or P-384")] {
         expect(world.method("jwt", &json!({ "JWTValidationPubKeys": [signed[key]["pem"]] })), words);
     }
@@ -48,7 +50,8 @@ async fn what_ring_lacks_is_named_and_does_not_spoil_a_key_set() {
 
 #[tokio::test]
 async fn a_public_key_is_never_a_shared_secret_and_no_token_goes_unsigned() {
-    let (world, signed) = (World::new(), signed());
+    let world = World::new();
+    let signed = signed();
     let pem = signed["RSA-2048"]["pem"].as_str().unwrap();
     world.publish(&[signed["RSA-2048"]["jwk"].clone(), json!({ "kty": "oct", "k": encoded(pem) })]);
     let unsigned = |algorithm: Value| {
@@ -66,7 +69,8 @@ async fn a_public_key_is_never_a_shared_secret_and_no_token_goes_unsigned() {
 
 #[tokio::test]
 async fn the_header_cannot_choose_a_key_or_change_the_rules() {
-    let (world, claims) = (World::new(), json!({ "iat": NOW_S }));
+    let world = World::new();
+    let claims = json!({ "iat": NOW_S });
     world.answer("https://evil.example/", 200, json!({ "keys": [Signer(2).jwk()] }));
     let method = world.jwt(json!({}));
     for (signer, header, words) in [

@@ -71,8 +71,8 @@ impl<'a, 's> Compiler<'a, 's> {
 
     /// Checks that a service speaks the chain's protocol. As in Consul, `service-defaults` without one means TCP.
     pub(super) fn include(&mut self, service: &str) -> Checked {
-        let (own, global) =
-            (self.entries.get(Kind::ServiceDefaults, service), self.entries.get(Kind::ProxyDefaults, GLOBAL));
+        let own = self.entries.get(Kind::ServiceDefaults, service);
+        let global = self.entries.get(Kind::ProxyDefaults, GLOBAL);
         let settings = if own.is_null() { &global["Config"] } else { &*own };
         let protocol = settings.text_or("protocol", settings.text_or("Protocol", "tcp")).to_lowercase();
         self.charge(&protocol)?;

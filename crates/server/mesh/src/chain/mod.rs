@@ -53,8 +53,10 @@ pub(crate) fn summarize(entries: &mut Lookup<'_>, service: &str) -> Result<Summa
 /// A chain as the API shows it.
 pub(crate) fn compile(state: &State, context: &Context<'_>, service: &str, options: &str) -> Result<String, String> {
     ensure!(!context.trust_domain.is_empty(), "no cluster ca config setup");
-    let (mut entries, options) = (Lookup::new(state), tree::stored(options));
-    let (own, global) = (entries.get(Kind::ServiceDefaults, service), entries.get(Kind::ProxyDefaults, GLOBAL));
+    let mut entries = Lookup::new(state);
+    let options = tree::stored(options);
+    let own = entries.get(Kind::ServiceDefaults, service);
+    let global = entries.get(Kind::ProxyDefaults, GLOBAL);
     let datacenter = options.text_or("Datacenter", context.datacenter);
     let mut compiler = Compiler::new(&mut entries, service, datacenter, context.trust_domain, &options);
     let start = route::start(&mut compiler).map_err(|error| format!("failed to compile discovery chain: {error}"))?;

@@ -83,7 +83,8 @@ fn splitter(compiler: &mut Compiler<'_, '_>, own: &Target, entry: &Value, before
     let path = [before, &[key.as_str()]].concat();
     ensure!(!before.contains(&key.as_str()), "detected circular reference: [{}]", path.join(" -> "));
     ensure!(path.len() <= SPLITTERS_MAX, "more than {SPLITTERS_MAX} routers and splitters follow each other");
-    let (mut node, mut edges) = (Value::Null, Vec::new());
+    let mut node = Value::Null;
+    let mut edges = Vec::new();
     for split in entry.items("Splits") {
         compiler.charge(split)?;
         let target = own.moved(split);

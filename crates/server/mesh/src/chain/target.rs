@@ -17,8 +17,10 @@ pub(super) struct Target {
 
 impl Target {
     pub(super) fn new(service: &str, datacenter: &str) -> Self {
-        let (service, datacenter, namespace, partition) =
-            (service.into(), datacenter.into(), DEFAULT.into(), DEFAULT.into());
+        let service = service.into();
+        let datacenter = datacenter.into();
+        let namespace = DEFAULT.into();
+        let partition = DEFAULT.into();
         Self { service, subset: String::new(), peer: String::new(), datacenter, namespace, partition }
     }
 

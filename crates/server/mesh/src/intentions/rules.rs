@@ -71,7 +71,8 @@ fn matching<'a>(table: &'a BTreeMap<String, Decision>, source: &str) -> Option<&
 
 /// The rules of a destination, as they are sent to agents.
 pub(crate) fn rules(state: &State, context: &Context<'_>, destination: &str) -> Value {
-    let (mut local, mut peers) = (Value::Null, Value::Null);
+    let mut local = Value::Null;
+    let mut peers = Value::Null;
     for entry in entries_for(state, destination) {
         let mut tree = tree::stored(&entry.body);
         if tree["JWT"].has("Providers") {
@@ -98,7 +99,9 @@ pub(crate) fn rules(state: &State, context: &Context<'_>, destination: &str) -> 
 
 fn by_intention(source: &Value, destination: &str) -> Value {
     let id = if source.has("LegacyID") { format!("ID: {}, ", source.text("LegacyID")) } else { String::new() };
-    let (name, precedence, action) = (source.text("Name"), source.int("Precedence"), source.text("Action"));
+    let name = source.text("Name");
+    let precedence = source.int("Precedence");
+    let action = source.text("Action");
     let start = format!("default/{name} => default/{destination} ({id}Precedence: {precedence}");
     if source.has("Peer") || source.has("SamenessGroup") {
         decision(

@@ -22,7 +22,8 @@ pub(super) const BINARY_FIELDS: [Field; 3] =
 
 /// An intention for a write. An `id` replaces its own.
 pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {
-    let (mut tree, mut out) = (intention.0.clone(), Vec::new());
+    let mut tree = intention.0.clone();
+    let mut out = Vec::new();
     for Field { name, .. } in BINARY_FIELDS {
         tree.unset(name);
     }
@@ -51,7 +52,8 @@ pub fn intention(packed: &Packed<'_>) -> String {
 /// The intentions that pass a filter, as the API shows them.
 pub fn intention_list(packed: &[Packed<'_>], filter: &str) -> Result<String, String> {
     let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
-    let (mut budget, mut shown) = (Budget::default(), Vec::new());
+    let mut budget = Budget::default();
+    let mut shown = Vec::new();
     for intention in packed.iter().map(read) {
         if passes(&filter, &intention, &mut budget)? {
             shown.push(intention);
@@ -91,7 +93,8 @@ fn entry_of(intentions: &[Value]) -> ConfigEntry {
         }
         source
     };
-    let (first, sources) = (&intentions[0], intentions.iter().map(source).collect::<Value>());
+    let first = &intentions[0];
+    let sources = intentions.iter().map(source).collect::<Value>();
     ConfigEntry {
         kind: Kind::Intentions.word().into(),
         name: first.text("DestinationName").into(),

@@ -27,7 +27,9 @@ use crate::shape::Shape;
 
 /// An entry for a write. A check-and-set compares `modified`.
 pub fn pack(entry: &Entry, modified: Index) -> Vec<u8> {
-    let (kind, name, stamp) = (entry.kind().word().into(), entry.name().into(), Stamp { created: 0, modified });
+    let kind = entry.kind().word().into();
+    let name = entry.name().into();
+    let stamp = Stamp { created: 0, modified };
     pack_entry(&ConfigEntry { kind, name, body: entry.to_json(), stamp })
 }
 

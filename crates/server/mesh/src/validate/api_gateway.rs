@@ -19,7 +19,8 @@ pub(super) fn gateway(tree: &Value) -> Checked {
     ensure!(tree.has("Listeners"), "api gateway must have at least one listener");
     tls(&tree["TLS"])?;
     limits(&tree["Defaults"])?;
-    let (mut names, mut ports) = (BTreeSet::new(), BTreeMap::new());
+    let mut names = BTreeSet::new();
+    let mut ports = BTreeMap::new();
     for it in tree.items("Listeners") {
         let name = it.text("Name");
         ensure!(
@@ -37,7 +38,9 @@ pub(super) fn gateway(tree: &Value) -> Checked {
 }
 
 fn listener(listener: &Value) -> Checked {
-    let (protocol, host, port) = (listener.text("Protocol"), listener.text("Hostname"), listener.int("Port"));
+    let protocol = listener.text("Protocol");
+    let host = listener.text("Hostname");
+    let port = listener.int("Port");
     match protocol {
         "tcp" => ensure!(host.is_empty(), "hostname specification is not supported when using TCP"),
         _ => ensure!(is_http(protocol), "unsupported listener protocol {protocol:?}, must be tcp, http, http2 or grpc"),
@@ -79,7 +82,8 @@ fn condition(condition: &Value) -> Checked {
             Ok(())
         })?;
     }
-    let (test, path) = (condition["Path"].text("Match"), condition["Path"].text("Value"));
+    let test = condition["Path"].text("Match");
+    let path = condition["Path"].text("Value");
     match test {
         "exact" | "prefix" => {
             ensure!(path.starts_with('/'), "Path, {test} type match doesn't start with '/': {path:?}")

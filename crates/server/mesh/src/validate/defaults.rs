@@ -61,7 +61,8 @@ fn of_both(tree: &Value) -> Checked {
 }
 
 fn errors_of_destination(destination: &Value) -> Vec<String> {
-    let (mut errors, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut errors = Vec::new();
+    let mut seen = BTreeSet::new();
     if !destination.has("Addresses") {
         errors.push("Destination must contain at least one valid address".into());
     }

@@ -13,7 +13,8 @@ pub(super) fn ingress(tree: &Value) -> Checked {
     tls(&tree["TLS"])?;
     let mut ports = BTreeSet::new();
     for listener in tree.items("Listeners") {
-        let (port, protocol) = (listener.int("Port"), listener.text("Protocol"));
+        let port = listener.int("Port");
+        let protocol = listener.text("Protocol");
         ensure!(ports.insert(port), "port {port} declared on two listeners");
         ensure!(
             protocol == "tcp" || is_http(protocol),
@@ -34,12 +35,14 @@ pub(super) fn ingress(tree: &Value) -> Checked {
 }
 
 fn services(listener: &Value) -> Checked {
-    let (services, is_http) = (listener.items("Services"), is_http(listener.text("Protocol")));
+    let services = listener.items("Services");
+    let is_http = is_http(listener.text("Protocol"));
     ensure!(
         is_http || services.len() == 1,
         "Multiple services per listener are only supported for L7 protocols, 'http', 'grpc' and 'http2'"
     );
-    let (mut names, mut hosts) = (BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut hosts = BTreeSet::new();
     for service in services {
         let name = service.text("Name");
         ensure!(is_http || name != WILDCARD, "Wildcard service name is only valid for protocol = 'http'");

@@ -94,8 +94,8 @@ pub(super) fn http_match(http: &Value, dot: char) -> Checked {
 }
 
 pub(super) fn tls(tls: &Value) -> Checked {
-    let (min, max) =
-        (tls.text_or("TLSMinVersion", tls.text("MinVersion")), tls.text_or("TLSMaxVersion", tls.text("MaxVersion")));
+    let min = tls.text_or("TLSMinVersion", tls.text("MinVersion"));
+    let max = tls.text_or("TLSMaxVersion", tls.text("MaxVersion"));
     for version in [min, max] {
         ensure!(
             version.is_empty() || TLS_VERSIONS.contains(&version),

@@ -26,7 +26,8 @@ const RETRY_CONDITIONS: [&str; 12] = [
 
 pub(super) fn router(tree: &Value) -> Checked {
     each(tree.items("Routes"), "Route[#]", &|route| {
-        let (http, destination) = (&route["Match"]["HTTP"], &route["Destination"]);
+        let http = &route["Match"]["HTTP"];
+        let destination = &route["Destination"];
         http_match(http, ' ')?;
         ensure!(
             !destination.has("PrefixRewrite") || http.has("PathExact") || http.has("PathPrefix"),
@@ -41,7 +42,8 @@ pub(super) fn router(tree: &Value) -> Checked {
 
 pub(super) fn splitter(tree: &Value) -> Checked {
     ensure!(tree.has("Splits"), "no splits configured");
-    let (mut seen, mut sum) = (BTreeSet::new(), 0);
+    let mut seen = BTreeSet::new();
+    let mut sum = 0;
     for split in tree.items("Splits") {
         let service = split.text_or("Service", tree.text("Name"));
         let [subset, namespace, partition] = ["ServiceSubset", "Namespace", "Partition"].map(|name| split.text(name));
@@ -118,7 +120,8 @@ fn place(tree: &Value, to: &Value) -> Checked {
     for name in ["ServiceSubset", "Partition", "Datacenter"] {
         ensure!(to.count(&["Peer", name]) <= 1, "Peer cannot be set with {name}");
     }
-    let (own, subset) = (tree.text("Name"), to.text("ServiceSubset"));
+    let own = tree.text("Name");
+    let subset = to.text("ServiceSubset");
     ensure!(
         subset.is_empty() || to.text_or("Service", own) != own || tree["Subsets"].has(subset),
         "ServiceSubset {subset:?} is not a valid subset of {own:?}"
@@ -147,7 +150,8 @@ fn load_balancer(balancer: &Value) -> Checked {
 }
 
 fn hash_policy(policy: &Value) -> Checked {
-    let (field, has_value) = (policy.text("Field"), policy.has("FieldValue"));
+    let field = policy.text("Field");
+    let has_value = policy.has("FieldValue");
     ensure!(matches!(field, "" | "header" | "cookie" | "query_parameter"), "{field:?} is not a supported field");
     if policy.has("SourceIP") {
         ensure!(field.is_empty(), "A single hash policy cannot hash both a source address and a {field:?}");

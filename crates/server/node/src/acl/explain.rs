@@ -17,7 +17,8 @@ impl Acl {
         query: AccessQuery,
     ) -> Result<Explanation, Refusal> {
         let config = self.config().ok_or(Refusal::AclsDisabled)?;
-        let (acl, state) = (self.clone(), self.store.snapshot());
+        let acl = self.clone();
+        let state = self.store.snapshot();
         if let Some(subject) = query.subject.clone() {
             return self.workers.run(move || acl.explain_other(&subject, &query, &state)).await?;
         }

@@ -110,7 +110,8 @@ impl Limiter {
         let limit_enforced = buckets.limits.is_enforced;
         drop(buckets);
         self.log.write(self.started.elapsed(), limit, |more| {
-            let (limit_type, source_addr) = (label(limit), request.client.map(tracing::field::display));
+            let limit_type = label(limit);
+            let source_addr = request.client.map(tracing::field::display);
             tracing::warn!(limit_type, limit_enforced, source_addr, "RPC exceeded allowed rate limit{more}");
         });
         let is_for_leader = limit == Limit::WriteRate && leads();

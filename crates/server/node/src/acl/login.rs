@@ -96,7 +96,9 @@ impl AclWriter {
 
     /// What the binding rules grant. Selectors are compiled for it, so this runs on another thread.
     async fn grants(&self, stored: &Arc<AuthMethod>, identity: Identity) -> Result<Grants, Refusal> {
-        let (store, local, stored) = (self.store.clone(), self.local.clone(), stored.clone());
+        let store = self.store.clone();
+        let local = self.local.clone();
+        let stored = stored.clone();
         let bind = move || {
             let state = store.snapshot();
             // The provider may have taken seconds, and an operator may have stopped trusting it meanwhile.

@@ -43,7 +43,8 @@ impl Acl {
 
     fn refresh(self: &Arc<Self>, client: &Client, caller: &Caller) {
         if let Ok(lookup) = client.lookups.begin(caller) {
-            let (node, caller) = (self.clone(), caller.clone());
+            let node = self.clone();
+            let caller = caller.clone();
             client.spawn(async move {
                 // Whatever the answer is, it is in the cache now.
                 let _ = node.ask_for_permissions(&caller).await;
@@ -134,7 +135,8 @@ impl Acl {
 
     pub(crate) async fn compile(self: &Arc<Self>, holder: Holder) -> Result<Arc<Held>, Refusal> {
         let default = if holder.allows_by_default { DefaultPolicy::Allow } else { DefaultPolicy::Deny };
-        let (there, is_long) = (self.clone(), holder.bytes() > SHORT_RULES_BYTES_MAX);
+        let there = self.clone();
+        let is_long = holder.bytes() > SHORT_RULES_BYTES_MAX;
         let compile = move || there.cache.compile(Bearer::Token(holder.accessor), &holder.rules, default);
         Ok(self.workers.run_if_long(is_long, compile).await??.into())
     }
@@ -147,7 +149,8 @@ impl Acl {
             // As in Consul, so that ACLs can be switched on one agent at a time.
             None => (everybody(), DefaultPolicy::Allow),
         };
-        let (there, secret) = (self.clone(), caller.digest());
+        let there = self.clone();
+        let secret = caller.digest();
         let is_long = holder.bytes() > SHORT_RULES_BYTES_MAX;
         let learn = move || there.cache.learn(secret, &holder, Source::Server(asked), default);
         self.unless_expired(caller, self.workers.run_if_long(is_long, learn).await?)
@@ -156,7 +159,8 @@ impl Acl {
     /// `None` if the servers have ACLs switched off.
     async fn ask_for_holder(self: &Arc<Self>, caller: &Caller) -> Result<Option<Holder>, Refusal> {
         self.store.metrics.tokens_missed.increment();
-        let (acl, wait) = (self.clone(), self.leader_wait());
+        let acl = self.clone();
+        let wait = self.leader_wait();
         let here = move |request: Request| -> Waiting {
             Box::pin(async move { acl.holder(&request.caller, wait).await.map(Reply::Holder) })
         };

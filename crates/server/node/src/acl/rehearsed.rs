@@ -20,7 +20,8 @@ impl Acl {
     }
 
     async fn confirm(&self, stored: Permissions) -> Result<Permissions, Refusal> {
-        let (caller, record) = (stored.caller(), self.store.migration());
+        let caller = stored.caller();
+        let record = self.store.migration();
         let is_copied = record.restored_in.is_some() && !caller.is_itself() && !self.is_recovery_token(caller);
         let Some(config) = self.config().filter(|_| is_copied) else { return Ok(stored) };
         // The operator must be able to end a move whatever has become of Consul, and a hold must not wait for it.

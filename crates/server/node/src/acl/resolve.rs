@@ -122,7 +122,8 @@ impl Acl {
             if let Some(config) = self.config().filter(|_| self.needs_primary(caller)) {
                 return self.unless_expired(caller, self.held_by_primary(caller, config).await);
             }
-            let (there, caller) = (self.clone(), caller.clone());
+            let there = self.clone();
+            let caller = caller.clone();
             self.workers
                 .run(move || {
                     let state = there.store.snapshot();
@@ -245,7 +246,8 @@ impl Acl {
 
     /// `None` if the rules are too long to be compiled here, or the primary datacenter has to be asked.
     fn held_in_state(&self, caller: &Caller, config: &AclConfig) -> Option<Result<Arc<Held>, Refusal>> {
-        let (state, secret) = (self.store.published(), caller.digest());
+        let state = self.store.published();
+        let secret = caller.digest();
         let Some(token) = state.token_by_secret(&secret).filter(|token| !self.ignores_copy(token)) else {
             if self.is_secondary() {
                 return self.resolved_now(caller, config).map(|(held, _)| Ok(held));
@@ -303,7 +305,8 @@ impl Acl {
     /// The time by which tokens are dated and expire. A wall clock that was set back a little revives none that the
     /// state has seen expire.
     pub(crate) fn now_ms(&self) -> u64 {
-        let (wall_ms, state_ms) = (self.local.host.wall.now_ms(), self.store.published().clock_ms());
+        let wall_ms = self.local.host.wall.now_ms();
+        let state_ms = self.store.published().clock_ms();
         if is_far_ahead(state_ms, wall_ms) { wall_ms } else { wall_ms.max(state_ms) }
     }
 

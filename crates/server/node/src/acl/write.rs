@@ -103,7 +103,8 @@ impl AclWriter {
 
     /// The index that an operator wrote into the reset file.
     async fn reset_index(&self) -> Option<Index> {
-        let (path, disk) = (self.acl.config()?.bootstrap_reset_file.clone()?, self.local.host.disk.clone());
+        let path = self.acl.config()?.bootstrap_reset_file.clone()?;
+        let disk = self.local.host.disk.clone();
         let read = move || {
             let mut bytes = [0; 32];
             let length = disk.open(&path, OpenMode::Read).ok()?.read_at(&mut bytes, 0).ok()?;

@@ -38,7 +38,8 @@ impl ToServers {
         registry: &Registry,
     ) -> (Arc<Self>, mpsc::Receiver<()>) {
         let (outages, receiver) = mpsc::channel(1);
-        let (throttle, throttled) = (rate.map(Throttle::new), registry.counter("consul.client.rpc.exceeded"));
+        let throttle = rate.map(Throttle::new);
+        let throttled = registry.counter("consul.client.rpc.exceeded");
         let (contact, marks) = Default::default();
         (Arc::new(Self { peers, format_newest, contact, marks, throttle, throttled, outages }), receiver)
     }

@@ -315,11 +315,9 @@ mod tests {
 
     #[test]
     fn a_view_that_outgrows_its_share_is_dropped() {
-        let (views, watches, web) = (
-            Views::default(),
-            WatchTable::new(1),
-            ViewKey { permissions: Permissions::all(Default::default()), subject: Subject::service("web") },
-        );
+        let views = Views::default();
+        let watches = WatchTable::new(1);
+        let web = ViewKey { permissions: Permissions::all(Default::default()), subject: Subject::service("web") };
         let part =
             |entries| Arc::new(Part { state: Arc::default(), index: 1, is_filtered: false, edition: 1, entries });
         assert!(views.add(&web, part(1), &watches).is_some());

@@ -75,7 +75,8 @@ impl Handle {
         if request.caller.is_itself() {
             request.caller = Caller::anonymous();
         }
-        let (node, wait) = (&self.0, self.0.leader_wait());
+        let node = &self.0;
+        let wait = self.0.leader_wait();
         // Nothing else would end a wait here once the data has gone back to Consul.
         let may_move = node.store.is_migrating() && matches!(request.body, Body::Ask(_));
         // Without a leader, an agent tries the next server, except for a snapshot. A remote server never does.

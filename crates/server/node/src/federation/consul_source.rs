@@ -67,7 +67,8 @@ pub(super) async fn continues_copy(link: &Link, feed: &Feed, delta: &Delta, stat
     if !Feed::OF_PRIMARY.contains(feed) || own == Some(delta.lineage) {
         return Ok(false);
     }
-    let (stored, sent) = (own.and_then(Origin::of_lineage), Origin::of_lineage(delta.lineage));
+    let stored = own.and_then(Origin::of_lineage);
+    let sent = Origin::of_lineage(delta.lineage);
     let has_migrated = match state.cursor(feed) {
         Some(_) => stored.is_some() != sent.is_some(),
         None => own.is_none() && state.migration().is_some_and(|it| it.restored_in.is_some()),

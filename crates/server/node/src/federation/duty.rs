@@ -159,7 +159,8 @@ impl Datacenters {
     }
 
     async fn copy_all(&self, leader: &Leader) {
-        let (own, state) = (self.local.datacenter(), self.store.snapshot());
+        let own = self.local.datacenter();
+        let state = self.store.snapshot();
         let primary = self.local.remote_primary(&state).map(str::to_owned);
         let federation = state.federation().filter(|it| !it.has_removed(own)).cloned();
         drop(state);

@@ -73,7 +73,9 @@ impl Datacenters {
 
     /// The nearest datacenters that are not down, then the named ones that exist; each once.
     fn targets(&self, failover: &Failover) -> Vec<Arc<Link>> {
-        let (links, mut targets, mut wanted) = (self.links(), Vec::new(), failover.nearest);
+        let links = self.links();
+        let mut targets = Vec::new();
+        let mut wanted = failover.nearest;
         for link in &links {
             if wanted > 0 {
                 wanted -= i64::from(matches!(link.state(), LinkState::Up | LinkState::NoLeader));
@@ -91,7 +93,9 @@ impl Datacenters {
     /// Asks all targets in parallel, until it is clear which is the first with an instance.
     async fn ask_targets(&self, failover: &Failover, request: &Request) -> (Vec<Arc<Link>>, Vec<Outcome>) {
         const LOOK: Duration = Duration::from_millis(100);
-        let (started, mut asked, mut answers) = (Instant::now(), BTreeMap::new(), FuturesUnordered::new());
+        let started = Instant::now();
+        let mut asked = BTreeMap::new();
+        let mut answers = FuturesUnordered::new();
         loop {
             // If one of the nearest fails meanwhile, the next takes its place.
             let targets = self.targets(failover);

@@ -177,7 +177,8 @@ impl Datacenters {
 
     /// Asks the primary to hand over. The leader's duty does the rest, so the move survives this request.
     pub(super) async fn promote(&self, caller: &Caller, wait: LeaderWait) -> Result<(), Refusal> {
-        let (old, own) = (self.federation(wait).await?, self.local.datacenter());
+        let old = self.federation(wait).await?;
+        let own = self.local.datacenter();
         if old.is_led_by(own) {
             return Ok(());
         }
@@ -207,7 +208,8 @@ impl Datacenters {
     }
 
     pub(super) async fn force_promote(&self, wait: LeaderWait) -> Result<(), Refusal> {
-        let (old, own) = (self.federation(wait).await?, self.local.datacenter());
+        let old = self.federation(wait).await?;
+        let own = self.local.datacenter();
         if old.is_led_by(own) {
             return Ok(());
         }
@@ -250,7 +252,8 @@ impl Datacenters {
 
     /// A primary that lacks the federation's tokens would delete them everywhere.
     fn check_can_be_primary(&self, federation: &Federation) -> Result<(), Refusal> {
-        let (state, own) = (self.store.published(), self.local.datacenter());
+        let state = self.store.published();
+        let own = self.local.datacenter();
         let follows = self.local.remote_primary(&state).unwrap_or(own) == federation.primary;
         let has_tokens = state.cursor(&Feed::Acls).map_or(federation.was_primary(own), |cursor| cursor.has_tokens);
         let enforces = |member: Member| {

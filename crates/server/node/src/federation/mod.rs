@@ -85,7 +85,8 @@ impl Datacenters {
         (pool, wan): (Arc<Pool>, Option<Arc<Wan>>),
         metrics: Registry,
     ) -> Self {
-        let (sender, links) = (role.clone(), wan.clone());
+        let sender = role.clone();
+        let links = wan.clone();
         let queries =
             SharedQueries::new(role.router().clone(), move |request| send(&sender, links.as_deref(), request));
         Self {
@@ -176,7 +177,8 @@ impl Datacenters {
 
     /// Waits until the state fulfils a condition that only these topics affect. Returns whether it did in time.
     async fn until(&self, topics: &[Topic], limit: Duration, holds: impl Fn(&State) -> bool) -> bool {
-        let (mut watch, deadline) = (self.store.watch(topics).ok(), Instant::now() + limit);
+        let mut watch = self.store.watch(topics).ok();
+        let deadline = Instant::now() + limit;
         while !holds(&self.store.published()) {
             match &mut watch {
                 _ if Instant::now() >= deadline => return false,
@@ -189,7 +191,8 @@ impl Datacenters {
 
     /// The operation that makes a federation this datacenter's.
     fn adoption(&self, federation: impl Into<Arc<Federation>>) -> Operation {
-        let (datacenter, incarnation) = (self.local.datacenter.clone(), self.local.host.random.uuid());
+        let datacenter = self.local.datacenter.clone();
+        let incarnation = self.local.host.random.uuid();
         Operation::Federation(Box::new(FederationOperation::Adopt {
             datacenter,
             incarnation,

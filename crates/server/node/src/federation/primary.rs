@@ -49,7 +49,8 @@ impl Datacenters {
     }
 
     fn is_global(&self, request: &Request) -> Result<bool, Refusal> {
-        let (state, replicates) = (self.store.published(), self.acl.replicates_tokens());
+        let state = self.store.published();
+        let replicates = self.acl.replicates_tokens();
         let local_or = |reason: &str| if replicates { Ok(false) } else { Err(Refusal::Other(reason.to_owned())) };
         let logins = || local_or("Token replication is required for auth methods to function");
         let is_global = |token: Option<&Arc<Token>>| token.is_none_or(|token| !token.is_local);
@@ -116,7 +117,8 @@ impl Datacenters {
         }
         let Body::Ask(ask) = &request.body else { return Served::Now(self.write_in(&link, request).await) };
         let is_own_token = ask.query == Query::Acl(AclQuery::OwnToken);
-        let (this, waits) = (self.clone(), ask.wait.is_some());
+        let this = self.clone();
+        let waits = ask.wait.is_some();
         let read = Box::pin(async move {
             let _permit = waits.then(|| this.parked.take_permit(request.client)).transpose()?;
             if is_own_token {

@@ -87,7 +87,8 @@ impl Replicator<'_> {
     pub(super) async fn catch_up(&mut self) {
         let mut pause = PAUSES[0];
         loop {
-            let (mut tokens, mut news) = (self.node.acl.tokens.changes(), self.node.wan().ok().map(|wan| wan.news()));
+            let mut tokens = self.node.acl.tokens.changes();
+            let mut news = self.node.wan().ok().map(|wan| wan.news());
             let tried_at = self.node.store.published().index().max(1);
             match self.round().await {
                 Ok(cursor) => return self.succeeded(cursor),
@@ -203,7 +204,8 @@ impl Replicator<'_> {
         if is_consul {
             self.consul.complete(link, &mut delta).await?;
         }
-        let (feed, state) = (self.pull.feed.clone(), self.node.store.snapshot());
+        let feed = self.pull.feed.clone();
+        let state = self.node.store.snapshot();
         if state.last_change(&Topic::Federation) != self.federation_changed {
             return Err(Refusal::NotPrimary);
         }

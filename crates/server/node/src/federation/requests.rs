@@ -45,7 +45,8 @@ impl Datacenters {
         request: &FederationRequest,
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
-        let (server, caller) = (self.role.require_server()?, permissions.caller());
+        let server = self.role.require_server()?;
+        let caller = permissions.caller();
         Ok(match request {
             FederationRequest::Heartbeat(known) => self.heartbeat(server, *known),
             FederationRequest::Overview => self.overview(server).into(),
@@ -148,7 +149,8 @@ impl Datacenters {
     }
 
     fn coordinates(&self) -> Result<FederationReply, Refusal> {
-        let (wan, mut all) = (self.wan()?, BTreeMap::<_, Vec<_>>::new());
+        let wan = self.wan()?;
+        let mut all = BTreeMap::<_, Vec<_>>::new();
         for member in wan.members().filter(|member| member.presence != Presence::Left) {
             let Some(coordinate) = wan.gossip().coordinate_of(&member.name) else { continue };
             let node =
@@ -164,7 +166,8 @@ impl Datacenters {
 
     /// The changes since a replica's cursor, as soon as there are any.
     async fn changes(&self, pull: &Pull, wait: LeaderWait) -> Result<Delta, Refusal> {
-        let (wan, deadline) = (self.wan()?, Instant::now() + pull.wait.min(PULL_WAIT_MAX));
+        let wan = self.wan()?;
+        let deadline = Instant::now() + pull.wait.min(PULL_WAIT_MAX);
         let mut watch = self.store.watch(&[pull.feed.topics(), vec![Topic::Federation]].concat())?;
         loop {
             self.role.ready(Consistency::Default, wait).await?;

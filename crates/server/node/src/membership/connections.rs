@@ -98,7 +98,8 @@ impl Transport for Connections {
         if let Some(reply) = crate::sabotage::made_up_reply(&rpc) {
             return Box::pin(std::future::ready(Ok(reply)));
         }
-        let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
+        let endpoint = self.endpoint.clone();
+        let target = self.target(to, &member.address);
         let request = wire::encode_request(&rpc);
         let is_urgent = request.len() <= URGENT_BYTES_MAX;
         let call = Call { kind: CONSENSUS, is_urgent, deadline: Instant::now() + self.rpc_timeout, request };
@@ -112,7 +113,8 @@ impl Transport for Connections {
 
 impl Peers for Connections {
     fn reach(&self, to: NodeId, member: &Member) -> BoxFuture<'static, Result<(), TransportError>> {
-        let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
+        let endpoint = self.endpoint.clone();
+        let target = self.target(to, &member.address);
         Box::pin(async move { endpoint.reach(&target).await.map_err(|error| failure(&error)) })
     }
 
@@ -123,7 +125,8 @@ impl Peers for Connections {
         request: Bytes,
         at_most: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
+        let endpoint = self.endpoint.clone();
+        let target = self.target(to, &member.address);
         let call = Call { kind: REQUEST, is_urgent: false, deadline: Instant::now() + at_most, request };
         Box::pin(async move { endpoint.call(&target, call).await.map_err(|error| failure(&error)) })
     }
@@ -186,7 +189,8 @@ impl Peers for Connections {
         request: MigrationRequest,
         at_most: Duration,
     ) -> BoxFuture<'static, Result<MigrationReply, String>> {
-        let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
+        let endpoint = self.endpoint.clone();
+        let target = self.target(to, &member.address);
         let call =
             Call { kind: MIGRATION, is_urgent: false, deadline: Instant::now() + at_most, request: request.encode() };
         Box::pin(async move {

@@ -224,7 +224,8 @@ pub(crate) mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_server_agrees_to_one_group_at_a_time() {
-        let (one, other) = ([Uuid::from_u128(1)], [Uuid::from_u128(2)]);
+        let one = [Uuid::from_u128(1)];
+        let other = [Uuid::from_u128(2)];
         let mut agreement = Agreement::default();
         let now = Instant::now();
         assert!(agreement.agree(&one, now) && agreement.agree(&one, now + AGREEMENT_LASTS / 2));

@@ -79,7 +79,8 @@ mod tests {
 
     #[test]
     fn an_answer_is_cached_until_it_is_touched() {
-        let (table, cache) = (WatchTable::new(10), AnswerCache::new(1 << 20));
+        let table = WatchTable::new(10);
+        let cache = AnswerCache::new(1 << 20);
         let insert = |prefix: &str| {
             let watch = table.register(&[Topic::KeysUnder(prefix.into())]).unwrap();
             cache.insert(asked(prefix), answer(), watch);
@@ -100,7 +101,8 @@ mod tests {
     fn the_limit_holds_and_used_answers_stay() {
         const ANSWERS: usize = 40;
         let answer_bytes = ANSWER_BYTES + asked("hot").weight_bytes();
-        let (table, cache) = (WatchTable::new(10_000), AnswerCache::new(ANSWERS * answer_bytes));
+        let table = WatchTable::new(10_000);
+        let cache = AnswerCache::new(ANSWERS * answer_bytes);
         let insert = |prefix: &str| {
             cache.insert(asked(prefix), answer(), table.register(&[Topic::KeysUnder(prefix.into())]).unwrap());
         };
@@ -115,7 +117,8 @@ mod tests {
 
     #[test]
     fn nothing_is_cached_with_a_limit_of_zero() {
-        let (table, cache) = (WatchTable::new(10), AnswerCache::new(0));
+        let table = WatchTable::new(10);
+        let cache = AnswerCache::new(0);
         cache.insert(asked("a"), answer(), table.register(&[Topic::Nodes]).unwrap());
         assert!(cache.get(&asked("a")).is_none() && table.count() == 0);
     }
@@ -123,7 +126,8 @@ mod tests {
     #[test]
     fn long_queries_count_with_their_size() {
         const BYTES_MAX: usize = 1 << 20;
-        let (table, cache) = (WatchTable::new(10_000), AnswerCache::new(BYTES_MAX));
+        let table = WatchTable::new(10_000);
+        let cache = AnswerCache::new(BYTES_MAX);
         let prefix = "x".repeat(64 << 10);
         for number in 0..100 {
             let prefix = format!("{prefix}{number}");

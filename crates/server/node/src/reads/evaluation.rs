@@ -68,7 +68,8 @@ fn on_state(
     // A server has filtered the part already, by permissions that may be newer than those known here.
     let permissions =
         if part.is_some() { Permissions::all(Caller::anonymous()) } else { evaluated.asked.permissions.clone() };
-    let (node, evaluator) = (node.clone(), evaluated.evaluator.clone());
+    let node = node.clone();
+    let evaluator = evaluated.evaluator.clone();
     move || {
         let state = part.as_ref().map_or_else(|| node.store.snapshot(), |part| part.state.clone());
         let answer = evaluator.evaluate(&state, node.local.site(), &permissions);

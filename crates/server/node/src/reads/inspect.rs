@@ -17,7 +17,8 @@ impl Reads {
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
         let freshness = self.role.require_server()?.ready(consistency, wait).await?;
-        let (store, is_shown) = (self.store.clone(), self.key_filter(permissions.clone()));
+        let store = self.store.clone();
+        let is_shown = self.key_filter(permissions.clone());
         let found = match inspect.clone() {
             Inspect::Keys(search) => {
                 Inspected::Keys(self.workers.run(move || search.run(&store.snapshot(), is_shown)).await??)

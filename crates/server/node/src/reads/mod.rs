@@ -97,7 +97,8 @@ impl Reads {
         };
         match blocking::join(self, request.client, asked.clone(), wait).await {
             Ok(Joined::Waiting(waiter)) => {
-                let (node, consistency) = (self.clone(), *consistency);
+                let node = self.clone();
+                let consistency = *consistency;
                 Served::Later(Box::pin(async move {
                     let ended = waiter.wait().await;
                     let asked = waiter.asked().clone();
@@ -124,7 +125,8 @@ impl Reads {
         match self.ask_unsorted(request, ask, leader_wait).await {
             Served::Now(reply) => Served::Now(nearest_first(self, near, reply).await),
             Served::Later(waiting) => {
-                let (node, near): (_, Box<str>) = (self.clone(), near.into());
+                let node = self.clone();
+                let near: Box<str> = near.into();
                 Served::Later(Box::pin(async move {
                     let reply = waiting.await;
                     // Boxed, so that this future takes no memory during the long wait.

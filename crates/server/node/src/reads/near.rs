@@ -27,7 +27,9 @@ pub(crate) async fn nearest_first(
     if node.store.published().coordinates_of(near).next().is_none() {
         return Ok(Reply::Answered(answered));
     }
-    let (there, near, original) = (node.clone(), Box::<str>::from(near), answered.answer.clone());
+    let there = node.clone();
+    let near = Box::<str>::from(near);
+    let original = answered.answer.clone();
     let is_long = original.answer.entries() > LONG_ENTRIES;
     let sort = move || {
         let answer = sorted(&original.answer, &there.store.snapshot(), &near);

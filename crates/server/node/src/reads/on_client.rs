@@ -16,8 +16,10 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
             Ok(permit) => permit,
             Err(refusal) => return Served::Now(Err(refusal)),
         };
-        let (node, client) = (node.clone(), client.clone());
-        let (caller, ask) = (request.caller.clone(), Ask { wait: None, ..ask.clone() });
+        let node = node.clone();
+        let client = client.clone();
+        let caller = request.caller.clone();
+        let ask = Ask { wait: None, ..ask.clone() };
         return Served::Later(Box::pin(async move {
             let _permit = permit;
             let refusal = match client.queries.wait("".into(), caller.clone(), ask.clone(), wait).await {

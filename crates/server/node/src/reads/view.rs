@@ -163,7 +163,8 @@ impl Reads {
         if let Some(view) = self.view_with(caller, self.acl.last_known_permissions(caller).await.ok(), consistency) {
             return Ok(view);
         }
-        let (router, wait) = (self.role.router(), self.role.router().timeouts().leader_wait);
+        let router = self.role.router();
+        let wait = self.role.router().timeouts().leader_wait;
         let deadline = router.deadline(Instant::now(), wait);
         loop {
             match self.role.ready(consistency, wait).await {

@@ -125,7 +125,9 @@ impl Forwarded {
 
     /// Tries the servers in turn, until the deadline.
     async fn try_servers(&mut self) -> Result<Option<Reply>, Refusal> {
-        let (mut started, mut failures, mut limit) = (Instant::now(), 0, None);
+        let mut started = Instant::now();
+        let mut failures = 0;
+        let mut limit = None;
         let was_lost = self.router.route.lost_since().is_some_and(|since| since.elapsed() > LATE);
         let until = self.wait().map(|wait| started + wait.at_most);
         loop {
@@ -273,7 +275,8 @@ impl Forwarded {
     }
 
     async fn send_to_consul(&self, consul: &ConsulRoute, server: &Target) -> Result<Reply, Failure> {
-        let (started, is_write) = (Instant::now(), self.request.body.is_write());
+        let started = Instant::now();
+        let is_write = self.request.body.is_write();
         let sent = match self.is_remote() {
             true => consul.send(server.0, &self.request, self.router.timeouts.request).await,
             false => consul.send_locally(server.0, &self.request, self.router.timeouts.request).await,

@@ -116,7 +116,9 @@ mod tests {
 
     #[test]
     fn a_failed_server_counts_until_a_different_cluster_has_rehearsed() {
-        let (old, new, serving) = (Some(Uuid::nil()), Some(Uuid::max()), Standing::Serving(5));
+        let old = Some(Uuid::nil());
+        let new = Some(Uuid::max());
+        let serving = Standing::Serving(5);
         let beside =
             |standing, cluster| furthest(&[(serving, old, Presence::Failed), (standing, cluster, Presence::Alive)]);
         assert_eq!(beside(Standing::Waiting, old), Some(serving));

@@ -56,7 +56,8 @@ impl SharedQueries {
         ask: Ask,
         wait: Wait,
     ) -> Result<Answered, Refusal> {
-        let (came, deadline) = (self.waits.next(), Instant::now() + wait.at_most);
+        let came = self.waits.next();
+        let deadline = Instant::now() + wait.at_most;
         let mut ends = self.waits.ends();
         let key = (datacenter, caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
         let mut has_new_permissions = false;

@@ -150,7 +150,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_hold_ends_by_itself() {
-        let (switch, started) = (Switch::default(), Instant::now());
+        let switch = Switch::default();
+        let started = Instant::now();
         switch.set_status(MigrationStatus { epoch: 1, phase: Phase::ToQuorate, hold_ms: 3_000, index_min: 0 });
         let _write = switch.begin_write().await;
         assert_eq!(

@@ -165,7 +165,8 @@ impl Server {
     /// Makes sure that this server leads and has everything that was committed before the call. Needed for data that
     /// lives only in the leader's memory: session deadlines. On a follower, the error names the leader.
     pub(super) async fn confirm_leadership(&self, wait: LeaderWait) -> Result<(), ReadError> {
-        let (consensus, deadline) = (&self.consensus, self.router.deadline(Instant::now(), wait));
+        let consensus = &self.consensus;
+        let deadline = self.router.deadline(Instant::now(), wait);
         loop {
             if consensus.check_lease().is_ok() {
                 return Ok(());

@@ -50,7 +50,8 @@ fn join(asked: &Arc<Mutex<Asked>>, send: impl FnOnce() -> Sent + Send + 'static)
     if let Some(next) = &all.next {
         return next.clone();
     }
-    let (before, there) = (all.current.clone(), asked.clone());
+    let before = all.current.clone();
+    let there = asked.clone();
     let query = async move {
         if let Some(before) = before {
             // That result is for earlier reads.

@@ -306,7 +306,8 @@ async fn found(
 }
 
 fn own(config: &Config, cluster: &ClusterConfig, kept: MigrationStatus) -> Own {
-    let (port, is_read_replica) = (cluster.bind.port(), cluster.is_read_replica);
+    let port = cluster.bind.port();
+    let is_read_replica = cluster.is_read_replica;
     let expected = if is_read_replica { 0 } else { cluster.expected };
     Own {
         id: config.id,
@@ -340,7 +341,8 @@ async fn look_for_others(
     }
     let (failed, not_joined) = mpsc::channel(1);
     if !may.is_empty() {
-        let (there, gossip) = (host.clone(), gossip.clone());
+        let there = host.clone();
+        let gossip = gossip.clone();
         host.spawn(async move {
             loop {
                 if let Err(error) = join(&there, &gossip, &may).await {

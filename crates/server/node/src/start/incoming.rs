@@ -49,7 +49,8 @@ impl Handler for Incoming {
     }
 
     fn stream(&self, request: Request, mut stream: CallStream) -> BoxFuture<'static, Result<(), Refusal>> {
-        let (node, asker) = (self.node.clone(), self.asker(&request.from));
+        let node = self.node.clone();
+        let asker = self.asker(&request.from);
         let answer = Box::pin(async move {
             let gone = |_| Refusal::Unanswered("the node that asked is gone".to_owned());
             if request.kind == PAGES {

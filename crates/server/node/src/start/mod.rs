@@ -85,7 +85,8 @@ fn boxed_assemble(
 
 /// Builds the parts, each from those before it.
 async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> Result<Node, StartError> {
-    let (links, allows_by_default) = (config.links(), config.allows_by_default());
+    let links = config.links();
+    let allows_by_default = config.allows_by_default();
     let Config { id, name, datacenter, format_newest, gossip, metrics, autopilot, .. } = config;
     let local = Arc::new(Local {
         host: host.clone(),
@@ -123,7 +124,8 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     let consul_servers = config.consul.filter(|_| config.migrates_from_consul);
     let acl =
         Acl::new(base.clone(), role.clone(), gossip.clone(), wan, consul_servers.clone(), config.acl, config.tokens);
-    let (acl, parked) = (Arc::new(acl), Arc::new(Parked::new(config.parked_max, config.account)));
+    let acl = Arc::new(acl);
+    let parked = Arc::new(Parked::new(config.parked_max, config.account));
     let cache = AnswerCache::new(config.cached_answer_bytes_max);
     let reads = Arc::new(Reads::new(base.clone(), role.clone(), acl.clone(), parked.clone(), cache, autopilot.clone()));
     let writes = Writes { store: store.clone(), workers: workers.clone(), role: role.clone(), acl: acl.clone() };
@@ -196,7 +198,9 @@ fn requester(node: &Arc<Node>) -> Arc<Requester> {
 #[inline(never)]
 fn spawn_tasks(node: &Node, mut duties: Vec<Arc<dyn Duty>>) {
     let Some(server) = node.role.server() else { return };
-    let (host, acl, gossip) = (&node.local.host, node.acl.clone(), node.pool.gossip.clone());
+    let host = &node.local.host;
+    let acl = node.acl.clone();
+    let gossip = node.pool.gossip.clone();
     duties.push(node.datacenters.clone());
     if node.local.connect {
         duties.push(node.service_ca.clone());

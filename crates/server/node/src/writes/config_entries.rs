@@ -60,11 +60,13 @@ impl ConfigWriter {
         wait: LeaderWait,
     ) -> Result<Option<Configured>, Refusal> {
         let leader = self.role.lead(wait).await?;
-        let (local, state) = (self.local.clone(), self.store.snapshot());
+        let local = self.local.clone();
+        let state = self.store.snapshot();
         if local.remote_primary(&state).is_some() || state.has_read_only_config() {
             return Err(Refusal::NotPrimary);
         }
-        let (since, fresh) = (state.last_change(&Topic::Config), (local.host.wall.now_ms(), local.host.random.uuid()));
+        let since = state.last_change(&Topic::Config);
+        let fresh = (local.host.wall.now_ms(), local.host.random.uuid());
         let plan = self.workers.run(move || local.site().plan(&state, &permissions, &request, fresh)).await??;
         if let Some(edit) = plan.edit {
             match leader.commit(&Operation::Config(ConfigChange { since, edits: vec![edit] }.into())).await? {

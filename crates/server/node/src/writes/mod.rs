@@ -66,12 +66,14 @@ impl Writes {
                 return Ok(txn.read(&self.store.published(), freshness));
             }
             // Trees may be large, and their size is not known in advance.
-            let (store, txn) = (self.store.clone(), txn.clone());
+            let store = self.store.clone();
+            let txn = txn.clone();
             return self.workers.run(move || txn.read(&store.snapshot(), freshness)).await;
         }
         if !txn.is_understood() || txn.may_read_much() {
             self.role.ready(Consistency::Default, wait).await?;
-            let (store, txn) = (self.store.clone(), txn.clone());
+            let store = self.store.clone();
+            let txn = txn.clone();
             let errors = self.workers.run(move || txn.errors_before(&store.snapshot())).await?;
             if !errors.is_empty() {
                 return Ok(TxnAnswer::new(Err(errors), None));

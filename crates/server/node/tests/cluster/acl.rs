@@ -20,7 +20,8 @@ const MOMENT: Duration = Duration::from_secs(1);
 const LONG: Duration = Duration::from_mins(5);
 
 fn settings(down_policy: DownPolicy) -> Option<AclConfig> {
-    let (default_policy, initial_management) = (DefaultPolicy::Deny, MANAGEMENT.into());
+    let default_policy = DefaultPolicy::Deny;
+    let initial_management = MANAGEMENT.into();
     Some(AclConfig { default_policy, down_policy, ttl: TTL, initial_management, ..AclConfig::default() })
 }
 
@@ -120,7 +121,9 @@ fn keys() -> Ask {
 }
 
 fn health() -> Ask {
-    let (tags, meta, filter) = (Tags::default(), NodeMeta::default(), FilterText::default());
+    let tags = Tags::default();
+    let meta = NodeMeta::default();
+    let filter = FilterText::default();
     let query = HealthQuery { service: "web".into(), tags, only_passing: false, is_imported: false, meta, filter };
     now(Query::Health(query.into()), Consistency::STALE)
 }
@@ -175,7 +178,8 @@ async fn the_down_policy_decides_while_no_server_answers() {
         [(Allow, [true, true]), (Deny, [false; 2]), (ExtendCache, [true, false]), (AsyncCache, [true, false])]
     {
         let world = closed(policy).await;
-        let (known, unknown) = (Holder::new(&world, READS_AGENTS).await, Holder::new(&world, READS_AGENTS).await);
+        let known = Holder::new(&world, READS_AGENTS).await;
+        let unknown = Holder::new(&world, READS_AGENTS).await;
         assert!(known.may_read_agent(&world, 5).await);
         world.node(5).tokens().set(AgentToken::Recovery, "for-emergencies");
         world.cut(5, &SERVERS);
@@ -452,7 +456,8 @@ async fn the_last_follower_still_knows_its_tokens() {
 #[tokio::test(start_paused = true)]
 async fn with_down_policy_deny_a_restarted_server_accepts_no_token_that_was_deleted_meanwhile() {
     let mut world = closed(DownPolicy::Deny).await;
-    let (kept, deleted) = (Holder::new(&world, READS_AGENTS).await, Holder::new(&world, READS_AGENTS).await);
+    let kept = Holder::new(&world, READS_AGENTS).await;
+    let deleted = Holder::new(&world, READS_AGENTS).await;
     let [leader, follower, _] = world.roles();
     sleep(MOMENT).await;
     world.kill(follower);
@@ -480,7 +485,8 @@ async fn a_server_that_distrusts_its_state_never_says_that_nothing_exists() {
     sleep(MOMENT).await;
     world.cut(follower, &SERVERS);
     sleep(TTL * 2).await;
-    let (node, stale) = (world.node(follower), now(Query::Keys("".into()), Consistency::STALE));
+    let node = world.node(follower);
+    let stale = now(Query::Keys("".into()), Consistency::STALE);
     assert!(!node.permissions(&holder.caller).await.unwrap().allows(Resource::Key, Access::Read, "a"));
     assert_eq!(ask(&world, follower, &holder.caller, stale).await.unwrap().answer.answer.entries(), 1);
     // DNS answers from a view.
@@ -530,7 +536,8 @@ async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
 #[tokio::test(start_paused = true)]
 async fn dns_keeps_its_view_when_the_token_expires_during_an_outage() {
     let world = closed(DownPolicy::ExtendCache).await;
-    let (node, caller) = (world.node(CLIENTS[0]), management());
+    let node = world.node(CLIENTS[0]);
+    let caller = management();
     // The steps that DNS takes when it can't answer immediately.
     let look_up = async || {
         let view = node.view(&caller, Consistency::STALE).await?;

@@ -41,7 +41,8 @@ pub(super) struct Closed {
 
 impl Closed {
     pub(super) async fn start(change: impl Fn(&mut Config)) -> Self {
-        let (network, wall) = (MemoryNetwork::new(1), Arc::new(Wall(Instant::now())));
+        let network = MemoryNetwork::new(1);
+        let wall = Arc::new(Wall(Instant::now()));
         let host = |number: u8| {
             let network = network.switch_on(ip(number), Arc::new(AtomicBool::new(true)));
             let disk = Arc::new(MemoryDisk::new(1 << 30));
@@ -51,15 +52,16 @@ impl Closed {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let operator = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         let tls = |host: &Host, own: Option<OwnCertificate>| {
-            let (authorities, server_name) =
-                ([operator.der().clone()].into_iter().collect(), Some(SERVER_NAME.to_owned()));
+            let authorities = [operator.der().clone()].into_iter().collect();
+            let server_name = Some(SERVER_NAME.to_owned());
             let verify_incoming = own.is_some();
             let settings = TlsSettings { own, authorities, verify_incoming, server_name, ..TlsSettings::default() };
             Arc::new(Tls::new(host, settings).unwrap())
         };
         let mut servers = Vec::new();
         for number in SERVERS {
-            let (host, key) = (host(number), KeyPair::generate().unwrap());
+            let host = host(number);
+            let key = KeyPair::generate().unwrap();
             let certificate = CertificateParams::new([SERVER_NAME.to_owned()]).unwrap().signed_by(&key, &operator);
             let own = OwnCertificate::new(vec![certificate.unwrap().der().clone()], &key.into()).unwrap();
             let usual = Issuing::new("consul".to_owned());
@@ -100,7 +102,9 @@ impl Closed {
 
     /// Whether all servers accept a new connection with the client agent's certificate.
     async fn is_accepted(&self) -> bool {
-        let (name, datacenter, role) = ("n".to_owned(), "dc1".to_owned(), quorate_peer::Role::Client);
+        let name = "n".to_owned();
+        let datacenter = "dc1".to_owned();
+        let role = quorate_peer::Role::Client;
         let identity = Identity { id: NodeId::max(), name, datacenter, role, cluster: None };
         // An endpoint would keep its connection.
         let endpoint = Endpoint::new(self.host.clone(), identity, self.tls.clone(), &Registry::default());
@@ -131,7 +135,8 @@ impl Closed {
 }
 
 fn sign(dns_name: &str, address: u8) -> Body {
-    let (dns_names, ip_addresses) = (vec![dns_name.to_owned()], vec![ip(address)]);
+    let dns_names = vec![dns_name.to_owned()];
+    let ip_addresses = vec![ip(address)];
     let names = CertificateNames { node: "a".to_owned(), dns_names, ip_addresses };
     let public_key = KeyPair::generate().unwrap().public_key_raw().into();
     Body::Ca(CaRequest::Sign(Applicant { names, public_key, private_key: Default::default() }))
@@ -240,7 +245,8 @@ impl ConsulRegistrar for NeverAsked {
 #[tokio::test(start_paused = true)]
 async fn a_slow_server_that_has_greeted_is_the_only_one_asked() {
     let closed = Closed::start(|_| {}).await;
-    let (network, agent) = (&closed.host.network, Caller::anonymous());
+    let network = &closed.host.network;
+    let agent = Caller::anonymous();
     // This passes on a server's greeting, and nothing more.
     let mut relay = network.listen((ip(CLIENT), 8300).into()).unwrap();
     let stalling = async {
@@ -270,14 +276,15 @@ async fn the_ca_from_consul_counts_only_for_the_certificates_of_agents() {
     until("the CA is stored", async || closed.servers[0].0.propose(set_ca.clone()).await == Ok(Response::Flag(true)))
         .await;
     let present = |paths: &[&str]| {
-        let (mut params, key) =
-            (CertificateParams::new(["localhost".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
+        let key = KeyPair::generate().unwrap();
         let uri = |path| rcgen::SanType::URI(format!("spiffe://a.consul/{path}").try_into().unwrap());
         params.subject_alt_names.extend(paths.iter().map(uri));
         let certificate = params.signed_by(&key, &consul).unwrap().der().clone();
         closed.tls.present(&OwnCertificate::new(vec![certificate], &key.into()).unwrap());
     };
-    let (agent, service) = ("agent/client/dc/dc1/id/n", "ns/default/dc/dc1/svc/web");
+    let agent = "agent/client/dc/dc1/id/n";
+    let service = "ns/default/dc/dc1/svc/web";
     present(&[agent]);
     until("all servers accept an agent", async || closed.is_accepted().await).await;
     for paths in [&[service][..], &[service, agent], &[agent, service], &["gateway/mesh/dc/dc1"], &[]] {

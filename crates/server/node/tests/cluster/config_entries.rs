@@ -52,7 +52,8 @@ async fn a_secondary_reads_its_own_writes_and_compares_its_own_indices() {
     assert_eq!(change(&world, CLIENT, delete(None)).await, Ok(true));
     assert_eq!(change(&world, CLIENT, put("web", "http", Some(0))).await, Ok(true));
     let index = async |node| read(&world, node, web()).await["ModifyIndex"].as_u64();
-    let (here, there) = (index(CLIENT).await, index(FAR).await);
+    let here = index(CLIENT).await;
+    let there = index(FAR).await;
     assert!(here.is_some() && here != there, "{here:?}");
     assert_eq!(change(&world, CLIENT, put("web", "grpc", there)).await, Ok(false));
     assert_eq!(change(&world, CLIENT, put("web", "grpc", here)).await, Ok(true));

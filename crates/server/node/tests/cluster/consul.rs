@@ -248,7 +248,8 @@ async fn only_a_finished_restore_is_complete_for_a_consul_server() {
 async fn no_agent_connects_the_two_kinds_of_pool() {
     let world = World::start().await;
     let consul = consul_pool(&world).await;
-    let (theirs, ours) = (Agent::start(&world, 30, &[21]).await, Agent::start(&world, 31, &[21, 22, 1]).await);
+    let theirs = Agent::start(&world, 30, &[21]).await;
+    let ours = Agent::start(&world, 31, &[21, 22, 1]).await;
     theirs.finds_consul().await;
     until("Quorate's pool comes first", async || world.node(1).members_alive() == 6).await;
     for refused in [theirs.join(1).await, theirs.join(31).await] {
@@ -265,7 +266,8 @@ async fn no_agent_connects_the_two_kinds_of_pool() {
 #[tokio::test(start_paused = true)]
 async fn an_agent_that_was_in_a_pool_of_quorate_refuses_consuls_after_a_restart() {
     let world = World::start().await;
-    let (_consul, host) = (consul_pool(&world).await, world.bare_host(30));
+    let _consul = consul_pool(&world).await;
+    let host = world.bare_host(30);
     let mut agent = Agent::start_on(host.clone(), 30, &[1]).await;
     let is_stored = async || text_file::read(&*host.disk, "/gossip/quorate-pool".as_ref(), 0).unwrap().is_some();
     until("it has stored its decision", is_stored).await;
@@ -281,7 +283,8 @@ async fn an_agent_that_was_in_a_pool_of_quorate_refuses_consuls_after_a_restart(
 async fn consul_takes_in_only_an_agent_that_looks_for_no_pool_itself() {
     let world = World::start().await;
     let consul = consul_pool(&world).await;
-    let (looking, passive) = (Agent::start(&world, 30, &[99]).await, Agent::start(&world, 31, &[]).await);
+    let looking = Agent::start(&world, 30, &[99]).await;
+    let passive = Agent::start(&world, 31, &[]).await;
     let refused = consul[0].join((ip(30), 8301).into()).await.unwrap_err().to_string();
     assert!(refused.contains("own join addresses") && !looking.node.uses_consul_servers(), "{refused}");
     consul[0].join((ip(31), 8301).into()).await.unwrap();
@@ -303,7 +306,8 @@ async fn agents_that_found_each_other_first_still_join_consul() {
 #[tokio::test(start_paused = true)]
 async fn consuls_wan_pool_is_not_joined() {
     let world = World::start().await;
-    let (wan, agent) = (consul_server(&world, 21, "n21.dc1".into()), Agent::start(&world, 30, &[]).await);
+    let wan = consul_server(&world, 21, "n21.dc1".into());
+    let agent = Agent::start(&world, 30, &[]).await;
     assert!(agent.join(21).await.unwrap_err().to_string().contains("check the port"));
     assert_eq!(wan.members().len(), 1);
     agent.join(1).await.expect("it is still undecided");
@@ -312,7 +316,8 @@ async fn consuls_wan_pool_is_not_joined() {
 #[tokio::test(start_paused = true)]
 async fn members_saved_by_an_earlier_release_keep_an_agent_from_consul() {
     let world = World::start().await;
-    let (_consul, host) = (consul_pool(&world).await, world.bare_host(30));
+    let _consul = consul_pool(&world).await;
+    let host = world.bare_host(30);
     let saved = quorate_gossip::pool::SavedState { times: [1; 3], members: vec![(ip(99), 8301).into()] };
     text_file::replace(&*host.disk, "/gossip".as_ref(), quorate_gossip::MEMBERS_FILE, &saved.to_text()).unwrap();
     let agent = Agent::start_on(host, 30, &[]).await;
@@ -333,7 +338,8 @@ async fn enter(agent: &Gossip) {
 #[tokio::test(start_paused = true)]
 async fn only_a_tested_agent_in_the_pool_may_call() {
     let world = open_world().await;
-    let (tested, untested) = (consul_agent(&world, 21, "1.8.7:"), consul_agent(&world, 22, "1.19.0:0a"));
+    let tested = consul_agent(&world, 21, "1.8.7:");
+    let untested = consul_agent(&world, 22, "1.19.0:0a");
     let refusal = |number| world.node(1).admit_consul_caller(ip(number)).err().map(|it| it.to_string());
     assert!(refusal(21).unwrap().contains("must be in the gossip pool"));
     enter(&tested).await;
@@ -346,7 +352,8 @@ async fn only_a_tested_agent_in_the_pool_may_call() {
 #[tokio::test(start_paused = true)]
 async fn an_agent_that_met_only_consuls_agents_still_finds_quorates_servers() {
     let world = open_world().await;
-    let (theirs, ours) = (consul_agent(&world, 21, "1.13.9:0a"), Agent::start(&world, 30, &[21]).await);
+    let theirs = consul_agent(&world, 21, "1.13.9:0a");
+    let ours = Agent::start(&world, 30, &[21]).await;
     until("it expects Consul's servers", async || ours.node.uses_consul_servers()).await;
     ours.join(1).await.unwrap();
     assert!(!ours.node.uses_consul_servers());

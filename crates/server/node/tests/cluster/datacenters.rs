@@ -100,7 +100,8 @@ async fn identical_waits_share_one_across_the_link() {
 async fn a_remote_server_may_do_no_more_than_a_client() {
     const KINDS: [u8; 3] = [1, 2, 4];
     let world = federation().await;
-    let (host, leader) = (world.bare_host(9), world.leader());
+    let host = world.bare_host(9);
+    let leader = world.leader();
     // It has the id of a local server and of the local cluster.
     let id = NodeId::from_u128(1);
     let identity = Identity { id, name: "n1".into(), datacenter: "far".into(), role: Role::Server, cluster: Some(id) };

@@ -36,7 +36,9 @@ async fn leaf(node: &Handle, service: &str, seen: Option<u64>) -> Result<Arc<Lea
 async fn leaves_and_roots_are_replaced_before_they_expire() {
     let (_closed, node) = start(SHORT).await;
     let roots = async || node.identities().roots(request(None)).await.unwrap().0.roots.roots.clone();
-    let (first, mut old, mut renewals) = (roots().await.remove(0), leaf(&node, "web", None).await.unwrap(), 0);
+    let first = roots().await.remove(0);
+    let mut old = leaf(&node, "web", None).await.unwrap();
+    let mut renewals = 0;
     while node.host().wall.now_ms() < first.not_after_ms + 5_000 {
         let new = leaf(&node, "web", Some(old.index)).await.unwrap();
         assert!(node.host().wall.now_ms() < old.certificate.valid_ms.end);

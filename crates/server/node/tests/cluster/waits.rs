@@ -139,7 +139,8 @@ async fn the_check_of_a_renamed_instance_follows_the_metadata_of_its_node() {
     let check = Check { node: "n".into(), id: "c".into(), service_id: "x".into(), ..Check::default() };
     register("1", "web", vec![check]).await;
     register("1", "api", Vec::new()).await;
-    let (meta, filter) = (NodeMeta(in_rack("1")), FilterText::default());
+    let meta = NodeMeta(in_rack("1"));
+    let filter = FilterText::default();
     let checks = now(Query::ServiceChecks { service: "web".into(), meta, filter }, Consistency::Default);
     let before = world.ask(1, checks.clone()).await.unwrap().answer;
     register("2", "api", Vec::new()).await;

@@ -326,7 +326,8 @@ impl Machine {
         };
         host.disk.create_directory("/".as_ref()).expect("the disk is empty");
         let metrics = Registry::default();
-        let (mut config, mut cluster) = (config(number, metrics.clone()), cluster(&host, number));
+        let mut config = config(number, metrics.clone());
+        let mut cluster = cluster(&host, number);
         change(&mut config, &mut cluster);
         let (node, cluster) = start_cluster(config, cluster, Vec::new(), &host).await.expect("it starts");
         Self { node, metrics, life, cluster, disk, tripwire }
@@ -334,7 +335,8 @@ impl Machine {
 }
 
 pub(crate) fn config(number: u8, metrics: Registry) -> Config {
-    let (id, name) = (NodeId::from_u128(number.into()), format!("n{number}"));
+    let id = NodeId::from_u128(number.into());
+    let name = format!("n{number}");
     let consensus = ConsensusConfig { log_writer: LogWriter::Inline, ..ConsensusConfig::new(id, "/raft") };
     let node = Node { id: id.to_string(), name: name.clone(), address: ip(number).to_string(), ..Node::default() };
     Config {

@@ -255,7 +255,8 @@ fn carry_over_token(token: &mut Token, old: &Token) -> Outcome {
     if token.expires_ns.is_some() && token.expires_ns != old.expires_ns {
         return Err(format!("Cannot change expiration time of {accessor}"));
     }
-    let (description, grants) = (std::mem::take(&mut token.description), std::mem::take(&mut token.grants));
+    let description = std::mem::take(&mut token.description);
+    let grants = std::mem::take(&mut token.grants);
     *token = Token { name: std::mem::take(&mut token.name), description, grants, ..old.clone() };
     Ok(())
 }

@@ -129,9 +129,11 @@ impl State {
         }
         for (feed, replica) in self.federated.replicas.iter() {
             let (Feed::Keys(prefix), Some(cursor)) = (feed, &replica.cursor) else { continue };
-            let (key, prefix) = (key.as_bytes(), prefix.as_bytes());
+            let key = key.as_bytes();
+            let prefix = prefix.as_bytes();
             if key.starts_with(prefix) || *verb == KeyVerb::DeleteTree && prefix.starts_with(key) {
-                let (prefix, owner) = (String::from_utf8_lossy(prefix), &cursor.source);
+                let prefix = String::from_utf8_lossy(prefix);
+                let owner = &cursor.source;
                 return Err(format!(
                     "the keys under {prefix:?} are a read-only copy; write them in datacenter {owner:?}"
                 ));

@@ -9,7 +9,8 @@ impl State {
     /// Returns whether the CA was still as the proposer knew it. Only the parts that differ get a new index.
     pub(super) fn set_service_ca(&mut self, mut new: ServiceCa, effects: &mut Effects) -> bool {
         let old = self.service_ca.clone();
-        let (old, index) = (old.as_deref(), effects.index);
+        let old = old.as_deref();
+        let index = effects.index;
         if new.modify_index != old.map_or(0, |old| old.modify_index) {
             return false;
         }

@@ -242,7 +242,8 @@ pub(super) const READS_ONLY: &str = "cannot write in a transaction that only rea
 
 /// Runs all operations. Returns the results of all, or the errors of all that failed.
 fn collect(outcomes: impl Iterator<Item = Outcome<Vec<TxnResult>>>) -> Result<Vec<TxnResult>, Vec<TxnError>> {
-    let (mut results, mut errors) = (Vec::new(), Vec::new());
+    let mut results = Vec::new();
+    let mut errors = Vec::new();
     for (operation, outcome) in outcomes.enumerate() {
         match outcome {
             Ok(some) => results.extend(some),

@@ -46,7 +46,8 @@ impl State {
         service: Service,
         effects: &mut Effects,
     ) -> Outcome<Vec<TxnResult>> {
-        let (node, id) = (service.node.clone(), service.id.clone());
+        let node = service.node.clone();
+        let id = service.id.clone();
         let stale = |verb: &str| {
             Err(format!("failed to {verb} service {} on node {}, index is stale", quote(&id), quote(&node)))
         };
@@ -79,7 +80,8 @@ impl State {
         check: Check,
         effects: &mut Effects,
     ) -> Outcome<Vec<TxnResult>> {
-        let (node, id) = (check.node.clone(), check.id.clone());
+        let node = check.node.clone();
+        let id = check.id.clone();
         let stale =
             |verb: &str| Err(format!("failed to {verb} check {} on node {}, index is stale", quote(&id), quote(&node)));
         let old = self.catalog.check(&node, &id).map(|old| old.stamp);

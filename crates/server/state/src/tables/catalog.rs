@@ -116,7 +116,8 @@ impl Catalog {
         name: &str,
     ) -> impl Iterator<Item = (&Arc<Node>, &Arc<Service>)> + use<'_> {
         self.instance_keys(reach, name).filter_map(|key| {
-            let (node, id) = (key.name(1), key.name(2));
+            let node = key.name(1);
+            let id = key.name(2);
             Some((self.nodes.get(node)?, self.services.get(&Lookup([node, id]))?))
         })
     }
@@ -168,7 +169,8 @@ impl Catalog {
 
     /// The checks of an instance, or of the node itself if `service` is empty; by id.
     pub(crate) fn checks_of(&self, node: &str, service: &str) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
-        let (node, service) = (fold(node).into_owned(), fold(service).into_owned());
+        let node = fold(node).into_owned();
+        let service = fold(service).into_owned();
         self.checks_by_instance
             .starting_at(&Lookup([&node, &service, ""]))
             .take_while(move |(key, ())| key.name(0) == node && key.name(1) == service)
@@ -266,7 +268,8 @@ impl Catalog {
         if let Some(old) = self.checks.insert(key.clone(), check.clone()) {
             self.remove_check_indices(&key, &old);
         }
-        let (node, id) = (key.name(0), key.name(1));
+        let node = key.name(0);
+        let id = key.name(1);
         self.checks_by_instance.insert(Names::new([node, &fold(&check.service_id), id]), ());
         if !check.service_name.is_empty() {
             self.checks_by_service.insert(Names::new([&fold(&check.service_name), node, id]), ());
@@ -284,7 +287,8 @@ impl Catalog {
     }
 
     fn remove_check_indices(&mut self, key: &Names<2>, old: &Check) {
-        let (node, id) = (key.name(0), key.name(1));
+        let node = key.name(0);
+        let id = key.name(1);
         self.checks_by_instance.remove(&Lookup([node, &fold(&old.service_id), id]));
         self.checks_by_service.remove(&Lookup([&fold(&old.service_name), node, id]));
         self.session_checks.remove(old);

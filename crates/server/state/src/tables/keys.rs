@@ -69,7 +69,8 @@ impl Keys {
         let (newest, parts) = self.spans.under(prefix);
         let is_under = |(key, _): &(&Key, Index)| key.as_bytes().starts_with(prefix.as_bytes());
         parts.iter().fold(newest, |newest, part| {
-            let (entries, tombstones) = (self.entries_in(part), self.tombstones_in(part));
+            let entries = self.entries_in(part);
+            let tombstones = self.tombstones_in(part);
             let looked_at = entries.take_while(is_under).chain(tombstones.take_while(is_under));
             looked_at.map(|(_, index)| index).fold(newest, Index::max)
         })
@@ -108,7 +109,8 @@ impl Keys {
 
     /// Sets the entry of a key, replacing an old entry or a tombstone.
     pub(crate) fn put(&mut self, key: Key, entry: Arc<KeyEntry>) {
-        let (now, index) = (entry.session, entry.stamp.modified);
+        let now = entry.session;
+        let index = entry.stamp.modified;
         let old = self.entries.insert(key.clone(), entry);
         self.hold(&key, old.as_ref().and_then(|old| old.session), now);
         let is_new = old.is_none() && !self.forget_tombstone(&key);

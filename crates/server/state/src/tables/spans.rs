@@ -81,7 +81,8 @@ impl Spans {
             return (0, vec![Part { from: prefix.clone(), until: None }]);
         };
         let mut parts = vec![Part { from: prefix.clone(), until: Some(first.clone()) }];
-        let (mut newest, mut last_start) = (0, first);
+        let mut newest = 0;
+        let mut last_start = first;
         for (start, span) in starts {
             newest = newest.max(last.newest);
             (last_start, last) = (start, span);

@@ -27,7 +27,8 @@ enum Verdict {
 }
 
 pub(crate) fn check(commands: Vec<Command>) -> Result<(), TestCaseError> {
-    let (mut state, mut model) = (State::new(), Model::default());
+    let mut state = State::new();
+    let mut model = Model::default();
     let node = Node { name: "n1".into(), address: "10.0.0.1".into(), ..Node::default() };
     let registration = Box::new(Registration { node, ..Registration::default() });
     let register = Command { now_ms: 0, operation: Operation::Register(registration) };

@@ -111,7 +111,8 @@ pub(crate) fn autopilot(autopilot: &Autopilot) -> String {
 pub(crate) fn query(query: &PreparedQuery) -> String {
     let kind = if query.is_template() { "template" } else { "query" };
     let owner = query.session.map(|id| format!(" of {}", session_id(id))).unwrap_or_default();
-    let (id, name) = (query.id.as_u128(), show(query.name.as_bytes()));
+    let id = query.id.as_u128();
+    let name = show(query.name.as_bytes());
     format!("{kind} {id} {name}{owner} for {}{}", query.selector.service, stamp(&query.stamp))
 }
 

@@ -59,7 +59,8 @@ mod tests {
 
     #[test]
     fn in_doubt_the_default_is_deny() {
-        let (rules, all_but) = ([r#"operator = "read""#.into()], |denied| RESOURCES.map(|it| it != denied));
+        let rules = [r#"operator = "read""#.into()];
+        let all_but = |denied| RESOURCES.map(|it| it != denied);
         assert!(shows_allow(&rules, &all_but(Resource::Operator)));
         assert!(!shows_allow(&rules, &[false; 9]));
         assert!(!shows_allow(&rules, &all_but(Resource::Key)), "the server has decided by other rules");

@@ -86,7 +86,8 @@ pub(super) fn policy_ids(entries: &[AclEntry]) -> Vec<Uuid> {
 
 /// An entry for a write.
 pub(super) fn fields(entry: &AclEntry) -> Fields {
-    let (mut fields, nil) = (acl_fields(entry), Uuid::nil().to_string());
+    let mut fields = acl_fields(entry);
+    let nil = Uuid::nil().to_string();
     if let Some(fields) = fields.as_object_mut() {
         fields.retain(|name, value| !(matches!(&**name, "ID" | "AccessorID") && *value == nil));
     }

@@ -55,7 +55,8 @@ async fn evaluate(call: &Call, method: &'static str, arguments: Fields, query: &
     // `Call` can't see how old such a result is, so the leader answers if that matters.
     let consistency =
         if let Consistency::Stale(Some(_)) = ask.consistency { Consistency::Default } else { ask.consistency };
-    let (returned, query) = (call.query(method, arguments, consistency, ask.wait).await?, query.clone());
+    let returned = call.query(method, arguments, consistency, ask.wait).await?;
+    let query = query.clone();
     let evaluated = call.decode(returned, move |result| {
         let (meta, entries) = read_entries(result.bytes())?;
         let context = Context { datacenter: "", trust_domain: "", allows_by_default: false, allows: &|_, _, _| true };
@@ -66,7 +67,9 @@ async fn evaluate(call: &Call, method: &'static str, arguments: Fields, query: &
 
 /// Reads any of the three results.
 pub(crate) fn read_entries(mut bytes: &[u8]) -> Result<(QueryMeta, Vec<ConfigEntry>), Error> {
-    let (mut reader, mut entries, mut kind) = (Reader::default(), Vec::new(), None);
+    let mut reader = Reader::default();
+    let mut entries = Vec::new();
+    let mut kind = None;
     let mut add = |kind: &str, entry: &Value<'_>| {
         reader.read_packed(kind, entry).map(|entry| entries.extend(entry)).map_err(Error::malformed)
     };

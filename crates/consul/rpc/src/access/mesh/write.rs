@@ -68,7 +68,8 @@ async fn delete(call: &Call, kind: &str, name: &str, cas: Option<Index>) -> Resu
 
 /// A string of bytes that holds the kind and then the request.
 fn arguments(call: &Call, operation: &str, entry: &Entry, cas: Option<Index>) -> Vec<u8> {
-    let (mut content, mut out) = (Vec::new(), Vec::new());
+    let mut content = Vec::new();
+    let mut out = Vec::new();
     entry.kind().word().encode(&mut content);
     call.envelope()
         .with("Op", format!("{operation}{}", if cas.is_some() { "-cas" } else { "" }))

@@ -47,7 +47,8 @@ pub(super) async fn health(context: &Context, _: &Value<'_>) -> Outcome {
 
 pub(super) async fn state(context: &Context, _: &Value<'_>) -> Outcome {
     let servers = context.send(calls::servers()).await?;
-    let (mut all, mut by_id) = (Vec::from_iter(&servers), BTreeMap::new());
+    let mut all = Vec::from_iter(&servers);
+    let mut by_id = BTreeMap::new();
     all.sort_by_key(|server| (!server.leader, server.id));
     for server in &servers {
         let described = identity(context, server)

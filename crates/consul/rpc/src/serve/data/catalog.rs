@@ -41,9 +41,11 @@ pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outco
 }
 
 fn instances_query(arguments: &Value<'_>) -> Result<Query, Refusal> {
-    let (tags, meta, filter) = (tags(arguments)?, node_meta(arguments)?, filter(arguments));
-    let (service, address) =
-        (required(arguments, "ServiceName", "service name"), field(arguments, "ServiceAddress").text());
+    let tags = tags(arguments)?;
+    let meta = node_meta(arguments)?;
+    let filter = filter(arguments);
+    let service = required(arguments, "ServiceName", "service name");
+    let address = field(arguments, "ServiceAddress").text();
     if field(arguments, "Connect").is_true() {
         return Ok(Query::MeshInstances { service: service?, tags, meta, filter });
     }

@@ -33,7 +33,8 @@ pub(super) async fn of_gateway(context: &Context, arguments: &Value<'_>) -> Outc
 
 /// The instances of all services, or of all of one kind.
 pub(super) async fn instances(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (filter, datacenter) = (filter(arguments), context.datacenter().to_owned());
+    let filter = filter(arguments);
+    let datacenter = context.datacenter().to_owned();
     if names_peer(arguments) {
         return results::ask(context, Query::nothing(filter)).await;
     }

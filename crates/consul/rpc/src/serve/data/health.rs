@@ -15,12 +15,14 @@ pub(super) async fn node_checks(context: &Context, arguments: &Value<'_>) -> Out
 }
 
 pub(super) async fn service_checks(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (service, meta) = (field(arguments, "ServiceName").text().into(), node_meta(arguments)?);
+    let service = field(arguments, "ServiceName").text().into();
+    let meta = node_meta(arguments)?;
     results::ask(context, Query::ServiceChecks { service, meta, filter: filter(arguments) }).await
 }
 
 pub(super) async fn checks_in(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (status, meta) = (Wanted::from_word(&field(arguments, "State").text()), node_meta(arguments)?);
+    let status = Wanted::from_word(&field(arguments, "State").text());
+    let meta = node_meta(arguments)?;
     results::ask(context, Query::ChecksIn { status, meta, filter: filter(arguments) }).await
 }
 

@@ -33,7 +33,8 @@ pub(super) async fn names(context: &Context, arguments: &Value<'_>) -> Outcome {
 }
 
 pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (verb, entry) = (field(arguments, "Op").text(), field(arguments, "DirEnt"));
+    let verb = field(arguments, "Op").text();
+    let entry = field(arguments, "DirEnt");
     only_fields(entry, ENTRY_FIELDS)?;
     let operation = operation(&verb, entry).ok().filter(|operation| operation.verb.writes());
     let operation = operation.ok_or_else(|| Refusal::Other(format!("Invalid KVS operation '{verb}'")))?;
@@ -49,6 +50,7 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
 pub(super) fn operation(verb: &str, entry: &Value<'_>) -> Result<KeyOperation, InvalidStep> {
     let key = field(entry, "Key").bytes();
     let value = KeyValue { value: field(entry, "Value").bytes().into(), flags: field(entry, "Flags").unsigned() };
-    let (index, session) = (field(entry, "ModifyIndex").unsigned(), field(entry, "Session").text());
+    let index = field(entry, "ModifyIndex").unsigned();
+    let session = field(entry, "Session").text();
     Ok(KeyOperation { key: key.into(), verb: validate::key_verb(verb, key, value, index, &session)? })
 }

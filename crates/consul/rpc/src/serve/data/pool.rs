@@ -52,7 +52,8 @@ pub(super) async fn keyring(context: &Context, arguments: &Value<'_>) -> Outcome
 }
 
 fn key_request(arguments: &Value<'_>) -> Result<(KeyRequest, u8), Refusal> {
-    let (key, relay_factor) = (field(arguments, "Key").text(), field(arguments, "RelayFactor").unsigned());
+    let key = field(arguments, "Key").text();
+    let relay_factor = field(arguments, "RelayFactor").unsigned();
     refuse_many("relays", relay_factor as usize, RELAY_FACTOR_MAX)?;
     let request = match field(arguments, "Operation").bytes() {
         b"list" => KeyRequest::List,

@@ -69,7 +69,8 @@ fn execution(arguments: &Value<'_>) -> Execute {
 }
 
 pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (verb, sent) = (field(arguments, "Op").text(), field(arguments, "Query"));
+    let verb = field(arguments, "Op").text();
+    let sent = field(arguments, "Query");
     let id = match (&*verb, field(sent, "ID").bytes()) {
         ("create", b"") => context.node().host().random.uuid(),
         ("create", _) => return Err(Refusal::Other("ID must be empty when creating a new prepared query".to_owned())),

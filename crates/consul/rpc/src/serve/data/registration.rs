@@ -35,7 +35,8 @@ pub(super) async fn deregister(context: &Context, arguments: &Value<'_>) -> Outc
 }
 
 fn registration(arguments: &Value<'_>) -> Result<Registration, Refusal> {
-    let (node, checks) = (read_node(arguments), field(arguments, "Checks").items());
+    let node = read_node(arguments);
+    let checks = field(arguments, "Checks").items();
     validate::check_count(checks.len()).map_err(Refusal::Other)?;
     if [arguments, field(arguments, "Service"), field(arguments, "Check")].into_iter().chain(checks).any(names_peer) {
         return Err(Refusal::Other("cannot register requests with PeerName in them".to_owned()));

@@ -35,9 +35,12 @@ pub(super) async fn read(context: &Context, arguments: &Value<'_>) -> Outcome {
 }
 
 async fn transact(context: &Context, txn: Txn) -> Outcome {
-    let (node, datacenter, writes) = (context.node(), context.datacenter().to_owned(), txn.writes);
+    let node = context.node();
+    let datacenter = context.datacenter().to_owned();
+    let writes = txn.writes;
     let answer = context.send(calls::txn(txn)).await?;
-    let (is_long, _waiting) = (answer.is_long(), node.account().count(size_of_val(answer.results())));
+    let is_long = answer.is_long();
+    let _waiting = node.account().count(size_of_val(answer.results()));
     let encode = move || Output::from(response(&answer, &datacenter));
     match is_long && writes {
         // A refusal would look as if the write had not taken place.
@@ -48,7 +51,8 @@ async fn transact(context: &Context, txn: Txn) -> Outcome {
 
 fn transaction(arguments: &Value<'_>) -> Result<Txn, Refusal> {
     const FAMILIES: [&str; 4] = ["KV", "Node", "Service", "Check"];
-    let (mut txn, steps) = (Txn::default(), field(arguments, "Ops").items());
+    let mut txn = Txn::default();
+    let steps = field(arguments, "Ops").items();
     refuse_many("operations", steps.len(), STEPS_MAX)?;
     for wanted in steps {
         let first = FAMILIES.into_iter().find_map(|family| Some((family, given(wanted, family)?)));

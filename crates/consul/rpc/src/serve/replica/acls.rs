@@ -47,7 +47,8 @@ fn lists_for_replication(context: &Context, arguments: &Value<'_>) -> bool {
 
 async fn list(context: &Context, query: AclQuery, name: &'static str) -> Outcome {
     let answered = ask(context, query).await?;
-    let (release, modified_min) = (secondary::release(context), secondary::modified_min(context));
+    let release = secondary::release(context);
+    let modified_min = secondary::modified_min(context);
     let stub = move |entry: &AclEntry| {
         stub_fields(&as_accepted_by(release, entry)).with("ModifyIndex", entry.stamp().modified.max(modified_min))
     };
@@ -76,7 +77,8 @@ fn ids(arguments: &Value<'_>, name: &str, kind: fn(Uuid) -> AclId) -> Result<BTr
 }
 
 async fn read(context: &Context, all: AclQuery, name: &'static str, ids: BTreeSet<AclId>) -> Outcome {
-    let (answered, release) = (ask(context, all).await?, secondary::release(context));
+    let answered = ask(context, all).await?;
+    let release = secondary::release(context);
     let fields = move |answer: &Answer| {
         let found = answer.acl()?.iter().filter(|entry| ids.contains(&entry.id()));
         let is_redacted =

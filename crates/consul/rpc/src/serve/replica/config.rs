@@ -34,10 +34,11 @@ pub(super) async fn entries(context: &Context, arguments: &Value<'_>) -> Outcome
         Consistency::Stale(_) => ask_unfiltered(&context.fresh(), all_entries()).await?,
         Consistency::Default | Consistency::Consistent => context.ask(all_entries().into()).await?,
     };
-    let (release, modified_min) =
-        (secondary::release(context).max(INTENTIONS_AS_ENTRIES), secondary::modified_min(context));
+    let release = secondary::release(context).max(INTENTIONS_AS_ENTRIES);
+    let modified_min = secondary::modified_min(context);
     let show = move |json: &str, meta: Fields| {
-        let (entries, mut bytes) = (remote::pack_copies(json, &kinds, release, modified_min)?, Vec::new());
+        let entries = remote::pack_copies(json, &kinds, release, modified_min)?;
+        let mut bytes = Vec::new();
         entries.len().encode(&mut bytes);
         for (kind, entry) in entries {
             kind.encode(&mut bytes);

@@ -23,8 +23,8 @@ pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
 }
 
 pub(super) async fn get(context: &Context, arguments: &Value<'_>) -> Outcome {
-    let (context, wanted) =
-        (&context.to(&field(arguments, "TargetDatacenter").text()), field(arguments, "Datacenter").text());
+    let context = &context.to(&field(arguments, "TargetDatacenter").text());
+    let wanted = field(arguments, "Datacenter").text();
     require_operator(context, Access::Read).await?;
     let meta = after_wait(context).await?;
     Ok(meta

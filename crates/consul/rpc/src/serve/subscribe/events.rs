@@ -139,7 +139,8 @@ mod tests {
 
     #[test]
     fn only_differences_are_sent() {
-        let (old, new) = ([on("a", ""), on("b", ""), on("c", "")], [on("a", ""), on("b", "moved"), on("C", "")]);
+        let old = [on("a", ""), on("b", ""), on("c", "")];
+        let new = [on("a", ""), on("b", "moved"), on("C", "")];
         assert_eq!(lines(&Events::new("dc1", 5, 7).changes(&old, &new)), ["7 +b +C -c"]);
         assert_eq!(lines(&Events::new("dc1", 5, 7).changes(&old, &old)), ["7"]);
         assert!(Events::new("dc1", 5, 5).changes(&old, &old).is_empty());

@@ -136,7 +136,8 @@ impl Subscription {
         if answer.index < self.index {
             answer = self.ask(Consistency::Default, None).await?;
         }
-        let (sent, events) = (self.sent.clone(), Events::new(self.context.datacenter(), self.index, answer.index));
+        let sent = self.sent.clone();
+        let events = Events::new(self.context.datacenter(), self.index, answer.index);
         let encode = move || {
             let messages = match sent {
                 None => events.snapshot(answer.answer.health()?),

@@ -35,7 +35,8 @@ fn output(session: &mut Session) -> Vec<u8> {
 
 fn headers(session: &mut Session) -> Vec<Header> {
     let bytes = output(session);
-    let (mut reader, mut rest) = (FrameReader::default(), &bytes[..]);
+    let mut reader = FrameReader::default();
+    let mut rest = &bytes[..];
     std::iter::from_fn(|| reader.next(&mut rest).unwrap()).map(|chunk| chunk.header).collect()
 }
 

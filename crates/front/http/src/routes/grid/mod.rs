@@ -28,7 +28,8 @@ const READS_MAX: usize = 16;
 
 async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let ((names, answered), mut rows) = (store::names(&call).await?, Vec::new());
+    let (names, answered) = store::names(&call).await?;
+    let mut rows = Vec::new();
     for batch in names.chunks(READS_MAX) {
         rows.extend(try_join_all(batch.iter().map(|name| row(&call, name.clone()))).await?);
     }
@@ -72,7 +73,9 @@ async fn get(call: Call) -> Result<Outcome, Refused> {
 }
 
 async fn put(mut call: Call) -> Result<Outcome, Refused> {
-    let (name, cas, writes) = (name(&call)?, call.number::<u64>("cas")?, !call.parameters.has("dry-run"));
+    let name = name(&call)?;
+    let cas = call.number::<u64>("cas")?;
+    let writes = !call.parameters.has("dry-run");
     let key = Keys::new(&name).descriptor();
     if writes {
         call.permissions_at_servers(&call.caller()).await?.require(Resource::Key, Access::Write, &key)?;

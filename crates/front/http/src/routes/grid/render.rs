@@ -30,7 +30,8 @@ pub(super) fn unknown(name: &str, problem: &str) -> Value {
 }
 
 pub(super) fn detail(name: &str, grid: &Grid) -> Value {
-    let (hosts, subsystems) = (&grid.overview.hosts, grid.overview.subsystems(grid.schema.as_ref()));
+    let hosts = &grid.overview.hosts;
+    let subsystems = grid.overview.subsystems(grid.schema.as_ref());
     let (state, problems) = condition(grid, &subsystems);
     let places = BTreeSet::from_iter(subsystems.iter().filter_map(|it| it.place.as_deref()));
     let missing = places.into_iter().filter(|place| hosts.iter().all(|host| host.name != *place));
@@ -68,7 +69,8 @@ fn condition(grid: &Grid, subsystems: &[Subsystem]) -> (&'static str, Vec<String
 }
 
 fn host(host: &Status) -> Value {
-    let (build, state) = (host.build.to_string(), if host.is_leaving { "leaving" } else { "alive" });
+    let build = host.build.to_string();
+    let state = if host.is_leaving { "leaving" } else { "alive" };
     json!({ "Name": host.name, "Node": host.node, "Build": build, "Version": host.version, "State": state })
 }
 

@@ -36,7 +36,8 @@ async fn create(flags: AuthMethodCreateFlags) -> Result<(), Failure> {
     let given = &flags.method;
     require(&flags.r#type, "Missing required '-type' flag")?;
     require(&given.which.name, "Missing required '-name' flag")?;
-    let (printer, routes) = (Printer::new(&given.show)?, Routes::of(&given.which.agent).await?);
+    let printer = Printer::new(&given.show)?;
+    let routes = Routes::of(&given.which.agent).await?;
     let method = AuthMethod { name: given.which.name.clone(), kind: flags.r#type, ..AuthMethod::default() };
     let created = routes.put("acl/auth-method", &merged(method, String::new(), given)?).await;
     printer.one::<Naming>(&created.map_err(Failure::of("Failed to create new auth method"))?)
@@ -45,14 +46,17 @@ async fn create(flags: AuthMethodCreateFlags) -> Result<(), Failure> {
 async fn read(flags: AuthMethodReadFlags) -> Result<(), Failure> {
     let name = &flags.which.name;
     require(name, NO_NAME)?;
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.which.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.which.agent).await?;
     printer.one(&named(&routes, name, &format!("Error reading auth method {name:?}")).await?)
 }
 
 async fn update(flags: AuthMethodUpdateFlags) -> Result<(), Failure> {
-    let (given, name) = (&flags.method, &flags.method.which.name);
+    let given = &flags.method;
+    let name = &flags.method.which.name;
     require(name, "Cannot update an auth method without specifying the -name parameter")?;
-    let (printer, routes) = (Printer::new(&given.show)?, Routes::of(&given.which.agent).await?);
+    let printer = Printer::new(&given.show)?;
+    let routes = Routes::of(&given.which.agent).await?;
     let Naming { method: mut old, mut format } =
         named(&routes, name, "Error when retrieving current auth method").await?;
     if flags.no_merge == Some(true) {
@@ -69,7 +73,8 @@ async fn delete(flags: AuthMethodNameFlags) -> Result<(), Failure> {
 }
 
 async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let methods = routes.get::<Vec<AuthMethodStub>>("acl/auth-methods", &[]).await;
     printer.list(&methods.map_err(Failure::of("Failed to retrieve the auth method list"))?)
 }

@@ -25,21 +25,24 @@ pub(super) async fn run(command: BindingRuleCommand) -> Result<(), Failure> {
 async fn create(flags: BindingRuleCreateFlags) -> Result<(), Failure> {
     require(&flags.method, "Missing required '-method' flag")?;
     let rule = merged(blank(String::new(), flags.method), &flags.rule)?;
-    let (printer, routes) = (Printer::new(&flags.rule.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.rule.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let created = routes.put("acl/binding-rule", &rule).await;
     printer.one::<BindingRule>(&created.map_err(Failure::of("Failed to create new binding rule"))?)
 }
 
 async fn read(flags: BindingRuleReadFlags) -> Result<(), Failure> {
     require(&flags.which.id, "Must specify the -id parameter.")?;
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.which.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.which.agent).await?;
     let id = routes.id(&BINDING_RULE, &flags.which.id).await?;
     printer.one(&with_id(&routes, &id, &format!("Error reading binding rule {id:?}")).await?)
 }
 
 async fn update(flags: BindingRuleUpdateFlags) -> Result<(), Failure> {
     require(&flags.which.id, "Cannot update a binding rule without specifying the -id parameter")?;
-    let (printer, routes) = (Printer::new(&flags.rule.show)?, Routes::of(&flags.which.agent).await?);
+    let printer = Printer::new(&flags.rule.show)?;
+    let routes = Routes::of(&flags.which.agent).await?;
     let id = routes.id(&BINDING_RULE, &flags.which.id).await?;
     let mut old = with_id(&routes, &id, "Error when retrieving current binding rule").await?;
     if flags.no_merge == Some(true) {
@@ -56,7 +59,8 @@ async fn delete(flags: BindingRuleIdFlags) -> Result<(), Failure> {
 }
 
 async fn list(flags: BindingRuleListFlags) -> Result<(), Failure> {
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let method = (!flags.method.is_empty()).then_some(("authmethod", &*flags.method));
     let rules = routes.get::<Vec<Listed>>(BINDING_RULE.list, method.as_slice()).await;
     printer.list(&rules.map_err(Failure::of("Failed to retrieve the binding rule list"))?)

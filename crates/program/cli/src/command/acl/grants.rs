@@ -120,7 +120,8 @@ fn parse_templates(text: &str) -> Result<Vec<TemplatedPolicy>, String> {
         for (name, node) in named {
             let bodies = if let Shape::List(bodies) = &node.shape { bodies } else { std::slice::from_ref(node) };
             for body in bodies {
-                let (template_name, template_variables) = (name.to_owned(), variables_in(body)?);
+                let template_name = name.to_owned();
+                let template_variables = variables_in(body)?;
                 templates.push(TemplatedPolicy { template_name, template_variables, ..Default::default() });
             }
         }

@@ -14,7 +14,8 @@ const NAMED_RESOURCES: [&str; 7] = ["agent", "event", "key", "node", "query", "s
 
 /// `acl translate-rules`.
 pub(super) async fn translate_rules(flags: TranslateFlags) -> Result<(), Failure> {
-    let (is_accessor, is_secret) = (flags.token_accessor == Some(true), flags.token_secret == Some(true));
+    let is_accessor = flags.token_accessor == Some(true);
+    let is_secret = flags.token_secret == Some(true);
     if is_accessor && is_secret {
         return Err(Failure::new("Error - cannot specify both -token-secret and -token-accessor"));
     }

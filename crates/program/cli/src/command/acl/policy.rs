@@ -24,7 +24,8 @@ pub(super) async fn run(command: PolicyCommand) -> Result<(), Failure> {
 async fn create(flags: PolicyCreateFlags) -> Result<(), Failure> {
     let name = flags.policy.name.clone().unwrap_or_default();
     require(&name, "Missing require '-name' flag")?;
-    let (printer, routes) = (Printer::new(&flags.policy.show)?, Routes::of(&flags.policy.agent).await?);
+    let printer = Printer::new(&flags.policy.show)?;
+    let routes = Routes::of(&flags.policy.agent).await?;
     let policy = Policy {
         name,
         rules: new_rules(&flags).await.map_err(Failure::of("Error loading rules"))?,
@@ -53,7 +54,8 @@ async fn new_rules(flags: &PolicyCreateFlags) -> Result<String, String> {
 
 async fn read(flags: NamedReadFlags) -> Result<(), Failure> {
     let NamedFlags { id, name, agent } = &flags.which;
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(agent).await?;
     let (found, which) = if id.is_empty() {
         require(name, NO_ID_OR_NAME)?;
         (named(&routes, name).await, format!("name:{name}"))
@@ -66,7 +68,8 @@ async fn read(flags: NamedReadFlags) -> Result<(), Failure> {
 
 async fn update(flags: PolicyUpdateFlags) -> Result<(), Failure> {
     let given = flags.policy;
-    let (printer, routes) = (Printer::new(&given.show)?, Routes::of(&given.agent).await?);
+    let printer = Printer::new(&given.show)?;
+    let routes = Routes::of(&given.agent).await?;
     let id = id_of(&routes, &flags.id, given.name.as_deref().unwrap_or_default()).await?;
     let rules = given.rules.as_deref().map(load_text).transpose().map_err(Failure::of("Error loading data source"))?;
     let route = format!("acl/policy/{id}");
@@ -92,7 +95,8 @@ async fn delete(flags: NamedFlags) -> Result<(), Failure> {
 }
 
 async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let policies = routes.get::<Vec<PolicyStub>>(POLICY.list, &[]).await;
     printer.list(&policies.map_err(Failure::of("Failed to retrieve the policy list"))?)
 }

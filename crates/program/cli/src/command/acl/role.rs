@@ -24,7 +24,8 @@ pub(super) async fn run(command: RoleCommand) -> Result<(), Failure> {
 
 async fn create(flags: RoleFlags) -> Result<(), Failure> {
     require(&flags.name, "Missing require '-name' flag")?;
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let grants = Grants::of(&flags.grants, &routes).await?;
     if grants.is_empty() {
         return Err(Failure::new(NO_GRANTS));
@@ -35,7 +36,8 @@ async fn create(flags: RoleFlags) -> Result<(), Failure> {
 
 async fn read(flags: NamedReadFlags) -> Result<(), Failure> {
     let NamedFlags { id, name, agent } = flags.which;
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&agent).await?;
     let (route, by, which) = if id.is_empty() {
         require(&name, "Must specify either the -id or -name parameters")?;
         ("acl/role/name", "name", name)
@@ -49,7 +51,8 @@ async fn read(flags: NamedReadFlags) -> Result<(), Failure> {
 
 async fn update(flags: RoleUpdateFlags) -> Result<(), Failure> {
     require(&flags.id, "Cannot update a role without specifying the -id parameter")?;
-    let (printer, routes) = (Printer::new(&flags.role.show)?, Routes::of(&flags.role.agent).await?);
+    let printer = Printer::new(&flags.role.show)?;
+    let routes = Routes::of(&flags.role.agent).await?;
     let id = routes.id(&ROLE, &flags.id).await?;
     let mut grants = Grants::of(&flags.role.grants, &routes).await?;
     grants.templates.extend(grants::templates_in(&flags.append_templated_policy_file)?);
@@ -90,7 +93,8 @@ async fn delete(flags: NamedFlags) -> Result<(), Failure> {
 }
 
 async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let roles = routes.get::<Vec<Listed>>(ROLE.list, &[]).await;
     printer.list(&roles.map_err(Failure::of("Failed to retrieve the role list"))?)
 }

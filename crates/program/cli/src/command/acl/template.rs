@@ -20,7 +20,8 @@ pub(super) async fn run(command: TemplateCommand) -> Result<(), Failure> {
 }
 
 async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let templates = routes.get::<ByName>("acl/templated-policies", &[]).await;
     printer.one(&templates.map_err(Failure::of("Failed to retrieve the templated policy list"))?)
 }
@@ -28,7 +29,8 @@ async fn list(flags: ListFlags) -> Result<(), Failure> {
 async fn read(flags: TemplateReadFlags) -> Result<(), Failure> {
     let name = &flags.name;
     require(name, "Must specify the -name parameter")?;
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let template = routes.get::<Template>(&format!("acl/templated-policy/name/{name}"), &[]).await;
     printer.one(&template.map_err(Failure::of(&format!("Error reading templated policy {name:?}")))?)
 }
@@ -37,7 +39,8 @@ async fn preview(flags: TemplatePreviewFlags) -> Result<(), Failure> {
     let Ok([policy]) = <[_; 1]>::try_from(templates(&flags.name, &flags.var, &flags.file)?) else {
         return Err(Failure::new("Give exactly one templated policy, with -name or in a -file"));
     };
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let route = format!("acl/templated-policy/preview/{}", policy.template_name);
     let previewed = routes.post::<Policy>(&route, &policy.template_variables.unwrap_or_default()).await;
     printer.one(&previewed.map_err(Failure::of("Failed to preview the templated policy"))?)

@@ -30,7 +30,8 @@ pub(super) async fn run(command: TokenCommand) -> Result<(), Failure> {
 }
 
 async fn create(flags: TokenCreateFlags) -> Result<(), Failure> {
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let grants = Grants::of(&flags.grants, &routes).await?;
     let roles = grants::links(&routes, &ROLE, &flags.roles.role_name, &flags.roles.role_id).await?;
     if grants.is_empty() && roles.is_empty() {
@@ -54,7 +55,8 @@ async fn create(flags: TokenCreateFlags) -> Result<(), Failure> {
 }
 
 async fn read(flags: TokenReadFlags) -> Result<(), Failure> {
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let is_expanded = flags.expanded == Some(true);
     if flags.own == Some(true) {
         if is_expanded {
@@ -68,7 +70,8 @@ async fn read(flags: TokenReadFlags) -> Result<(), Failure> {
     }
     require(&flags.which.id, NO_ID)?;
     let id = routes.id(&TOKEN, &flags.which.id).await?;
-    let (route, failed) = (format!("acl/token/{id}"), format!("Error reading token {id:?}"));
+    let route = format!("acl/token/{id}");
+    let failed = format!("Error reading token {id:?}");
     if is_expanded {
         printer.one::<Named<ExpandedToken>>(
             &routes.get(&route, &[("expanded", "true")]).await.map_err(Failure::of(&failed))?,
@@ -80,7 +83,8 @@ async fn read(flags: TokenReadFlags) -> Result<(), Failure> {
 
 async fn update(flags: TokenUpdateFlags) -> Result<(), Failure> {
     require(&flags.which.id, NO_ID_TO_UPDATE)?;
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let id = routes.id(&TOKEN, &flags.which.id).await?;
     let route = format!("acl/token/{id}");
     let mut named: Named<Token> =
@@ -152,7 +156,8 @@ impl Kept {
 
 async fn clone(flags: TokenCloneFlags) -> Result<(), Failure> {
     require(&flags.which.id, NO_ID_TO_UPDATE)?;
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let id = routes.id(&TOKEN, &flags.which.id).await?;
     let cloned = routes.put(&format!("acl/token/{id}/clone"), &json!({"Description": flags.description})).await;
     printer.one::<Named<Token>>(&cloned.map_err(Failure::of("Error cloning token"))?)
@@ -165,7 +170,8 @@ async fn delete(flags: TokenDeleteFlags) -> Result<(), Failure> {
 }
 
 async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
     let tokens = routes.get::<Vec<Named<Listed>>>(TOKEN.list, &[]).await;
     printer.list(&tokens.map_err(Failure::of("Failed to retrieve the token list"))?)
 }

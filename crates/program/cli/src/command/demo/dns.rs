@@ -23,7 +23,8 @@ const NO_SUCH_NAME: u8 = 3;
 pub(super) async fn ports_of(name: &str, server: SocketAddr) -> anyhow::Result<Vec<u16>> {
     let labels = name.split('.').flat_map(|label| [label.len() as u8].into_iter().chain(label.bytes()));
     let query: Vec<u8> = HEADER.into_iter().chain(labels).chain(TRAILER).collect();
-    let (socket, mut answer) = (UdpSocket::bind(loopback(0)).await?, [0; ANSWER_BYTES_MAX]);
+    let socket = UdpSocket::bind(loopback(0)).await?;
+    let mut answer = [0; ANSWER_BYTES_MAX];
     socket.connect(server).await?;
     socket.send(&query).await?;
     let len = socket.recv(&mut answer).await?;

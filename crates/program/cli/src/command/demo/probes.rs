@@ -46,7 +46,8 @@ impl<'a> Probes<'a> {
     /// reserved, so it is known to be ours only once its agent has started.
     pub(super) async fn until_formed(&self) -> anyhow::Result<()> {
         for server in &servers(EAST) | &servers(WEST) {
-            let (client, datacenter) = (&self.clients[&server], server.datacenter);
+            let client = &self.clients[&server];
+            let datacenter = server.datacenter;
             let has_joined = async || {
                 let checks = client.health_node(agent_of(datacenter).name, &stale()).await?.value;
                 let is_listed = checks.iter().any(|check| check.check_id == "serfHealth" && check.status == "passing");

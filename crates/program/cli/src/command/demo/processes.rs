@@ -75,7 +75,8 @@ impl<'a> Processes<'a> {
             let port = self.ports.number(process, Port::Http).to_string();
             command.args(["demo", "-instance", process.name, "-http-port", &port]);
         } else {
-            let (file, config) = (format!("{}.json", process.name), config::of(process, self.ports, &self.gossip_key));
+            let file = format!("{}.json", process.name);
+            let config = config::of(process, self.ports, &self.gossip_key);
             fs::write(self.directory.join(&file), format!("{config:#}\n"))?;
             command.args(["agent", "-config-file", &file]);
         }

@@ -21,7 +21,8 @@ const REQUEST_BYTES_MAX: u64 = 64 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn serve(name: &str, port: u16) -> io::Result<()> {
-    let (listener, body) = (TcpListener::bind(loopback(port)).await?, format!("Hello from {name}\n"));
+    let listener = TcpListener::bind(loopback(port)).await?;
+    let body = format!("Hello from {name}\n");
     let headers = format!("Content-Type: text/plain\r\nContent-Length: {}\r\nConnection: close", body.len());
     let response = format!("HTTP/1.1 200 OK\r\n{headers}\r\n\r\n{body}");
     let mut connections = FuturesUnordered::new();

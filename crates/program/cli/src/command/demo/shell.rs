@@ -75,7 +75,8 @@ impl Shell<'_, '_> {
     }
 
     fn help(&self) -> Result<(), Failure> {
-        let (http, dns) = (self.ports.address(UI_AGENT, Port::Http), self.ports.number(UI_AGENT, Port::Dns));
+        let http = self.ports.address(UI_AGENT, Port::Http);
+        let dns = self.ports.number(UI_AGENT, Port::Dns);
         let files = self.processes.directory().display();
         print_block(format!(
             "\nWeb UI: http://{http}/ui/\n\n\
@@ -91,7 +92,8 @@ impl Shell<'_, '_> {
         let mut rows = vec![["Datacenter", "Agents", "Services"].map(String::from).to_vec()];
         for datacenter in [EAST, WEST] {
             let leader = if has_quorum(datacenter, &running) { self.probes.leader(datacenter).await } else { None };
-            let (mut agents, mut services) = (Vec::new(), Vec::new());
+            let mut agents = Vec::new();
+            let mut services = Vec::new();
             for process in ALL.into_iter().filter(|it| it.datacenter == datacenter) {
                 let note = match process {
                     _ if !running.contains(&process) => " (down)",
@@ -116,7 +118,8 @@ impl Shell<'_, '_> {
     }
 
     async fn kill(&mut self, wanted: &Set) -> Result<(), Failure> {
-        let (before, started) = (self.processes.running(), Instant::now());
+        let before = self.processes.running();
+        let started = Instant::now();
         let alive = wanted & &before;
         if alive.is_empty() {
             return print("That is down already.");
@@ -127,7 +130,8 @@ impl Shell<'_, '_> {
     }
 
     async fn revive(&mut self, wanted: &Set) -> Result<(), Failure> {
-        let (before, started) = (self.processes.running(), Instant::now());
+        let before = self.processes.running();
+        let started = Instant::now();
         let dead = wanted - &before;
         if dead.is_empty() {
             return print("Nothing to revive.");
@@ -182,7 +186,8 @@ fn read_lines() -> mpsc::Receiver<String> {
 }
 
 fn read_line() -> Option<String> {
-    let (mut input, mut line) = (stdin().lock(), Vec::new());
+    let mut input = stdin().lock();
+    let mut line = Vec::new();
     input.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line).ok()?;
     if *line.last()? != b'\n' {
         input.skip_until(b'\n').ok()?;

@@ -89,6 +89,7 @@ fn report(cluster: &Value) -> Vec<String> {
 
 fn finding(item: &Value) -> String {
     let warning = item["StructureAnalysis"].get(0).filter(|_| item["Analysis"] == "NoProblem");
-    let (server, cluster) = (text(&item["AnalyzedInstanceKey"]), text(&item["ClusterDetails"]["ClusterName"]));
+    let server = text(&item["AnalyzedInstanceKey"]);
+    let cluster = text(&item["ClusterDetails"]["ClusterName"]);
     format!("{server} (cluster {cluster}): {}", text(warning.unwrap_or(&item["Analysis"])))
 }

@@ -16,7 +16,8 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub(super) async fn follow(api: &Endpoint, details: &Value) -> Result<(), Failure> {
     let key = details.get("Key").unwrap_or(details);
     let route = format!("rebuild-status/{}/{}", text(&key["Hostname"]), key["Port"]);
-    let (mut printed, mut progress) = (0, String::new());
+    let mut printed = 0;
+    let mut progress = String::new();
     loop {
         let answer = api.get(&route).await.map_err(Failure::new)?;
         let status = &answer["Details"];

@@ -17,7 +17,8 @@ pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<S
         return Err(format!("{} does not take -{flag}", command.name));
     }
     let (path, query) = command.route.split_once('?').unwrap_or((command.route, ""));
-    let (mut parts, mut parameters) = (Vec::new(), Vec::new());
+    let mut parts = Vec::new();
+    let mut parameters = Vec::new();
     for part in path.split('/') {
         parts.extend(substitute(part, flags)?);
     }

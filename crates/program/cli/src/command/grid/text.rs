@@ -69,7 +69,8 @@ pub(super) fn summary(grid: &Grid) -> Vec<String> {
 }
 
 pub(super) fn status(grid: &Grid, detail: Detail) -> String {
-    let (hosts, pending) = (&grid.overview.hosts, grid.pending());
+    let hosts = &grid.overview.hosts;
+    let pending = grid.pending();
     let mut parts = Vec::new();
     if !hosts.is_empty() {
         let heading = words(&["Host", "Node", "Build", "Version", "State"]);

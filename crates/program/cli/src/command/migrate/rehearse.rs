@@ -28,7 +28,8 @@ pub(super) async fn rehearse(flags: &RehearseFlags) -> Result<usize, Failure> {
     let index = copy(&servers).await?;
 
     let mut rows = vec![["Compared", "Same", "Changed since", "Different"].map(str::to_owned).to_vec()];
-    let (mut shown, mut count) = (String::new(), 0);
+    let mut shown = String::new();
+    let mut count = 0;
     for (what, paths) in lists {
         let Comparison { same, changed, differences } = compare(&consul, &servers.client, &paths, index).await?;
         rows.push(vec![what.to_owned(), same.to_string(), changed.to_string(), differences.len().to_string()]);
@@ -101,7 +102,8 @@ async fn lists(consul: &Client) -> Result<Vec<(&'static str, Vec<String>)>, Fail
 }
 
 async fn compare(consul: &Client, quorate: &Client, paths: &[String], index: u64) -> Result<Comparison, Failure> {
-    let (mut comparison, mut progress) = (Comparison::default(), Progress::new());
+    let mut comparison = Comparison::default();
+    let mut progress = Progress::new();
     for path in paths {
         progress.show(format_args!("Comparing {path:?}"));
         let mut parameters = if path == "kv/" { vec![("recurse", "")] } else { Vec::new() };

@@ -45,7 +45,8 @@ impl Servers {
 
     /// Gives up the way back, unless the epoch has ended.
     pub(super) async fn finish(&self, epoch: u64) -> Result<(), Error> {
-        let (path, parameters) = (format!("{ROUTE}/finish"), [("epoch", &*epoch.to_string())]);
+        let path = format!("{ROUTE}/finish");
+        let parameters = [("epoch", &*epoch.to_string())];
         let request = self.client.raw_put(&path, &parameters, Vec::new());
         answer("finishing the migration", ANSWER_TIMEOUT, request).await.map(drop)
     }
@@ -88,13 +89,15 @@ impl Cluster for Servers {
     }
 
     async fn examine(&self, server: SocketAddr, depth: Depth) -> Result<Finding, Error> {
-        let (server, depth) = (server.to_string(), json!(depth));
+        let server = server.to_string();
+        let depth = json!(depth);
         let parameters = [("server", server.as_str()), ("depth", depth.as_str().unwrap_or_default())];
         self.get(&format!("{ROUTE}/consul"), &parameters, &format!("examining {server}")).await
     }
 
     async fn save_consul(&self, server: SocketAddr) -> Result<Snapshot, Error> {
-        let (path, query) = (format!("{ROUTE}/snapshot"), Query::default());
+        let path = format!("{ROUTE}/snapshot");
+        let query = Query::default();
         let parameters = [("server", &*server.to_string())];
         let saved =
             answer("saving Consul's state", COPY_TIMEOUT, self.client.raw_get(&path, &parameters, &query)).await?;
@@ -107,7 +110,8 @@ impl Cluster for Servers {
     }
 
     async fn restore(&self, epoch: u64, archive: Bytes) -> Result<(), Error> {
-        let (path, parameters) = (format!("{ROUTE}/snapshot"), [("epoch", &*epoch.to_string())]);
+        let path = format!("{ROUTE}/snapshot");
+        let parameters = [("epoch", &*epoch.to_string())];
         let request = self.client.raw_put(&path, &parameters, archive.into());
         answer("restoring into Quorate's servers", COPY_TIMEOUT, request).await.map(drop)
     }

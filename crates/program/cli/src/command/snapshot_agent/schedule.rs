@@ -45,7 +45,8 @@ impl<'a> Schedule<'a> {
         if let Some(due) = self.entries.iter().map(|entry| entry.due).min() {
             tokio::time::sleep_until(due).await;
         }
-        let (settings, started) = (self.settings, Instant::now());
+        let settings = self.settings;
+        let started = Instant::now();
         let Connection { client, query, datacenter, .. } = connection;
         let snapshot = &Snapshot::take(client, query, datacenter, &settings.scratch).await;
         let saves = self.entries.iter_mut().filter(|entry| entry.due <= started).map(|entry| async move {

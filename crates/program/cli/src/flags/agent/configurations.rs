@@ -97,7 +97,8 @@ fn difference(settings: &Settings) -> String {
     };
     let failover = if settings.failover.is_some() { r#"-hcl=failover{database{user="u"}}"# } else { "" };
     let plain = load(flags(&format!("{line} {failover}"), &PathBuf::new()).unwrap(), &machine()).unwrap();
-    let (plain, printed) = (format!("{plain:#?}"), format!("{settings:#?}"));
+    let plain = format!("{plain:#?}");
+    let printed = format!("{settings:#?}");
     let plain: HashSet<(String, &str)> = placed(&plain).collect();
     let lines = placed(&printed).filter(|line| !plain.contains(line));
     lines.map(|(_, line)| format!("{}\n", line.trim())).collect()

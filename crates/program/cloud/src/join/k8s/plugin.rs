@@ -59,7 +59,8 @@ pub(super) async fn log_in(
 async fn output(mut command: Command) -> Result<Vec<u8>, Error> {
     // Its messages may have secrets.
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
-    let (mut child, mut printed) = (command.spawn().map_err(Error::new)?, Vec::new());
+    let mut child = command.spawn().map_err(Error::new)?;
+    let mut printed = Vec::new();
     if let Some(stdout) = child.stdout.take() {
         stdout.take(FILE_BYTES_MAX).read_to_end(&mut printed).await.map_err(Error::new)?;
     }

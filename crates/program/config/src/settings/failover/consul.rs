@@ -43,7 +43,8 @@ impl Block<'_, '_> {
         if let Some(key) = TLS_KEYS.into_iter().find(is_set).filter(|_| !address.is_tls()) {
             self.report(key, "it needs an address that starts with https://");
         }
-        let (datacenter, writes_everywhere) = (self.text(DATACENTER), self.flag(EVERYWHERE, false));
+        let datacenter = self.text(DATACENTER);
+        let writes_everywhere = self.flag(EVERYWHERE, false);
         if datacenter.is_some() && writes_everywhere {
             self.report(DATACENTER, "set either this or all_datacenters");
         }

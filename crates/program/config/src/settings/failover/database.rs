@@ -69,7 +69,8 @@ impl Block<'_, '_> {
     }
 
     fn account(self, user_key: &str, password_key: &str) -> Option<Account> {
-        let (user, password) = (self.text(user_key), self.text(password_key));
+        let user = self.text(user_key);
+        let password = self.text(password_key);
         if user.is_none() && password.is_some() {
             self.report(password_key, format_args!("it needs {user_key}"));
         }
@@ -126,7 +127,8 @@ impl Block<'_, '_> {
 
 /// The last value of an option in the section `[client]` of a file like `my.cnf`.
 fn client_option<'a>(file: &'a str, wanted: &str) -> Option<&'a str> {
-    let (mut is_client, mut found) = (false, None);
+    let mut is_client = false;
+    let mut found = None;
     for line in file.lines().map(str::trim) {
         if line.starts_with('[') {
             is_client = line.to_ascii_lowercase().starts_with("[client]");

@@ -44,7 +44,9 @@ impl Block<'_, '_> {
         let bounds = GoDuration::SECOND..=GoDuration::from_ms(Lease::TTL_MAX.as_millis() as u64);
         let ttl = Duration::from_millis(self.milliseconds(TTL_KEY, TTL.as_ms(), bounds));
         // The agent only needs to know whether its database is read-only.
-        let (naming, labels, heartbeat_table) = (Naming::None, Default::default(), None);
+        let naming = Naming::None;
+        let labels = Default::default();
+        let heartbeat_table = None;
         Some(LeaseSettings {
             lease: Lease { database: self.parsed(DATABASE, name, str::parse)?, ttl },
             database: quorate_mysql::Settings { naming, labels, heartbeat_table, ..database.clone() },

@@ -30,7 +30,8 @@ impl Settings {
 
     /// Reads and verifies the certificates. Files that can't be read are reported where they are loaded.
     pub fn review_certificates(&self) -> Review {
-        let (mut review, now) = (Review::default(), UnixTime::now());
+        let mut review = Review::default();
+        let now = UnixTime::now();
         if let Ok(loaded) = self.peers.tls.load() {
             self.review_for_nodes(&loaded, now, &mut review);
         }
@@ -46,7 +47,8 @@ impl Settings {
     }
 
     fn review_for_nodes(&self, loaded: &TlsSettings, now: UnixTime, review: &mut Review) {
-        let (tls, is_server) = (&self.peers.tls, self.cluster.is_server);
+        let tls = &self.peers.tls;
+        let is_server = self.cluster.is_server;
         let is_verifying = tls.verify_outgoing || (is_server && tls.verify_incoming);
         let Some(ca) = tls.authority_file.as_ref().or(tls.authority_directory.as_ref()).filter(|_| is_verifying) else {
             return;
@@ -71,7 +73,8 @@ impl Settings {
                 (_, Purpose::Server) => true,
                 (_, Purpose::Client) => tls.verify_incoming && !self.is_sole_server(),
             };
-            let (who, ca) = (if purpose == Purpose::Server { "nodes" } else { "servers" }, ca.display());
+            let who = if purpose == Purpose::Server { "nodes" } else { "servers" };
+            let ca = ca.display();
             let problem = format!("other {who} that verify it with {ca} will refuse it: {}", Unusable::from(refusal));
             let line = explained(&tls.culprits, &FileError::new(file, problem));
             if is_certain {

@@ -146,7 +146,8 @@ impl Machine {
             }
             Step::Register(registration) => entries_of(registration),
             Step::Deregister(what) => {
-                let (service, check) = (&what.service_id, &what.check_id);
+                let service = &what.service_id;
+                let check = &what.check_id;
                 tracing::warn!(service, check, reason, "the catalog refused to remove an entry");
                 self.sync.removed_with.remove(&*what.service_id);
                 return;

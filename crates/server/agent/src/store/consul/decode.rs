@@ -55,7 +55,8 @@ fn service(mut file: Value) -> Decoded {
 }
 
 fn check(file: &Value) -> Decoded {
-    let (shown, token) = (&file["Check"], text(&file["Token"]));
+    let shown = &file["Check"];
+    let token = text(&file["Token"]);
     refuse_tenants(shown)?;
     let [id, name, notes, service_id] = ["CheckID", "Name", "Notes", "ServiceID"].map(|field| text(&shown[field]));
     if file["ChkType"].is_null() && id == maintenance_of(&service_id) {

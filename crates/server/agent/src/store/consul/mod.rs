@@ -111,7 +111,9 @@ impl Registrations {
         // An old Consul would never remove a file with a new name, while a new one renames old files.
         let is_new = |path: &PathBuf| path.file_name().is_some_and(|name| name.len() == SHA256_DIGITS);
         let hash = if consul_files(host, directory)?.iter().any(is_new) { sha256 } else { md5 };
-        let (mut services, mut checks, mut states) = (Files::new(), Files::new(), Files::new());
+        let mut services = Files::new();
+        let mut checks = Files::new();
+        let mut states = Files::new();
         for (key, record) in &self.records {
             let (files, id) = match key {
                 StoreKey::Service(id) | StoreKey::Proxy(id) => (&mut services, id),

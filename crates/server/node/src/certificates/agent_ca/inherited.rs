@@ -28,7 +28,8 @@ impl Ca {
 
     /// The roots of both CAs. The first one signs for our own agents.
     pub(crate) fn all_roots(&self) -> Vec<Root> {
-        let (own, inherited) = (self.trusted_roots(), self.inherited_roots());
+        let own = self.trusted_roots();
+        let inherited = self.inherited_roots();
         if self.inherited().is_some() { [inherited, own].concat() } else { [own, inherited].concat() }
     }
 
@@ -51,7 +52,8 @@ impl Ca {
         applicant: &Applicant,
         key: Vec<u8>,
     ) -> Result<Result<Grant, quorate_ca::Error>, Refusal> {
-        let (names, now_ms) = (&applicant.names, self.local.host.wall.now_ms());
+        let names = &applicant.names;
+        let now_ms = self.local.host.wall.now_ms();
         let mut request = SigningRequest::of_agent(&ca.cluster_id, self.local.datacenter(), &names.node);
         names.all_dns_names().iter().for_each(|name| request.add_dns_name(name));
         names.all_ip_addresses().into_iter().for_each(|address| request.add_address(address));

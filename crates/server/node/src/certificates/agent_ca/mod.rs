@@ -53,7 +53,8 @@ pub struct Issuing {
 impl Issuing {
     /// The usual lifetimes, and no way to get a first certificate.
     pub fn new(domain: String) -> Self {
-        let (lifetime, root_lifetime) = (Duration::from_hours(72), Duration::from_hours(10 * 365 * 24));
+        let lifetime = Duration::from_hours(72);
+        let root_lifetime = Duration::from_hours(10 * 365 * 24);
         Self { domain, accepts_tokens: false, allows_consul_agents: false, introducer: None, lifetime, root_lifetime }
     }
 

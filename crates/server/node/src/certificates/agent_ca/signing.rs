@@ -55,7 +55,8 @@ impl Ca {
 
     /// The roots that this server trusts for client agents now.
     pub(crate) fn trusted_roots(&self) -> Vec<Root> {
-        let (state, now_ms) = (self.store.published(), self.local.host.wall.now_ms());
+        let state = self.store.published();
+        let now_ms = self.local.host.wall.now_ms();
         state.ca().iter().flat_map(|ca| ca.trusted(now_ms)).cloned().collect()
     }
 
@@ -74,8 +75,10 @@ impl Ca {
             return Ok(grant);
         }
         let ca = self.signing_ca(signer).await?;
-        let (serial, valid) = (self.local.host.random.uuid(), self.validity(issuing, issuing.lifetime));
-        let (node, applicant) = (&applicant.names.node, applicant.clone());
+        let serial = self.local.host.random.uuid();
+        let valid = self.validity(issuing, issuing.lifetime);
+        let node = &applicant.names.node;
+        let applicant = applicant.clone();
         let sign = move || {
             let root = ca.roots.first().map_or("", |root| &root.certificate);
             x509::sign((root, &ca.key), &applicant, serial, valid)
@@ -121,10 +124,11 @@ impl Ca {
         }
         self.acl.acls_set_up().await;
         let nodes = vec![NodeIdentity { node: node.to_owned(), datacenter: self.local.datacenter().to_owned() }];
-        let (description, grants) =
-            (format!("Auto Config Token for Node {node:?}"), Grants { nodes, ..Grants::default() });
+        let description = format!("Auto Config Token for Node {node:?}");
+        let grants = Grants { nodes, ..Grants::default() };
         let fresh = Arc::new(Token { description, grants, is_local: true, ..self.acl.new_token() });
-        let (state, like) = (self.store.snapshot(), fresh.clone());
+        let state = self.store.snapshot();
+        let like = fresh.clone();
         let find = move || {
             let is_alike = |it: &Token| it.description == like.description && it.grants == like.grants;
             state.tokens().find(|token| is_alike(token) && token.expires_ns.is_none()).cloned()
@@ -157,9 +161,10 @@ impl Ca {
         old: Option<Arc<BuiltInCa>>,
     ) -> Result<Arc<BuiltInCa>, Refusal> {
         let old = old.unwrap_or_default();
-        let (serial, valid) = (self.local.host.random.uuid(), self.validity(issuing, issuing.root_lifetime));
-        let (trusted_until_ms, server_name) =
-            (valid.end, format!("server.{}.{}", self.local.datacenter(), issuing.domain));
+        let serial = self.local.host.random.uuid();
+        let valid = self.validity(issuing, issuing.root_lifetime);
+        let trusted_until_ms = valid.end;
+        let server_name = format!("server.{}.{}", self.local.datacenter(), issuing.domain);
         let created = self.workers.run(move || x509::create_root(serial, valid, &server_name)).await?;
         let (certificate, key) = created.map_err(not_made)?;
         // If it is this clock that is slow, the old root is good, and must outlast the correction.

@@ -122,7 +122,8 @@ pub(crate) fn decode(text: &str) -> Option<CertificateDer<'static>> {
 pub(crate) fn inspect(certificate: &CertificateDer<'_>, names: &CertificateNames) -> Option<(Validity, bool)> {
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let ms = |time: x509_parser::time::ASN1Time| u64::try_from(time.timestamp()).unwrap_or(0) * 1_000;
-    let (mut dns_names, mut ip_addresses) = (BTreeSet::new(), BTreeSet::new());
+    let mut dns_names = BTreeSet::new();
+    let mut ip_addresses = BTreeSet::new();
     let mut node = certificate.subject().iter_organizational_unit().next().and_then(|node| node.as_str().ok());
     for name in &certificate.subject_alternative_name().ok()??.value.general_names {
         match *name {

@@ -77,7 +77,8 @@ impl Enrolment {
         // An introduction may create a token, so only one is under way.
         let may_overlap = self.credential == Credential::AgentToken;
         let greetings = Vec::from_iter(addresses.iter().map(|_| AtomicBool::new(false)));
-        let (mut addresses, mut attempts) = (addresses.iter().zip(&greetings), FuturesUnordered::new());
+        let mut addresses = addresses.iter().zip(&greetings);
+        let mut attempts = FuturesUnordered::new();
         loop {
             // A server that has greeted is only slow. Asking another would have the leader sign twice.
             if !greetings.iter().any(|greeted| greeted.load(Ordering::Relaxed))

@@ -143,7 +143,8 @@ impl Enrolment {
             ask(Applicant { names: self.names.clone(), public_key, private_key: LocalKey(key.clone()) }).await?;
         let own = Secret { exposed: key.exposed + &grant.certificate };
         let (valid, _) = self.present(&own)?;
-        let (files, disk) = (self.files.clone(), self.host.disk.clone());
+        let files = self.files.clone();
+        let disk = self.host.disk.clone();
         let saved = self.host.offload(move || files.save(&*disk, &grant, &own).map(|()| grant)).await;
         let saved = saved.ok_or("this agent is stopping")?;
         let grant = saved.map_err(|error| format!("{}: {error}", self.files.0.display()))?;

@@ -58,7 +58,8 @@ impl Leaves {
         seen: Index,
         mut over: BoxFuture<'static, ()>,
     ) -> Result<Arc<Leaf>, Refusal> {
-        let (slot, mut roots) = (self.slot(applicant)?, self.roots.follow(&applicant.datacenter).await?);
+        let slot = self.slot(applicant)?;
+        let mut roots = self.roots.follow(&applicant.datacenter).await?;
         let mut changes = slot.subscribe();
         loop {
             self.renew_if(applicant, &slot, |_| false);
@@ -82,13 +83,16 @@ impl Leaves {
     /// The leaf if it is valid, and otherwise the outcome of the last attempt.
     async fn valid(&self, slot: &Shared) -> Result<Arc<Leaf>, Refusal> {
         _ = slot.subscribe().wait_for(|slot| !slot.is_signing || slot.valid(self.now_ms()).is_some()).await;
-        let (slot, expired) = (slot.borrow(), || Refusal::Other("the certificate has just expired".to_owned()));
+        let slot = slot.borrow();
+        let expired = || Refusal::Other("the certificate has just expired".to_owned());
         slot.valid(self.now_ms()).ok_or_else(|| slot.failure.clone().unwrap_or_else(expired))
     }
 
     /// Starts an attempt if one is due or `is_urgent`. It goes on when the request ends, since others may wait for it.
     fn renew_if(&self, applicant: &Applicant, slot: &Shared, is_urgent: fn(&Slot) -> bool) {
-        let (host, now_ms, known) = (&self.node.local.host, self.now_ms(), self.roots.known(&applicant.datacenter));
+        let host = &self.node.local.host;
+        let now_ms = self.now_ms();
+        let known = self.roots.known(&applicant.datacenter);
         let starts = slot.send_if_modified(|slot| {
             if let Some(known) = &known {
                 slot.compare(known, || now_ms + host.random.below(self.rotation_spread.as_millis() as u64 + 1));
@@ -105,7 +109,8 @@ impl Leaves {
     /// Finds or adds a slot. To make room, one without a leaf goes first, and then the least recently used.
     fn slot(&self, applicant: &Applicant) -> Result<Shared, Refusal> {
         let name = (applicant.datacenter.clone(), applicant.caller.digest(), applicant.service.clone());
-        let (mut slots, now_ms) = (self.slots.lock().or_abort(), self.now_ms());
+        let mut slots = self.slots.lock().or_abort();
+        let now_ms = self.now_ms();
         if slots.len() >= LEAVES_MAX && !slots.contains_key(&name) {
             let idle = slots.iter().filter(|(_, (slot, _))| Arc::strong_count(slot) == 1);
             let evicted = idle.min_by_key(|(_, (slot, used))| (slot.borrow().valid(now_ms).is_some(), *used));
@@ -124,7 +129,8 @@ impl Leaves {
 }
 
 async fn renew(node: Arc<Requester>, roots: Arc<Roots>, applicant: Applicant, slot: Shared) {
-    let (outcome, host) = (new_leaf(&node, &roots, &applicant).await, &node.local.host);
+    let outcome = new_leaf(&node, &roots, &applicant).await;
+    let host = &node.local.host;
     slot.send_modify(|slot| {
         let now_ms = host.wall.now_ms();
         // Callers still get the old leaf, so only the log shows this.

@@ -53,7 +53,8 @@ impl Identities {
     /// The trusted roots, which are public, and whether this agent had them before the call.
     pub fn roots(&self, request: IdentityRequest) -> BoxFuture<'_, Result<(Arc<KnownRoots>, bool), Refusal>> {
         Box::pin(async move {
-            let (over, known) = (self.end_of(request.wait), self.roots.known(&request.datacenter));
+            let over = self.end_of(request.wait);
+            let known = self.roots.known(&request.datacenter);
             let mut roots = self.roots.follow(&request.datacenter).await?;
             if let Some(wait) = request.wait {
                 let _permit = self.node.parked.take_permit(request.client)?;
@@ -76,9 +77,11 @@ impl Identities {
     ) -> BoxFuture<'_, Result<Arc<Leaf>, Refusal>> {
         Box::pin(async move {
             quorate_ca::check_service_name(&service).map_err(refused)?;
-            let (over, acl) = (self.end_of(request.wait), &self.node.acl);
+            let over = self.end_of(request.wait);
+            let acl = &self.node.acl;
             // The servers check each request to sign. This check is for what is cached.
-            let (permissions, is_local) = (acl.permissions(&caller).await?, request.datacenter.is_empty());
+            let permissions = acl.permissions(&caller).await?;
+            let is_local = request.datacenter.is_empty();
             if is_local {
                 permissions.require(Resource::Service, Access::Write, &service)?;
             }
@@ -100,8 +103,8 @@ impl Identities {
 
     /// Completes when a wait that begins now is over.
     fn end_of(&self, wait: Option<Wait>) -> BoxFuture<'static, ()> {
-        let (mut ends, timeout) =
-            (self.ends.subscribe(), tokio::time::sleep(wait.map_or(Duration::ZERO, |it| it.at_most)));
+        let mut ends = self.ends.subscribe();
+        let timeout = tokio::time::sleep(wait.map_or(Duration::ZERO, |it| it.at_most));
         Box::pin(async move {
             tokio::select! {
                 _ = ends.changed() => {}

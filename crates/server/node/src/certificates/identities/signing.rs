@@ -34,7 +34,8 @@ pub(super) async fn new_leaf(
     let Signed { chain, roots_index } = sign(node, applicant, &key).await?;
     let mut roots = roots.follow(&applicant.datacenter).await?;
     _ = timeout(ROOTS_WAIT, roots.wait_for(|roots| roots.index >= roots_index)).await;
-    let (certificate, now_ms) = (Certificate::read(&chain).map_err(refused)?, node.local.host.wall.now_ms());
+    let certificate = Certificate::read(&chain).map_err(refused)?;
+    let now_ms = node.local.host.wall.now_ms();
     if certificate.valid_ms.end <= now_ms {
         return Err(Refusal::Other("the new certificate has expired already; check this host's clock".to_owned()));
     }

@@ -33,7 +33,8 @@ impl Duty for ServiceIssuer {
                 sleep((began.elapsed() / 8).clamp(Duration::from_millis(1), RETRY_MAX)).await;
             }
             // A new server needs a moment to find the primary.
-            let (mut retry, mut quiet_until) = (RETRY_MIN, Instant::now() + CREATION_WAIT);
+            let mut retry = RETRY_MIN;
+            let mut quiet_until = Instant::now() + CREATION_WAIT;
             let mut unsigned = None;
             loop {
                 let Err(error) = self.round(leader.term(), &mut unsigned).await else {
@@ -83,8 +84,11 @@ impl ServiceIssuer {
 
     async fn maintain_roots(&self, term: u64) -> Result<(), Refusal> {
         let _changing = self.changing.lock().await;
-        let (old, host) = (self.current(), &self.local.host);
-        let (ca, fresh_id, now_ms) = (old.clone(), host.random.uuid(), host.wall.now_ms());
+        let old = self.current();
+        let host = &self.local.host;
+        let ca = old.clone();
+        let fresh_id = host.random.uuid();
+        let now_ms = host.wall.now_ms();
         let new = self.workers.run(move || primary::maintain(&ca, fresh_id, now_ms)).await?.map_err(refused)?;
         if primary::expires_soon(&new, now_ms) {
             warn!("the RootCert of the services' CA is near its expiry; replace it with quorate connect ca set-config");
@@ -109,9 +113,11 @@ impl ServiceIssuer {
             return Err(Refusal::Other(format!("{primary}: {}", Error::Uninitialized)));
         }
         let _changing = self.changing.lock().await;
-        let (old, now_ms) = (self.current(), self.local.host.wall.now_ms());
+        let old = self.current();
+        let now_ms = self.local.host.wall.now_ms();
         let settings = Settings::of(&old.config).map_err(refused)?;
-        let (mut new, mut renewal) = (ServiceCa::clone(&old), Ok(()));
+        let mut new = ServiceCa::clone(&old);
+        let mut renewal = Ok(());
         if secondary::needs_intermediate(&old, &settings, &theirs.roots, now_ms) {
             renewal = self
                 .renewed(new.clone(), settings.key_kind, primary, theirs.clone(), unsigned)

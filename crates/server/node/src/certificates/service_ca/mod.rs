@@ -56,7 +56,8 @@ impl ServiceIssuer {
         metrics: Registry,
         initial: ServiceCaConfig,
     ) -> Self {
-        let (changing, throttle) = (Mutex::default(), Throttle::default());
+        let changing = Mutex::default();
+        let throttle = Throttle::default();
         Self { local, store, workers, role, acl, datacenters, metrics, initial, changing, throttle }
     }
 
@@ -82,7 +83,8 @@ impl ServiceIssuer {
 
     /// Sets the seconds until the root and the signing certificate expire.
     pub(crate) fn refresh_metrics(&self) {
-        let (ca, now_ms) = (self.current(), self.local.host.wall.now_ms());
+        let ca = self.current();
+        let now_ms = self.local.host.wall.now_ms();
         let set = |name: &'static str, ms: u64| self.metrics.gauge(name).set((ms as f64 - now_ms as f64) / 1_000.0);
         if let (true, Some(root), Ok(signing)) = (self.local.connect, active_root(&ca.roots), signing_certificate(&ca))
         {
@@ -101,7 +103,8 @@ impl ServiceIssuer {
     async fn created(&self) -> Result<Arc<ServiceCa>, Refusal> {
         let is_expected = |ca: Arc<ServiceCa>| ca.roots.is_empty() && Settings::of(&ca.config).is_ok();
         if is_expected(self.current()) {
-            let (mut watch, deadline) = (self.store.watch(&[Topic::ServiceCa])?, Instant::now() + CREATION_WAIT);
+            let mut watch = self.store.watch(&[Topic::ServiceCa])?;
+            let deadline = Instant::now() + CREATION_WAIT;
             while is_expected(self.current()) && timeout_at(deadline, watch.changed()).await.is_ok() {}
         }
         if self.store.published().format() < FORMAT_OF_MESH {
@@ -118,7 +121,9 @@ impl ServiceIssuer {
         let Some(_permit) = self.throttle.admit(&Settings::of(&ca.config).map_err(refused)?).await else {
             return Ok(ServiceCaReply::RateLimited);
         };
-        let (local, name, roots_index) = (self.local.clone(), service.clone(), ca.roots_index);
+        let local = self.local.clone();
+        let name = service.clone();
+        let roots_index = ca.roots_index;
         let sign = move || Signer::of(&ca, local.host.wall.now_ms())?.sign_leaf(local.datacenter(), &name, &key);
         let chain = self.workers.run(sign).await?.map_err(refused)?;
         debug!(service, "issued a certificate to a service");
@@ -134,7 +139,8 @@ impl ServiceIssuer {
         if self.remote_primary().is_some() || !ca.intermediate.is_empty() {
             return Err(Refusal::NotPrimary);
         }
-        let (now_ms, roots_index) = (self.local.host.wall.now_ms(), ca.roots_index);
+        let now_ms = self.local.host.wall.now_ms();
+        let roots_index = ca.roots_index;
         let chain =
             self.workers.run(move || Signer::of(&ca, now_ms)?.sign_intermediate(&key)).await?.map_err(refused)?;
         info!(datacenter, "issued an intermediate certificate");
@@ -146,14 +152,16 @@ impl ServiceIssuer {
         let leaf_ttl_ms = settings.leaf_ttl_ms;
         self.workers.run(move || settings.check_own_root()).await?.map_err(refused)?;
         let _changing = self.changing.lock().await;
-        let (old, unknown) = (self.current(), unknown_settings(&config));
+        let old = self.current();
+        let unknown = unknown_settings(&config);
         let ServiceCaConfig { create_index, modify_index, .. } = old.config;
         let config = ServiceCaConfig { create_index, modify_index, ..config };
         let new = if self.remote_primary().is_some() {
             // The duty gets a new intermediate if that is needed.
             ServiceCa { config, ..ServiceCa::clone(&old) }
         } else {
-            let (old, host) = (old.clone(), self.local.host.clone());
+            let old = old.clone();
+            let host = self.local.host.clone();
             let configure = move || primary::configure(&old, config, host.random.uuid(), host.wall.now_ms());
             self.workers.run(configure).await?.map_err(refused)?
         };

@@ -30,12 +30,14 @@ impl Throttle {
             sleep_until(self.reserve(interval)?).await;
             return Some(permit);
         }
-        let (in_progress, limit) = (Arc::strong_count(&permit) - 1, settings.concurrent_signs_max);
+        let in_progress = Arc::strong_count(&permit) - 1;
+        let limit = settings.concurrent_signs_max;
         (limit == 0 || in_progress <= limit).then_some(permit)
     }
 
     fn reserve(&self, interval: Duration) -> Option<Instant> {
-        let (mut last, now) = (self.last.lock().or_abort(), Instant::now());
+        let mut last = self.last.lock().or_abort();
+        let now = Instant::now();
         let start = last.map_or(now, |last| now.max(last + interval));
         (start <= now + DELAY_MAX).then(|| *last.insert(start))
     }

@@ -65,7 +65,8 @@ impl Follower {
     }
 
     async fn keep_asking(mut self) {
-        let (mut pause, mut is_reported) = (PAUSE_MIN, false);
+        let mut pause = PAUSE_MIN;
+        let mut is_reported = false;
         while !self.is_finished {
             // Empty servers don't know Consul's CA yet, and might refuse this agent's certificate.
             self.consul
@@ -155,7 +156,8 @@ impl Follower {
     async fn keep(&mut self, status: MigrationStatus) -> Result<(), String> {
         let lasting = |status: MigrationStatus| (status.phase.origin(), status.index_min);
         if let Some(directory) = self.directory.clone().filter(|_| lasting(status) != lasting(self.durable)) {
-            let (host, disk) = (&self.connections.host, self.connections.host.disk.clone());
+            let host = &self.connections.host;
+            let disk = self.connections.host.disk.clone();
             let saved = host.offload(move || file::save(&*disk, &directory, status)).await;
             saved
                 .ok_or("this agent is stopping")?

@@ -74,7 +74,9 @@ impl Migrator {
         if here == there {
             return Ok(());
         }
-        let (own, here, there) = (self.node.0.local.name(), words(here), words(there));
+        let own = self.node.0.local.name();
+        let here = words(here);
+        let there = words(there);
         Err(format!("{name} has {there}, but {own} has {here}; give all servers the same acl settings"))
     }
 }

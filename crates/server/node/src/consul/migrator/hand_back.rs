@@ -29,7 +29,8 @@ impl Migrator {
     /// Uploads the state to Consul's leader and sends the agents there. Returns the new epoch. The work goes on if the
     /// result is dropped, so that a command that dies leaves no upload unconfirmed.
     pub fn hand_back(&self, epoch: u64, leader: SocketAddr) -> BoxFuture<'static, Result<u64, MigrationError>> {
-        let (this, (sender, outcome)) = (self.clone(), oneshot::channel());
+        let this = self.clone();
+        let (sender, outcome) = oneshot::channel();
         self.node.host().spawn(async move {
             let outcome = this.upload_and_release(epoch, leader).await;
             match &outcome {

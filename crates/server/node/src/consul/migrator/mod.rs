@@ -98,7 +98,8 @@ impl Migrator {
     /// could make Consul's autopilot shrink its quorum.
     fn announce_stopped_servers(&self) {
         for (server, _) in consul_servers(&self.gossip).into_iter().filter(|(_, it)| *it == Presence::Alive) {
-            let (finding, gossip) = (self.examine(server.address, Depth::Local), self.gossip.clone());
+            let finding = self.examine(server.address, Depth::Local);
+            let gossip = self.gossip.clone();
             self.node.host().spawn(async move {
                 if finding.await == Finding::Stopped {
                     gossip.declare_failed(&server.name);

@@ -14,7 +14,8 @@ impl Migrator {
             // First, so that no report is ahead of the record.
             let reports = self.server.gather_reports().await;
             self.catch_up().await?;
-            let (node, members) = (&self.node.0, self.members());
+            let node = &self.node.0;
+            let members = self.members();
             self.show_primary(&members).await;
             let record = node.store.migration();
             let state = node.store.snapshot();

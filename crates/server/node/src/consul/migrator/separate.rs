@@ -63,7 +63,8 @@ impl Migrator {
     }
 
     fn check_successor(&self, member: &Member) -> Result<(), String> {
-        let (name, datacenter) = (&member.name, self.node.0.local.datacenter());
+        let name = &member.name;
+        let datacenter = self.node.0.local.datacenter();
         if member.consul_server().is_none()
             || member.datacenter() != datacenter
             || is_in_consuls_wan(name, &member.tags)

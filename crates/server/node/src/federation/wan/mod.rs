@@ -67,7 +67,8 @@ impl Wan {
         let remembered = ArcSwap::from_pointee(remembered);
         let (refreshes, mut wanted) = mpsc::channel::<oneshot::Sender<()>>(1);
         let (links, federation, merged, stand_in_for, is_stopped) = Default::default();
-        let (mut changes, context) = (gossip.changes(), Arc::new(context));
+        let mut changes = gossip.changes();
+        let context = Arc::new(context);
         let gossip = ArcSwap::from_pointee(gossip);
         let wan = Arc::new(Self {
             gossip,

@@ -89,7 +89,8 @@ async fn set_up(leader: &Leader, config: &AclConfig) -> bool {
 }
 
 fn built_in_policy(id: Uuid, description: &str, rules: String) -> AclOperation {
-    let (name, description) = (built_in_policy_name(id).unwrap_or_default().to_owned(), description.to_owned());
+    let name = built_in_policy_name(id).unwrap_or_default().to_owned();
+    let description = description.to_owned();
     let policy = Policy { id, name, description, rules: rules.into(), ..Policy::default() };
     AclOperation::Create(AclEntry::Policy(policy.into()))
 }

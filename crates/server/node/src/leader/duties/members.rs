@@ -52,7 +52,8 @@ impl Duty for FollowMembers {
             // it. If the watch limit is reached, periodic reconciliation is the fallback.
             let mut restores = leader.store.watch(&[Topic::Key(Key::from(""))]).ok();
             let mut regularly = interval(RECONCILE_INTERVAL);
-            let (mut seen, mut are_some_waiting) = (HashMap::new(), false);
+            let mut seen = HashMap::new();
+            let mut are_some_waiting = false;
             loop {
                 let strangers_go = tokio::select! {
                     changed = changes.changed() => {
@@ -106,7 +107,8 @@ async fn follow(
     drop_superseded(&mut changed, &members);
     changed.iter_mut().for_each(fail_if_refused);
     *seen = members.into_iter().map(|member| (member.name().clone(), member)).collect();
-    let (state, own) = (leader.store.snapshot(), leader.state.registration().node.name.clone());
+    let state = leader.store.snapshot();
+    let own = leader.state.registration().node.name.clone();
     let pool = leader.gossip.as_ref().cloned();
     // With ten thousand members this takes too long for the runtime's thread.
     let compare = move || {
@@ -376,7 +378,8 @@ mod tests {
 
     #[test]
     fn a_leader_that_has_not_heard_of_a_new_name_leaves_the_node_alone() {
-        let (mut state, old) = (State::default(), [member("old", Presence::Alive, "node")]);
+        let mut state = State::default();
+        let old = [member("old", Presence::Alive, "node")];
         follow(&mut state, &[member("new", Presence::Alive, "node")]);
         assert_eq!(rivals_for_ids(&state, &old, |_| None), ["old".to_owned()].into());
         // A name that stays unknown is removed, and the member then gets its node.

@@ -112,7 +112,8 @@ pub(crate) async fn run(
 ) {
     let duties = [own_duties(&state), duties.into_iter().map(while_serving).collect()].concat();
     let mut status = server.consensus.status();
-    let (local, store) = (state.local.clone(), state.store.clone());
+    let local = state.local.clone();
+    let store = state.store.clone();
     let mut leader = Leader { local, store, server, acl, gossip, state, term: 0 };
     loop {
         let (role, term) = match status.wait_for(|status| matches!(status.role, Role::Leader | Role::Stopped)).await {

@@ -230,8 +230,10 @@ fn pool_servers(leader: &Leader) -> Arc<[Server]> {
 }
 
 fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
-    let (pool, state) = (pool_servers(leader), leader.store.snapshot());
-    let (status, config) = (leader.server.status(), autopilot(leader));
+    let pool = pool_servers(leader);
+    let state = leader.store.snapshot();
+    let status = leader.server.status();
+    let config = autopilot(leader);
     let followers = leader.server.consensus.followers();
     let own_log = status.progress.last_log;
     let wall_ms = leader.local.host.wall.now_ms();

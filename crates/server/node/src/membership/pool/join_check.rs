@@ -27,9 +27,11 @@ impl JoinCheck {
 
     /// Ends with the pool.
     pub(crate) async fn note_pruned(self: Arc<Self>) {
-        let (mut changes, mut servers) = (self.gossip.changes(), Vec::<pool::Member>::new());
+        let mut changes = self.gossip.changes();
+        let mut servers = Vec::<pool::Member>::new();
         loop {
-            let (now, mut current) = (self.gossip.now(), self.gossip.members());
+            let now = self.gossip.now();
+            let mut current = self.gossip.members();
             current.retain(|member| member.has_tag(ROLE, SERVER));
             servers.retain(|server| current.iter().all(|it| it.name() != server.name()));
             let mut pruned = Vec::clone(&self.pruned.load());

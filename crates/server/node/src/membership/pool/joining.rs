@@ -141,7 +141,8 @@ async fn attempt(host: &Host, gossip: &Gossip, addresses: &[String], discovery: 
         }
         gossip.join_in_turn(address, async { timeout(TURN_WAIT, turn.lock()).await }).await
     };
-    let (join, mut joins) = (&join, Vec::new());
+    let join = &join;
+    let mut joins = Vec::new();
     for (text, lookup) in lookups {
         joins.push(async move {
             match lookup.await {

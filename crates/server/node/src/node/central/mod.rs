@@ -43,7 +43,8 @@ async fn merged(reads: &mut Reads, query: &Query) -> Result<Reply, Refusal> {
         (answer, destinations)
     };
     let (mut answer, destinations) = reads.node().offload_if_long(answered.answer.answer.is_long(), copy).await?;
-    let (mut defaults, mut bytes) = (BTreeMap::new(), 0);
+    let mut defaults = BTreeMap::new();
+    let mut bytes = 0;
     for destination in destinations.iter().flatten() {
         if !defaults.contains_key(destination) {
             let found = defaults_of(reads, destination).await?;

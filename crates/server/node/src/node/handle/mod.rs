@@ -84,8 +84,8 @@ impl Handle {
         Box::pin(async move {
             let ask_in = |datacenter: &str, wait| -> Waiting {
                 let body = Body::Ask(Ask { wait, ..ask.clone() });
-                let (node, request) =
-                    (node.clone(), Request { datacenter: datacenter.into(), caller: caller.clone(), client, body });
+                let node = node.clone();
+                let request = Request { datacenter: datacenter.into(), caller: caller.clone(), client, body };
                 Box::pin(async move { node.serve(request).await.reply().await })
             };
             node.0.datacenters.gather(ask.wait, &ask_in).await

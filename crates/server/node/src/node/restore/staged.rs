@@ -279,8 +279,10 @@ impl Drop for Staged {
         if !self.is_begun {
             return;
         }
-        let (handle, datacenter, caller, id) =
-            (self.handle.clone(), self.datacenter.clone(), self.caller.clone(), self.id);
+        let handle = self.handle.clone();
+        let datacenter = self.datacenter.clone();
+        let caller = self.caller.clone();
+        let id = self.id;
         self.handle.host().spawn(async move {
             if let Err(error) =
                 propose(&handle, &datacenter, caller, Operation::Restore(RestoreStep::Abandon(id))).await

@@ -294,7 +294,8 @@ impl Waiter {
         // was never given out at all, and for a client that names one, any change is news.
         let seen = if newest.is_leaders { wait.seen.min(newest.index) } else { wait.seen };
         let has = (wait.seen <= content.until).then_some(content.generation);
-        let (replacements, nudges) = (content.replacements, content.nudges);
+        let replacements = content.replacements;
+        let nudges = content.nudges;
         drop(content);
         let deadline = Instant::now() + wait.at_most;
         Some(Joined::Waiting(Self {

@@ -29,7 +29,8 @@ pub(super) struct Scope<'a> {
 impl Scope<'_> {
     /// The text with each expression replaced by its value.
     pub(super) fn interpolate(&mut self, text: &str) -> Result<String, String> {
-        let (mut filled, mut rest) = (String::new(), text);
+        let mut filled = String::new();
+        let mut rest = text;
         while let Some((before, after)) = rest.split_once('$') {
             filled.push_str(before);
             let Some(inside) = after.strip_prefix('{') else {

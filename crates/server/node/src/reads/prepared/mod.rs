@@ -48,7 +48,9 @@ impl Reads {
         permissions: Permissions,
     ) -> Result<(Arc<Execution>, bool), Refusal> {
         let is_long = is_health_long(&self.store.published(), execute.reach(&query), &query.selector.service);
-        let (there, execute, seed) = (self.clone(), execute.clone(), self.local.host.random.number());
+        let there = self.clone();
+        let execute = execute.clone();
+        let seed = self.local.host.random.number();
         let run = move || run(&execute, &query, &there.store.snapshot(), seed, &permissions);
         self.workers.run_if_long(is_long, run).await?
     }
@@ -77,7 +79,8 @@ impl Reads {
 
     pub(crate) async fn resolve_query(self: &Arc<Self>, name: &str) -> Result<Option<Arc<PreparedQuery>>, Refusal> {
         let is_long = self.templates.is_long(&self.store.published(), name);
-        let (there, name) = (self.clone(), name.to_owned());
+        let there = self.clone();
+        let name = name.to_owned();
         let resolve = move || there.templates.resolve(&there.store.snapshot(), &name);
         self.workers.run_if_long(is_long, resolve).await?.map_err(Refusal::Other)
     }

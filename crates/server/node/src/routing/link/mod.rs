@@ -257,9 +257,11 @@ impl Link {
     }
 
     async fn run(&self) {
-        let (mut pause, mut was_up) = (PAUSES[0], None);
+        let mut pause = PAUSES[0];
+        let mut was_up = None;
         loop {
-            let (searched, was_consul) = (Instant::now(), self.is_consul());
+            let searched = Instant::now();
+            let was_consul = self.is_consul();
             let found = self.search().await;
             if self.is_consul() != was_consul {
                 continue;
@@ -300,7 +302,8 @@ impl Link {
             (self.beat(&server).await, server.clone())
         };
         let mut probes: FuturesUnordered<_> = self.servers.borrow().iter().cloned().map(Arc::new).map(probe).collect();
-        let (mut best, mut deadline) = (Err("no answer in time".to_owned()), Instant::now() + HEARTBEAT_TIMEOUT);
+        let mut best = Err("no answer in time".to_owned());
+        let mut deadline = Instant::now() + HEARTBEAT_TIMEOUT;
         while let Ok(Some((answer, server))) = timeout_at(deadline, probes.next()).await {
             match answer {
                 Ok(beat) if beat.0.has_leader => {

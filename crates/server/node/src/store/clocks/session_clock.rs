@@ -70,7 +70,8 @@ impl SessionClock {
         while sessions.peek().is_some() {
             let mut timers = self.lock();
             let Some(timers) = timers.as_mut() else { return };
-            let (state, now) = (published.load(), Instant::now());
+            let state = published.load();
+            let now = Instant::now();
             for id in sessions.by_ref().take(NOTICED_TOGETHER_MAX) {
                 match state.session(id) {
                     Some(session) => timers.notice(now, session),
@@ -162,7 +163,8 @@ mod tests {
 
     /// Applies operations and publishes the state, as the node does.
     fn apply(published: &ArcSwap<State>, operations: impl Iterator<Item = Operation>) -> Changes {
-        let (mut state, mut changes) = (State::clone(&published.load()), Changes::default());
+        let mut state = State::clone(&published.load());
+        let mut changes = Changes::default();
         for operation in operations {
             let index = state.index() + 1;
             state.apply(index, Command { now_ms: 0, operation }, &mut changes);

@@ -134,7 +134,8 @@ mod tests {
 
     #[test]
     fn the_time_in_which_a_new_leader_catches_up_counts() {
-        let (start, leader) = (Instant::now(), LeaderClock::default());
+        let start = Instant::now();
+        let leader = LeaderClock::default();
         assert_eq!(leader.now_ms(2, Clocks { state_ms: None, ..clocks(start, 0, WALL_MS, 0) }), None);
         let ahead_ms = WALL_MS + HOUR_MS;
         assert_eq!(leader.now_ms(2, clocks(start, 900, WALL_MS + 900, ahead_ms)), Some(ahead_ms + 900));

@@ -63,7 +63,8 @@ impl Prefixes {
 
     /// The watches of all prefixes of a key.
     pub(super) fn of<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = &'a Signals> {
-        let (mut hash, mut hashed) = (RunningHash::default(), 0);
+        let mut hash = RunningHash::default();
+        let mut hashed = 0;
         let found = self.lengths.range(..=key.len()).filter_map(move |(length, _)| {
             let found = self.by_hash.get(&hash.add(&key[hashed..*length]));
             hashed = *length;

@@ -82,7 +82,8 @@ pub(super) async fn introduce(context: &Context, arguments: &Value<'_>) -> Outco
     if !text("Segment").is_empty() || !["", "default"].contains(&text("Partition")) {
         return Err(Refusal::Other("Quorate has no segments and no partitions".to_owned()));
     }
-    let (node, applicant) = (text("Node"), newcomer(&context.to(text("Datacenter")), text("CSR"))?);
+    let node = text("Node");
+    let applicant = newcomer(&context.to(text("Datacenter")), text("CSR"))?;
     if applicant.names.node != node {
         return Err(Refusal::Other("the signing request is for a different node".to_owned()));
     }

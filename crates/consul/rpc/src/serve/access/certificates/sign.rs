@@ -62,7 +62,8 @@ pub(super) async fn auto_encrypt(context: &Context, arguments: &Value<'_>) -> Ou
         ));
     }
     let applicant = newcomer(context, &field(arguments, "CSR").text())?;
-    let (subject, roots) = (Subject::Agent(applicant.names.node.clone()), Roots::ask(&context.without_wait()).await?);
+    let subject = Subject::Agent(applicant.names.node.clone());
+    let roots = Roots::ask(&context.without_wait()).await?;
     let issued = Issued::new(context, context.send(calls::sign_agent(applicant)).await?.certificate).await?;
     let result = Fields::new()
         .with("IssuedCert", issued.fields(&subject))

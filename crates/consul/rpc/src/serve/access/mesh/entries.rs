@@ -56,14 +56,16 @@ async fn write(
     arguments: &Value<'_>,
     request: fn(Entry, Option<Index>) -> ConfigRequest,
 ) -> Result<bool, Refusal> {
-    let (outer, bytes) = (context.clone(), arguments.bytes().to_vec());
+    let outer = context.clone();
+    let bytes = arguments.bytes().to_vec();
     let decoded = context.node().offload_if_long(bytes.len() > LONG_BYTES, move || {
         let mut rest = &bytes[..];
         let mut next = || {
             check_nested(rest)?;
             take_value(&mut rest).map_err(|error| format!("the arguments are malformed: {error}"))
         };
-        let (kind, arguments) = (next()?.text(), next()?);
+        let kind = next()?.text();
+        let arguments = next()?;
         only_fields(&arguments, &["Op", "Entry", "Datacenter", "Token"]).map_err(|refusal| refusal.to_string())?;
         check_nested(field(&arguments, "Entry").bytes())?;
         let (entry, index) = remote::sent_entry(&kind, field(&arguments, "Entry"))?;

@@ -49,7 +49,8 @@ pub(super) async fn matches(context: &Context, arguments: &Value<'_>) -> Outcome
 
 pub(super) async fn check(context: &Context, arguments: &Value<'_>) -> Outcome {
     let case = field(arguments, "Check");
-    let ([source, destination], kind) = (ends(case)?, field(case, "SourceType").text());
+    let [source, destination] = ends(case)?;
+    let kind = field(case, "SourceType").text();
     if kind != "consul" {
         return Err(Refusal::Other(format!("unsupported SourceType: {kind:?}")));
     }
@@ -59,8 +60,8 @@ pub(super) async fn check(context: &Context, arguments: &Value<'_>) -> Outcome {
 
 pub(super) async fn apply(context: &Context, arguments: &Value<'_>) -> Outcome {
     let sent = field(arguments, "Intention");
-    let (own_id, json) =
-        (field(sent, "ID"), || remote::sent_intention(sent).map(|it| it.to_json()).map_err(Refusal::Other));
+    let own_id = field(sent, "ID");
+    let json = || remote::sent_intention(sent).map(|it| it.to_json()).map_err(Refusal::Other);
     let request = match &*field(arguments, "Op").text() {
         "create" => ConfigRequest::CreateIntention(json()?),
         "update" => ConfigRequest::UpdateIntention { id: id(own_id)?, intention: json()? },
@@ -79,7 +80,8 @@ fn id(value: &Value<'_>) -> Result<String, Refusal> {
 }
 
 fn by_ends(of: &Value<'_>) -> Result<IntentionId, Refusal> {
-    let ([source, destination], peer) = (ends(of)?, field(of, "SourcePeer").text());
+    let [source, destination] = ends(of)?;
+    let peer = field(of, "SourcePeer").text();
     Ok(IntentionId::Exact {
         source: if peer.is_empty() { source } else { format!("peer:{peer}/{source}") },
         destination,

@@ -169,7 +169,8 @@ impl WanMember {
         if others.is_empty() {
             return Ok(());
         }
-        let (gossip, servers) = (self.wan.gossip(), wan_addresses(lan));
+        let gossip = self.wan.gossip();
+        let servers = wan_addresses(lan);
         // Only a live one is passed on, and only a known one can be dismissed.
         self.wan.renew_stand_in(&servers).await;
         // A server with an old name must hear that the others take it for gone, and they must hear it refute that.

@@ -61,7 +61,8 @@ pub(crate) struct WanMember {
 impl WanMember {
     /// Opens the port. If that fails, the server runs without other datacenters.
     pub(crate) fn start(config: WanConfig, own: &Own, lan: &Gossip, context: Context) -> Option<Self> {
-        let (host, directory) = (context.host.clone(), config.gossip.directory.clone());
+        let host = context.host.clone();
+        let directory = config.gossip.directory.clone();
         let saved = directory.as_ref().map(|it| Saved::load(&*host.disk, it)).unwrap_or_default();
         let reconnect_timeout = config.gossip.config.reconnect_timeout;
         let consul = match (&config.consul, own.standing) {
@@ -126,9 +127,13 @@ impl WanMember {
     /// Keeps the tags and the rules up to date. Returns when the others confirm that this datacenter was removed.
     async fn announce(&self, store: &Store, cluster: &ClusterId) {
         let mut changes = store.watch(&[Topic::Federation]).ok();
-        let (mut clusters, mut news) = (cluster.watch(), self.wan.news());
-        let (mut known, mut id, mut announced) = (None, self.saved.federation, self.wan.settings.tags.clone());
-        let (mut saved, mut migration) = (self.saved.clone(), store.migration_changes());
+        let mut clusters = cluster.watch();
+        let mut news = self.wan.news();
+        let mut known = None;
+        let mut id = self.saved.federation;
+        let mut announced = self.wan.settings.tags.clone();
+        let mut saved = self.saved.clone();
+        let mut migration = store.migration_changes();
         loop {
             if migration.borrow_and_update().is_finished {
                 self.wan.rules.finish_migration();
@@ -197,7 +202,8 @@ impl WanMember {
             .member(self.wan.gossip().name())
             .is_some_and(|own| Presence::from(own.status) == Presence::Alive);
         let others = self.wan.remote_members().filter(|_| stays);
-        let (now, disk) = (Saved::new(federation, others), self.host.disk.clone());
+        let now = Saved::new(federation, others);
+        let disk = self.host.disk.clone();
         if std::mem::replace(saved, now.clone()) != now {
             self.host.offload(move || now.save(&*disk, &directory)).await;
         }
@@ -207,7 +213,9 @@ impl WanMember {
     /// whose new tags came before this server knew of it.
     async fn reconnect(&self, store: &Store) {
         const PAUSE_MIN: Duration = Duration::from_millis(250);
-        let (started, mut news, mut pause) = (Instant::now(), self.wan.news(), PAUSE_MIN);
+        let started = Instant::now();
+        let mut news = self.wan.news();
+        let mut pause = PAUSE_MIN;
         loop {
             if self.wan.forget(|_| started.elapsed() > self.reconnect_timeout) {
                 self.wan.refresh().await;

@@ -44,7 +44,8 @@ fn settle(peers: &mut [Peer], min_quorum: u64) -> String {
     let mut steps = Vec::new();
     while let Some(step) = next_step(peers, min_quorum) {
         let (Step::Promote(id) | Step::Demote(id) | Step::HandOver(id)) = step;
-        let (at, before) = (id.as_u128() as usize, peers.to_vec());
+        let at = id.as_u128() as usize;
+        let before = peers.to_vec();
         let peer = &before[at];
         let (sign, is_safe) = match step {
             Step::Promote(_) => {
@@ -110,7 +111,9 @@ fn examples() {
 fn random_clusters() -> impl Iterator<Item = (Vec<Peer>, u64)> {
     let generate = |seed| {
         let mut random = SplitMix64::new(seed);
-        let (size, kinds, min_quorum) = (random.below(10), 2 + random.below(6), random.below(7));
+        let size = random.below(10);
+        let kinds = 2 + random.below(6);
+        let min_quorum = random.below(7);
         let word = |number| {
             let letter = char::from(b"abrcnde"[random.below(kinds) as usize]);
             let votes = number == 0 || random.below(2) == 0;

@@ -113,7 +113,8 @@ impl Events {
 
     /// The events with this name, or all if it is empty; oldest first.
     pub(crate) fn list(&self, name: &str, permissions: &Permissions) -> EventList {
-        let (listed, acl_filter) = (&self.seen().listed, AclFilter::new(permissions));
+        let listed = &self.seen().listed;
+        let acl_filter = AclFilter::new(permissions);
         let named = listed.iter().filter(|event| name.is_empty() || event.name == name);
         let events: Vec<Event> =
             named.filter(|event| acl_filter.shows(Resource::Event, &event.name)).cloned().collect();

@@ -87,7 +87,8 @@ impl Pool {
 
     /// Finds out whether an event with filters concerns this agent. Even short patterns may take a long time.
     fn targets_this_agent(self: &Arc<Self>, event: &Event) -> impl FnOnce() -> Result<bool, Refusal> + Send + use<> {
-        let (node, event) = (self.clone(), event.clone());
+        let node = self.clone();
+        let event = event.clone();
         move || {
             let audience = Audience::of(&event).map_err(Refusal::Other)?;
             let includes = audience.includes(node.local.name(), &node.events.own_services());
@@ -109,7 +110,10 @@ impl Pool {
         let Some(wait) = ask.wait.filter(|wait| wait.seen == list.index) else {
             return Served::Now(Ok(Reply::Events(list)));
         };
-        let (node, client, caller, ask) = (self.clone(), request.client, request.caller.clone(), ask.clone());
+        let node = self.clone();
+        let client = request.client;
+        let caller = request.caller.clone();
+        let ask = ask.clone();
         Served::Later(Box::pin(
             async move { Ok(Reply::Events(node.wait_for_events(client, &caller, &ask, wait).await?)) },
         ))
