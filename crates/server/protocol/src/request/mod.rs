@@ -6,7 +6,7 @@
 
 mod agent_ca;
 mod body;
-mod call;
+pub mod calls;
 mod federation;
 mod pool;
 mod reply;
@@ -19,31 +19,22 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use quorate_consensus::NodeId;
 use quorate_state::{AclEntry, AclId, Index, Operation, Secret, Token};
 use uuid::Uuid;
 
 pub use self::agent_ca::CaRequest;
 pub use self::body::{Body, LEASE_PREFIX, LoginOutcome};
-pub use self::call::{Call, ReplyReader};
 pub use self::federation::FederationRequest;
 pub use self::pool::PoolRequest;
 pub use self::reply::{Answered, Archive, Reply};
 pub use self::rules::{CheckedBy, Effect, Limit, Need, Rules, Scope};
 pub use self::service_ca::{ServiceCaRequest, Signed};
 use crate::caller::Caller;
+use crate::error::Refusal;
 use crate::freshness::Consistency;
 use crate::query::Query;
-
-/// One function for each request, whose result knows the type of the reply.
-pub mod calls {
-    pub use super::agent_ca::calls::*;
-    pub use super::body::calls::*;
-    pub use super::call::{commit, keys_by_pool, read};
-    pub use super::federation::calls::*;
-    pub use super::pool::calls::*;
-    pub use super::service_ca::calls::*;
-}
 
 /// A request.
 #[derive(Clone, Debug, PartialEq)]
@@ -72,6 +63,79 @@ impl Request {
     /// Sets the datacenter that is asked.
     pub fn to(self, datacenter: &str) -> Self {
         Self { datacenter: datacenter.into(), ..self }
+    }
+}
+
+/// A request whose reply is an `R`. [`calls`] has one function for each kind.
+#[derive(Debug)]
+#[must_use]
+pub struct Call<R> {
+    request: Request,
+    reader: ReplyReader<R>,
+}
+
+/// Takes the `R` out of a reply. A node of any release may have sent that, so its kind is checked.
+#[derive(Debug)]
+pub struct ReplyReader<R>(fn(Reply) -> Option<R>);
+
+impl<R> ReplyReader<R> {
+    /// Fails if the reply doesn't belong to the request.
+    pub fn read(&self, reply: Reply) -> Result<R, Refusal> {
+        self.0(reply).ok_or_else(Refusal::wrong_reply)
+    }
+}
+
+impl<R> Clone for Call<R> {
+    fn clone(&self) -> Self {
+        Self { request: self.request.clone(), reader: ReplyReader(self.reader.0) }
+    }
+}
+
+impl<R> Call<R> {
+    /// An anonymous request to the node's own datacenter.
+    pub(crate) fn new(body: impl Into<Body>, read: fn(Reply) -> Option<R>) -> Self {
+        Self { request: Request::local(body.into()), reader: ReplyReader(read) }
+    }
+
+    /// Sets the caller.
+    pub fn by(mut self, caller: Caller) -> Self {
+        self.request.caller = caller;
+        self
+    }
+
+    /// Sets the datacenter that is asked.
+    pub fn to(mut self, datacenter: &str) -> Self {
+        self.request.datacenter = datacenter.into();
+        self
+    }
+
+    /// Sets the [source address](Request::client).
+    pub fn charged_to(mut self, client: Option<IpAddr>) -> Self {
+        self.request.client = client;
+        self
+    }
+
+    /// Sends a request that is meant for the LAN pool to a server's WAN pool instead.
+    pub fn in_wan_pool(mut self) -> Self {
+        if let Body::Pool(request) = self.request.body {
+            self.request.body = PoolRequest::Wan(request.into()).into();
+        }
+        self
+    }
+
+    /// Has `send` deliver the request, and reads the reply.
+    pub fn via<Sent, E>(self, send: impl FnOnce(Request) -> Sent) -> impl Future<Output = Result<R, E>>
+    where
+        Sent: Future<Output = Result<Reply, E>>,
+        E: From<Refusal>,
+    {
+        let Self { request, reader } = self;
+        send(request).map(move |reply| Ok(reader.read(reply?)?))
+    }
+
+    /// Splits the call, for a sender that has to look at the request or the reply itself.
+    pub fn split(self) -> (Request, ReplyReader<R>) {
+        (self.request, self.reader)
     }
 }
 
