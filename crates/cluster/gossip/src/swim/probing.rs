@@ -217,8 +217,11 @@ impl Swim {
             // If the expected nacks are missing too, the problem may be local.
             self.health.worsen(if probe.has_helpers { probe.silent_helpers } else { 1 });
         }
-        let (node, from) = (probe.target.node.clone(), self.me.node.clone());
-        self.hear_suspect(&Claim { incarnation: probe.incarnation, node, from });
+        // A claim names no address, so it would hit a member that has moved since the probe began.
+        let node = probe.target.node.clone();
+        if self.table.find(&node).is_some_and(|place| self.table.get(place).profile.address == probe.target.address) {
+            self.hear_suspect(&Claim { incarnation: probe.incarnation, node, from: self.me.node.clone() });
+        }
     }
 
     /// Handles an ack for our own ping or a relayed one.

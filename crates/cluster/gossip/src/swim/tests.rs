@@ -108,6 +108,18 @@ fn a_silent_member_is_asked_in_every_way_and_then_accused() {
 }
 
 #[test]
+fn silence_at_an_old_address_does_not_count_against_a_member_that_has_moved() {
+    let mut table = Table::with(&["b", "c", "d", "e"]);
+    table.silence("b");
+    table.until("to b: ping b");
+    table.hear("b", "dead b/1 by b");
+    table.hear("c", "alive b/1 elsewhere");
+    // The probe of the old address ends in this time, and none of the new one does.
+    table.pass(1_100);
+    assert_eq!(table.condition("b"), Some(Condition::Alive));
+}
+
+#[test]
 fn a_member_asks_for_others_and_forms_an_opinion() {
     let mut table = Table::with(&["b", "c", "d", "e"]);
     assert_eq!(table.hear("c", "ask b"), ["to b: ping b", "to c: ack"]);
