@@ -16,12 +16,12 @@ mod token;
 mod token_text;
 
 use quorate_api::acl::{AgentToken, BootstrapRequest, Token};
-use serde::de::IgnoredAny;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 use self::routes::Routes;
-use self::show::Printer;
+use self::show::{Printer, Show};
 use super::output::{Failure, load_text, note, print};
-use crate::flags::{AclCommand, AgentTokenFlags, BootstrapFlags};
+use crate::flags::{AclCommand, AgentTokenFlags, BootstrapFlags, ListFlags};
 
 /// The types of an agent's tokens, each with its name in the route.
 const AGENT_TOKENS: &[(&str, &str)] = &[
@@ -46,6 +46,14 @@ pub(super) async fn run(command: AclCommand) -> Result<(), Failure> {
         AclCommand::SetAgentToken(flags) => set_agent_token(flags).await,
         AclCommand::TranslateRules(flags) => legacy::translate_rules(flags).await,
     }
+}
+
+/// Prints all entries of one kind. `noun` is what the error message calls them.
+async fn list<T: Show + DeserializeOwned>(flags: ListFlags, route: &str, noun: &str) -> Result<(), Failure> {
+    let printer = Printer::new(&flags.show)?;
+    let routes = Routes::of(&flags.agent).await?;
+    let entries = routes.get::<Vec<T>>(route, &[]).await;
+    printer.list(&entries.map_err(Failure::of(&format!("Failed to retrieve the {noun} list")))?)
 }
 
 async fn bootstrap(flags: BootstrapFlags) -> Result<(), Failure> {

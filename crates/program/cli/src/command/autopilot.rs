@@ -7,8 +7,8 @@ use quorate_api::{AutopilotConfiguration, AutopilotServer, AutopilotState};
 use serde_json::Value;
 
 use super::connect::{client, query};
-use super::output::{Failure, columns, print, print_block, print_raw};
-use crate::flags::{AutopilotCommand, AutopilotGetFlags, AutopilotSetFlags, AutopilotStateFlags};
+use super::output::{Failure, print, print_block, print_raw, table};
+use crate::flags::{AutopilotCommand, AutopilotSetFlags, AutopilotStateFlags, HttpFlags};
 use quorate_base::printable;
 
 const NO_CONFIGURATION: &str = "Error querying Autopilot configuration";
@@ -26,9 +26,9 @@ pub(super) async fn run(command: AutopilotCommand) -> Result<(), Failure> {
 }
 
 /// Prints autopilot's configuration.
-async fn get_config(flags: &AutopilotGetFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
-    let set = client.autopilot_configuration(&query(&flags.http)).await.map_err(Failure::of(NO_CONFIGURATION))?;
+async fn get_config(flags: &HttpFlags) -> Result<(), Failure> {
+    let client = client(flags, None).await?;
+    let set = client.autopilot_configuration(&query(flags)).await.map_err(Failure::of(NO_CONFIGURATION))?;
     print(format!("CleanupDeadServers = {}", set.cleanup_dead_servers))?;
     print(format!("LastContactThreshold = {}", set.last_contact_threshold))?;
     print(format!("MaxTrailingLogs = {}", set.max_trailing_logs))?;
@@ -61,9 +61,9 @@ async fn set_config(flags: AutopilotSetFlags) -> Result<(), Failure> {
 }
 
 /// Prints a line for each server, and fails unless all are healthy.
-async fn health(flags: &AutopilotGetFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
-    let state = client.autopilot_state(&query(&flags.http)).await;
+async fn health(flags: &HttpFlags) -> Result<(), Failure> {
+    let client = client(flags, None).await?;
+    let state = client.autopilot_state(&query(flags)).await;
     let state = state.map_err(Failure::of("Error querying Autopilot health"))?;
     let row = |server: &AutopilotServer<'_>| {
         let healthy = server.healthy.to_string();
@@ -72,9 +72,8 @@ async fn health(flags: &AutopilotGetFlags) -> Result<(), Failure> {
     };
     let mut rows: Vec<_> = state.servers.values().map(row).collect();
     rows.sort();
-    rows.insert(0, ["Node", "Address", "Status", "Healthy", "LastContact"].map(str::to_owned).to_vec());
     print_block(format!("Healthy: {}\nFailure Tolerance: {}\n", state.healthy, state.failure_tolerance))?;
-    print_block(columns(&rows, "", 2))?;
+    print_block(table(&["Node", "Address", "Status", "Healthy", "LastContact"], rows))?;
     if state.healthy { Ok(()) } else { Err(Failure::silent(UNHEALTHY)) }
 }
 

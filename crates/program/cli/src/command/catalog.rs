@@ -7,8 +7,8 @@ use quorate_api::{Node, NodeServices};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::connect::{client, query};
-use super::output::{Failure, columns, no_arguments, note, print, print_block};
+use super::connect::client;
+use super::output::{Failure, columns, no_arguments, note, print, print_block, table};
 use crate::flags::{BareFlags, CatalogNodesFlags, CatalogServicesFlags};
 
 /// How many characters of an ID are shown without `-detailed`.
@@ -31,11 +31,11 @@ async fn read<T: DeserializeOwned>(client: &Client, path: &str, query: &Query, f
 /// Prints the nodes as a table.
 pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let client = flags.agent.client().await?;
     let filter = flags.filter;
     let node_meta = flags.node_meta;
     let near = flags.near;
-    let query = Query { filter, node_meta, near, ..query(&flags.http) };
+    let query = Query { filter, node_meta, near, ..flags.agent.query() };
     let failed = "Error listing nodes";
     let nodes: Vec<Node<'static>> = if flags.service.is_empty() {
         read(&client, "/v1/catalog/nodes", &query, failed).await?
@@ -48,9 +48,11 @@ pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
         return Ok(());
     }
     let is_detailed = flags.detailed.unwrap_or(false);
-    let mut rows = vec![heading(is_detailed)];
-    rows.extend(nodes.iter().map(|node| row(node, is_detailed)));
-    print_block(columns(&rows, "", 2))
+    let mut heading = vec!["Node", "ID", "Address", "DC"];
+    if is_detailed {
+        heading.extend(["TaggedAddresses", "Meta"]);
+    }
+    print_block(table(&heading, nodes.iter().map(|node| row(node, is_detailed))))
 }
 
 /// The nodes of a service's instances. An instance has the fields of its node as well; only the metadata has a
@@ -62,11 +64,6 @@ fn instances_nodes(mut instances: Vec<Map<String, Value>>) -> Result<Vec<Node<'s
         }
     }
     instances.into_iter().map(|instance| quorate_json::from_value(instance.into())).collect()
-}
-
-fn heading(is_detailed: bool) -> Vec<String> {
-    let details: &[&str] = if is_detailed { &["TaggedAddresses", "Meta"] } else { &[] };
-    ["Node", "ID", "Address", "DC"].iter().chain(details).map(|name| (*name).to_owned()).collect()
 }
 
 fn row(node: &Node<'_>, is_detailed: bool) -> Vec<String> {
@@ -87,8 +84,8 @@ fn joined<K: std::fmt::Display + Ord, V: std::fmt::Display>(map: Option<&BTreeMa
 /// Prints the names of the services.
 pub(super) async fn services(flags: CatalogServicesFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
-    let query = Query { node_meta: flags.node_meta.clone(), ..query(&flags.http) };
+    let client = flags.agent.client().await?;
+    let query = Query { node_meta: flags.node_meta.clone(), ..flags.agent.query() };
     let failed = "Error listing services";
     let services: BTreeMap<String, Vec<String>> = if flags.node.is_empty() {
         read(&client, "/v1/catalog/services", &query, failed).await?

@@ -1,12 +1,12 @@
 //! `config`: writes, reads, lists and deletes config entries.
 
-use quorate_api::client::{Client, Query, RawAnswer};
+use quorate_api::client::{Query, RawAnswer};
 use quorate_mesh::{Entry, Kind};
 use serde_json::Value;
 
-use super::connect::{client, get, put, query};
+use super::connect::{get, put};
 use super::output::{Failure, load_text, note, print, print_raw, require};
-use crate::flags::{ConfigCommand, ConfigDeleteFlags, ConfigListFlags, ConfigReadFlags, ConfigWriteFlags, EntryFlags};
+use crate::flags::{ConfigCommand, ConfigDeleteFlags, ConfigListFlags, ConfigReadFlags, ConfigWriteFlags};
 
 const NO_KIND: &str = "Must specify the -kind parameter";
 const NO_NAME: &str = "Must specify the -name parameter";
@@ -18,10 +18,6 @@ pub(super) async fn run(command: ConfigCommand) -> Result<(), Failure> {
         ConfigCommand::List(flags) => list(&flags).await,
         ConfigCommand::Delete(flags) => delete(&flags).await,
     }
-}
-
-pub(super) async fn agent(flags: &EntryFlags) -> Result<Client, Failure> {
-    client(&flags.http, Some(&flags.tenant)).await
 }
 
 /// The text of a file, or of standard input for `-`.
@@ -52,8 +48,8 @@ async fn write(flags: &ConfigWriteFlags) -> Result<(), Failure> {
     let id = format!("{}/{}", entry.kind().word(), entry.name());
     let parameter = index.as_deref().map(|index| ("cas", index));
     let failed = format!("Error writing config entry {id}");
-    let answer =
-        put(&agent(&flags.rest).await?, "/v1/config", parameter.as_slice(), entry.to_json().into(), &failed).await?;
+    let client = flags.rest.agent.client().await?;
+    let answer = put(&client, "/v1/config", parameter.as_slice(), entry.to_json().into(), &failed).await?;
     if !answer.starts_with(b"true") {
         return Err(Failure::new(format!("Config entry not updated: {id}")));
     }
@@ -66,16 +62,17 @@ async fn read(ConfigReadFlags { kind, name, rest }: &ConfigReadFlags) -> Result<
     require(name, NO_NAME)?;
     let failed = format!("Error reading config entry {kind}/{name}");
     Kind::parse(kind).map_err(Failure::of(&failed))?;
-    let answer =
-        agent(rest).await?.raw_get(&format!("/v1/config/{kind}/{name}"), &[("pretty", "")], &query(&rest.http)).await;
+    let client = rest.agent.client().await?;
+    let answer = client.raw_get(&format!("/v1/config/{kind}/{name}"), &[("pretty", "")], &rest.agent.query()).await;
     print_raw(answer.and_then(RawAnswer::success).map_err(Failure::of(&failed))?.trim_ascii_end())
 }
 
 async fn list(ConfigListFlags { kind, filter, rest }: &ConfigListFlags) -> Result<(), Failure> {
     require(kind, NO_KIND)?;
-    let query = Query { filter: filter.clone(), ..query(&rest.http) };
+    let query = Query { filter: filter.clone(), ..rest.agent.query() };
     let failed = format!("Error listing config entries for kind {kind:?}");
-    let entries: Vec<Value> = get(&agent(rest).await?, &format!("/v1/config/{kind}"), &[], &query, &failed).await?;
+    let client = rest.agent.client().await?;
+    let entries: Vec<Value> = get(&client, &format!("/v1/config/{kind}"), &[], &query, &failed).await?;
     // The entry `mesh` has no name but its kind.
     entries.iter().try_for_each(|entry| print(entry["Name"].as_str().unwrap_or(kind)))
 }
@@ -93,8 +90,8 @@ async fn delete(flags: &ConfigDeleteFlags) -> Result<(), Failure> {
     }
     let parameter = index.as_deref().map(|index| ("cas", index));
     let failed = format!("Error deleting config entry {id}");
-    let answer =
-        agent(&flags.write.rest).await?.raw_delete_with(&format!("/v1/config/{id}"), parameter.as_slice()).await;
+    let client = flags.write.rest.agent.client().await?;
+    let answer = client.raw_delete_with(&format!("/v1/config/{id}"), parameter.as_slice()).await;
     if answer.and_then(RawAnswer::success).map_err(Failure::of(&failed))?.starts_with(b"false") {
         return Err(Failure::new(format!("Config entry not deleted: {id}")));
     }

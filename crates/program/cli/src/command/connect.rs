@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::output::{Failure, note};
-use crate::flags::{HttpFlags, TenantFlags, TlsFlags, go_bool};
+use crate::flags::{AgentFlags, HttpFlags, TenantFlags, TlsFlags, go_bool};
 use quorate_config::input;
 
 /// How long an agent may take to answer before the next one is tried.
@@ -55,6 +55,18 @@ pub(super) async fn first_that_answers(mut clients: Vec<Client>) -> Result<Clien
 pub(super) fn query(flags: &HttpFlags) -> Query {
     let consistency = if flags.stale.unwrap_or(false) { Consistency::Stale } else { Consistency::Default };
     Query { consistency, ..Query::default() }
+}
+
+impl AgentFlags {
+    /// Connects to the agent that the flags and the environment name.
+    pub(super) async fn client(&self) -> Result<Client, Failure> {
+        client(&self.http, Some(&self.tenant)).await
+    }
+
+    /// The options for a read.
+    pub(super) fn query(&self) -> Query {
+        query(&self.http)
+    }
 }
 
 /// Sends a PUT, and returns the body of the answer.
@@ -179,7 +191,7 @@ mod tests {
     ) -> Result<(Vec<Address>, ClientSettings, TlsSettings), String> {
         let line = ["kv", "get"].iter().chain(arguments).map(|argument| argument.into());
         let Ok(Command::Kv(KvCommand::Get(flags))) = parse(line) else { panic!("{arguments:?}") };
-        resolve(&flags.http, Some(&flags.tenant), |name| {
+        resolve(&flags.agent.http, Some(&flags.agent.tenant), |name| {
             environment.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
         })
     }

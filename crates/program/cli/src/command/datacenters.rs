@@ -4,7 +4,7 @@ use quorate_api::federation::{Datacenter, Federation, Replication};
 
 use super::connect::{client, get, query};
 use super::output::{Failure, at_most_one, columns, no_arguments, print, print_block, text};
-use crate::flags::{AcceptFlags, DatacentersCommand, FederationFlags, PromoteFlags, ReplicateFlags};
+use crate::flags::{AcceptFlags, BareFlags, DatacentersCommand, PromoteFlags, ReplicateFlags};
 
 const ROUTE: &str = "/v1/operator/datacenters";
 const FAILED: &str = "Error changing the federation";
@@ -38,11 +38,11 @@ pub(super) async fn run(command: DatacentersCommand) -> Result<(), Failure> {
     }
 }
 
-fn argument(flags: &FederationFlags, name: &str) -> Result<String, Failure> {
+fn argument(flags: &BareFlags, name: &str) -> Result<String, Failure> {
     text(at_most_one(flags.arguments.clone())?.ok_or_else(|| Failure::new(format!("Missing {name} argument")))?)
 }
 
-async fn put(flags: &FederationFlags, path: &str, parameters: &[(&str, &str)]) -> Result<(), Failure> {
+async fn put(flags: &BareFlags, path: &str, parameters: &[(&str, &str)]) -> Result<(), Failure> {
     let answer = client(&flags.http, None).await?.raw_put(&format!("{ROUTE}/{path}"), parameters, Vec::new()).await;
     answer.and_then(|answer| answer.success()).map(drop).map_err(Failure::of(FAILED))
 }
@@ -76,7 +76,7 @@ async fn replicate(ReplicateFlags { owner, stop, rest }: ReplicateFlags) -> Resu
     }
 }
 
-async fn list(flags: &FederationFlags) -> Result<(), Failure> {
+async fn list(flags: &BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
     let client = client(&flags.http, None).await?;
     let federation: Federation = get(&client, ROUTE, &[], &query(&flags.http), "Error listing datacenters").await?;

@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::connect::{client, get, query};
-use super::output::{Failure, columns, print, print_block, print_raw, require};
+use super::output::{Failure, print, print_block, print_raw, require, table};
 use crate::flags::{ExplainAclFlags, ExplainCommand, ExplainFlags};
 
 const FAILED: &str = "Error getting the explanation";
@@ -103,8 +103,8 @@ fn print_decision(Decision { allowed, reason, rules }: &Decision) -> Result<(), 
     let rows = rules.iter().map(|Rule { rule, policy, role, decides }| {
         [if *decides { "yes" } else { "no" }, policy, if role.is_empty() { "-" } else { role }, rule]
     });
-    let rows = [["Decides", "Policy", "Role", "Rule"]].into_iter().chain(rows);
-    print_block(format!("\n{}", columns(&rows.map(|row| row.map(String::from).to_vec()).collect::<Vec<_>>(), "", 2)))
+    let rows = rows.map(|row: [&str; 4]| row.map(String::from).to_vec());
+    print_block(format!("\n{}", table(&["Decides", "Policy", "Role", "Rule"], rows)))
 }
 
 /// Asks the agent, and prints its answer in the wanted format. JSON keeps the fields that this version doesn't know.

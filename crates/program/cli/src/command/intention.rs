@@ -4,9 +4,9 @@ use quorate_api::client::{Client, Query, RawAnswer};
 use quorate_mesh::Intention;
 use serde_json::{Map, Value, json};
 
-use super::config::{agent, load};
-use super::connect::{get, put, query};
-use super::output::{Failure, columns, go_json, print, print_block};
+use super::config::load;
+use super::connect::{get, put};
+use super::output::{Failure, columns, go_json, print, print_block, table};
 use crate::flags::{EntryFlags, IntentionCommand, IntentionCreateFlags, IntentionMatchFlags};
 
 const PATH: &str = "/v1/connect/intentions";
@@ -97,7 +97,7 @@ async fn create(flags: &IntentionCreateFlags) -> Result<(), Failure> {
         [source, destination] => vec![from_flags(flags, source, destination)],
         _ => return Err(Failure::new("Error: Must specify two arguments: source and destination")),
     };
-    let client = agent(&flags.rest).await?;
+    let client = flags.rest.agent.client().await?;
     for intention in &intentions {
         if !(replaces && replace(&client, intention).await?) {
             let answer = client.raw_post(PATH, intention.to_string().into()).await.and_then(RawAnswer::success);
@@ -147,12 +147,13 @@ async fn is_allowed(flags: &EntryFlags) -> Result<bool, Failure> {
     let path = format!("{PATH}/check");
     let ends = Address::between(source, destination).parameters;
     let answer: Value =
-        get(&agent(flags).await?, &path, &ends, &query(&flags.http), "Error checking the connection").await?;
+        get(&flags.agent.client().await?, &path, &ends, &flags.agent.query(), "Error checking the connection").await?;
     Ok(answer["Allowed"] == true)
 }
 
 async fn show(flags: &EntryFlags) -> Result<(), Failure> {
-    let Some(found) = Address::of(&flags.arguments)?.read(&agent(flags).await?, &query(&flags.http)).await? else {
+    let address = Address::of(&flags.arguments)?;
+    let Some(found) = address.read(&flags.agent.client().await?, &flags.agent.query()).await? else {
         return Err(Failure::new(match &flags.arguments[..] {
             [from, to] => format!("Intention not found with source {from:?} and destination {to:?}"),
             id => format!("Intention not found with ID {:?}", id.concat()),
@@ -177,16 +178,15 @@ async fn show(flags: &EntryFlags) -> Result<(), Failure> {
 
 async fn list(flags: &EntryFlags) -> Result<(), Failure> {
     let failed = "Failed to retrieve the intentions list";
-    let all: Vec<Value> = get(&agent(flags).await?, PATH, &[], &query(&flags.http), failed).await?;
+    let all: Vec<Value> = get(&flags.agent.client().await?, PATH, &[], &flags.agent.query(), failed).await?;
     if all.is_empty() {
         return Err(Failure::with_code("There are no intentions.", OTHER_FAILURE));
     }
-    let mut rows = vec![["ID", "Source", "Action", "Destination", "Precedence"].map(String::from).to_vec()];
-    for intention in &all {
+    let rows = all.iter().map(|intention| {
         let [id, action, destination] = ["ID", "Action", "DestinationName"].map(|field| text(intention, field).into());
-        rows.push(vec![id, source(intention), action, destination, intention["Precedence"].to_string()]);
-    }
-    print_block(columns(&rows, "", 2))
+        vec![id, source(intention), action, destination, intention["Precedence"].to_string()]
+    });
+    print_block(table(&["ID", "Source", "Action", "Destination", "Precedence"], rows))
 }
 
 async fn matching(IntentionMatchFlags { source, destination, rest }: &IntentionMatchFlags) -> Result<(), Failure> {
@@ -203,13 +203,13 @@ async fn matching(IntentionMatchFlags { source, destination, rest }: &IntentionM
     let path = format!("{PATH}/match");
     let failed = "Error matching the connection";
     let found: Value =
-        get(&agent(rest).await?, &path, &[("by", by), ("name", name)], &query(&rest.http), failed).await?;
+        get(&rest.agent.client().await?, &path, &[("by", by), ("name", name)], &rest.agent.query(), failed).await?;
     found[name].as_array().into_iter().flatten().try_for_each(|intention| print(summary(intention)))
 }
 
 async fn delete(flags: &EntryFlags) -> Result<(), Failure> {
     let Address { path, parameters } = Address::of(&flags.arguments)?;
-    let answer = agent(flags).await?.raw_delete_with(&path, &parameters).await;
+    let answer = flags.agent.client().await?.raw_delete_with(&path, &parameters).await;
     answer.and_then(RawAnswer::success).map_err(Failure::of("Error deleting the intention"))?;
     print("Intention deleted.")
 }

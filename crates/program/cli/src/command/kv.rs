@@ -6,7 +6,6 @@ use quorate_api::KvPair;
 use quorate_api::client::{Delete, PutCondition, Write};
 use quorate_base::text_file;
 
-use super::connect::{client, query};
 use super::output::{Failure, at_most_one, columns, data, print, print_raw, text};
 use crate::flags::{KvDeleteFlags, KvGetFlags, KvPutFlags};
 use quorate_base::printable;
@@ -19,8 +18,8 @@ pub(super) async fn get(flags: KvGetFlags) -> Result<(), Failure> {
     if key.is_empty() && !keys && !recurse {
         return Err(Failure::new("Error! Missing KEY argument"));
     }
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
-    let query = query(&flags.http);
+    let client = flags.agent.client().await?;
+    let query = flags.agent.query();
     let failed = "Error querying Consul agent";
     let is_base64 = flags.base64.unwrap_or(false);
     let is_detailed = flags.detailed.unwrap_or(false);
@@ -64,7 +63,7 @@ pub(super) async fn put(flags: KvPutFlags) -> Result<(), Failure> {
             "Error! Failed writing data: Invalid key. Key must not begin with a '/': {key}"
         )));
     }
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let client = flags.agent.client().await?;
     let put = async |condition| client.kv_put(&key, &value, &Write { flags: flags.flags, condition }).await;
     if flags.cas.unwrap_or(false) {
         let failed = format!("Error! Did not write to {key}");
@@ -111,7 +110,7 @@ pub(super) async fn delete(flags: KvDeleteFlags) -> Result<(), Failure> {
     if let Some(refused) = refused {
         return Err(Failure::new(refused));
     }
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let client = flags.agent.client().await?;
     let (delete, failed, success) = if recurse {
         (Delete::Recurse, format!("Error! Did not delete prefix {key}"), format!("Deleted keys with prefix: {key}"))
     } else if cas {

@@ -12,7 +12,6 @@ use quorate_api::{Bytes64, TxnKv, go_json};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use super::connect::{client, query};
 use super::key_transactions::{OPERATIONS_MAX, run};
 use super::kv::key_of;
 use super::output::{Failure, go_json, note, print, print_raw, text_data, write};
@@ -60,9 +59,9 @@ impl Imported {
 /// Prints all keys under a prefix.
 pub(super) async fn export(flags: KvExportFlags) -> Result<(), Failure> {
     let prefix = key_of(flags.arguments)?;
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let client = flags.agent.client().await?;
     let pairs =
-        client.kv_list(&prefix, &query(&flags.http)).await.map_err(Failure::of("Error querying Consul agent"))?;
+        client.kv_list(&prefix, &flags.agent.query()).await.map_err(Failure::of("Error querying Consul agent"))?;
     let exported = pairs.value.iter().map(|pair| Exported {
         key: &pair.key,
         flags: pair.flags,
@@ -98,7 +97,7 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
     };
     let mut keys = from_json(text_data(argument)?.as_bytes())?;
     keys.iter_mut().for_each(|key| key.key = prefixed(&flags.prefix, &key.key));
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let client = flags.agent.client().await?;
     let total = keys.len();
     // Both together would mix on the screen.
     let is_terminal = std::io::stdout().is_terminal();

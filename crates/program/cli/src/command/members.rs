@@ -6,7 +6,7 @@ use regex::Regex;
 use serde::Deserialize;
 
 use super::connect::{client, get, query};
-use super::output::{Failure, columns, print, print_block};
+use super::output::{Failure, print, print_block, table};
 use crate::flags::{BareFlags, MembersFlags};
 
 /// The exit code if no member matches.
@@ -52,9 +52,8 @@ pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
     } else {
         &["Node", "Address", "Status", "Type", "Build", "Protocol", "DC", "Partition", "Segment"]
     };
-    let mut rows: Vec<Vec<String>> = vec![heading.iter().map(|name| (*name).to_owned()).collect()];
-    rows.extend(members.iter().map(|member| if is_detailed { member.details() } else { member.summary() }));
-    print_block(columns(&rows, "", 2))
+    let rows = members.iter().map(|member| if is_detailed { member.details() } else { member.summary() });
+    print_block(table(heading, rows))
 }
 
 impl Member {

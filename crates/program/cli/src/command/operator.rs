@@ -5,24 +5,22 @@ use std::path::Path;
 use quorate_api::client::RaftMember;
 
 use super::connect::{client, query};
-use super::output::{Failure, columns, print, print_block};
+use super::output::{Failure, print, print_block, table};
 use crate::agent::Agent;
-use crate::flags::{ListPeersFlags, RecoverFlags, RemovePeerFlags, TransferLeaderFlags};
+use crate::flags::{HttpFlags, RecoverFlags, RemovePeerFlags, TransferLeaderFlags};
 
 /// Lists the Raft peers.
-pub(super) async fn list_peers(flags: &ListPeersFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None).await?;
+pub(super) async fn list_peers(flags: &HttpFlags) -> Result<(), Failure> {
+    let client = client(flags, None).await?;
     let failed = "Error getting peers: Failed to retrieve raft configuration";
-    let configuration = client.raft_configuration(&query(&flags.http)).await.map_err(Failure::of(failed))?;
-    let heading = ["Node", "ID", "Address", "State", "Voter", "RaftProtocol"].map(str::to_owned).to_vec();
+    let configuration = client.raft_configuration(&query(flags)).await.map_err(Failure::of(failed))?;
     let servers = configuration.servers.into_iter().map(|server| {
         let state = if server.leader { "leader" } else { "follower" };
         let protocol = if server.protocol_version.is_empty() { "<=1" } else { &server.protocol_version };
         let cells = [&server.node, &server.id, &server.address, state, &server.voter.to_string(), protocol];
         cells.map(str::to_owned).to_vec()
     });
-    let rows: Vec<Vec<String>> = std::iter::once(heading).chain(servers).collect();
-    print_block(columns(&rows, "", 2))
+    print_block(table(&["Node", "ID", "Address", "State", "Voter", "RaftProtocol"], servers))
 }
 
 /// Removes a server from the Raft cluster.

@@ -194,6 +194,13 @@ pub(super) fn go_json(value: &impl Serialize, indent: &str) -> Result<String, se
 /// How far a column is padded. One very long cell would otherwise widen every row, and the formatter panics beyond 65,535.
 const COLUMN_WIDTH_MAX: usize = 4_096;
 
+/// Aligns rows under a heading, two spaces apart.
+pub(super) fn table(heading: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+    let heading: Vec<String> = heading.iter().map(|name| (*name).to_owned()).collect();
+    let rows: Vec<Vec<String>> = std::iter::once(heading).chain(rows).collect();
+    columns(&rows, "", 2)
+}
+
 /// Aligns rows in columns, `gap` spaces apart. The last column is not padded.
 pub(super) fn columns(rows: &[Vec<String>], indent: &str, gap: usize) -> String {
     let rows: Vec<Vec<_>> = rows.iter().map(|row| row.iter().map(|cell| printable::line(cell)).collect()).collect();

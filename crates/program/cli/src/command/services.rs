@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde_json::{Map, Value, json};
 
-use super::connect::{client, put};
+use super::connect::put;
 use super::output::{Failure, note, print};
 use crate::flags::{ServicesDeregisterFlags, ServicesRegisterFlags};
 use quorate_config::definition::{Definition, DefinitionKind};
@@ -21,7 +21,7 @@ pub(super) async fn register(flags: ServicesRegisterFlags) -> Result<(), Failure
         (false, false) => return Err(Failure::new("Service registration requires arguments or -name, not both.")),
         (false, true) => of_files(&flags.arguments)?,
     };
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let client = flags.agent.client().await?;
     for service in services {
         let name = service.get("Name").and_then(Value::as_str).unwrap_or_default().to_owned();
         let failed = format!("Error registering service {name:?}");
@@ -51,7 +51,7 @@ pub(super) async fn deregister(flags: ServicesDeregisterFlags) -> Result<(), Fai
             })
             .collect(),
     };
-    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let client = flags.agent.client().await?;
     for (id, name) in services {
         let path = format!("/v1/agent/service/deregister/{id}");
         put(&client, &path, &[("must-exist", "")], Vec::new(), &format!("Error deregistering service {name:?}"))

@@ -2,8 +2,8 @@
 
 use serde::Deserialize;
 
-use super::connect::{client, get, query};
-use super::output::{Failure, columns, print, print_block};
+use super::connect::{client, get, put, query};
+use super::output::{Failure, print, print_block, table};
 use crate::flags::{HttpFlags, UpgradeCommand};
 
 const ROUTE: &str = "/v1/operator/upgrade";
@@ -43,8 +43,8 @@ struct Waiting {
 
 pub(super) async fn run(command: UpgradeCommand) -> Result<(), Failure> {
     match command {
-        UpgradeCommand::Status(flags) => print_block(describe(&read(&flags.http).await?)),
-        UpgradeCommand::Finalize(flags) => finalize(&flags.http).await,
+        UpgradeCommand::Status(flags) => print_block(describe(&read(&flags).await?)),
+        UpgradeCommand::Finalize(flags) => finalize(&flags).await,
     }
 }
 
@@ -54,8 +54,8 @@ async fn read(flags: &HttpFlags) -> Result<Upgrade, Failure> {
 
 async fn finalize(flags: &HttpFlags) -> Result<(), Failure> {
     let Upgrade { state, newest_format, .. } = read(flags).await?;
-    let answer = client(flags, None).await?.raw_put(&format!("{ROUTE}/finalize"), &[], Vec::new()).await;
-    answer.and_then(|answer| answer.success()).map_err(Failure::of("Error finalizing the upgrade"))?;
+    let client = client(flags, None).await?;
+    put(&client, &format!("{ROUTE}/finalize"), &[], Vec::new(), "Error finalizing the upgrade").await?;
     print(match state {
         State::Complete => format!("Nothing to finalize: format {newest_format} is active already"),
         State::Activating => format!("Nothing to finalize: format {newest_format} becomes active by itself"),
@@ -76,18 +76,13 @@ fn describe(Upgrade { state, active_format, newest_format, servers, waiting }: &
         format!("Format {active_format} is active. Agents can go back to any release that reads it.\n{state}\n\n");
     let reads =
         |server: &Server| server.newest_format.map_or_else(|| "unknown".to_owned(), |format| format.to_string());
-    text += &table(["Server", "NewestFormat"], servers.iter().map(|server| [server.name.clone(), reads(server)]));
+    text += &table(&["Server", "NewestFormat"], servers.iter().map(|server| vec![server.name.clone(), reads(server)]));
     if !waiting.is_empty() {
         text += "\n\n";
-        text +=
-            &table(["Format", "NeededFor"], waiting.iter().map(|it| [it.format.to_string(), it.needed_for.clone()]));
+        let rows = waiting.iter().map(|it| vec![it.format.to_string(), it.needed_for.clone()]);
+        text += &table(&["Format", "NeededFor"], rows);
     }
     text
-}
-
-fn table(heading: [&str; 2], rows: impl Iterator<Item = [String; 2]>) -> String {
-    let rows: Vec<Vec<String>> = std::iter::once(heading.map(str::to_owned)).chain(rows).map(Vec::from).collect();
-    columns(&rows, "", 2)
 }
 
 #[cfg(test)]

@@ -1,10 +1,8 @@
 //! `version`.
 
 use serde::Serialize;
-use serde_json::Serializer;
-use serde_json::ser::PrettyFormatter;
 
-use super::output::{Failure, print_block, print_raw};
+use super::output::{Failure, go_json, print_block, print_raw};
 use crate::flags::VersionFlags;
 use quorate_config::version::{CONSUL_API, QUORATE};
 
@@ -44,11 +42,7 @@ pub(super) fn version(flags: &VersionFlags) -> Result<(), Failure> {
         "json" => {
             let version =
                 Version { version: CONSUL_API, revision: "", prerelease: "", rpc: RPC, quorate_version: QUORATE };
-            let mut json = Vec::new();
-            let formatter = PrettyFormatter::with_indent(b"   ");
-            let written = version.serialize(&mut Serializer::with_formatter(&mut json, formatter));
-            written.map_err(Failure::of("Failed to marshal version info"))?;
-            print_raw(json)
+            print_raw(go_json(&version, "   ").map_err(Failure::of("Failed to marshal version info"))?)
         }
         other => Err(Failure::new(format!("Unknown format: {other}"))),
     }

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use quorate_base::duration::GoDuration;
 
-use super::{HttpFlags, TenantFlags, go_bool, go_duration};
+use super::{AgentFlags, HttpFlags, go_bool, go_duration};
 
 /// What to do with tokens.
 #[derive(Debug, Subcommand)]
@@ -80,15 +80,6 @@ pub(crate) enum TemplateCommand {
     /// Prints the policy that a template stands for.
     #[command(after_help = "Example: quorate acl templated-policy preview -name=builtin/service -var=name:web")]
     Preview(TemplatePreviewFlags),
-}
-
-/// Whom to ask.
-#[derive(Debug, Args)]
-pub(crate) struct AgentFlags {
-    #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
 }
 
 /// How to print entries.

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 
 use quorate_base::duration::GoDuration;
 
-use super::{HttpFlags, TenantFlags, TlsFlags, go_bool, go_duration, go_int, go_port, key_value};
+use super::{AgentFlags, HttpFlags, TlsFlags, go_bool, go_duration, go_int, go_port, key_value};
 
 /// What to list from the catalog.
 #[derive(Debug, Subcommand)]
@@ -65,9 +65,7 @@ pub(crate) struct CatalogNodesFlags {
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) service: String,
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// It takes none.
     #[arg(hide = true)]
     pub(crate) arguments: Vec<OsString>,
@@ -85,9 +83,7 @@ pub(crate) struct CatalogServicesFlags {
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) tags: Option<bool>,
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// It takes none.
     #[arg(hide = true)]
     pub(crate) arguments: Vec<OsString>,
@@ -147,9 +143,7 @@ pub(crate) struct ServicesRegisterFlags {
     #[arg(long, value_parser = key_value, value_name = "TAG=ADDRESS:PORT")]
     pub(crate) tagged_address: Vec<(String, String)>,
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// Configuration files that define services.
     #[arg(value_name = "FILE")]
     pub(crate) arguments: Vec<PathBuf>,
@@ -161,9 +155,7 @@ pub(crate) struct ServicesDeregisterFlags {
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) id: String,
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// Configuration files that define services.
     #[arg(value_name = "FILE")]
     pub(crate) arguments: Vec<PathBuf>,

@@ -1,10 +1,8 @@
 //! The flags of `operator datacenters`.
 
-use std::ffi::OsString;
-
 use clap::{Args, Subcommand};
 
-use super::{HttpFlags, go_bool};
+use super::{BareFlags, go_bool};
 
 /// What to do with the federation.
 #[derive(Debug, Subcommand)]
@@ -14,30 +12,22 @@ pub(crate) enum DatacentersCommand {
     Accept(AcceptFlags),
     /// Prints the primary, each link's state and round trip, and the lag of every copy.
     #[command(after_help = "Example: quorate operator datacenters list")]
-    List(FederationFlags),
+    List(BareFlags),
     /// Lets this federation become part of the one with the given ID.
     #[command(after_help = "Example: quorate operator datacenters merge 5f0c7a52-1b0e-4c1a-9d3e-8a6b2f4d7c90")]
-    Merge(FederationFlags),
+    Merge(BareFlags),
     /// Makes a datacenter the primary.
     #[command(after_help = "Example: quorate operator datacenters promote west")]
     Promote(PromoteFlags),
     /// Lets a datacenter that was removed join again.
     #[command(after_help = "Example: quorate operator datacenters readmit west")]
-    Readmit(FederationFlags),
+    Readmit(BareFlags),
     /// Removes a datacenter, and keeps it from coming back.
     #[command(after_help = "Example: quorate operator datacenters remove west")]
-    Remove(FederationFlags),
+    Remove(BareFlags),
     /// Copies a key prefix from one datacenter to all others.
     #[command(after_help = "Example: quorate operator datacenters replicate -owner=east config/")]
     Replicate(ReplicateFlags),
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct FederationFlags {
-    #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[arg(hide = true)]
-    pub(crate) arguments: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]
@@ -52,7 +42,7 @@ pub(crate) struct AcceptFlags {
     #[arg(long)]
     pub(crate) prefix: Option<String>,
     #[command(flatten)]
-    pub(crate) rest: FederationFlags,
+    pub(crate) rest: BareFlags,
 }
 
 #[derive(Debug, Args)]
@@ -61,7 +51,7 @@ pub(crate) struct PromoteFlags {
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) force: Option<bool>,
     #[command(flatten)]
-    pub(crate) rest: FederationFlags,
+    pub(crate) rest: BareFlags,
 }
 
 #[derive(Debug, Args)]
@@ -73,5 +63,5 @@ pub(crate) struct ReplicateFlags {
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) stop: Option<bool>,
     #[command(flatten)]
-    pub(crate) rest: FederationFlags,
+    pub(crate) rest: BareFlags,
 }

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::{HttpFlags, TenantFlags, go_bool, go_uint, key_value};
+use super::{AgentFlags, go_bool, go_uint, key_value};
 
 /// What to do with config entries.
 #[derive(Debug, Subcommand)]
@@ -53,9 +53,7 @@ pub(crate) enum IntentionCommand {
 #[derive(Debug, Args)]
 pub(crate) struct EntryFlags {
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     #[arg(hide = true)]
     pub(crate) arguments: Vec<String>,
 }

@@ -3,8 +3,8 @@
 use clap::{Args, Subcommand};
 use quorate_base::duration::GoDuration;
 
-use super::acl::{AgentFlags, ListFlags, ShowFlags};
-use super::{go_bool, go_duration, key_value};
+use super::acl::{ListFlags, ShowFlags};
+use super::{AgentFlags, go_bool, go_duration, key_value};
 
 /// Both ways to log in.
 pub(super) const LOGIN_HELP: &str = "Examples: quorate login -method=ci -bearer-token-file=job.jwt \

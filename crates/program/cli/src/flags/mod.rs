@@ -330,6 +330,15 @@ pub(crate) struct TenantFlags {
     pub(crate) partition: Option<String>,
 }
 
+/// Which agent to ask, and about which tenant.
+#[derive(Debug, Args)]
+pub(crate) struct AgentFlags {
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
+    #[command(flatten)]
+    pub(crate) tenant: TenantFlags,
+}
+
 #[derive(Debug, Args)]
 pub(crate) struct KvGetFlags {
     /// Print values in base64.
@@ -348,9 +357,7 @@ pub(crate) struct KvGetFlags {
     #[arg(long, default_value = "/")]
     pub(crate) separator: String,
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// The key or prefix.
     #[arg(value_name = "KEY_OR_PREFIX")]
     pub(crate) arguments: Vec<OsString>,
@@ -380,9 +387,7 @@ pub(crate) struct KvPutFlags {
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) session: String,
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// The key, and the data: a string, @FILE, or - for standard input.
     #[arg(value_name = "KEY [DATA]")]
     pub(crate) arguments: Vec<OsString>,
@@ -400,9 +405,7 @@ pub(crate) struct KvDeleteFlags {
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) recurse: Option<bool>,
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// The key or prefix.
     #[arg(value_name = "KEY_OR_PREFIX")]
     pub(crate) arguments: Vec<OsString>,
@@ -411,9 +414,7 @@ pub(crate) struct KvDeleteFlags {
 #[derive(Debug, Args)]
 pub(crate) struct KvExportFlags {
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// The prefix; default all keys.
     #[arg(value_name = "PREFIX")]
     pub(crate) arguments: Vec<OsString>,
@@ -425,9 +426,7 @@ pub(crate) struct KvImportFlags {
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) prefix: String,
     #[command(flatten)]
-    pub(crate) http: HttpFlags,
-    #[command(flatten)]
-    pub(crate) tenant: TenantFlags,
+    pub(crate) agent: AgentFlags,
     /// The JSON, @FILE, or - for standard input.
     #[arg(value_name = "DATA")]
     pub(crate) arguments: Vec<OsString>,

@@ -44,10 +44,10 @@ pub(crate) enum OperatorCommand {
 pub(crate) enum AutopilotCommand {
     /// Prints autopilot's configuration.
     #[command(after_help = "Example: quorate operator autopilot get-config")]
-    GetConfig(AutopilotGetFlags),
+    GetConfig(HttpFlags),
     /// Prints whether each server is healthy. Exits with 2 if one is not.
     #[command(after_help = "Example: quorate operator autopilot health")]
-    Health(AutopilotGetFlags),
+    Health(HttpFlags),
     /// Changes parts of autopilot's configuration.
     #[command(after_help = "Example: quorate operator autopilot set-config -min-quorum=3")]
     SetConfig(AutopilotSetFlags),
@@ -61,7 +61,7 @@ pub(crate) enum AutopilotCommand {
 pub(crate) enum RaftCommand {
     /// Lists the Raft peers.
     #[command(after_help = "Example: quorate operator raft list-peers -stale")]
-    ListPeers(ListPeersFlags),
+    ListPeers(HttpFlags),
     /// Continues a cluster that has lost its majority for good, with a single server that is left. Shows its plan first.
     #[command(after_help = RECOVER_HELP)]
     Recover(RecoverFlags),
@@ -78,16 +78,10 @@ pub(crate) enum RaftCommand {
 pub(crate) enum UpgradeCommand {
     /// Activates the newest storage format. After that, servers can't go back to a release that doesn't read it.
     #[command(after_help = "Example: quorate operator upgrade finalize")]
-    Finalize(UpgradeFlags),
+    Finalize(HttpFlags),
     /// Prints the active storage format, those that wait, and what needs them.
     #[command(after_help = "Example: quorate operator upgrade status")]
-    Status(UpgradeFlags),
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct UpgradeFlags {
-    #[command(flatten)]
-    pub(crate) http: HttpFlags,
+    Status(HttpFlags),
 }
 
 /// What to count.
@@ -109,18 +103,6 @@ pub(crate) struct UsageFlags {
     /// Print only proxies, gateways and native instances of the mesh.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) connect: Option<bool>,
-    #[command(flatten)]
-    pub(crate) http: HttpFlags,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct ListPeersFlags {
-    #[command(flatten)]
-    pub(crate) http: HttpFlags,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct AutopilotGetFlags {
     #[command(flatten)]
     pub(crate) http: HttpFlags,
 }

@@ -8,7 +8,7 @@ use super::show::{Page, Printer, Show};
 use crate::command::output::{Failure, go_json, load_text, replace_if_given, require};
 use crate::flags::{
     AuthMethodCommand, AuthMethodCreateFlags, AuthMethodFlags, AuthMethodNameFlags, AuthMethodReadFlags,
-    AuthMethodUpdateFlags, ListFlags,
+    AuthMethodUpdateFlags,
 };
 
 const NO_NAME: &str = "Must specify the -name parameter";
@@ -28,7 +28,7 @@ pub(super) async fn run(command: AuthMethodCommand) -> Result<(), Failure> {
         AuthMethodCommand::Read(flags) => read(flags).await,
         AuthMethodCommand::Update(flags) => update(flags).await,
         AuthMethodCommand::Delete(flags) => delete(flags).await,
-        AuthMethodCommand::List(flags) => list(flags).await,
+        AuthMethodCommand::List(flags) => super::list::<AuthMethodStub>(flags, "acl/auth-methods", "auth method").await,
     }
 }
 
@@ -70,13 +70,6 @@ async fn update(flags: AuthMethodUpdateFlags) -> Result<(), Failure> {
 async fn delete(flags: AuthMethodNameFlags) -> Result<(), Failure> {
     require(&flags.name, NO_NAME)?;
     Routes::of(&flags.agent).await?.delete("Auth method", "acl/auth-method", &flags.name).await
-}
-
-async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let printer = Printer::new(&flags.show)?;
-    let routes = Routes::of(&flags.agent).await?;
-    let methods = routes.get::<Vec<AuthMethodStub>>("acl/auth-methods", &[]).await;
-    printer.list(&methods.map_err(Failure::of("Failed to retrieve the auth method list"))?)
 }
 
 async fn named(routes: &Routes, name: &str, failed: &str) -> Result<Naming, Failure> {

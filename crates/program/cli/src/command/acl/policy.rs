@@ -7,7 +7,7 @@ use super::legacy;
 use super::routes::{POLICY, Routes};
 use super::show::{Page, Printer, Show};
 use crate::command::output::{Failure, load_text, require};
-use crate::flags::{ListFlags, NamedFlags, NamedReadFlags, PolicyCommand, PolicyCreateFlags, PolicyUpdateFlags};
+use crate::flags::{NamedFlags, NamedReadFlags, PolicyCommand, PolicyCreateFlags, PolicyUpdateFlags};
 
 const NO_ID_OR_NAME: &str = "Must specify either the -id or -name parameters";
 
@@ -17,7 +17,7 @@ pub(super) async fn run(command: PolicyCommand) -> Result<(), Failure> {
         PolicyCommand::Read(flags) => read(flags).await,
         PolicyCommand::Update(flags) => update(flags).await,
         PolicyCommand::Delete(flags) => delete(flags).await,
-        PolicyCommand::List(flags) => list(flags).await,
+        PolicyCommand::List(flags) => super::list::<PolicyStub>(flags, POLICY.list, "policy").await,
     }
 }
 
@@ -92,13 +92,6 @@ async fn update(flags: PolicyUpdateFlags) -> Result<(), Failure> {
 async fn delete(flags: NamedFlags) -> Result<(), Failure> {
     let routes = Routes::of(&flags.agent).await?;
     routes.delete("Policy", "acl/policy", &id_of(&routes, &flags.id, &flags.name).await?).await
-}
-
-async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let printer = Printer::new(&flags.show)?;
-    let routes = Routes::of(&flags.agent).await?;
-    let policies = routes.get::<Vec<PolicyStub>>(POLICY.list, &[]).await;
-    printer.list(&policies.map_err(Failure::of("Failed to retrieve the policy list"))?)
 }
 
 /// The id of the policy with this prefix or, if that is empty, with this name.

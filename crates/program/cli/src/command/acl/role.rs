@@ -7,7 +7,7 @@ use super::grants::{self, Grants, merge};
 use super::routes::{ROLE, Routes};
 use super::show::{Page, Printer, Show};
 use crate::command::output::{Failure, replace_if_given, require};
-use crate::flags::{ListFlags, NamedFlags, NamedReadFlags, RoleCommand, RoleFlags, RoleUpdateFlags};
+use crate::flags::{NamedFlags, NamedReadFlags, RoleCommand, RoleFlags, RoleUpdateFlags};
 
 const NO_GRANTS: &str = "Cannot create a role without specifying -policy-name, -policy-id, -service-identity, or \
     -node-identity at least once";
@@ -18,7 +18,7 @@ pub(super) async fn run(command: RoleCommand) -> Result<(), Failure> {
         RoleCommand::Read(flags) => read(flags).await,
         RoleCommand::Update(flags) => update(*flags).await,
         RoleCommand::Delete(flags) => delete(flags).await,
-        RoleCommand::List(flags) => list(flags).await,
+        RoleCommand::List(flags) => super::list::<Listed>(flags, ROLE.list, "role").await,
     }
 }
 
@@ -90,13 +90,6 @@ async fn delete(flags: NamedFlags) -> Result<(), Failure> {
         routes.id(&ROLE, &flags.id).await?
     };
     routes.delete("Role", "acl/role", &id).await
-}
-
-async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let printer = Printer::new(&flags.show)?;
-    let routes = Routes::of(&flags.agent).await?;
-    let roles = routes.get::<Vec<Listed>>(ROLE.list, &[]).await;
-    printer.list(&roles.map_err(Failure::of("Failed to retrieve the role list"))?)
 }
 
 /// A role in a list.

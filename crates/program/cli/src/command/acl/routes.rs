@@ -58,7 +58,7 @@ pub(in crate::command) struct Routes {
 impl Routes {
     /// Those of the agent that the flags name.
     pub(in crate::command) async fn of(flags: &AgentFlags) -> Result<Self, Failure> {
-        Ok(Self { client: client(&flags.http, Some(&flags.tenant)).await?, query: query(&flags.http) })
+        Ok(Self { client: flags.client().await?, query: flags.query() })
     }
 
     /// The routes of the agent that the flags name, for commands that have no tenant flags.

@@ -9,8 +9,7 @@ use super::show::Printer;
 use super::token_text::{Listed, Named};
 use crate::command::output::{Failure, replace_if_given, require};
 use crate::flags::{
-    AppendFlags, ListFlags, TokenCloneFlags, TokenCommand, TokenCreateFlags, TokenDeleteFlags, TokenReadFlags,
-    TokenUpdateFlags,
+    AppendFlags, TokenCloneFlags, TokenCommand, TokenCreateFlags, TokenDeleteFlags, TokenReadFlags, TokenUpdateFlags,
 };
 
 const NO_ID: &str = "Must specify the -id parameter";
@@ -25,7 +24,7 @@ pub(super) async fn run(command: TokenCommand) -> Result<(), Failure> {
         TokenCommand::Update(flags) => update(*flags).await,
         TokenCommand::Clone(flags) => clone(flags).await,
         TokenCommand::Delete(flags) => delete(flags).await,
-        TokenCommand::List(flags) => list(flags).await,
+        TokenCommand::List(flags) => super::list::<Named<Listed>>(flags, TOKEN.list, "token").await,
     }
 }
 
@@ -167,11 +166,4 @@ async fn delete(flags: TokenDeleteFlags) -> Result<(), Failure> {
     require(&flags.which.id, NO_ID)?;
     let routes = Routes::of(&flags.agent).await?;
     routes.delete("Token", "acl/token", &routes.id(&TOKEN, &flags.which.id).await?).await
-}
-
-async fn list(flags: ListFlags) -> Result<(), Failure> {
-    let printer = Printer::new(&flags.show)?;
-    let routes = Routes::of(&flags.agent).await?;
-    let tokens = routes.get::<Vec<Named<Listed>>>(TOKEN.list, &[]).await;
-    printer.list(&tokens.map_err(Failure::of("Failed to retrieve the token list"))?)
 }

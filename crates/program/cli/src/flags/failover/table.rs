@@ -22,9 +22,9 @@ pub(crate) enum Verb {
     Get,
     /// It changes something, and is never repeated.
     Post,
-    /// As `Get`, but fails unless the server itself leads.
+    /// It reads, may be repeated, and fails unless the server itself leads.
     GetOfLeader,
-    /// As `Post`, with the same condition.
+    /// It changes something, is never repeated, and fails unless the server itself leads.
     PostToLeader,
 }
 
