@@ -1,4 +1,6 @@
 //! As much of protobuf as `auto_config` and subscriptions need: messages to and from JSON, by a schema.
+//!
+//! Both ends are JSON already, so a field takes one line here. With `prost` it would take two, plus a conversion.
 
 use serde_json::Value as Json;
 

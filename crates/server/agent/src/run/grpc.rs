@@ -1,12 +1,8 @@
 //! gRPC: calls the standard health service (`grpc.health.v1.Health/Check`) over HTTP/2, and passes if it answers
 //! SERVING.
 //!
-//! Request and answer have one field each, so they are encoded by hand:
-//!
-//! ```text
-//! message: compressed: 8 bit (0) | length: 32 | protobuf
-//! request: field 1, text: the service    answer: field 1, number: 1 for SERVING
-//! ```
+//! The request has the service's name in field 1, and the answer has the status there. `prost` encodes a `String` and a
+//! `u64` as just such messages, so they need no types of their own.
 
 use std::time::Duration;
 
@@ -17,6 +13,7 @@ use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, TE, USER_AGENT};
 use hyper::rt::Executor;
 use hyper::{Method, Request, Uri};
 use hyper_util::rt::TokioIo;
+use prost::Message as _;
 use quorate_base::Host;
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -114,7 +111,7 @@ fn request(scheme: &str, check: &Grpc) -> Result<Request<Full<Bytes>>, String> {
     *request.method_mut() = Method::POST;
     *request.uri_mut() = uri;
     let headers = request.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(quorate_grpc::CONTENT_TYPE));
     headers.insert(TE, HeaderValue::from_static("trailers"));
     headers.insert(USER_AGENT, HeaderValue::from_static("Consul Health Check"));
     Ok(request)
@@ -122,13 +119,8 @@ fn request(scheme: &str, check: &Grpc) -> Result<Request<Full<Bytes>>, String> {
 
 /// Fails if headers or trailers have a status other than OK.
 fn refuse_error(headers: &HeaderMap) -> Result<(), String> {
-    let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-    match text("grpc-status") {
-        None | Some("0") => Ok(()),
-        Some(number) => {
-            Err(format!("rpc error: code = {} desc = {}", code_word(number), text("grpc-message").unwrap_or_default()))
-        }
-    }
+    let Some((code, reason)) = quorate_grpc::failure(headers) else { return Ok(()) };
+    Err(format!("rpc error: code = {} desc = {reason}", code_word(code)))
 }
 
 /// The name of a gRPC status code.
@@ -166,20 +158,8 @@ fn status_word(status: u64) -> String {
 }
 
 fn health_request(service: &str) -> Bytes {
-    let mut message = Vec::with_capacity(service.len() + 4);
-    if !service.is_empty() {
-        message.push(0x0a);
-        let mut length = service.len();
-        while length >= 0x80 {
-            message.push(length as u8 | 0x80);
-            length >>= 7;
-        }
-        message.push(length as u8);
-        message.extend_from_slice(service.as_bytes());
-    }
-    let mut framed = vec![0];
-    framed.extend_from_slice(&(message.len() as u32).to_be_bytes());
-    framed.extend_from_slice(&message);
+    let mut framed = Vec::new();
+    quorate_grpc::put_message(&mut framed, &String::from(service).encode_to_vec());
     framed.into()
 }
 
@@ -194,46 +174,8 @@ pub enum HealthReply {
 
 /// Reads the framed answer of a health service; `None` if it isn't one. Unknown fields are skipped.
 pub fn read_health_reply(body: &[u8]) -> Option<HealthReply> {
-    let (head, message) = body.split_at_checked(5)?;
-    let length = u32::from_be_bytes([head[1], head[2], head[3], head[4]]) as usize;
-    if head[0] != 0 || message.len() != length {
-        return None;
-    }
-    let mut rest = message;
-    let mut status = 0;
-    while !rest.is_empty() {
-        let key = take_number(&mut rest)?;
-        match key & 7 {
-            0 => {
-                let value = take_number(&mut rest)?;
-                if key >> 3 == 1 {
-                    status = value;
-                }
-            }
-            1 => rest = rest.get(8..)?,
-            2 => {
-                let length = usize::try_from(take_number(&mut rest)?).ok()?;
-                rest = rest.get(length..)?;
-            }
-            5 => rest = rest.get(4..)?,
-            _ => return None,
-        }
-    }
+    let status = u64::decode(quorate_grpc::only_message(body)?).ok()?;
     Some(if status == 1 { HealthReply::Serving } else { HealthReply::Other(status) })
-}
-
-/// Reads a number with seven bits per byte.
-fn take_number(rest: &mut &[u8]) -> Option<u64> {
-    let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let (byte, after) = rest.split_first()?;
-        *rest = after;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(number);
-        }
-    }
-    None
 }
 
 #[cfg(test)]

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorate_grpc::put_message;
 use quorate_protocol::Instance;
 use quorate_state::Index;
 use serde_json::{Value as Json, json};
 
-use super::grpc::put_message;
 use super::schema;
 use crate::protobuf::{self, put_bytes, put_number};
 use crate::serve::entries;
@@ -96,12 +96,12 @@ impl Events {
 
 #[cfg(test)]
 mod tests {
+    use quorate_grpc::take_message;
     use quorate_state::{Node, Service};
 
     use super::*;
     use crate::protobuf::Schema;
     use crate::protobuf::Type::{Flag, Message, Number, Repeated, Text};
-    use crate::serve::subscribe::grpc::take_message;
 
     const UPDATE: Schema = &[(1, "Op", Number), (2, "Of", Message(&[(1, "Node", Message(&[(2, "Name", Text)]))]))];
     const EVENT: Schema = &[
@@ -128,7 +128,7 @@ mod tests {
             }
             words.join(" ")
         };
-        std::iter::from_fn(|| take_message(&mut messages)).map(line).collect()
+        std::iter::from_fn(|| take_message(&mut messages, usize::MAX).unwrap()).map(line).collect()
     }
 
     #[test]

@@ -9,12 +9,13 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_grpc::Code;
 use quorate_protocol::{Ask, Caller, Consistency, HealthQuery, Indexed, Query, Refusal, Wait, calls};
 use quorate_state::Index;
 use tokio::time::{Instant, sleep};
 
 use super::events::Events;
-use super::grpc::{Code, Exchange, Status};
+use super::grpc::{Exchange, Status};
 use super::schema;
 use crate::protobuf;
 use crate::serve::context::Context;
@@ -48,10 +49,11 @@ pub(super) async fn serve(peer: &Arc<ConsulPeer>, mut exchange: Exchange) {
 async fn follow(peer: &Arc<ConsulPeer>, exchange: &mut Exchange) -> Result<Infallible, Status> {
     let _call = peer.enter_call()?;
     if exchange.method.starts_with(PEERING) {
-        return Err(Code::FailedPrecondition.because(NO_PEERING));
+        return Err(Status::new(Code::FailedPrecondition, NO_PEERING));
     }
     if exchange.method != METHOD {
-        return Err(Code::Unimplemented.because(format!("Quorate's servers do not serve {}", exchange.method)));
+        let reason = format!("Quorate's servers do not serve {}", exchange.method);
+        return Err(Status::new(Code::Unimplemented, reason));
     }
     let request = exchange.request().await?;
     let mut subscription = Subscription::read(&Context::admit(peer).await?, &request)?;
@@ -62,7 +64,7 @@ async fn follow(peer: &Arc<ConsulPeer>, exchange: &mut Exchange) -> Result<Infal
         };
         let (answer, messages) = match next {
             // After any other status, the agent would go on answering from what it has.
-            Err(Refusal::Denied(reason)) if subscription.index > 0 => return Err(Code::Aborted.because(reason)),
+            Err(Refusal::Denied(reason)) if subscription.index > 0 => return Err(Status::new(Code::Aborted, reason)),
             next => next?,
         };
         let mut charge = peer.charge();
@@ -86,7 +88,7 @@ struct Subscription {
 
 impl Subscription {
     fn read(context: &Context, request: &[u8]) -> Result<Self, Status> {
-        let invalid = |reason| Code::InvalidArgument.because(reason);
+        let invalid = |reason| Status::new(Code::InvalidArgument, reason);
         let request =
             protobuf::decode(request, schema::REQUEST).ok_or_else(|| invalid("the request is not protobuf"))?;
         let subject = if request["Subject"].is_null() { &request } else { &request["Subject"] };

@@ -1,8 +1,4 @@
 //! One call of gRPC with a stream of answers.
-//!
-//! ```text
-//! a message:   compressed (1)   length (4, big-endian)   protobuf
-//! ```
 
 use std::future::poll_fn;
 use std::time::Duration;
@@ -10,8 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use h2::server::SendResponse;
 use h2::{RecvStream, SendStream};
-use http::{HeaderMap, HeaderValue, Request, Response};
-use quorate_base::percent;
+use http::{Request, Response};
+use quorate_grpc::{CONTENT_TYPE, Code, only_message, trailers};
 use quorate_protocol::Refusal;
 use tokio::time::timeout;
 
@@ -27,51 +23,24 @@ const REQUEST_BYTES_MAX: usize = 4 << 10;
 /// The longest reason in a status, which may quote the request.
 const REASON_CHARACTERS_MAX: usize = 400;
 
-/// gRPC's numbers for how a call has ended.
-#[derive(Clone, Copy)]
-pub(super) enum Code {
-    Cancelled = 1,
-    /// Consul uses this for its ordinary errors.
-    Unknown = 2,
-    InvalidArgument = 3,
-    FailedPrecondition = 9,
-    /// The agent drops what it has, and subscribes again.
-    Aborted = 10,
-    Unimplemented = 12,
-}
-
 pub(super) struct Status(pub(super) Code, pub(super) String);
 
-impl Code {
-    pub(super) fn because(self, reason: impl ToString) -> Status {
-        Status(self, reason.to_string().chars().take(REASON_CHARACTERS_MAX).collect())
+impl Status {
+    pub(super) fn new(code: Code, reason: impl ToString) -> Self {
+        Self(code, reason.to_string().chars().take(REASON_CHARACTERS_MAX).collect())
     }
 }
 
 impl From<Refusal> for Status {
     fn from(refusal: Refusal) -> Self {
-        Code::Unknown.because(refusal::text(&refusal))
+        Self::new(Code::Unknown, refusal::text(&refusal))
     }
 }
 
 impl From<h2::Error> for Status {
     fn from(error: h2::Error) -> Self {
-        Code::Cancelled.because(error)
+        Self::new(Code::Cancelled, error)
     }
-}
-
-/// Appends a message.
-pub(super) fn put_message(out: &mut Vec<u8>, message: &[u8]) {
-    out.push(0);
-    out.extend((message.len() as u32).to_be_bytes());
-    out.extend(message);
-}
-
-/// Takes a message from the front. `None` if it is incomplete or compressed.
-pub(super) fn take_message<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let (&[0, ref length @ ..], rest) = bytes.split_first_chunk::<5>()? else { return None };
-    *bytes = rest;
-    bytes.split_off(..u32::from_be_bytes(*length) as usize)
 }
 
 pub(super) struct Exchange {
@@ -83,7 +52,7 @@ pub(super) struct Exchange {
 impl Exchange {
     /// `None` if the stream has been reset already.
     pub(super) fn open(request: Request<RecvStream>, mut respond: SendResponse<Bytes>) -> Option<Self> {
-        let head = Response::builder().header("content-type", "application/grpc").body(()).ok()?;
+        let head = Response::builder().header("content-type", CONTENT_TYPE).body(()).ok()?;
         let answers = respond.send_response(head, false).ok()?;
         Some(Self { method: request.uri().path().to_owned(), request: request.into_body(), answers })
     }
@@ -91,11 +60,8 @@ impl Exchange {
     /// Reads the one message of the request.
     pub(super) async fn request(&mut self) -> Result<Vec<u8>, Status> {
         let body = timeout(STALL_TIMEOUT, self.body()).await.map_err(|_| stalled())??;
-        let mut rest = &body[..];
-        match take_message(&mut rest) {
-            Some(message) if rest.is_empty() => Ok(message.to_vec()),
-            _ => Err(Code::InvalidArgument.because("the request must be one message without compression")),
-        }
+        let invalid = || Status::new(Code::InvalidArgument, "the request must be one message without compression");
+        only_message(&body).map(<[u8]>::to_vec).ok_or_else(invalid)
     }
 
     async fn body(&mut self) -> Result<Vec<u8>, Status> {
@@ -103,7 +69,8 @@ impl Exchange {
         while let Some(piece) = self.request.data().await.transpose()? {
             self.request.flow_control().release_capacity(piece.len())?;
             if body.len() + piece.len() > REQUEST_BYTES_MAX {
-                return Err(Code::InvalidArgument.because(format!("the request exceeds {REQUEST_BYTES_MAX} bytes")));
+                let reason = format!("the request exceeds {REQUEST_BYTES_MAX} bytes");
+                return Err(Status::new(Code::InvalidArgument, reason));
             }
             body.extend_from_slice(&piece);
         }
@@ -128,7 +95,7 @@ impl Exchange {
     /// Waits until the agent has lost interest.
     pub(super) async fn cancelled(&mut self) -> Status {
         let reset = poll_fn(|context| self.answers.poll_reset(context)).await;
-        reset.map_or_else(Status::from, |reason| Code::Cancelled.because(reason))
+        reset.map_or_else(Status::from, |reason| Status::new(Code::Cancelled, reason))
     }
 
     pub(super) fn end(mut self, Status(code, reason): Status) {
@@ -136,16 +103,11 @@ impl Exchange {
             // Trailers would wait behind data that nobody reads.
             return self.answers.send_reset(h2::Reason::CANCEL);
         }
-        let mut trailers = HeaderMap::new();
-        trailers.insert("grpc-status", (code as u16).into());
-        if let Ok(reason) = HeaderValue::try_from(percent::encode(reason.as_bytes(), percent::COMPONENT).to_string()) {
-            trailers.insert("grpc-message", reason);
-        }
         // An error means that the agent has gone.
-        let _ = self.answers.send_trailers(trailers);
+        let _ = self.answers.send_trailers(trailers(code, &reason));
     }
 }
 
 fn stalled() -> Status {
-    Code::Cancelled.because("the agent has stalled")
+    Status::new(Code::Cancelled, "the agent has stalled")
 }

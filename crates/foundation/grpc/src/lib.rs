@@ -1,0 +1,113 @@
+//! What gRPC adds to HTTP/2: a prefix before each message, and a status in the trailers.
+//!
+//! ```text
+//! | compressed: u8 | length: u32, big-endian | message |
+//! ```
+//!
+//! There is no I/O here, so callers may use `h2` or `hyper`. Compression is not supported.
+
+use http::{HeaderMap, HeaderValue};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// The `content-type` of requests and responses.
+pub const CONTENT_TYPE: &str = "application/grpc";
+/// The length of a message's prefix.
+pub const PREFIX_BYTES: usize = 5;
+
+const STATUS: &str = "grpc-status";
+const REASON: &str = "grpc-message";
+/// Everything except the unreserved characters of a URL.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Why a message is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum FrameError {
+    /// The prefix marks the message as compressed.
+    #[error("compressed messages are not supported")]
+    Compressed,
+    /// The prefix announces a length (first) above the limit (second).
+    #[error("a message of {0} bytes is longer than the limit of {1}")]
+    TooLong(usize, usize),
+}
+
+/// Appends a message with its prefix. The message must be shorter than 4 GiB.
+pub fn put_message(out: &mut Vec<u8>, message: &[u8]) {
+    out.push(0);
+    out.extend((message.len() as u32).to_be_bytes());
+    out.extend_from_slice(message);
+}
+
+/// Takes the first message, or nothing if it is incomplete. The limit applies as soon as the prefix has arrived.
+pub fn take_message<'a>(bytes: &mut &'a [u8], bytes_max: usize) -> Result<Option<&'a [u8]>, FrameError> {
+    let Some((prefix, rest)) = bytes.split_first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
+    let [compressed, length @ ..] = *prefix;
+    let length = u32::from_be_bytes(length) as usize;
+    if compressed != 0 {
+        return Err(FrameError::Compressed);
+    }
+    if length > bytes_max {
+        return Err(FrameError::TooLong(length, bytes_max));
+    }
+    let Some((message, rest)) = rest.split_at_checked(length) else { return Ok(None) };
+    *bytes = rest;
+    Ok(Some(message))
+}
+
+/// The message in a complete body. `None` unless there is exactly one, without compression.
+pub fn only_message(mut body: &[u8]) -> Option<&[u8]> {
+    let message = take_message(&mut body, usize::MAX).ok()??;
+    body.is_empty().then_some(message)
+}
+
+/// The status codes that we send.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Code {
+    /// The caller has given up.
+    Cancelled = 1,
+    /// No other code fits. Consul uses this for its ordinary errors.
+    Unknown = 2,
+    /// The request is malformed.
+    InvalidArgument = 3,
+    /// The server is not set up for this call.
+    FailedPrecondition = 9,
+    /// The caller should start over. Consul's agent drops what it has, and subscribes again.
+    Aborted = 10,
+    /// The server does not have this method.
+    Unimplemented = 12,
+}
+
+/// The trailers that end a call.
+pub fn trailers(code: Code, reason: &str) -> HeaderMap {
+    let mut trailers = HeaderMap::new();
+    trailers.insert(STATUS, HeaderValue::from(code as u16));
+    if let Ok(reason) = HeaderValue::try_from(utf8_percent_encode(reason, ESCAPED).to_string()) {
+        trailers.insert(REASON, reason);
+    }
+    trailers
+}
+
+/// The code and the reason in headers or trailers, unless the code is OK or absent. The reason is not decoded.
+pub fn failure(headers: &HeaderMap) -> Option<(&str, &str)> {
+    let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
+    let code = text(STATUS).filter(|code| *code != "0")?;
+    Some((code, text(REASON).unwrap_or_default()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_is_taken_once_it_is_complete() {
+        let mut rest: &[u8] = &[0, 0, 0, 0, 1, 7, 0, 0, 0, 0, 2, 8];
+        assert_eq!(only_message(rest), None);
+        assert_eq!(take_message(&mut rest, 2), Ok(Some(&[7_u8][..])));
+        assert_eq!(take_message(&mut rest, 2), Ok(None));
+        assert_eq!(take_message(&mut rest, 1), Err(FrameError::TooLong(2, 1)));
+    }
+
+    #[test]
+    fn reasons_are_percent_encoded() {
+        assert_eq!(failure(&trailers(Code::Aborted, "a-b 5%\né")), Some(("10", "a-b%205%25%0A%C3%A9")));
+    }
+}
