@@ -1,5 +1,5 @@
 //! H2PING: opens an HTTP/2 connection and passes if a PING is answered. The few frames that this takes are written by
-//! hand:
+//! hand, because `h2` does not report whether a GOAWAY came before the answer or after it:
 //!
 //! ```text
 //! length: 24 bit | type: 8 | flags: 8 | stream: 32 | payload
@@ -8,10 +8,9 @@
 use std::io;
 use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use quorate_base::network::Stream;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout_at};
-use tokio_rustls::client::TlsStream;
 
 use super::tls::{Alpn, TlsConfigs};
 use super::{critical, dial, passing};
@@ -30,27 +29,20 @@ const PAYLOAD_BYTES_MAX: usize = 16_384;
 pub(super) async fn run(tls: &TlsConfigs, ping: &H2Ping, timeout: Duration) -> RunResult {
     let deadline = Instant::now() + timeout;
     match timeout_at(deadline, connect(tls, ping)).await {
-        Ok(Ok(PingStream::Plain(stream))) => exchanged(deadline, stream).await,
-        Ok(Ok(PingStream::Tls(stream))) => exchanged(deadline, *stream).await,
+        Ok(Ok(stream)) => exchanged(deadline, stream).await,
         Ok(Err(problem)) => critical(format!("Failed to dial to {}: {problem}", ping.address)),
         Err(_) => critical(format!("Failed to dial to {}: context deadline exceeded", ping.address)),
     }
 }
 
-/// A connection to speak HTTP/2 on.
-enum PingStream {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
-}
-
-async fn connect(tls: &TlsConfigs, ping: &H2Ping) -> Result<PingStream, String> {
+async fn connect(tls: &TlsConfigs, ping: &H2Ping) -> Result<Box<dyn Stream>, String> {
     let stream = dial::tcp(&ping.address).await?;
-    let Some(how) = &ping.tls else { return Ok(PingStream::Plain(stream)) };
+    let Some(how) = &ping.tls else { return Ok(Box::new(stream)) };
     let host = dial::host(&ping.address)?;
-    Ok(PingStream::Tls(Box::new(tls.connect(stream, host, how, Alpn::Http2).await?)))
+    Ok(Box::new(tls.connect(stream, host, how, Alpn::Http2).await?))
 }
 
-async fn exchanged(deadline: Instant, stream: impl AsyncRead + AsyncWrite + Unpin) -> RunResult {
+async fn exchanged(deadline: Instant, stream: Box<dyn Stream>) -> RunResult {
     match timeout_at(deadline, exchange(stream)).await {
         Ok(Ok(())) => passing("HTTP2 ping was successful"),
         Ok(Err(error)) => critical(format!("HTTP2 ping failed: {}", dial::words(&error))),
@@ -58,7 +50,7 @@ async fn exchanged(deadline: Instant, stream: impl AsyncRead + AsyncWrite + Unpi
     }
 }
 
-async fn exchange(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
+async fn exchange(mut stream: Box<dyn Stream>) -> io::Result<()> {
     let mut hello = PREFACE.to_vec();
     hello.extend_from_slice(&frame(SETTINGS, 0, &[]));
     hello.extend_from_slice(&frame(PING, 0, &PING_PAYLOAD));
