@@ -67,10 +67,15 @@
 //!
 //! | the new type | is refused |
 //! |---|---|
-//! | skips a field that has a value, unless it writes that field itself | always |
+//! | does not read a stored field that has a value | unless it writes that field itself, as with `skip_deserializing` |
+//! | reads a field but no longer writes it, as with `skip_serializing` | never: it counts as your decision |
 //! | rounds a number, makes a set of numbers or strings with duplicates, or reads two keys as one variant | unless it is inside a flattened, untagged or internally tagged type |
 //! | has an `Eq`, `Ord` or `Deserialize` of your own that drops items, or reads a variant as `#[serde(other)]` | never: the same build may do that too, so it counts as your decision |
 //! | reads a negative `i128` as a `u128` | only in JSON |
+//!
+//! Inside a flattened, untagged or internally tagged type, serde hides which fields are read. There, unread fields are
+//! found by sampling: up to 16 structs for each of 16 shapes per field name, and 1,024 in all. A loss outside that
+//! sample is not refused.
 //!
 //! For a change that is not refused, declare a new version and convert the data in a migration.
 
