@@ -72,7 +72,7 @@ impl<W: Workload> Clients<W> {
         Self::open_at(subject.address, subject.process, count, workload).await
     }
 
-    /// The same for an address and the process whose time is measured.
+    /// Connects `count` clients to `address`. `process` is the one whose time is measured.
     pub(crate) async fn open_at(
         address: SocketAddr,
         process: Process,

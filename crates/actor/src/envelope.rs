@@ -166,7 +166,7 @@ impl<M> Envelope<M> {
         self.label.headers_mut()
     }
 
-    /// The same envelope around a different message.
+    /// Converts the message, and keeps the rest of the envelope.
     pub fn map<N>(self, convert: impl FnOnce(M) -> N) -> Envelope<N> {
         Envelope { message: convert(self.message), label: self.label }
     }

@@ -130,7 +130,7 @@ pub struct ExpandedToken {
     /// Always `null`: there are no namespaces.
     #[serde(rename = "NamespaceDefaultPolicyIDs")]
     pub namespace_default_policy_ids: Option<Vec<String>>,
-    /// The same.
+    /// Always `null`: there are no namespaces.
     #[serde(rename = "NamespaceDefaultRoleIDs")]
     pub namespace_default_role_ids: Option<Vec<String>>,
     /// The `default_policy` of the server that answered.
@@ -463,9 +463,9 @@ pub struct ReplicationStatus {
     pub replication_type: String,
     /// The index up to which policies were copied.
     pub replicated_index: u64,
-    /// The same for roles.
+    /// The index up to which roles were copied.
     pub replicated_role_index: u64,
-    /// The same for tokens.
+    /// The index up to which tokens were copied.
     pub replicated_token_index: u64,
     /// When that last worked.
     pub last_success: Time,

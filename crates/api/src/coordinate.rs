@@ -37,7 +37,7 @@ impl From<quorate_base::Coordinate> for Coordinate {
 }
 
 impl Coordinate {
-    /// The same, to calculate with; `None` if its space has a different number of dimensions.
+    /// Converts it to the type used for calculations; `None` if its space has a different number of dimensions.
     pub fn to_base(&self) -> Option<quorate_base::Coordinate> {
         let Self { ref position, error, adjustment, height } = *self;
         Some(quorate_base::Coordinate { position: position[..].try_into().ok()?, error, adjustment, height })

@@ -228,7 +228,7 @@ pub struct ServiceCheckDefinition {
     /// A port that exposes it through a proxy; accepted as in Consul.
     #[serde(rename = "ProxyHTTP", skip_serializing_if = "String::is_empty")]
     pub proxy_http: String,
-    /// The same for gRPC.
+    /// A port that exposes a gRPC check through a proxy; accepted as in Consul.
     #[serde(rename = "ProxyGRPC", skip_serializing_if = "String::is_empty")]
     pub proxy_grpc: String,
 }

@@ -135,7 +135,7 @@ pub struct AutopilotState<'a> {
     pub healthy: bool,
     /// How many more servers can fail without losing quorum.
     pub failure_tolerance: usize,
-    /// The same; it differs in Consul Enterprise.
+    /// Equal to `failure_tolerance`. The two differ in Consul Enterprise.
     pub optimistic_failure_tolerance: usize,
     /// The servers by their ids.
     pub servers: BTreeMap<Cow<'a, str>, AutopilotServer<'a>>,

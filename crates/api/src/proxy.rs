@@ -64,7 +64,7 @@ pub struct ConnectProxy {
 }
 
 impl ConnectProxy {
-    /// The same as the agent shows it, which leaves out different fields than the catalog.
+    /// Converts it to the form that the agent shows, which leaves out different fields than the catalog.
     pub fn of_agent(mut self) -> Self {
         self.mode.hide_if_empty();
         for upstream in &mut self.upstreams {

@@ -89,7 +89,7 @@ pub struct Failover {
 pub struct FailoverTarget {
     /// A peered cluster, as Consul 1.13 calls it.
     pub peer_name: String,
-    /// The same, as newer clients call it.
+    /// A peered cluster, as newer clients call it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub peer: String,
     /// A datacenter.

@@ -34,7 +34,7 @@ pub struct Session<'a> {
     pub checks: Cow<'a, [String]>,
     /// The index of its creation.
     pub create_index: u64,
-    /// The same.
+    /// Equal to `create_index`.
     pub modify_index: u64,
 }
 

@@ -171,7 +171,7 @@ pub struct TxnServiceEntry {
 }
 
 impl TxnServiceEntry {
-    /// The same service in the catalog's format.
+    /// Converts the service to the catalog's format.
     pub fn into_node_service(self) -> NodeService<'static> {
         let TxnWeights { passing, warning } = self.weights;
         NodeService {
@@ -257,7 +257,7 @@ pub struct TxnCheckEntry {
 }
 
 impl TxnCheckEntry {
-    /// The same check in the catalog's format.
+    /// Converts the check to the catalog's format.
     pub fn into_check(self) -> Result<HealthCheck<'static>, serde_json::Error> {
         Ok(HealthCheck {
             node: self.node.into(),
@@ -341,7 +341,7 @@ pub struct TxnCheckDefinition {
 }
 
 impl TxnCheckDefinition {
-    /// The same in the catalog's format.
+    /// Converts the definition to the catalog's format.
     pub fn into_definition(self) -> CheckDefinition {
         CheckDefinition {
             interval: self.interval_duration.unwrap_or(self.interval),

@@ -96,7 +96,8 @@ pub(crate) fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<GoD
     <DurationInput as serde::Deserialize>::deserialize(deserializer).map(DurationInput::nanoseconds)
 }
 
-/// The same for fields that are durations in Go's client too: there, other types of JSON are errors.
+/// A field that accepts nanoseconds or Go's format, and is a duration in Go's client too. There, other types of JSON
+/// are errors.
 pub(crate) fn readable_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<GoDuration, D::Error> {
     struct Readable;
 

@@ -199,7 +199,7 @@ impl fmt::Display for Faults {
     }
 }
 
-/// The same, because this is what `unwrap` and a failing `main` print.
+/// Lists the faults as `Display` does, because this is what `unwrap` and a failing `main` print.
 impl fmt::Debug for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the system has faults:\n{self}")

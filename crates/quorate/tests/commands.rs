@@ -315,7 +315,7 @@ fn errors_end_a_command_immediately() {
 fn everything_that_a_command_started_ends_with_its_watch() {
     let scratch = Scratch::new("watch-started");
     let agent = Agent::start_in_memory(&[]);
-    let script = scratch.sleeps_apart("process", "") + " wait";
+    let script = scratch.detached_sleep("process", "") + " wait";
     let mut watch = agent.spawn(&["watch", "-type=key", "-key=k", &script], Stdio::null(), Stdio::null());
     let process = scratch.lines("process", 1).remove(0);
     assert!(runs(&process));

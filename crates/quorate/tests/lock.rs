@@ -43,8 +43,8 @@ fn everything_that_a_command_started_ends_when_its_lock_is_lost() {
     let scratch = Scratch::new("lock-started");
     let agent = Agent::start_in_memory(&[]);
     // One ends at SIGTERM, one has to be killed.
-    let willing = scratch.sleeps_apart("processes", "");
-    let unwilling = scratch.sleeps_apart("processes", "trap \"\" TERM;");
+    let willing = scratch.detached_sleep("processes", "");
+    let unwilling = scratch.detached_sleep("processes", "trap \"\" TERM;");
     let script = format!("{willing} {unwilling} wait");
     let mut holder = agent.spawn(&["lock", "job", &script], Stdio::null(), Stdio::null());
     let processes = scratch.lines("processes", 2);
@@ -60,7 +60,7 @@ fn a_command_ends_when_lock_or_watch_is_killed() {
     let scratch = Scratch::new("lock-killed");
     let agent = Agent::start_in_memory(&[]);
     for [command, subject] in [["lock", "job"], ["watch", "-type=nodes"]] {
-        let script = format!("echo $$ >>{}; {} wait", scratch.path(command), scratch.sleeps_apart(command, ""));
+        let script = format!("echo $$ >>{}; {} wait", scratch.path(command), scratch.detached_sleep(command, ""));
         let mut parent = agent.spawn(&[command, subject, &script], Stdio::null(), Stdio::null());
         let processes = scratch.lines(command, 2);
         wait_until("the guard runs beside the command", || {

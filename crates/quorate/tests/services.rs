@@ -113,7 +113,7 @@ fn the_log_follows_events_snapshots_and_requests() {
 fn scripts_end_when_the_agent_is_killed() {
     let scratch = Scratch::new("killed");
     // One process in the script's group, and one in a session of its own.
-    let script = format!("echo $$ >>{}; {} wait", scratch.path("processes"), scratch.sleeps_apart("processes", ""));
+    let script = format!("echo $$ >>{}; {} wait", scratch.path("processes"), scratch.detached_sleep("processes", ""));
     let check = serde_json::json!({"Name": "hangs", "Args": ["sh", "-c", script], "Interval": "1s", "Timeout": "10m"});
     let agent = Agent::start(&["-dev", "-enable-script-checks"]);
     assert!(agent.ask("PUT", "/v1/agent/check/register", &check.to_string()).contains("200 OK"));

@@ -258,7 +258,7 @@ fn a_reload_keeps_unchanged_watches() {
 #[test]
 fn processes_of_a_handler_end_with_its_watch_and_with_the_agent() {
     let dir = WatchDir::new("end");
-    let script = |name: &str| dir.0.sleeps_apart(name, "") + " wait";
+    let script = |name: &str| dir.0.detached_sleep(name, "") + " wait";
     let removed = ("type = \"key\" key = \"a\"", script("a"));
     let kept = ("type = \"key\" key = \"b\"", script("b"));
     dir.configure(&[removed, kept.clone()]);
@@ -277,7 +277,7 @@ fn processes_of_a_handler_end_with_its_watch_and_with_the_agent() {
 #[test]
 fn processes_of_a_handler_end_if_the_agent_is_killed() {
     let dir = WatchDir::new("killed");
-    dir.configure(&[("type = \"key\" key = \"k\"", dir.0.sleeps_apart("process", "") + " wait")]);
+    dir.configure(&[("type = \"key\" key = \"k\"", dir.0.detached_sleep("process", "") + " wait")]);
     let agent = dir.start();
     let process = dir.lines("process", 1).remove(0);
     assert!(runs(&process));

@@ -40,7 +40,7 @@ enum Fault {
     Leave,
     /// A process is killed, and starts again later. Its machine refuses connections meanwhile.
     Kill,
-    /// The same, but the machine is silent.
+    /// A process is killed, and starts again later. Its machine is silent meanwhile.
     PowerOff,
     Freeze,
     Slow,

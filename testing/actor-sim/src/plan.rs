@@ -97,7 +97,7 @@ pub enum Variant {
     AbruptLeave,
     /// Counters put messages aside in their state, which does not move.
     PrivateStash,
-    /// The same, but when they stop they send those messages to their own virtual address.
+    /// Counters put messages aside in their state, and send them to their own virtual address when they stop.
     ResentStash,
     /// Blocks last for hours.
     EndlessBlock,

@@ -17,7 +17,7 @@ use self::stand_in::fuzz_target;
 
 /// How many mutations each target gets. Most take less than a millisecond for one.
 const MUTATIONS: usize = 1_000;
-/// The same for the targets that take up to a tenth of a second in a debug build.
+/// How many mutations a slow target gets. One takes up to a tenth of a second in a debug build.
 const SLOW_MUTATIONS: usize = 30;
 /// libFuzzer ignores longer words in a dictionary.
 const WORD_BYTES_MAX: usize = 64;

@@ -30,7 +30,7 @@ pub(crate) async fn lost_commits(database: Database<'_>) {
     other.open("reopened", LATER).await.unwrap();
     assert_eq!(write.await, stored);
 
-    // The same bytes from a different writer are not mistaken for ours.
+    // Identical bytes from a different writer are not mistaken for ours.
     let mut write = append("overtaken");
     drop(proxy.catch(&mut write).await);
     other.write("overtaken", EARLIER, 0, Change::Append(events([1]))).await.unwrap();

@@ -82,8 +82,8 @@ impl Model for Register {
     }
 }
 
-/// The same history with one value for all that were neither read nor expected. No call can tell those apart, and the
-/// search tries only one of several equal calls.
+/// Replaces all values that were neither read nor expected with one value. No call can tell those apart, and the search
+/// tries only one of several equal calls.
 pub fn merge_unseen_values(mut history: History) -> History {
     let seen = history.iter().filter_map(|operation| match (&operation.call, &operation.answer) {
         (RegisterCall::Cas(_, Expected::Value(value)), _) | (_, Some((_, RegisterAnswer::Value(Some(value))))) => {

@@ -1,4 +1,4 @@
-//! The same counter in each library, written as its documentation suggests.
+//! One counter, implemented with each library as its documentation suggests.
 
 mod actix;
 mod kameo;

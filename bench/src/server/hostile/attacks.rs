@@ -45,7 +45,7 @@ pub(super) enum Attack {
     Transactions,
     /// Sends bodies that never end, one per connection.
     Bodies,
-    /// The same on HTTP/2 streams.
+    /// Sends bodies that never end, on HTTP/2 streams.
     Streams,
     /// Sends an archive that never ends.
     Snapshot,

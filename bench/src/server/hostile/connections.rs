@@ -79,8 +79,8 @@ pub(super) async fn send_part(address: SocketAddr, head: Vec<u8>, part: Bytes, h
     }
 }
 
-/// The same on several HTTP/2 streams of one connection. If a stream is refused the others continue; the first refusal
-/// is returned.
+/// Sends unfinished bodies on several HTTP/2 streams of one connection. If a stream is refused the others continue; the
+/// first refusal is returned.
 pub(super) async fn send_parts_on_streams(
     Https { address, connector }: Https,
     path: &str,

@@ -120,7 +120,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The same as [`value`](Self::value), with the usual integers in code that is small enough to be inlined.
+    /// Reads like [`value`](Self::value), but handles the usual integers in code that is small enough to be inlined.
     #[inline]
     fn integer<V: Visitor<'a>>(&mut self, visitor: V) -> Result<V::Value> {
         let value;

@@ -76,7 +76,7 @@ impl Remote {
         self.signal_after(node, signal, None);
     }
 
-    /// The same, after the packets that are queued for a target. The second wire keeps all in order anyway.
+    /// Sends a signal after the packets that are queued for a target. The second wire keeps all in order anyway.
     fn signal_after(&self, node: &Name, signal: Signal, after: Option<Name>) {
         if signal.target().is_some_and(|target| target.len() > TARGET_BYTES_MAX) {
             self.refuse_signal(node, signal);

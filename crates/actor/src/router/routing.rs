@@ -27,7 +27,7 @@ impl<M> Routing<M> {
         Self(Rule::Random)
     }
 
-    /// The same one for all messages with the same key.
+    /// One routee for all messages with the same key.
     ///
     /// A routee that leaves gives up only its own keys, and one that joins takes an even share from the others. Groups
     /// of the same remote routees agree on all nodes that run the same build of a program.
@@ -52,7 +52,7 @@ impl<M> Routing<M> {
     }
 }
 
-/// The same in each run of a program.
+/// Hashes a key. The result is the same in each run of a program.
 pub(super) fn hash<K: Hash + ?Sized>(key: &K) -> u64 {
     let mut hasher = DefaultHasher::new();
     key.hash(&mut hasher);

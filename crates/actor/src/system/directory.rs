@@ -110,7 +110,7 @@ impl Directory {
         lock(&self.0).slots.iter().flatten().cloned().collect()
     }
 
-    /// The same in pages of at most `len`. The lock is held for one page at a time.
+    /// Lists all actors in pages of at most `len`. The lock is held for one page at a time.
     #[cfg(feature = "cluster")]
     pub(crate) fn pages(&self, len: usize) -> impl Iterator<Item = Vec<Pid>> + Send {
         let starts = (0..lock(&self.0).slots.len()).step_by(len);

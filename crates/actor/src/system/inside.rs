@@ -53,7 +53,7 @@ pin_project_lite::pin_project! {
 }
 
 pin_project_lite::pin_project! {
-    /// The same for the task of an actor.
+    /// The task of an actor. An `async` block in its place would hold the future twice.
     pub(super) struct ActorTask<F> {
         #[pin]
         pub(super) task: F,

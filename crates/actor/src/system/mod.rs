@@ -253,7 +253,7 @@ impl System {
         self.spawn_task_on(None, task)
     }
 
-    /// The same, but on `runtime` if there is one.
+    /// Runs a future on `runtime`, or on the system's runtime if that is `None`.
     pub(crate) fn spawn_task_on(
         &self,
         runtime: Option<&Handle>,

@@ -74,7 +74,7 @@ pub(super) struct Shutdown {
 pub struct ShutdownError {
     /// How many messages became [dead letters](crate::DeadLetter), except those that it refused from outside.
     pub undelivered: u64,
-    /// The same for each of the first 16 targets.
+    /// How many messages became dead letters, for each of the first 16 targets.
     pub targets: BTreeMap<String, u64>,
     /// The names of the first 16 actors that had to be killed.
     pub killed: Vec<String>,

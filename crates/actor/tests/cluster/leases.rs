@@ -172,8 +172,8 @@ async fn a_member_that_alone_is_cut_off_drops_a_busy_actor_before_its_successor_
 }
 
 /// Joins with a member that can't reach this other one.
-async fn join_apart_from(world: &World, other: &Cluster) -> Cluster {
-    let remote = pipes::node_apart_from(&System::new(), vec![node(other)]).await;
+async fn join_partitioned_from(world: &World, other: &Cluster) -> Cluster {
+    let remote = pipes::node_partitioned_from(&System::new(), vec![node(other)]).await;
     Cluster::builder(&remote, world.provider.clone()).kind(world.counters()).start().await.unwrap()
 }
 
@@ -189,7 +189,7 @@ async fn a_suspended_actor_is_dropped_in_time_if_any_member_hears_of_a_newcomer(
     sleep(5 * SECOND).await;
     assert!(world.record(&identity).is_alive);
 
-    let newcomer = join_apart_from(&world, &b).await;
+    let newcomer = join_partitioned_from(&world, &b).await;
     until("both are evicted", || newcomer.membership().view().members.len() == 1).await;
     assert_eq!(locate(&newcomer, &identity).await, node(&newcomer));
     world.assert_single_activations();
@@ -202,7 +202,7 @@ async fn a_suspended_actor_never_runs_again_after_a_newcomer_that_nobody_heard_h
     sleep(SECOND).await;
     let request = counter(&a, "0").ask(|reply| Count::Work(1, reply)).timeout(60 * SECOND);
     world.provider.cut_off(&node(&a));
-    let newcomer = join_apart_from(&world, &a).await;
+    let newcomer = join_partitioned_from(&world, &a).await;
     until("it is evicted", || newcomer.membership().view().members.len() == 1).await;
     assert_eq!(locate(&newcomer, "0").await, node(&newcomer));
     sleep(10 * SECOND).await;

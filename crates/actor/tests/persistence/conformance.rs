@@ -19,7 +19,7 @@ pub(crate) async fn check(journal: Arc<dyn Journal>) {
     an_unexpected_number_is_refused(&*journal).await;
     only_what_a_snapshot_covers_is_deleted(&*journal).await;
     a_replaced_state_takes_a_number(&*journal).await;
-    streams_are_apart_whatever_their_names(&*journal).await;
+    streams_are_isolated_whatever_their_names(&*journal).await;
     the_largest_write_fits_and_a_larger_one_is_refused(&*journal).await;
     any_bytes_come_back_unchanged(&*journal).await;
     one_of_many_writers_wins(&journal).await;
@@ -137,7 +137,7 @@ async fn a_replaced_state_takes_a_number(journal: &dyn Journal) {
     assert_eq!(read_all(journal, "replace", 4).await, events([5]));
 }
 
-async fn streams_are_apart_whatever_their_names(journal: &dyn Journal) {
+async fn streams_are_isolated_whatever_their_names(journal: &dyn Journal) {
     let names = ["a/events", "a/latest", "a/", "a//b", "a/b", "a~2Fb", "ab", "A", "..", "", "~", "ü ?#%\n", "a"];
     // A database's collation or a short key would take these for the same.
     let long = ["x", "y"].map(|end| "a".repeat(STREAM_NAME_BYTES_MAX - 1) + end);

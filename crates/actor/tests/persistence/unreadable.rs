@@ -23,7 +23,7 @@ impl EventSourced for Total {
     }
 }
 
-/// The same after a refactoring.
+/// `Total` after a refactoring that renamed its field.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Balance {
     balance: u64,

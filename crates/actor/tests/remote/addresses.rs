@@ -20,9 +20,9 @@ enum Card {
 /// Sends an address from one node to another.
 async fn pass(from: &Remote, to: &Remote, address: Address<Note>) -> Result<Address<Note>, SendError> {
     to.register::<Card>().unwrap();
-    let mut desk = Probe::<Card>::new(to.system());
-    from.resolve(&to.id_of(&desk.address().pid())).tell(Card::Echoes(vec![address])).await?;
-    let Card::Echoes(mut echoes) = desk.expect().await else { panic!("expected echoes") };
+    let mut receiver = Probe::<Card>::new(to.system());
+    from.resolve(&to.id_of(&receiver.address().pid())).tell(Card::Echoes(vec![address])).await?;
+    let Card::Echoes(mut echoes) = receiver.expect().await else { panic!("expected echoes") };
     Ok(echoes.remove(0))
 }
 
@@ -49,14 +49,14 @@ fn an_address_works_on_a_third_node_and_is_local_again_at_home() {
 fn a_sender_need_not_register_its_own_protocol_and_an_answer_can_hold_a_pid() {
     with_two_nodes(async |_, a, b| {
         b.register::<Card>().unwrap();
-        let (mut client, mut desk) = (Probe::new(a.system()), Probe::named(b.system(), "desk"));
-        let answer = a.address("b:1", "desk").ask(|reply| Card::Swap { mine: client.address(), reply });
-        let Card::Swap { mine, reply } = desk.expect().await else { panic!("expected a swap") };
+        let (mut client, mut receiver) = (Probe::new(a.system()), Probe::named(b.system(), "receiver"));
+        let answer = a.address("b:1", "receiver").ask(|reply| Card::Swap { mine: client.address(), reply });
+        let Card::Swap { mine, reply } = receiver.expect().await else { panic!("expected a swap") };
         mine.tell(Card::Echoes(Vec::new())).await.unwrap();
         assert!(matches!(client.expect().await, Card::Echoes(_)));
-        reply.send(desk.address().pid());
+        reply.send(receiver.address().pid());
         answer.await.unwrap().stop();
-        assert_eq!(desk.address().pid().terminated().await, Reason::Stopped);
+        assert_eq!(receiver.address().pid().terminated().await, Reason::Stopped);
     });
 }
 
@@ -130,13 +130,13 @@ fn errors_name_a_failure_of_a_codec() {
         let error = swap(&wrong).await.unwrap_err().to_string();
         assert!(error.ends_with("got a payload of type Card.Swap"), "{error}");
 
-        let (mut desk, to_desk) = (Probe::<Card>::named(b.system(), "desk"), a.address("b:1", "desk"));
-        let error = swap(&to_desk).await.unwrap_err().to_string();
+        let (mut receiver, to_receiver) = (Probe::<Card>::named(b.system(), "receiver"), a.address("b:1", "receiver"));
+        let error = swap(&to_receiver).await.unwrap_err().to_string();
         assert!(error.ends_with("Card is not registered"), "{error}");
 
         b.register::<Card>().unwrap();
-        let asked = swap(&to_desk);
-        let Card::Swap { reply, .. } = desk.expect().await else { panic!("expected a swap") };
+        let asked = swap(&to_receiver);
+        let Card::Swap { reply, .. } = receiver.expect().await else { panic!("expected a swap") };
         reply.send(System::new().spawn(Props::new(|| Echo)).unwrap().pid());
         let error = asked.await.unwrap_err().to_string();
         assert!(error.contains("can't encode Card.Swap.Answer"), "{error}");

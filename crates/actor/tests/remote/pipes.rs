@@ -15,11 +15,11 @@ static PORTS: Mutex<BTreeMap<String, mpsc::UnboundedSender<Box<dyn Stream>>>> = 
 
 /// Starts a node on this network.
 pub(crate) async fn node(system: &System) -> Remote {
-    node_apart_from(system, Vec::new()).await
+    node_partitioned_from(system, Vec::new()).await
 }
 
 /// Starts a node whose dials to these nodes get no answer.
-pub(crate) async fn node_apart_from(system: &System, unreachable: Vec<String>) -> Remote {
+pub(crate) async fn node_partitioned_from(system: &System, unreachable: Vec<String>) -> Remote {
     Remote::builder(system).network(Pipes { unreachable }).listen("node:0").start().await.unwrap()
 }
 

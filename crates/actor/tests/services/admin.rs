@@ -38,7 +38,7 @@ impl Actor for Idler {
 fn with_idlers(member: ClusterBuilder) -> ClusterBuilder {
     // Real sockets need a real clock, and a machine that stalls must not end these activations.
     let settings = Settings { lease: PATIENCE, ..Settings::default() };
-    member.settings(settings).kind(Kind::new("desk", |_| Idler)).kind(Kind::new("\"odd\"", |_| Idler))
+    member.settings(settings).kind(Kind::new("idler", |_| Idler)).kind(Kind::new("\"odd\"", |_| Idler))
 }
 
 async fn start() -> (Member, Admin) {
@@ -83,7 +83,7 @@ async fn it_lists_members_kinds_and_blocks() {
     let admin = listen(&members[0]).await;
     let view = get(&admin, "/members").await;
     assert_eq!((&view["me"], view["members"].as_array().unwrap().len()), (&json!(members[0].membership().me().id), 2));
-    assert_eq!(get(&admin, "/kinds").await[1], json!({ "kind": "desk", "members": 2, "activations": 0 }));
+    assert_eq!(get(&admin, "/kinds").await[1], json!({ "kind": "idler", "members": 2, "activations": 0 }));
 
     members[0].remote().block(Block::new("10.0.0.7:1", "noisy", Duration::from_secs(60)));
     let dead = members.pop().unwrap().membership().me().id;
@@ -97,20 +97,20 @@ async fn it_lists_members_kinds_and_blocks() {
 async fn activations_come_in_pages_and_mailboxes_longest_first() {
     let (member, admin) = start().await;
     for (identity, count) in [("a", 2), ("b/ü &", 5), ("c", 3)] {
-        pile(&member, "desk", identity, count).await;
+        pile(&member, "idler", identity, count).await;
     }
     pile(&member, "\"odd\"", "z", 1).await;
 
     let page = get(&admin, "/activations?limit=3").await;
     assert_eq!(column(&page["activations"], "identity"), json!(["z", "a", "b/ü &"]));
-    assert_eq!((&page["total"], &page["next"]), (&json!(4), &json!("desk/b/ü &")));
-    let page = get(&admin, "/activations?limit=3&after=desk%2Fb/%C3%BC+%26").await;
+    assert_eq!((&page["total"], &page["next"]), (&json!(4), &json!("idler/b/ü &")));
+    let page = get(&admin, "/activations?limit=3&after=idler%2Fb/%C3%BC+%26").await;
     assert_eq!((column(&page["activations"], "identity"), &page["next"]), (json!(["c"]), &Value::Null));
-    assert_eq!(get(&admin, "/activations?kind=desk").await["total"], 3);
+    assert_eq!(get(&admin, "/activations?kind=idler").await["total"], 3);
 
     let longest = get(&admin, "/mailboxes?limit=2").await;
     assert_eq!(column(&longest, "mailbox_len"), json!([5, 3]));
-    assert!(longest[1]["actor"].as_str().unwrap().ends_with("desk/c"));
+    assert!(longest[1]["actor"].as_str().unwrap().ends_with("idler/c"));
 }
 
 #[tokio::test]

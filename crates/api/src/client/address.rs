@@ -18,7 +18,7 @@ impl Address {
         self.is_tls
     }
 
-    /// The same host and port, with TLS.
+    /// Turns on TLS for this host and port. A Unix socket stays without it.
     #[must_use]
     pub fn with_tls(self) -> Self {
         let is_tls = self.socket.is_none();

@@ -18,7 +18,7 @@ pub struct Answer<T> {
 }
 
 impl<T> Answer<T> {
-    /// The same answer with a converted value.
+    /// Converts the value, and keeps the rest of the answer.
     pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Answer<U> {
         let Self { value, index, known_leader, last_contact } = self;
         Answer { value: convert(value), index, known_leader, last_contact }

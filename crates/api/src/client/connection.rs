@@ -138,7 +138,7 @@ impl Client {
         Self { address, settings: Arc::new(settings), connections }
     }
 
-    /// The same client, asking a different datacenter.
+    /// A copy of this client that asks a different datacenter.
     #[must_use]
     pub fn in_datacenter(&self, datacenter: &str) -> Self {
         let settings = ClientSettings { datacenter: datacenter.to_owned(), ..ClientSettings::clone(&self.settings) };

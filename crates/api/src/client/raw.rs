@@ -89,7 +89,7 @@ impl Client {
         self.raw_write(Method::DELETE, Target::new("").path(path), Vec::new()).await
     }
 
-    /// The same with parameters.
+    /// Deletes at any route, with query parameters.
     pub async fn raw_delete_with(&self, path: &str, parameters: &[(&str, &str)]) -> Result<RawAnswer, Error> {
         self.raw_write(Method::DELETE, target(path, parameters, &Query::default()), Vec::new()).await
     }

@@ -304,7 +304,7 @@ impl Client {
         Ok(self.read_present(Target::new(USAGE), query).await?.value)
     }
 
-    /// The same for all datacenters.
+    /// How many nodes, services and instances each datacenter has.
     pub async fn usage_everywhere(&self, query: &Query) -> Result<Usage, Error> {
         Ok(self.read_present(Target::new(USAGE).parameter("global", ""), query).await?.value)
     }

@@ -23,7 +23,8 @@ pub(super) struct Decoder<'a> {
 /// How much memory the elements of all lists and maps in a body may take. In a list of checks, two bytes of text can
 /// become hundreds in memory; real bodies take less memory than text.
 const ROOM_BYTES: usize = 64 << 20;
-/// The same per byte of a body, if that allows more: bodies imported from a file may be long.
+/// How much memory lists and maps may take per byte of a body, if that is more than [`ROOM_BYTES`]. Bodies imported
+/// from a file may be long.
 const ROOM_PER_BYTE: usize = 16;
 
 /// A container, and its field that is being read.

@@ -118,7 +118,7 @@ impl Config {
         Self { id, directory: directory.into(), ..Self::default() }
     }
 
-    /// The same with log files of this size, adjusting the settings that depend on it. For small disks and simulations.
+    /// Sets the size of log files, and adjusts the settings that depend on it. For small disks and simulations.
     pub fn with_segment_bytes(mut self, segment_bytes: u64) -> Self {
         self.segment_bytes = segment_bytes;
         self.snapshot_after_log_bytes = self.snapshot_after_log_bytes.min(2 * segment_bytes);

@@ -119,8 +119,8 @@ impl<A: Application> Consensus<A> {
         self.propose_as(command.into(), None).await
     }
 
-    /// The same, but only if this server is the leader of `term`. Otherwise it fails with [`ProposeError::NotLeader`],
-    /// even if this server leads in a later term.
+    /// Commits and applies a command, but only if this server is the leader of `term`. Otherwise it fails with
+    /// [`ProposeError::NotLeader`], even if this server leads in a later term.
     pub async fn propose_in_term(
         &self,
         command: impl Into<Command>,

@@ -83,7 +83,7 @@ impl Lag {
         self.lock().current_at(applied).elapsed()
     }
 
-    /// The same, but zero if the state has all that this server has heard of.
+    /// How far the state lags: its age, or zero if it has all that this server has heard of.
     pub(crate) fn of(&self, applied: Option<LogId>) -> Duration {
         let is_behind = self.lock().newest.is_some_and(|it| Some(it.entry) > applied);
         if is_behind { self.age(applied) } else { Duration::ZERO }

@@ -63,7 +63,7 @@ pub mod format {
     /// The log's files.
     pub mod log {
         pub use crate::log::legacy::{decode as decode_legacy, decode_header as decode_legacy_header};
-        pub use crate::log::record::{Decoded, Invalid, Place, Record, decode, encode};
+        pub use crate::log::record::{Decoded, Invalid, Record, RecordPosition, decode, encode};
         pub use crate::log::segment::{BadHeader, Header, decode_header};
     }
     /// Snapshot files.

@@ -20,13 +20,13 @@ pub(crate) struct Metrics {
     pub(crate) fsm_snapshot: Sample,
     /// The time to restore the state from a snapshot.
     pub(crate) fsm_restore: Sample,
-    /// The same, for the last restore.
+    /// The time that the last restore took.
     pub(crate) fsm_last_restore: Gauge,
     /// The time to apply a batch.
     pub(crate) fsm_apply_batch: Sample,
     /// The number of entries in a batch.
     pub(crate) fsm_apply_batch_entries: Sample,
-    /// The same, for the last batch: Consul has both.
+    /// The number of entries in the last batch. Consul has both this gauge and the sample.
     pub(crate) commit_entries: Gauge,
     /// The time until the first byte of a snapshot is written.
     pub(crate) snapshot_create: Sample,

@@ -102,7 +102,7 @@ impl Command {
         slot.lock().or_abort().take()
     }
 
-    /// The same without the original, for a different server.
+    /// Drops the original and keeps the bytes, for a different server.
     pub(crate) fn bytes_alone(self) -> Self {
         self.bytes.into()
     }
@@ -162,7 +162,7 @@ pub enum Rpc {
     Vote(VoteRequest),
     /// Asks whether a vote would be granted, so that a server that can't win doesn't disturb the others' term.
     PreVote(VoteRequest),
-    /// The same question about a leader that seems to be gone, before its followers would miss it: see
+    /// Asks for a pre-vote when the leader seems to be gone, before its followers would miss it: see
     /// `Consensus::leader_gone`.
     EarlyPreVote(VoteRequest),
     /// Shows that the leader is alive. It has no entries, and the answer does not wait for the disk.

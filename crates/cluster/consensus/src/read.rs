@@ -45,7 +45,8 @@ impl<A: Application> Consensus<A> {
         self.0.machine.last_applied().map(|id| id.index).ok_or(ReadError::Unconfirmed)
     }
 
-    /// The same, after a majority has confirmed that this server leads. Concurrent calls share the messages.
+    /// Returns the read index after a majority has confirmed that this server leads. Concurrent calls share the
+    /// messages.
     pub async fn confirmed_read_index(&self) -> Result<u64, ReadError> {
         let server = &self.0;
         server.check_running().map_err(|reason| ReadError::Stopped { reason })?;

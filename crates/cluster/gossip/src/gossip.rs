@@ -90,8 +90,8 @@ impl Gossip {
         self.join_in_turn(address, std::future::ready(())).await
     }
 
-    /// The same for one of several joins. After [`Owner::prepare_join`] it waits for `turn`, and holds the result
-    /// until it is done.
+    /// Joins through `address`, as one of several joins. After [`Owner::prepare_join`] it waits for `turn`, and holds
+    /// the result until it is done.
     pub async fn join_in_turn(&self, address: SocketAddr, turn: impl Future) -> Result<(), JoinError> {
         self.shared.join(address, turn).await
     }
@@ -186,7 +186,7 @@ impl Gossip {
         self.shared.with_pool(|pool, now| pool.set_tags(now, tags))
     }
 
-    /// The same, unless it has these tags already.
+    /// Changes this member's tags and broadcasts them, unless it has these tags already.
     pub fn ensure_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {
         self.shared.ensure_tags(tags)
     }

@@ -170,12 +170,12 @@ impl Connection {
         }
     }
 
-    /// The same, but returns only the last answer.
+    /// Runs statements, and returns only the last answer.
     pub(crate) async fn query(&mut self, statements: &str) -> Result<Rows, Failure> {
         Ok(self.query_all(statements).await?.pop().unwrap_or_default())
     }
 
-    /// The same, but a refusal counts as an empty answer.
+    /// Runs statements, and returns the last answer. A refusal counts as an empty answer.
     pub(crate) async fn query_if_allowed(&mut self, statements: &str) -> Result<Rows, Failure> {
         match self.query(statements).await {
             Err(failure) if failure.code.is_some() => Ok(Rows::default()),
@@ -183,7 +183,7 @@ impl Connection {
         }
     }
 
-    /// The same for statements without an answer.
+    /// Runs statements that have no answer.
     pub(crate) async fn run(&mut self, statements: &str) -> Result<(), Failure> {
         self.query_all(statements).await.map(drop)
     }

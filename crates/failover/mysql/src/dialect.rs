@@ -8,7 +8,7 @@ use crate::{Account, TlsMode};
 
 /// Starts the statements of probes, so that they can be recognised in the process list.
 pub(crate) const PROBE_MARK: &str = "/* quorate probe */";
-/// The same for heartbeat writes.
+/// Starts heartbeat writes, so that they can be recognised in the process list.
 pub(crate) const HEARTBEAT_MARK: &str = "/* quorate heartbeat */";
 /// The first statements of a connection. [`literal`] relies on the character set and on the empty `sql_mode`.
 pub(crate) const GREETING: &str = "SET NAMES utf8mb4, sql_mode = '', autocommit = 1; \
@@ -230,7 +230,7 @@ impl Dialect {
         options
     }
 
-    /// The same for a source by its key.
+    /// The options that point a channel at the source with this key.
     pub(crate) fn source(self, source: &InstanceKey, old: Option<&Channel>) -> Vec<ChannelOption> {
         self.host(source.host(), source.port(), old)
     }

@@ -81,7 +81,8 @@ pub enum TlsMode {
     Preferred,
     /// It is always used, and any certificate is accepted. New channels use it, too.
     Required,
-    /// The same, but the certificate must be from a known authority and have the name by which the server is reached.
+    /// It is always used, by new channels too. The certificate must be from a known CA and have the name by which the
+    /// server is reached.
     Verified,
 }
 

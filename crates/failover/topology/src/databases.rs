@@ -17,7 +17,7 @@ pub trait Databases: Send + Sync + 'static {
     /// Reads the state of a server.
     fn probe<'a>(&'a self, key: &'a InstanceKey, heartbeat: Heartbeat) -> Call<'a, Result<Instance, ProbeError>>;
 
-    /// The same without a write, and with [details](Instance::has_details) that are as fresh as the rest.
+    /// Reads the state of a server without a write. Its [details](Instance::has_details) are as fresh as the rest.
     fn inspect<'a>(&'a self, key: &'a InstanceKey) -> Call<'a, Result<Instance, ProbeError>> {
         self.probe(key, Heartbeat::Skip)
     }
@@ -70,7 +70,7 @@ pub enum Symptom {
     Silent,
     /// It answers simple statements, but others don't return.
     Hung,
-    /// The same, and it says that its disk is full.
+    /// It answers only simple statements, and says that its disk is full.
     DiskFull,
     /// It lives, but has no connection left.
     TooManyConnections,
@@ -154,7 +154,7 @@ pub enum Action {
     /// Kills all sessions but those of replication, of the server itself, and of our own account. Waits until they are
     /// gone.
     KillClients,
-    /// The same for the clients that have come over the network, and so may have looked up a name.
+    /// Like [`Action::KillClients`], but only for clients that came over the network, and so may have looked up a name.
     KillRemoteClients,
     /// Like [`Action::KillClients`], but only if a lock such as a backup's holds up all writes. MariaDB does not say who has it.
     BreakGlobalLock,
@@ -164,7 +164,7 @@ pub enum Action {
     Kill(u64),
     /// Changes nothing. Returns a line with the statement that grants what our account lacks, if it lacks anything.
     ReviewPrivileges,
-    /// The same for each risky setting.
+    /// Changes nothing. Returns a line for each risky setting.
     ReviewSettings,
     /// Fails unless a channel has applied its relay log, or its source still has all of that.
     VerifyRelayLogIsSpare(String),

@@ -11,7 +11,7 @@ use crate::{Gtids, Instance, InstanceKey, Picture, Policy, PromotionRule, Standi
 pub enum Duty {
     /// It becomes the primary.
     Lead,
-    /// The same, when an operator forces a failover.
+    /// It becomes the primary in a failover that an operator forces.
     LeadByForce,
     /// What it has received from the primary goes to a candidate, or to a rebuilt server.
     Lend,

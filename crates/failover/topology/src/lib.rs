@@ -64,8 +64,8 @@ pub use reaction::{Hindrance, Request, forecast, hindrance, react, requested};
 pub use rebuild::{RebuildPlan, Surplus, due_rebuilds, plan_rebuild};
 pub use recovery::{Acknowledgement, Fate, HookKind, Kind, Member, Recovery};
 pub use registry::{
-    AuditEntry, Cluster, ClusterId, DocumentError, Hold, LOST_IN_RECOVERY, Place, Rebuild, Refused, Registry, Server,
-    Standing,
+    AuditEntry, Cluster, ClusterId, DocumentError, Hold, LOST_IN_RECOVERY, Locality, Rebuild, Refused, Registry,
+    Server, Standing,
 };
 pub use review::{Review, review};
 pub use sighting::{Sighting, Verdict};

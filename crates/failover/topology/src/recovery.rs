@@ -27,7 +27,7 @@ pub(crate) struct Feed {
 
 /// Where a server is. A text is empty if that is unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct Locality {
     /// Its datacenter.
     pub datacenter: String,
     /// Its region.
@@ -54,7 +54,7 @@ pub struct Recovery {
     /// The server that is replaced.
     pub failed: InstanceKey,
     /// Where that is.
-    pub place: Place,
+    pub place: Locality,
     /// The name of the finding.
     pub cause: String,
     /// The finding, for people.
@@ -184,7 +184,7 @@ pub struct Member {
     pub(crate) errant: Gtids,
     /// All that it was ever seen to have received; `None` unless GTIDs tell that.
     pub(crate) received: Option<Gtids>,
-    /// The same as a place in the failed server's binary log.
+    /// How far it was ever seen to have received the failed server's binary log.
     pub(crate) position: Position,
     /// When the last of that arrived, if it was seen.
     pub(crate) received_ms: Option<u64>,

@@ -87,7 +87,7 @@ impl Host {
         }
     }
 
-    /// The same machine, with random numbers that follow from `seed`. Only for tests: anybody can guess them.
+    /// The real machine, with random numbers that follow from `seed`. Only for tests: anybody can guess them.
     pub fn seeded(seed: u64) -> Self {
         Self { random: Arc::new(SeededRandom(Mutex::new(SplitMix64::new(seed)))), ..Self::real() }
     }
@@ -181,7 +181,7 @@ impl Spawn for RealSpawn {
     }
 }
 
-/// The same task, except that a panic in it ends the process.
+/// Runs a task, and ends the process if it panics.
 async fn fatal(mut task: Task) {
     std::future::poll_fn(|context| {
         let _fatal = Fatal;

@@ -25,7 +25,7 @@ pub fn line(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
-/// The same for a text of several lines. Its line ends stay, also those of Windows.
+/// Escapes each line of a text so that it is safe to print. Its line ends stay, also those of Windows.
 pub fn block(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for whole in text.split_inclusive('\n') {
@@ -36,8 +36,8 @@ pub fn block(text: &str) -> String {
     escaped
 }
 
-/// The same for an error. Servers report several errors as a list, so a line break stays if an item or an empty line
-/// follows.
+/// Escapes an error so that it is safe to print. Servers report several errors as a list, so a line break stays if an
+/// item or an empty line follows.
 pub fn error(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for (position, content) in text.split('\n').enumerate() {

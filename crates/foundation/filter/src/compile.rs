@@ -62,7 +62,7 @@ impl Compiler<'_> {
     fn comparison(&mut self, comparison: &Comparison) -> Result<Predicate, String> {
         let (path, kind) = self.resolve(&comparison.selector)?;
         let test = self.place_test(comparison, kind)?;
-        Ok(Predicate::Place { path, negated: comparison.negated, test })
+        Ok(Predicate::Comparison { path, negated: comparison.negated, test })
     }
 
     /// Follows a selector through the schema.

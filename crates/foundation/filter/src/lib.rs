@@ -41,7 +41,7 @@ use std::sync::Arc;
 
 pub use budget::{Budget, OverBudget};
 pub use compile::COMPILED_BYTES_MAX;
-pub use select::{Place, Records, Select};
+pub use select::{FieldValue, Records, Select};
 
 use predicate::Predicate;
 

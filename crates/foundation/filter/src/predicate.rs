@@ -6,7 +6,7 @@ use memchr::memmem;
 
 use crate::budget::{Budget, OverBudget};
 use crate::go_regex::Pattern;
-use crate::select::{Place, Select};
+use crate::select::{FieldValue, Select};
 
 /// The condition for a result.
 #[derive(Clone, Debug)]
@@ -18,7 +18,7 @@ pub(crate) enum Predicate {
     /// It does not hold.
     Not(Box<Predicate>),
     /// A test at one place in the result.
-    Place {
+    Comparison {
         /// The path from the result to that place.
         path: Vec<Step>,
         /// Whether the test is negated.
@@ -81,7 +81,9 @@ impl Predicate {
                 Ok(true)
             }
             Self::Not(operand) => Ok(!operand.holds(result, budget)?),
-            Self::Place { path, negated, test } => holds_at(path, *negated, test, Place::Record(result), budget),
+            Self::Comparison { path, negated, test } => {
+                holds_at(path, *negated, test, FieldValue::Record(result), budget)
+            }
         }
     }
 }
@@ -91,7 +93,7 @@ fn holds_at(
     path: &[Step],
     negated: bool,
     test: &PlaceTest,
-    place: Place<'_>,
+    place: FieldValue<'_>,
     budget: &mut Budget,
 ) -> Result<bool, OverBudget> {
     budget.take(1)?;
@@ -100,14 +102,14 @@ fn holds_at(
     };
     match step {
         Step::Field(name) => match &place {
-            Place::Record(record) => holds_at(rest, negated, test, record.field(name), budget),
-            Place::Made(record) => holds_at(rest, negated, test, record.field(name), budget),
-            Place::Json(value) => holds_at(rest, negated, test, value.field(name), budget),
-            _ => holds_at(rest, negated, test, Place::Nothing, budget),
+            FieldValue::Record(record) => holds_at(rest, negated, test, record.field(name), budget),
+            FieldValue::Made(record) => holds_at(rest, negated, test, record.field(name), budget),
+            FieldValue::Json(value) => holds_at(rest, negated, test, value.field(name), budget),
+            _ => holds_at(rest, negated, test, FieldValue::Nothing, budget),
         },
         Step::Each => {
             for item in place.list() {
-                if holds_at(rest, negated, test, Place::Record(&*item), budget)? {
+                if holds_at(rest, negated, test, FieldValue::Record(&*item), budget)? {
                     return Ok(true);
                 }
             }
@@ -121,12 +123,12 @@ fn holds_at(
 }
 
 /// The value of a map's key.
-fn of_key<'a>(place: &'a Place<'_>, key: &str) -> Option<Place<'a>> {
+fn of_key<'a>(place: &'a FieldValue<'_>, key: &str) -> Option<FieldValue<'a>> {
     match place {
-        Place::TextMap(map) => map.get(key).map(|text| Place::Text(text)),
-        Place::Map(map) => map.record(key).map(Place::Made),
-        Place::Json(value) => value.get(key).map(Place::Json),
-        Place::WithDefaults(value, defaults) => value.get(key).or_else(|| defaults.get(key)).map(Place::Json),
+        FieldValue::TextMap(map) => map.get(key).map(|text| FieldValue::Text(text)),
+        FieldValue::Map(map) => map.record(key).map(FieldValue::Made),
+        FieldValue::Json(value) => value.get(key).map(FieldValue::Json),
+        FieldValue::WithDefaults(value, defaults) => value.get(key).or_else(|| defaults.get(key)).map(FieldValue::Json),
         _ => None,
     }
 }
@@ -142,7 +144,7 @@ impl PlaceTest {
         }
     }
 
-    fn holds(&self, place: Place<'_>, budget: &mut Budget) -> Result<bool, OverBudget> {
+    fn holds(&self, place: FieldValue<'_>, budget: &mut Budget) -> Result<bool, OverBudget> {
         Ok(match self {
             Self::EqualText(wanted) => place.text() == wanted,
             Self::EqualInt(wanted) => place.int() == *wanted,

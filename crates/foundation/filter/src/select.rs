@@ -7,11 +7,11 @@ use serde_json::Value;
 /// A record with fields that can be selected by name.
 pub trait Select {
     /// The value of a field. Filters ask only for fields in the schema that they were parsed for.
-    fn field(&self, name: &'static str) -> Place<'_>;
+    fn field(&self, name: &'static str) -> FieldValue<'_>;
 }
 
 /// The value that a selector leads to. A missing value counts as the zero value of its type.
-pub enum Place<'a> {
+pub enum FieldValue<'a> {
     /// Missing.
     Nothing,
     /// A string.
@@ -47,12 +47,12 @@ pub trait Records {
 }
 
 impl Select for Value {
-    fn field(&self, name: &'static str) -> Place<'_> {
-        self.get(name).map_or(Place::Nothing, Place::Json)
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
+        self.get(name).map_or(FieldValue::Nothing, FieldValue::Json)
     }
 }
 
-impl<'a> Place<'a> {
+impl<'a> FieldValue<'a> {
     /// The value as a string.
     pub(crate) fn text(&self) -> &[u8] {
         match self {
@@ -131,7 +131,7 @@ impl<'a> Place<'a> {
 struct Borrowed<'a>(&'a Value);
 
 impl Select for Borrowed<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         self.0.field(name)
     }
 }

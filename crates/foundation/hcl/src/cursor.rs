@@ -10,19 +10,19 @@ use crate::error::{Error, Problem};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cursor<'a> {
     pub(crate) rest: &'a str,
-    pub(crate) place: Place,
+    pub(crate) place: LineColumn,
 }
 
 /// A line and a column, both counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct LineColumn {
     /// The line.
     pub line: usize,
     /// The column, in characters.
     pub column: usize,
 }
 
-impl Place {
+impl LineColumn {
     pub(crate) fn error(self, problem: Problem) -> Error {
         Error { line: self.line, column: self.column, problem }
     }
@@ -30,7 +30,7 @@ impl Place {
 
 impl<'a> Cursor<'a> {
     pub(crate) fn new(text: &'a str) -> Self {
-        Self { rest: text, place: Place { line: 1, column: 1 } }
+        Self { rest: text, place: LineColumn { line: 1, column: 1 } }
     }
 
     pub(crate) fn peek(&self) -> Option<char> {
@@ -63,7 +63,7 @@ impl<'a> Cursor<'a> {
     pub(crate) fn line(&mut self) -> Option<&'a str> {
         let (line, rest) = self.rest.split_once('\n')?;
         self.rest = rest;
-        self.place = Place { line: self.place.line + 1, column: 1 };
+        self.place = LineColumn { line: self.place.line + 1, column: 1 };
         Some(line)
     }
 
@@ -78,7 +78,7 @@ impl<'a> Cursor<'a> {
 
     fn pass(&mut self, c: char) {
         match c {
-            '\n' => self.place = Place { line: self.place.line + 1, column: 1 },
+            '\n' => self.place = LineColumn { line: self.place.line + 1, column: 1 },
             _ => self.place.column += 1,
         }
     }

@@ -10,7 +10,7 @@
 //! ```
 
 use crate::DEPTH_MAX;
-use crate::cursor::{Cursor, Place};
+use crate::cursor::{Cursor, LineColumn};
 use crate::error::{Error, Problem};
 use crate::syntax::{Item, Key, Node, Shape};
 use crate::token::{self, Token, Word};
@@ -84,14 +84,14 @@ impl Reader<'_> {
         }
     }
 
-    fn object(&mut self, place: Place) -> Result<Node, Error> {
+    fn object(&mut self, place: LineColumn) -> Result<Node, Error> {
         self.deeper(place, |reader| {
             let (items, _) = reader.items(&Word::Sign('}'), "a key or \"}\"")?;
             Ok(Shape::Object(items))
         })
     }
 
-    fn list(&mut self, place: Place) -> Result<Node, Error> {
+    fn list(&mut self, place: LineColumn) -> Result<Node, Error> {
         self.deeper(place, |reader| {
             let mut elements = Vec::new();
             let mut needs_comma = false;
@@ -114,7 +114,11 @@ impl Reader<'_> {
         })
     }
 
-    fn deeper(&mut self, place: Place, read: impl FnOnce(&mut Self) -> Result<Shape, Error>) -> Result<Node, Error> {
+    fn deeper(
+        &mut self,
+        place: LineColumn,
+        read: impl FnOnce(&mut Self) -> Result<Shape, Error>,
+    ) -> Result<Node, Error> {
         if self.depth == DEPTH_MAX {
             return Err(place.error(Problem::Depth));
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::DEPTH_MAX;
-use crate::cursor::{Cursor, Place};
+use crate::cursor::{Cursor, LineColumn};
 use crate::error::{Error, Problem};
 use crate::syntax::{Item, Key, Node, Shape};
 use crate::value::{Kind, Member, Object, Value};
@@ -141,7 +141,11 @@ impl Reader<'_> {
         }
     }
 
-    fn deeper(&mut self, place: Place, read: impl FnOnce(&mut Self) -> Result<Shape, Error>) -> Result<Node, Error> {
+    fn deeper(
+        &mut self,
+        place: LineColumn,
+        read: impl FnOnce(&mut Self) -> Result<Shape, Error>,
+    ) -> Result<Node, Error> {
         if self.depth == DEPTH_MAX {
             return Err(place.error(Problem::Depth));
         }

@@ -1,6 +1,6 @@
 //! A text as it was written: repeated keys stay apart, and everything has its line and column.
 
-pub use crate::cursor::Place;
+pub use crate::cursor::LineColumn;
 use crate::value::Kind;
 
 /// A key with its labels and its value.
@@ -18,7 +18,7 @@ pub struct Item {
 #[derive(Debug)]
 pub struct Key {
     /// Where it begins.
-    pub place: Place,
+    pub place: LineColumn,
     /// Its text, without quotes.
     pub name: String,
 }
@@ -27,7 +27,7 @@ pub struct Key {
 #[derive(Debug)]
 pub struct Node {
     /// Where it begins.
-    pub place: Place,
+    pub place: LineColumn,
     /// The value.
     pub shape: Shape,
 }

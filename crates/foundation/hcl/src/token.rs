@@ -1,6 +1,6 @@
 //! The words of HCL.
 
-use crate::cursor::{Cursor, Place};
+use crate::cursor::{Cursor, LineColumn};
 use crate::error::{Error, Problem};
 use crate::value::Kind;
 use crate::{number, quoted};
@@ -8,7 +8,7 @@ use crate::{number, quoted};
 /// A word and its position.
 #[derive(Clone, Debug)]
 pub(crate) struct Token {
-    pub(crate) place: Place,
+    pub(crate) place: LineColumn,
     pub(crate) word: Word,
 }
 

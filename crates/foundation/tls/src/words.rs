@@ -49,7 +49,7 @@ pub fn explain(error: &Error) -> String {
     }
 }
 
-/// The same for the error of a stream, which may have nothing to do with TLS.
+/// Describes the error of a stream, with a remedy if one is known. The error may have nothing to do with TLS.
 pub fn explain_io(error: &io::Error) -> String {
     tls_error(error).map_or_else(|| error.to_string(), explain)
 }

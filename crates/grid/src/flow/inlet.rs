@@ -37,7 +37,7 @@ impl<E> Inlet<E> {
         Self(shared, PhantomData)
     }
 
-    /// The same inlet with a different type of errors, such as [`FlowError`].
+    /// Changes the inlet's error type, for example to [`FlowError`].
     pub fn with_error<F: From<FlowError>>(self) -> Inlet<F> {
         Inlet::new(self.0.clone())
     }

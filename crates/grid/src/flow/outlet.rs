@@ -58,7 +58,7 @@ impl<E: From<FlowError>> Outlet<E> {
         Self(Reader { shared, lane: OUTLET }, PhantomData)
     }
 
-    /// The same outlet with a different type of errors, such as [`FlowError`]. Its streams have that type too.
+    /// Changes the error type of the outlet and its streams, for example to [`FlowError`].
     pub fn with_error<F: From<FlowError>>(self) -> Outlet<F> {
         Outlet(self.0, PhantomData)
     }

@@ -7,7 +7,7 @@ use crate::schema::{Link, LinkKind, ROOT, Role, Schema, UNHANDLED};
 
 /// How a system is shown.
 #[derive(Clone, Copy)]
-enum Place {
+enum Appearance {
     Outside,
     Open {
         group: usize,
@@ -30,7 +30,7 @@ struct Sketch<'a> {
     schema: &'a Schema,
     drawing: Drawing,
     /// One for each system.
-    places: Vec<Place>,
+    appearances: Vec<Appearance>,
     nodes: BTreeMap<Item, usize>,
     /// The edges that stand for links in closed systems. Many such links can look the same from outside.
     merged: BTreeSet<Edge>,
@@ -38,50 +38,50 @@ struct Sketch<'a> {
 
 /// The schema must be valid.
 pub(super) fn draw(schema: &Schema, top: usize, depth_max: usize) -> Drawing {
-    let (drawing, places, nodes, merged) = Default::default();
-    let mut sketch = Sketch { schema, drawing, places, nodes, merged };
+    let (drawing, appearances, nodes, merged) = Default::default();
+    let mut sketch = Sketch { schema, drawing, appearances, nodes, merged };
     for system in 0..schema.systems.len() {
-        let place = sketch.place(system, top, depth_max);
-        sketch.places.push(place);
+        let appearance = sketch.place(system, top, depth_max);
+        sketch.appearances.push(appearance);
     }
     // The output for unhandled errors is in every schema, so it is drawn only if a link leads there.
     let contacts =
         schema.contacts.iter().enumerate().skip(UNHANDLED + 1).map(|(at, it)| (Item::Contact(at), it.system));
     let states = schema.states.iter().enumerate().map(|(at, it)| (Item::State(at), it.system));
     for (item, system) in contacts.chain(states) {
-        if matches!(sketch.places[system], Place::Open { .. }) {
+        if matches!(sketch.appearances[system], Appearance::Open { .. }) {
             sketch.end(item);
         }
     }
     for link in &schema.links {
-        match sketch.places[link.system] {
-            Place::Outside => {}
-            Place::Open { group, .. } => sketch.open_link(link, group),
-            Place::Closed(node) => sketch.hidden_link(link, node),
+        match sketch.appearances[link.system] {
+            Appearance::Outside => {}
+            Appearance::Open { group, .. } => sketch.open_link(link, group),
+            Appearance::Closed(node) => sketch.hidden_link(link, node),
         }
     }
     sketch.drawing
 }
 
 impl Sketch<'_> {
-    /// The systems before this one have their places.
-    fn place(&mut self, position: usize, top: usize, depth_max: usize) -> Place {
+    /// The systems before this one have their appearances.
+    fn place(&mut self, position: usize, top: usize, depth_max: usize) -> Appearance {
         let system = &self.schema.systems[position];
         let (path, name) = (system.path.clone(), last_name(&system.path));
-        let (name, parent, depth) = match system.parent.map_or(Place::Outside, |parent| self.places[parent]) {
+        let (name, parent, depth) = match system.parent.map_or(Appearance::Outside, |parent| self.appearances[parent]) {
             _ if position == top => (if top == ROOT { self.schema.name.clone() } else { path.clone() }, None, 0),
-            Place::Outside => return Place::Outside,
-            Place::Open { group, depth } if depth < depth_max => (name, Some(group), depth + 1),
-            Place::Open { group, .. } => {
-                return Place::Closed(self.add(Node { path, name, ..blank(NodeKind::System, Some(group)) }));
+            Appearance::Outside => return Appearance::Outside,
+            Appearance::Open { group, depth } if depth < depth_max => (name, Some(group), depth + 1),
+            Appearance::Open { group, .. } => {
+                return Appearance::Closed(self.add(Node { path, name, ..blank(NodeKind::System, Some(group)) }));
             }
-            Place::Closed(node) => {
+            Appearance::Closed(node) => {
                 self.drawing.nodes[node].hides.push(path);
-                return Place::Closed(node);
+                return Appearance::Closed(node);
             }
         };
         self.drawing.groups.push(Group { path, name, parent, counters: None });
-        Place::Open { group: self.drawing.groups.len() - 1, depth }
+        Appearance::Open { group: self.drawing.groups.len() - 1, depth }
     }
 
     fn add(&mut self, node: Node) -> usize {
@@ -102,10 +102,10 @@ impl Sketch<'_> {
                 (NodeKind::State, &state.path, state.system, &state.type_name)
             }
         };
-        let (name, group) = match self.places[system] {
-            Place::Closed(node) => return (node, Some(last_name(path))),
-            Place::Open { group, .. } => (last_name(path), Some(group)),
-            Place::Outside => (path.clone(), None),
+        let (name, group) = match self.appearances[system] {
+            Appearance::Closed(node) => return (node, Some(last_name(path))),
+            Appearance::Open { group, .. } => (last_name(path), Some(group)),
+            Appearance::Outside => (path.clone(), None),
         };
         if !self.nodes.contains_key(&item) {
             let node =

@@ -161,41 +161,41 @@ async fn sum_after_a_restart(mut machines: Machines, descriptor: Descriptor) -> 
     transduce(&machines, [0]).await
 }
 
-fn apart(version: u64) -> Descriptor {
+fn on_two_hosts(version: u64) -> Descriptor {
     Descriptor::new(version, "a", OnDeath::Wait).place("/inner", "b", OnDeath::Wait)
 }
 
 #[tokio::test(start_paused = true)]
 async fn closing_stores_all_snapshots() {
     let machines = Machines::start(&around(add), 0, &["a", "b"]).await;
-    machines.apply(apart(1).snapshots(NEVER)).await;
+    machines.apply(on_two_hosts(1).snapshots(NEVER)).await;
     assert_eq!(transduce::<u64>(&machines, [1, 2]).await, [1, 3]);
-    assert_eq!(sum_after_a_restart(machines, apart(1).snapshots(NEVER)).await, [3]);
+    assert_eq!(sum_after_a_restart(machines, on_two_hosts(1).snapshots(NEVER)).await, [3]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn closing_waits_for_snapshots_that_have_just_been_turned_on() {
     let machines = Machines::start(&around(add), 0, &["a", "b"]).await;
-    machines.apply(apart(1)).await;
+    machines.apply(on_two_hosts(1)).await;
     let (inlet, mut outlet) = machines.host("a").open();
     inlet.send(machines.system.port("/in").unwrap(), 3_u64).await.unwrap();
     in_time(outlet.recv()).await.unwrap();
     pass(1_000).await;
-    machines.apply(apart(2).snapshots(NEVER)).await;
+    machines.apply(on_two_hosts(2).snapshots(NEVER)).await;
     drop(inlet);
     in_time(outlet.collect()).await.unwrap();
-    assert_eq!(sum_after_a_restart(machines, apart(1).snapshots(NEVER)).await, [3]);
+    assert_eq!(sum_after_a_restart(machines, on_two_hosts(1).snapshots(NEVER)).await, [3]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn closing_covers_the_signals_of_a_gateway_that_was_replaced() {
     let machines = Machines::start(&around(add), 0, &["a", "b"]).await;
-    machines.apply(apart(1).snapshots(NEVER)).await;
+    machines.apply(on_two_hosts(1).snapshots(NEVER)).await;
     let (inlet, mut outlet) = machines.host("a").open();
     inlet.send(machines.system.port("/in").unwrap(), 3_u64).await.unwrap();
     in_time(outlet.recv()).await.unwrap();
     assert_eq!(transduce::<u64>(&machines, []).await, [0; 0]);
-    assert_eq!(sum_after_a_restart(machines, apart(1).snapshots(NEVER)).await, [3]);
+    assert_eq!(sum_after_a_restart(machines, on_two_hosts(1).snapshots(NEVER)).await, [3]);
 }
 
 /// Types in two modules have the same name, as they would in two builds.
@@ -242,7 +242,7 @@ async fn a_signal_may_gain_a_field() {
             let mut machines = Machines::start(callee, 0, &["b"]).await;
             machines.system = caller.clone();
             machines.boot("a").await;
-            machines.apply(apart(1)).await;
+            machines.apply(on_two_hosts(1)).await;
             assert_eq!(transduce::<u64>(&machines, [7]).await, [sum]);
         }
     }

@@ -54,7 +54,7 @@ pub(crate) fn add(numbers: Contact<'_, u64>) -> Contact<'_, u64> {
 }
 
 /// The outermost system on `a`, and `/inner` on `b`.
-fn apart(version: u64) -> Descriptor {
+fn on_two_hosts(version: u64) -> Descriptor {
     Descriptor::new(version, "a", OnDeath::Wait).place("/inner", "b", OnDeath::Wait)
 }
 
@@ -75,7 +75,7 @@ impl Deployment {
             let builder = journal.into_iter().fold(builder, |builder, journal| builder.journal(journal.clone()));
             hosts.push((builder.start(&remote, provider.clone()).await.unwrap(), remote));
         }
-        let mut descriptor = apart(1);
+        let mut descriptor = on_two_hosts(1);
         descriptor.snapshot_every_ms = journal.map(|_| 1);
         hosts[0].0.apply(descriptor).await.unwrap();
         Self { system, hosts }
@@ -147,18 +147,18 @@ async fn a_descriptor_that_does_not_fit_changes_nothing() {
     let deployment = Deployment::new(around(add)).await;
     let host = &deployment.hosts[0].0;
     for (descriptor, reason) in [
-        (apart(2).place("/x", "a", OnDeath::Wait), "/x: there is no such system; there are /, /inner"),
-        (apart(2).place("/inner", "a", OnDeath::Restore), "/inner: `restore` needs snapshots"),
+        (on_two_hosts(2).place("/x", "a", OnDeath::Wait), "/x: there is no such system; there are /, /inner"),
+        (on_two_hosts(2).place("/inner", "a", OnDeath::Restore), "/inner: `restore` needs snapshots"),
         (
-            apart(2).place("/inner", "a", OnDeath::Move).snapshots(LONG),
+            on_two_hosts(2).place("/inner", "a", OnDeath::Move).snapshots(LONG),
             "/inner: `move` would lose the states in its snapshots; use `restore`",
         ),
-        (apart(2).snapshots(LONG), "it asks for snapshots, but this host has no journal"),
-        (apart(1).spare("c"), "its version must be higher than 1"),
+        (on_two_hosts(2).snapshots(LONG), "it asks for snapshots, but this host has no journal"),
+        (on_two_hosts(1).spare("c"), "its version must be higher than 1"),
     ] {
         let error = host.apply(descriptor).await.unwrap_err();
         assert_eq!(error.to_string(), format!("the descriptor can't be applied:\n{reason}"));
-        assert_eq!(host.current_descriptor(), Some(apart(1)));
+        assert_eq!(host.current_descriptor(), Some(on_two_hosts(1)));
     }
 }
 

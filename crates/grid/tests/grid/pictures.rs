@@ -96,7 +96,7 @@ fn an_empty_system_has_a_picture() {
     assert!(Picture::new(system.schema(), "/", 0).unwrap().svg().unwrap().contains(">empty</text>"));
 }
 
-fn assert_boxes_are_apart(svg: &str) {
+fn assert_boxes_do_not_overlap(svg: &str) {
     let numbers = |line: &str| Vec::from_iter(line.split('"').filter_map(|it| it.parse::<i64>().ok()));
     let boxes = Vec::from_iter(svg.lines().filter(|line| line.starts_with("<rect")).map(numbers));
     let (image, boxes) = boxes.split_first().unwrap();
@@ -124,7 +124,7 @@ fn any_valid_schema_can_be_drawn_and_measured() {
             (link.from, link.system) = (below(contacts), below(original.systems.len()));
         }
         let picture = Picture::new(&schema, &schema.systems[below(schema.systems.len())].path, below(3)).unwrap();
-        assert_boxes_are_apart(&picture.svg().unwrap());
+        assert_boxes_do_not_overlap(&picture.svg().unwrap());
         assert!(schema.distance(below(contacts), below(contacts)).is_none_or(|ticks| ticks < contacts));
     }
 }

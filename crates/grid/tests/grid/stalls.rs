@@ -251,8 +251,9 @@ async fn actors_count_the_bytes_that_a_contact_names() {
 
 #[tokio::test(start_paused = true)]
 async fn a_replay_waits_for_its_build() {
-    let apart = |version| rolling(version).place("/", "c", OnDeath::Wait).place("/inner/leaf", "c", OnDeath::Wait);
-    let mut flow = Flow::start(repeating(1), apart(1).spare("d")).await;
+    let distributed =
+        |version| rolling(version).place("/", "c", OnDeath::Wait).place("/inner/leaf", "c", OnDeath::Wait);
+    let mut flow = Flow::start(repeating(1), distributed(1).spare("d")).await;
     flow.machines.system = repeating(2);
     flow.machines.boot("c").await;
     flow.send([1, 10]).await;

@@ -39,7 +39,7 @@ fn sums() -> StaticSystem {
     system.build().unwrap()
 }
 
-fn apart(version: u64) -> Descriptor {
+fn on_two_hosts(version: u64) -> Descriptor {
     Descriptor::new(version, "a", OnDeath::Wait).place("/adder", "b", OnDeath::Wait)
 }
 
@@ -62,7 +62,7 @@ fn a_name_is_one_part_of_a_key() {
 #[test]
 fn a_deployment_is_in_place_when_each_subsystem_runs_on_its_host_alone() {
     let (root, adder) = (("/", Phase::Running), ("/adder", Phase::Running));
-    let pending = |hosts: &[Status]| overview(apart(2), hosts).pending(Some(sums().schema())).join("\n");
+    let pending = |hosts: &[Status]| overview(on_two_hosts(2), hosts).pending(Some(sums().schema())).join("\n");
     assert_eq!(pending(&[host("a", 2, &[root]), host("b", 2, &[adder])]), "");
     assert_eq!(pending(&[]), "no host is running");
     assert_eq!(pending(&[host("a", 1, &[root]), host("b", 2, &[adder])]), "host a does not have version 2");
@@ -83,15 +83,15 @@ fn a_deployment_is_in_place_when_each_subsystem_runs_on_its_host_alone() {
 #[test]
 fn a_refused_descriptor_is_not_the_current_one() {
     let refusing = |index| {
-        let (descriptor, refusal) = (Some(apart(2).to_string()), Some(Refusal::new(index, "no")));
+        let (descriptor, refusal) = (Some(on_two_hosts(2).to_string()), Some(Refusal::new(index, "no")));
         [Status { descriptor, refusal, ..host("a", 2, &[]) }]
     };
-    assert_eq!(overview(apart(9), &refusing(7)).current_descriptor(), Some(apart(2)));
-    assert_eq!(overview(apart(9), &refusing(7)).pending(None)[0], "host a has refused the descriptor: no");
-    assert_eq!(overview("nonsense", &refusing(7)).current_descriptor(), Some(apart(2)));
+    assert_eq!(overview(on_two_hosts(9), &refusing(7)).current_descriptor(), Some(on_two_hosts(2)));
+    assert_eq!(overview(on_two_hosts(9), &refusing(7)).pending(None)[0], "host a has refused the descriptor: no");
+    assert_eq!(overview("nonsense", &refusing(7)).current_descriptor(), Some(on_two_hosts(2)));
     // This host has refused an earlier value of the key, and has yet to read the new one.
-    assert_eq!(overview(apart(3), &refusing(6)).current_descriptor(), Some(apart(3)));
-    assert_eq!(overview(apart(3), &refusing(6)).refusals().count(), 0);
+    assert_eq!(overview(on_two_hosts(3), &refusing(6)).current_descriptor(), Some(on_two_hosts(3)));
+    assert_eq!(overview(on_two_hosts(3), &refusing(6)).refusals().count(), 0);
 }
 
 #[test]

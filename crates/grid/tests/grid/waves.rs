@@ -23,7 +23,7 @@ const ODD_ONE: u64 = 777;
 
 type Numbers<'b> = Contact<'b, u64>;
 
-fn apart(version: u64) -> Descriptor {
+fn on_two_hosts(version: u64) -> Descriptor {
     Descriptor::new(version, "a", OnDeath::Wait).place("/inner", "b", OnDeath::Wait)
 }
 
@@ -81,7 +81,7 @@ async fn runs_stay_together_through_key_groups() {
         }
     };
     let system = around(|input| add(by_key(input, 3, add)).map(note('a')).map(note('b')));
-    let outputs = run(&system, apart(1), numbers(&system, SIGNALS)).await;
+    let outputs = run(&system, on_two_hosts(1), numbers(&system, SIGNALS)).await;
     assert!(order.lock().unwrap().contains(&"a".repeat(50)));
     assert_like_reference(&system, numbers(&system, SIGNALS), &outputs);
 }
@@ -95,7 +95,7 @@ async fn a_word_count_is_exact_while_its_groups_move_and_a_host_dies() {
     }
     let system = around(|lines| add(by_key(lines.flat_map(|line: u64| 0..line % 9), 3, count)));
     let on = |version, hosts: &[&'static str]| {
-        apart(version).partition("/inner/keyed", hosts.iter().copied(), OnDeath::Wait).snapshots(Duration::ZERO)
+        on_two_hosts(version).partition("/inner/keyed", hosts.iter().copied(), OnDeath::Wait).snapshots(Duration::ZERO)
     };
     let mut machines = Machines::start(&system, 0, &["a", "b"]).await;
     machines.apply(on(1, &["a", "b"])).await;
@@ -123,14 +123,14 @@ async fn a_word_count_is_exact_while_its_groups_move_and_a_host_dies() {
 async fn rows_without_answers_are_dealt_out_to_new_instances() {
     let system = around(|input| input.map(|number: u64| number + 1));
     let mut machines = Machines::start(&system, 0, &["a", "b"]).await;
-    machines.apply(apart(1)).await;
+    machines.apply(on_two_hosts(1)).await;
     let ((inlet, outlet), mut inputs) = (machines.host("a").open(), numbers(&system, SIGNALS));
     inlet.send_all(inputs.clone()).await.unwrap();
     in_time(inlet.quiescent()).await.unwrap();
     machines.kill("b");
     inlet.send_all(inputs.clone()).await.unwrap();
     pass(50).await;
-    machines.apply(apart(2).instances("/inner", ["a", "a"], Spread::RoundRobin, OnDeath::Wait)).await;
+    machines.apply(on_two_hosts(2).instances("/inner", ["a", "a"], Spread::RoundRobin, OnDeath::Wait)).await;
     drop(inlet);
     inputs.append(inputs.clone());
     assert_like_reference(&system, inputs, &in_time(outlet.collect()).await.unwrap());
@@ -151,7 +151,7 @@ async fn a_panic_in_a_clone_names_its_signal() {
         forked.filter_map(|_| None).merge(forked.map(|it| it.0))
     });
     let machines = Machines::start(&system, 0, &["a", "b"]).await;
-    machines.apply(apart(1)).await;
+    machines.apply(on_two_hosts(1)).await;
     let ((inlet, mut outlet), mut outputs) = (machines.host("a").open(), Signals::new());
     inlet.send_all(numbers(&system, SIGNALS)).await.unwrap();
     while outputs.len() < ODD_ONE as usize {
@@ -171,7 +171,7 @@ async fn a_panic_in_a_wave_names_its_signal_and_lets_the_earlier_ones_out() {
     let after = around(|input| fragile(by_key(input, 2, |it| it)));
     for system in [before, around(|input| by_key(input, 2, fragile)), after] {
         let (machines, out) = (Machines::start(&system, 0, &["a", "b"]).await, system.port::<u64>("/out").unwrap());
-        machines.apply(apart(1).snapshots(Duration::from_secs(3_600))).await;
+        machines.apply(on_two_hosts(1).snapshots(Duration::from_secs(3_600))).await;
         let ((inlet, mut outlet), mut outputs) = (machines.host("a").open(), Signals::new());
         inlet.send_all(numbers(&system, SIGNALS)).await.unwrap();
         let stall = loop {
@@ -183,7 +183,7 @@ async fn a_panic_in_a_wave_names_its_signal_and_lets_the_earlier_ones_out() {
         assert!(stall.message.contains(&format!("/in = {ODD_ONE}")), "{stall}");
         assert_eq!(outputs.take(out), Vec::from_iter(0..ODD_ONE));
 
-        machines.apply(apart(2).snapshots(Duration::from_secs(3_600)).on_poison(OnPoison::SetAside)).await;
+        machines.apply(on_two_hosts(2).snapshots(Duration::from_secs(3_600)).on_poison(OnPoison::SetAside)).await;
         drop(inlet);
         let rest = in_time(outlet.collect()).await.unwrap();
         assert_eq!((rest.errors().len(), rest.on(out)), (1, &Vec::from_iter(ODD_ONE + 1..SIGNALS)[..]));
@@ -200,7 +200,7 @@ async fn a_value_that_cannot_cross_becomes_an_error_in_its_place() {
         }
     }
     let system = around(|input| input.map(Picky));
-    let outputs = run(&system, apart(1), numbers(&system, SIGNALS)).await;
+    let outputs = run(&system, on_two_hosts(1), numbers(&system, SIGNALS)).await;
     assert_eq!(outputs.len() as u64, SIGNALS);
     for (number, (_, output)) in (0..).zip(outputs.iter()) {
         let expected = if number == ODD_ONE { "on purpose".into() } else { format!("Picky({number})") };

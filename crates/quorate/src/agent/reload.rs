@@ -184,7 +184,7 @@ pub(super) fn read() -> Result<Configuration, String> {
 }
 
 /// Reads files on a dedicated thread, so a hung file system delays only this reload and can't block process exit.
-async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
+async fn on_own_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
     /// Later reloads wait for this one. Reading thousands of files takes about a second.
     const READ_TIMEOUT: Duration = Duration::from_secs(30);
     let (sender, receiver) = oneshot::channel();
@@ -233,7 +233,7 @@ impl Reloader {
     }
 
     async fn try_reload(&mut self, trigger: Trigger) -> Result<String, String> {
-        let configuration = apart(read).await??;
+        let configuration = on_own_thread(read).await??;
         if trigger == Trigger::FileChange {
             self.check_automatic(&configuration.merged)?;
         }
@@ -312,22 +312,22 @@ impl Reloader {
     /// Replaces the certificates of HTTPS and those between nodes: both or neither.
     async fn replace_certificates(&self, fresh: &Settings) -> Result<(), String> {
         let settings = fresh.clone();
-        let review = apart(move || settings.review_certificates()).await?;
+        let review = on_own_thread(move || settings.review_certificates()).await?;
         review.error.map_or(Ok(()), Err)?;
         review.warnings.iter().for_each(|warning| warn!("{warning}"));
         let host = self.parts.node.host().clone();
         let files = fresh.peers.tls.clone();
         let load =
             move || quorate_peer::Tls::new(&host, files.load()?).map_err(|error| format!("TLS between nodes: {error}"));
-        let between_nodes = apart(load).await??;
+        let between_nodes = on_own_thread(load).await??;
         if let (Some(tls), Some(files)) = (self.parts.tls.clone(), fresh.http.tls.clone()) {
-            apart(move || tls.replace(&files)).await?.map_err(|error| fresh.http.tls_problem(&error))?;
+            on_own_thread(move || tls.replace(&files)).await?.map_err(|error| fresh.http.tls_problem(&error))?;
         }
         self.parts.node_tls.replace(&between_nodes);
         // The others have changed by now, so this can't fail the reload any more.
         let files = fresh.failover.as_ref().and_then(|failover| failover.api.tls.clone());
         if let (Some(tls), Some(files)) = (self.parts.failover.as_ref().and_then(|api| api.tls.clone()), files)
-            && let Err(error) = apart(move || tls.replace(&files)).await?
+            && let Err(error) = on_own_thread(move || tls.replace(&files)).await?
         {
             warn!(%error, "certificate reload failed for the failover API");
         }

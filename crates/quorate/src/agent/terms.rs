@@ -23,8 +23,8 @@ use quorate_config::version;
 
 /// The minimum election time-out per unit of `raft_multiplier`, in milliseconds.
 const ELECTION_MS: u64 = 60;
-/// The floor for that time-out: a busy machine can stall a process for much of this time. Many configurations made for
-/// Consul have a multiplier of 1, which means a second there.
+/// The shortest election time-out: a busy machine can stall a process for much of this time. Many configurations made
+/// for Consul have a multiplier of 1, which means a second there.
 const ELECTION_MS_MIN: u64 = quorate_node::PROMISE_MS_MIN;
 /// The number of heartbeats per election time-out.
 const HEARTBEATS: u64 = 5;

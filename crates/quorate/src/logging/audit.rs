@@ -16,7 +16,7 @@ use quorate_config::settings::{AuditFile, LogFileSettings};
 
 use super::file::{LogFile, end_last_line};
 use super::lost::Lost;
-use super::queue::{Place, Queue};
+use super::queue::{Queue, Sink};
 
 /// How many bytes of events may wait for a file. The event of a transaction names all its keys, and may be large.
 const BYTES_WAITING_MAX: usize = 16 << 20;
@@ -50,7 +50,7 @@ impl Writer {
     }
 }
 
-impl Place for Writer {
+impl Sink for Writer {
     fn write(&mut self, lines: &[u8]) -> u64 {
         let now = Duration::from_millis(RealWallClock.now_ms());
         self.output.take_if(|output| output.is_gone(&self.settings.path));

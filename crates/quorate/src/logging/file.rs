@@ -13,7 +13,7 @@ use std::time::Duration;
 use quorate_base::WallClock as _;
 use quorate_base::host::RealWallClock;
 
-use super::queue::Place;
+use super::queue::Sink;
 use quorate_config::settings::LogFileSettings;
 
 /// The default mode: log lines can reveal client activity.
@@ -76,7 +76,7 @@ impl LogFile {
     }
 }
 
-impl Place for LogFile {
+impl Sink for LogFile {
     fn write(&mut self, lines: &[u8]) -> u64 {
         let now = Duration::from_millis(RealWallClock.now_ms());
         let lines = lines.split_inclusive(|byte| *byte == b'\n');

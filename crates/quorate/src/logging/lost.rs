@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use quorate_base::metrics::Counter;
 
-/// A count of lost lines that all places share.
+/// A count of lost lines that all sinks share.
 #[derive(Clone, Default)]
 pub(crate) struct Lost(Arc<Inner>);
 

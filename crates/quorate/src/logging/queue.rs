@@ -18,13 +18,13 @@ use super::lost::Lost;
 /// How many bytes of lines may wait for a sink: a few thousand lines, as many as a busy start may log.
 const BYTES_WAITING_MAX: usize = 1 << 20;
 
-/// A place that lines go to.
-pub(super) trait Place: Send + 'static {
+/// A destination for log lines.
+pub(super) trait Sink: Send + 'static {
     /// Writes newline-terminated lines. Returns how many could not be written.
     fn write(&mut self, lines: &[u8]) -> u64;
 }
 
-/// The way to one place.
+/// The way to one sink.
 pub(super) struct Queue {
     shared: Arc<Shared>,
 }
@@ -51,18 +51,18 @@ impl Queue {
     /// Starts a sink's thread. `say_lost` makes the line that reports a number of lost ones.
     pub(super) fn start(
         name: &str,
-        place: impl Place,
+        sink: impl Sink,
         lost: Lost,
         say_lost: impl Fn(u64) -> String + Send + 'static,
     ) -> std::io::Result<Self> {
-        Self::with_room(name, BYTES_WAITING_MAX, place, lost, say_lost)
+        Self::with_room(name, BYTES_WAITING_MAX, sink, lost, say_lost)
     }
 
     /// Starts a queue with room for this many bytes of lines.
     pub(super) fn with_room(
         name: &str,
         bytes_max: usize,
-        place: impl Place,
+        sink: impl Sink,
         lost: Lost,
         say_lost: impl Fn(u64) -> String + Send + 'static,
     ) -> std::io::Result<Self> {
@@ -71,7 +71,7 @@ impl Queue {
         let emptied = Condvar::new();
         let shared = Arc::new(Shared { waiting, bytes_max, filled, emptied, lost });
         let writer = shared.clone();
-        std::thread::Builder::new().name(name.to_owned()).spawn(move || writer.write_to(place, say_lost))?;
+        std::thread::Builder::new().name(name.to_owned()).spawn(move || writer.write_to(sink, say_lost))?;
         Ok(Self { shared })
     }
 
@@ -107,14 +107,14 @@ impl Shared {
     }
 
     /// Writes lines for as long as the process lives.
-    fn write_to(&self, mut place: impl Place, say_lost: impl Fn(u64) -> String) {
+    fn write_to(&self, mut sink: impl Sink, say_lost: impl Fn(u64) -> String) {
         let mut missing = 0;
         loop {
             let (lines, lost) = self.take();
-            let failed = place.write(&lines);
+            let failed = sink.write(&lines);
             self.lost.count(failed);
             missing += failed + lost;
-            if missing > 0 && failed == 0 && place.write(say_lost(missing).as_bytes()) == 0 {
+            if missing > 0 && failed == 0 && sink.write(say_lost(missing).as_bytes()) == 0 {
                 missing = 0;
             }
         }
@@ -146,7 +146,7 @@ mod tests {
         go_on: Receiver<u64>,
     }
 
-    impl Place for Stalling {
+    impl Sink for Stalling {
         fn write(&mut self, lines: &[u8]) -> u64 {
             self.asked.send(String::from_utf8(lines.to_vec()).unwrap()).unwrap();
             self.go_on.recv().unwrap()
@@ -167,7 +167,7 @@ mod tests {
         let (queue, lost, asked, go) = start();
         queue.put(b"first\n");
         assert_eq!(asked.recv().unwrap(), "first\n");
-        // The place stalls; more comes than can wait.
+        // The sink stalls; more comes than can wait.
         let line = [&[b'x'; 999][..], b"\n"].concat();
         for _ in 0..BYTES_WAITING_MAX / line.len() + 7 {
             queue.put(&line);

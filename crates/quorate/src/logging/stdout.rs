@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 
-use super::queue::Place;
+use super::queue::Sink;
 
 /// Standard output without the buffer and the lock of the standard library, so that a write that stalls delays nobody
 /// else.
@@ -17,7 +17,7 @@ impl Stdout {
     }
 }
 
-impl Place for Stdout {
+impl Sink for Stdout {
     fn write(&mut self, lines: &[u8]) -> u64 {
         let failed = self.0.write_all(lines).is_err();
         // There is no way to know how much was written.

@@ -205,7 +205,7 @@ impl Scratch {
 
     /// A part of a shell script: starts a process in a session of its own, and so in a different process group, which runs these
     /// words and then sleeps. Its id is a line of a file.
-    pub(crate) fn sleeps_apart(&self, name: &str, words: &str) -> String {
+    pub(crate) fn detached_sleep(&self, name: &str, words: &str) -> String {
         format!("setsid sh -c '{words} echo $$ >>{}; exec sleep 1000' &", self.path(name))
     }
 

@@ -13,7 +13,7 @@
 //! token gains nothing: `key "a" { policy = "Read" }` does, `acl = "Write"` does not. `Deny` always counts.
 
 use quorate_hcl::Kind;
-use quorate_hcl::syntax::{Item, Key, Node, Place, Shape};
+use quorate_hcl::syntax::{Item, Key, LineColumn, Node, Shape};
 
 use crate::resource::{Access, Level, Resource};
 use crate::rules::Rules;
@@ -40,7 +40,7 @@ pub struct Parsed {
 #[error("{}:{}: {problem}", place.line, place.column)]
 pub struct Error {
     /// Where it is wrong.
-    pub place: Place,
+    pub place: LineColumn,
     /// What is wrong.
     pub problem: Problem,
 }
@@ -77,10 +77,10 @@ pub enum Problem {
 /// Reads the text of a policy, up to its first error. An empty text has no rules.
 pub fn parse(text: &str) -> Result<Parsed, Error> {
     if text.len() > TEXT_BYTES_MAX {
-        return Err(Error { place: Place { line: 1, column: 1 }, problem: Problem::TooLong(text.len()) });
+        return Err(Error { place: LineColumn { line: 1, column: 1 }, problem: Problem::TooLong(text.len()) });
     }
     let items = quorate_hcl::parse_syntax(text).map_err(|quorate_hcl::Error { line, column, problem }| Error {
-        place: Place { line, column },
+        place: LineColumn { line, column },
         problem: Problem::Syntax(problem),
     })?;
     let mut parsed = Parsed::default();
@@ -167,7 +167,7 @@ impl Parsed {
         Ok(())
     }
 
-    fn warn(&mut self, place: Place, problem: Problem) {
+    fn warn(&mut self, place: LineColumn, problem: Problem) {
         if self.warnings.len() < WARNINGS_MAX {
             self.warnings.push(Error { place, problem });
         }

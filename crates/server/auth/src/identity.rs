@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_filter::{Budget, Filter, JWT_IDENTITY, Place, SERVICE_ACCOUNT_IDENTITY, Schema, Select};
+use quorate_filter::{Budget, FieldValue, Filter, JWT_IDENTITY, SERVICE_ACCOUNT_IDENTITY, Schema, Select};
 use serde_json::{Value, json};
 
 use crate::settings::JwtSettings;
@@ -68,7 +68,7 @@ impl Identity {
 struct MissingAsEmpty<'a>(&'a Identity);
 
 impl Select for MissingAsEmpty<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
-        Place::WithDefaults(&self.0.fields[name], &self.0.completed[name])
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
+        FieldValue::WithDefaults(&self.0.fields[name], &self.0.completed[name])
     }
 }

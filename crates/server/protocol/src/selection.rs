@@ -8,7 +8,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_filter::{Place, Records, Select};
+use quorate_filter::{FieldValue, Records, Select};
 use quorate_state::{Check, Node, Service, ServiceAddress, Weights};
 use serde_json::Value;
 
@@ -24,15 +24,15 @@ pub(crate) fn node<'a>(node: &'a Node, datacenter: &'a str) -> NodeFields<'a> {
 }
 
 impl Select for NodeFields<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         match name {
-            "ID" => Place::Text(&self.node.id),
-            "Node" => Place::Text(&self.node.name),
-            "Address" => Place::Text(&self.node.address),
-            "Datacenter" => Place::Text(self.datacenter),
-            "TaggedAddresses" => Place::TextMap(&self.node.tagged_addresses),
-            "Meta" => Place::TextMap(&self.node.meta),
-            _ => Place::Nothing,
+            "ID" => FieldValue::Text(&self.node.id),
+            "Node" => FieldValue::Text(&self.node.name),
+            "Address" => FieldValue::Text(&self.node.address),
+            "Datacenter" => FieldValue::Text(self.datacenter),
+            "TaggedAddresses" => FieldValue::TextMap(&self.node.tagged_addresses),
+            "Meta" => FieldValue::TextMap(&self.node.meta),
+            _ => FieldValue::Nothing,
         }
     }
 }
@@ -58,31 +58,31 @@ pub(crate) fn service(service: &Service) -> ServiceFields<'_> {
 }
 
 /// A part stored as JSON; nothing if it is empty.
-fn kept<'a>(cell: &'a OnceCell<Value>, text: &str) -> Place<'a> {
+fn kept<'a>(cell: &'a OnceCell<Value>, text: &str) -> FieldValue<'a> {
     match cell.get_or_init(|| quorate_json::value(text).unwrap_or_default()) {
-        Value::Null => Place::Nothing,
-        value => Place::Json(value),
+        Value::Null => FieldValue::Nothing,
+        value => FieldValue::Json(value),
     }
 }
 
 impl Select for ServiceFields<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         let service = self.service;
         match name {
-            "Kind" => Place::Text(&service.kind),
-            "ID" => Place::Text(&service.id),
-            "Service" => Place::Text(&service.name),
-            "Tags" => Place::Texts(&service.tags),
-            "Address" => Place::Text(&service.address),
-            "TaggedAddresses" => Place::Map(&self.addresses),
-            "Meta" => Place::TextMap(&service.meta),
-            "Port" => Place::Int(service.port),
-            "SocketPath" => Place::Text(&service.socket_path),
-            "Weights" => Place::Record(&self.weights),
-            "EnableTagOverride" => Place::Bool(service.enable_tag_override),
+            "Kind" => FieldValue::Text(&service.kind),
+            "ID" => FieldValue::Text(&service.id),
+            "Service" => FieldValue::Text(&service.name),
+            "Tags" => FieldValue::Texts(&service.tags),
+            "Address" => FieldValue::Text(&service.address),
+            "TaggedAddresses" => FieldValue::Map(&self.addresses),
+            "Meta" => FieldValue::TextMap(&service.meta),
+            "Port" => FieldValue::Int(service.port),
+            "SocketPath" => FieldValue::Text(&service.socket_path),
+            "Weights" => FieldValue::Record(&self.weights),
+            "EnableTagOverride" => FieldValue::Bool(service.enable_tag_override),
             "Proxy" => kept(&self.proxy, service.proxy.json()),
             "Connect" => kept(&self.connect, service.connect.json()),
-            _ => Place::Nothing,
+            _ => FieldValue::Nothing,
         }
     }
 }
@@ -99,11 +99,11 @@ pub(crate) fn instance<'a>(of: &'a Node, instance: &'a Service, datacenter: &'a 
 }
 
 impl Select for InstanceFields<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         match name {
             // As it was spelt when the instance was registered. The node may have been registered with a different
             // spelling since.
-            "Node" => Place::Text(&self.service.service.node),
+            "Node" => FieldValue::Text(&self.service.service.node),
             "NodeMeta" => self.node.field("Meta"),
             "ServiceKind" => self.service.field("Kind"),
             "ServiceID" => self.service.field("ID"),
@@ -132,23 +132,23 @@ pub(crate) fn check(check: &Check) -> CheckFields<'_> {
 }
 
 impl Select for CheckFields<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         let Self(check) = self;
         match name {
-            "Node" => Place::Text(&check.node),
-            "CheckID" => Place::Text(&check.id),
-            "Name" => Place::Text(&check.name),
-            "Status" => Place::Text(check.status.as_str()),
-            "Notes" => Place::Text(&check.notes),
-            "Output" => Place::Text(&check.output),
-            "ServiceID" => Place::Text(&check.service_id),
-            "ServiceName" => Place::Text(&check.service_name),
-            "ServiceTags" => Place::Texts(&check.service_tags),
-            "Type" => Place::Text(&check.kind),
-            "Interval" => Place::Text(&check.interval),
-            "Timeout" => Place::Text(&check.timeout),
-            "ExposedPort" => Place::Int(check.exposed_port),
-            _ => Place::Nothing,
+            "Node" => FieldValue::Text(&check.node),
+            "CheckID" => FieldValue::Text(&check.id),
+            "Name" => FieldValue::Text(&check.name),
+            "Status" => FieldValue::Text(check.status.as_str()),
+            "Notes" => FieldValue::Text(&check.notes),
+            "Output" => FieldValue::Text(&check.output),
+            "ServiceID" => FieldValue::Text(&check.service_id),
+            "ServiceName" => FieldValue::Text(&check.service_name),
+            "ServiceTags" => FieldValue::Texts(&check.service_tags),
+            "Type" => FieldValue::Text(&check.kind),
+            "Interval" => FieldValue::Text(&check.interval),
+            "Timeout" => FieldValue::Text(&check.timeout),
+            "ExposedPort" => FieldValue::Int(check.exposed_port),
+            _ => FieldValue::Nothing,
         }
     }
 }
@@ -171,12 +171,12 @@ pub(crate) fn health<'a>(
 }
 
 impl Select for HealthFields<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         match name {
-            "Node" => Place::Record(&self.node),
-            "Service" => Place::Record(&self.service),
+            "Node" => FieldValue::Record(&self.node),
+            "Service" => FieldValue::Record(&self.service),
             "Checks" => list(self.checks.iter().map(|it| check(it))),
-            _ => Place::Nothing,
+            _ => FieldValue::Nothing,
         }
     }
 }
@@ -198,7 +198,7 @@ pub(crate) fn node_entries<'a>(
 }
 
 impl Select for NodeEntriesFields<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         match name {
             "Services" => list(self.services.iter().map(|it| service(it))),
             "Checks" => list(self.checks.iter().map(|it| check(it))),
@@ -207,18 +207,18 @@ impl Select for NodeEntriesFields<'_> {
     }
 }
 
-fn list<'a, T: Select + 'a>(records: impl Iterator<Item = T> + 'a) -> Place<'a> {
-    Place::List(Box::new(records.map(|record| Box::new(record) as Box<dyn Select>)))
+fn list<'a, T: Select + 'a>(records: impl Iterator<Item = T> + 'a) -> FieldValue<'a> {
+    FieldValue::List(Box::new(records.map(|record| Box::new(record) as Box<dyn Select>)))
 }
 
 struct WeightFields(Weights);
 
 impl Select for WeightFields {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         match name {
-            "Passing" => Place::Int(self.0.passing),
-            "Warning" => Place::Int(self.0.warning),
-            _ => Place::Nothing,
+            "Passing" => FieldValue::Int(self.0.passing),
+            "Warning" => FieldValue::Int(self.0.warning),
+            _ => FieldValue::Nothing,
         }
     }
 }
@@ -238,11 +238,11 @@ impl Records for Addresses<'_> {
 struct AddressFields<'a>(&'a ServiceAddress);
 
 impl Select for AddressFields<'_> {
-    fn field(&self, name: &'static str) -> Place<'_> {
+    fn field(&self, name: &'static str) -> FieldValue<'_> {
         match name {
-            "Address" => Place::Text(&self.0.address),
-            "Port" => Place::Int(self.0.port),
-            _ => Place::Nothing,
+            "Address" => FieldValue::Text(&self.0.address),
+            "Port" => FieldValue::Int(self.0.port),
+            _ => FieldValue::Nothing,
         }
     }
 }

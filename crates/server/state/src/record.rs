@@ -106,7 +106,7 @@ pub struct Header {
     /// Added to a position in the log to get an index. It grows when a restore brings larger indices.
     pub offset: u64,
     /// The largest index that was forgotten. Answers about anything absent have at least this index.
-    pub floor: Index,
+    pub reaped: Index,
     /// The index of the last restore. All answers have at least this index.
     pub restored: Index,
     /// The state's clock in milliseconds since the Unix epoch.
@@ -117,6 +117,6 @@ pub struct Header {
 
 impl Default for Header {
     fn default() -> Self {
-        Self { index: 0, offset: 0, floor: 0, restored: 0, clock_ms: 0, format: FORMAT_FIRST }
+        Self { index: 0, offset: 0, reaped: 0, restored: 0, clock_ms: 0, format: FORMAT_FIRST }
     }
 }

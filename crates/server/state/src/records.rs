@@ -250,7 +250,7 @@ impl StateBuilder {
 /// The largest index in a record. The state that it belongs to had reached that index.
 fn carried_index(record: &Record) -> Index {
     let stamp = match record {
-        Record::Header(header) => return header.index.max(header.floor).max(header.restored),
+        Record::Header(header) => return header.index.max(header.reaped).max(header.restored),
         Record::Tombstone(_, index)
         | Record::Mark(_, index)
         | Record::AclBootstrap(index)

@@ -4,7 +4,7 @@
 //! every current value with that number or a lower one. A delta carries what the receiver lacked according to its last
 //! acknowledgement, lowest numbers first. So a delta can be cut short anywhere, and a lost one is simply sent again.
 //!
-//! An owner that starts again numbers its writes from a higher *floor*. A copy that learns of it drops the old values.
+//! An owner that starts again numbers its writes from a higher *base*. A copy that learns of it drops the old values.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,8 +23,8 @@ const DELTA_BYTES_MAX: usize = 64 * 1024;
 /// To how many members deltas go in one round. News reaches 256 members in about five rounds.
 const FAN_OUT: usize = 3;
 
-/// How far apart the floors are: more writes than one start of the gossip makes.
-const FLOOR_STEP: u64 = 1 << 44;
+/// How far apart the bases are: more writes than one start of the gossip makes.
+const BASE_STEP: u64 = 1 << 44;
 
 /// Up to which number a copy is complete, by owner.
 type Progress = BTreeMap<String, u64>;
@@ -62,7 +62,9 @@ pub(super) struct Acknowledgement {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Part {
     owner: String,
-    floor: u64,
+    // Members of earlier releases know it by this name.
+    #[serde(rename = "floor")]
+    base: u64,
     after: u64,
     entries: Vec<(String, Entry)>,
 }
@@ -77,7 +79,7 @@ struct Entry {
 #[derive(Debug, Default)]
 struct Values {
     /// All current values have higher numbers.
-    floor: u64,
+    base: u64,
     complete_to: u64,
     entries: BTreeMap<String, Entry>,
 }
@@ -94,7 +96,7 @@ pub(super) struct State {
 impl State {
     /// `serial` must be higher than that of each earlier state with this id.
     pub(super) fn new(me: &str, serial: u64) -> Self {
-        let own = Values::above(serial.saturating_mul(FLOOR_STEP));
+        let own = Values::above(serial.saturating_mul(BASE_STEP));
         Self { me: me.into(), values: [(me.to_owned(), own)].into(), acknowledged: BTreeMap::new() }
     }
 
@@ -154,7 +156,7 @@ impl State {
                 bytes <= DELTA_BYTES_MAX
             });
             let entries = fitting.map(|(key, entry)| (key.clone(), entry.clone())).collect();
-            delta.parts.push(Part { owner: owner.clone(), floor: values.floor, after, entries });
+            delta.parts.push(Part { owner: owner.clone(), base: values.base, after, entries });
             if bytes > DELTA_BYTES_MAX {
                 break;
             }
@@ -165,13 +167,13 @@ impl State {
     /// Takes what is new in the delta. Returns whether anything was.
     pub(super) fn merge(&mut self, delta: Delta) -> bool {
         let mut has_changed = false;
-        for Part { owner, floor, after, entries } in delta.parts.into_iter().filter(|part| *part.owner != *self.me) {
+        for Part { owner, base, after, entries } in delta.parts.into_iter().filter(|part| *part.owner != *self.me) {
             // A part that would leave a gap comes again after our acknowledgement.
             let Some(values) = self.values.get_mut(&owner).filter(|values| after <= values.complete_to) else {
                 continue;
             };
-            if floor > values.floor {
-                has_changed |= !std::mem::replace(values, Values::above(floor)).entries.is_empty();
+            if base > values.base {
+                has_changed |= !std::mem::replace(values, Values::above(base)).entries.is_empty();
             }
             for (key, entry) in entries {
                 has_changed |= entry.number > values.complete_to && values.insert(key, entry).is_ok();
@@ -193,8 +195,8 @@ impl State {
 }
 
 impl Values {
-    fn above(floor: u64) -> Self {
-        Self { floor, complete_to: floor, entries: BTreeMap::new() }
+    fn above(base: u64) -> Self {
+        Self { base, complete_to: base, entries: BTreeMap::new() }
     }
 
     fn insert(&mut self, key: String, entry: Entry) -> Result<(), SetError> {

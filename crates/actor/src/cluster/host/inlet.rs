@@ -35,7 +35,8 @@ pub(in crate::cluster) trait Inlet: Send + Sync {
     fn actor_type(&self) -> &'static str;
     /// Gives the packet back if the actor is stopping.
     fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>>;
-    /// The same for a message that was accepted earlier, so that its sender would not learn of a full mailbox.
+    /// Offers a message that was accepted earlier, so its sender would not learn of a full mailbox. Gives the packet
+    /// back if the actor is stopping.
     fn offer_delayed(&self, packet: Packet) -> Result<Delivery, Box<Packet>>;
     /// Lets in the messages that wait for room.
     fn overfill(&self);

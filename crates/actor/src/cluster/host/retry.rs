@@ -21,7 +21,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 const PAUSE_STEP: Duration = Duration::from_millis(500);
 /// For how long an actor that fails is tried. That outlasts an outage of its database, and ends for a bad identity.
 const FAILING_TIME_MAX: Duration = Duration::from_secs(60 * 60);
-/// The same for one that stops without handling anything. When it does so again and again, it means to.
+/// How long to retry an actor that stops without handling anything. If it does so again and again, it means to.
 const STOPPING_TIME_MAX: Duration = Duration::from_millis(100);
 
 impl Host {

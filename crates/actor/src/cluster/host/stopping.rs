@@ -20,7 +20,7 @@ use crate::{Ask, Failure, lock};
 const STEP_MIN: Duration = Duration::from_millis(10);
 /// How long a handler may hold up a leave, unless the hand-over time-out is longer. Orchestrators usually wait 30 s.
 const LEAVE_HANG_TIMEOUT: Duration = Duration::from_secs(20);
-/// The same for a shutdown, which begins to leave after so long by default.
+/// How long a handler may hold up a shutdown. By default, a shutdown begins to leave after this time.
 const SHUTDOWN_HANG_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often and how far apart a kill asks a home that does not know yet. A view settles sooner.
 const KILL_TRIES: usize = 50;

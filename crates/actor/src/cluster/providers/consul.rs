@@ -65,7 +65,7 @@ impl Consul {
         Ok(Self::with_client(Client::new(agent.parse()?), cluster))
     }
 
-    /// The same with a client of your own, for a token or TLS.
+    /// A provider that asks about the named cluster through a client of your own, for a token or TLS.
     pub fn with_client(client: Client, cluster: &str) -> Self {
         Self {
             client,

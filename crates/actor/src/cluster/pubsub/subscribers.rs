@@ -32,12 +32,12 @@ struct Table {
 /// batch that has already reached the member may still be delivered.
 #[must_use = "dropping it unsubscribes"]
 pub struct TopicSubscription {
-    place: Place,
+    registration: Registration,
     _watch: Watch,
 }
 
 #[derive(Clone)]
-struct Place {
+struct Registration {
     subscribers: Weak<Subscribers>,
     key: (String, u64),
 }
@@ -54,10 +54,11 @@ impl Subscribers {
         let sink = move |payload| remote.deliver_to(&address, Packet::new(&name, payload));
         let mut table = lock(&self.0);
         table.last_number += 1;
-        let place = Place { subscribers: Arc::downgrade(self), key: (topic.to_owned(), table.last_number) };
-        table.sinks.insert(place.key.clone(), Arc::new(sink));
+        let registration =
+            Registration { subscribers: Arc::downgrade(self), key: (topic.to_owned(), table.last_number) };
+        table.sinks.insert(registration.key.clone(), Arc::new(sink));
         drop(table);
-        TopicSubscription { place: place.clone(), _watch: pid.watch(move |_| place.vacate()) }
+        TopicSubscription { registration: registration.clone(), _watch: pid.watch(move |_| registration.remove()) }
     }
 
     /// Takes a batch from a topic. The delivery ends when the batch is done, which holds up the topic's next one.
@@ -108,8 +109,8 @@ async fn pour(batch: &[Payload], sink: &Sink, patience: Duration) -> u64 {
     (batch.len() - taken) as u64
 }
 
-impl Place {
-    fn vacate(&self) {
+impl Registration {
+    fn remove(&self) {
         let Some(subscribers) = self.subscribers.upgrade() else { return };
         let sink = lock(&subscribers.0).sinks.remove(&self.key);
         // Outside the lock: an adapter in it may own subscriptions.
@@ -119,12 +120,12 @@ impl Place {
 
 impl Drop for TopicSubscription {
     fn drop(&mut self) {
-        self.place.vacate();
+        self.registration.remove();
     }
 }
 
 impl fmt::Debug for TopicSubscription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "TopicSubscription({})", self.place.key.0)
+        write!(f, "TopicSubscription({})", self.registration.key.0)
     }
 }

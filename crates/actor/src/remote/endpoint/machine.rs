@@ -88,8 +88,8 @@ pub(super) enum Effect {
     BlockedBy { reason: String, remaining: Duration },
     /// Turn the queued messages into dead letters, and fail all asks.
     Flush,
-    /// The same, but tells go on waiting: the peer may only be paused or cut off. If the dial `was_refused`, it has
-    /// probably crashed, but a proxy or a firewall may be to blame.
+    /// Flush the queue and fail all asks, but let tells go on waiting: the peer may only be paused or cut off. If the
+    /// dial `was_refused`, it has probably crashed, but a proxy or a firewall may be to blame.
     FlushExceptTells { was_refused: bool },
     /// A new session replaces the old one. Fire the watches, except those that have not been sent yet.
     Renew(String),

@@ -295,9 +295,9 @@ impl Outbox {
     }
 
     fn share_one_by_one(&mut self, share: &mut Queue<Packet>, cost_max: usize) {
-        let floor = self.ordinary.bytes.saturating_sub(SHARE_BYTES);
+        let bytes_left_min = self.ordinary.bytes.saturating_sub(SHARE_BYTES);
         while self.credit > 0
-            && self.ordinary.bytes > floor
+            && self.ordinary.bytes > bytes_left_min
             && let Some((packet, cost)) = self.ordinary.pop()
         {
             if let Some(held) = self.held.get_mut(&packet.target) {
@@ -368,7 +368,7 @@ impl Outbox {
         self.flush_except(|_| false, false)
     }
 
-    /// The same, but leaves some ordinary packets, and those that a signal waits for.
+    /// Empties the outbox, except for the ordinary packets that `is_kept` selects or that a signal waits for.
     pub(super) fn flush_except(&mut self, is_kept: impl Fn(&Packet) -> bool, may_senders_wait: bool) -> Vec<Frame> {
         let mut packets: Vec<Packet> = self.urgent.take().collect();
         for (packet, cost) in take(&mut self.ordinary).items {

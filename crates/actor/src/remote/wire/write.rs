@@ -23,7 +23,7 @@ impl Encoder {
         self.put_with_length(out, |this, out| this.put_packet(out, kind::MESSAGE, packet));
     }
 
-    /// The same for a [`Frame::Answer`] that has a payload.
+    /// Appends a [`Frame::Answer`] that has a payload, without moving the payload into one.
     pub(crate) fn put_answer(&mut self, out: &mut Vec<u8>, ask: Ask, payload: &Payload) {
         self.put_with_length(out, |this, out| this.put_answer_fields(out, ask, payload));
     }

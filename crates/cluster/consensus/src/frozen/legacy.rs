@@ -1,4 +1,4 @@
-//! The same directory in the framing of the first release: it is read, and converted whatever fails meanwhile.
+//! A data directory in the framing of the first release is read, and is converted whatever fails meanwhile.
 //!
 //! The files are made here from those of `fixtures/v1`, because real ones have 64 MiB. `crates/quorate/tests/releases`
 //! opens real ones.

@@ -5,7 +5,7 @@
 //! offset: the mark and the neighbouring files stay valid, and the files of one log may be of either framing.
 
 use crate::codec::Reader;
-use crate::log::record::{self, Decoded, FIELDS_BYTES, HEADER_BYTES as RECORD_HEADER_BYTES, Invalid, Place};
+use crate::log::record::{self, Decoded, FIELDS_BYTES, HEADER_BYTES as RECORD_HEADER_BYTES, Invalid, RecordPosition};
 use crate::log::segment::{self, HEADER_BYTES, Header};
 
 /// The only version that was written in this framing.
@@ -42,7 +42,7 @@ pub(crate) fn length_of(header: &[u8; RECORD_HEADER_BYTES]) -> Result<u64, Inval
 }
 
 /// Like [`record::decode`].
-pub fn decode(bytes: &[u8], place: Place) -> Result<Decoded, Invalid> {
+pub fn decode(bytes: &[u8], place: RecordPosition) -> Result<Decoded, Invalid> {
     let header: &[u8; RECORD_HEADER_BYTES] = bytes.first_chunk().ok_or(Invalid::Short)?;
     if header.iter().all(|byte| *byte == 0) {
         return Err(Invalid::Empty);

@@ -72,14 +72,14 @@ pub enum Record {
 
 /// The position of a record, which its checksum covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct RecordPosition {
     /// The file's salt.
     pub salt: u64,
     /// The record's offset in the file.
     pub offset: u64,
 }
 
-impl Place {
+impl RecordPosition {
     fn framing(self) -> Framing {
         let mut context = [0; 16];
         context[..8].copy_from_slice(&self.salt.to_le_bytes());
@@ -152,7 +152,7 @@ pub(crate) fn length_of(header: &[u8; HEADER_BYTES]) -> Result<u64, Invalid> {
 }
 
 /// Appends `record` to `out`, for `place`, as part of a batch that began at `batch_start`.
-pub fn encode(record: &Record, place: Place, batch_start: u64, out: &mut Vec<u8>) {
+pub fn encode(record: &Record, place: RecordPosition, batch_start: u64, out: &mut Vec<u8>) {
     let framing = place.framing();
     let start = framing.begin(out);
     out.extend_from_slice(&[0; FIELDS_BYTES]);
@@ -208,7 +208,7 @@ pub(crate) fn may_prove(header: &[u8; HEADER_BYTES], offset: u64) -> bool {
 
 /// Reads the record at the front of `bytes`, which were found at `place`. Whatever the bytes are, it never panics and
 /// never reads past the length it finds.
-pub fn decode(bytes: &[u8], place: Place) -> Result<Decoded, Invalid> {
+pub fn decode(bytes: &[u8], place: RecordPosition) -> Result<Decoded, Invalid> {
     let header: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or(Invalid::Short)?;
     if header.iter().all(|byte| *byte == 0) {
         return Err(Invalid::Empty);
@@ -303,7 +303,7 @@ mod tests {
     proptest! {
         #[test]
         fn a_record_is_read_back_only_from_its_place(record in record(), salt: u64, slot in 0..1000u64, batch in 0..1000u64) {
-            let place = Place { salt, offset: slot * 8 };
+            let place = RecordPosition { salt, offset: slot * 8 };
             let mut bytes = Vec::new();
             encode(&record, place, batch * 8, &mut bytes);
             if let Record::Entry(entry) = &record {
@@ -311,15 +311,15 @@ mod tests {
             }
             let length = bytes.len();
             prop_assert_eq!(decode(&bytes, place), Ok(Decoded { record, batch_start: batch * 8, length }));
-            let elsewhere = Place { offset: place.offset + 8, ..place };
+            let elsewhere = RecordPosition { offset: place.offset + 8, ..place };
             prop_assert_eq!(decode(&bytes, elsewhere), Err(Invalid::Checksum));
-            let other_file = Place { salt: !salt, ..place };
+            let other_file = RecordPosition { salt: !salt, ..place };
             prop_assert_eq!(decode(&bytes, other_file), Err(Invalid::Checksum));
         }
 
         #[test]
         fn a_flipped_bit_is_noticed(record in record(), bit: proptest::sample::Index) {
-            let place = Place { salt: 7, offset: 64 };
+            let place = RecordPosition { salt: 7, offset: 64 };
             let mut bytes = Vec::new();
             encode(&record, place, 64, &mut bytes);
             let bit = bit.index(bytes.len() * 8);
@@ -329,7 +329,7 @@ mod tests {
 
         #[test]
         fn no_bytes_cause_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-            let _ = decode(&bytes, Place { salt: 0, offset: 0 });
+            let _ = decode(&bytes, RecordPosition { salt: 0, offset: 0 });
         }
     }
 }

@@ -9,7 +9,7 @@ use quorate_base::framing::head::{BadHead, FileKind};
 use quorate_base::{Disk, File, OpenMode};
 
 use crate::codec::{Reader, put_u64};
-use crate::log::record::{ALIGNMENT, Place};
+use crate::log::record::{ALIGNMENT, RecordPosition};
 
 /// Where the first record begins.
 pub(crate) const HEADER_BYTES: u64 = 64;
@@ -145,8 +145,8 @@ impl Segment {
     }
 
     /// The place of a record at `offset`, for its checksum.
-    pub(crate) fn place(&self, offset: u64) -> Place {
-        Place { salt: self.salt, offset }
+    pub(crate) fn place(&self, offset: u64) -> RecordPosition {
+        RecordPosition { salt: self.salt, offset }
     }
 }
 

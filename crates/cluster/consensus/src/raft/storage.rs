@@ -35,7 +35,7 @@ impl LogStorage {
         Self { host, log, replication_bytes_max, committed: None }
     }
 
-    /// The same, but nothing after `id` counts as committed, because the rest can't be applied.
+    /// Counts nothing after `id` as committed, because the rest can't be applied.
     pub(crate) fn committed_up_to(self, id: Option<LogId>) -> Self {
         Self { committed: Some(id), ..self }
     }

@@ -107,7 +107,7 @@ pub struct KeyReport {
     pub remarks: BTreeMap<Name, String>,
     /// How many members have each key, by the key in base64. Only if they were asked for their keys.
     pub keys: BTreeMap<String, usize>,
-    /// The same for the primary keys.
+    /// How many members have each key as their primary key. Only if they were asked for their keys.
     pub primary_keys: BTreeMap<String, usize>,
 }
 

@@ -71,7 +71,7 @@ pub struct Previewed {
 }
 
 impl Previewed {
-    /// The same as a candidate for admission.
+    /// This member as a candidate for admission.
     pub fn candidate(&self) -> Candidate<'_> {
         Candidate { name: &self.name, address: self.address, tags: &self.tags }
     }

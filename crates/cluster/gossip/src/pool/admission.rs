@@ -75,7 +75,7 @@ impl Pool {
             let (name, address) = (member.name(), member.address());
             if let Some((id, clone)) = id(&member.profile.meta).and_then(|id| newcomers.get_key_value(&id))
                 && clone.address != address
-                // The same server has a second port, in a pool of a different kind. That is the better reason.
+                // It may be this server's second port, in a pool of a different kind. That is the better reason.
                 && self.swim.admit(clone).is_ok()
             {
                 let reason = format!("its id {id} is taken by {name:?} at {address}; give each node an id of its own");

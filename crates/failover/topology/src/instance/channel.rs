@@ -44,7 +44,7 @@ pub struct Channel {
     pub received_position: Position,
     /// How far it has applied its source's binary log.
     pub applied_position: Position,
-    /// The same place in its relay log.
+    /// How far it has applied its relay log.
     pub relay_position: Position,
     /// Seconds behind its source; `None` if that is unknown.
     pub lag_s: Option<u64>,

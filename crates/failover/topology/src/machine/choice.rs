@@ -55,7 +55,7 @@ impl Replica<'_> {
         picture.doubt_by(&Evidence { key, instance, is_filtered, is_errant }, duty)
     }
 
-    /// The same, or what this recovery has against it.
+    /// Why it is unfit for a duty: a doubt, or what this recovery has against it.
     fn handicap(&self, duty: Duty) -> Option<String> {
         let paused = self.member.is_paused.then(|| "its replication was stopped by hand".to_owned());
         self.member.defect.clone().or_else(|| self.doubt(duty).map(|doubt| doubt.to_string())).or(paused)

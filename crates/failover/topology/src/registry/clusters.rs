@@ -42,7 +42,7 @@ impl Registry {
         line
     }
 
-    /// The same, but only up to the top of its own cluster.
+    /// A server and its chain of sources, up to the top of its own cluster.
     fn line(&self, key: &InstanceKey, answering: &Answering) -> Vec<InstanceKey> {
         let mut line = self.ancestors(key);
         if let Some(top) = line.windows(2).position(|pair| self.is_fed_from_outside(&pair[0], &pair[1], answering)) {
@@ -203,11 +203,11 @@ impl Registry {
         let Some(instance) = writable(key).filter(|it| !it.channels.is_empty()) else { return };
         let Some(alias) = declared_alias(key, instance, policy) else { return };
         let line = self.line(key, answering);
-        let is_apart = line[1..].last().is_some_and(|top| {
+        let is_separate = line[1..].last().is_some_and(|top| {
             writable(top).is_some_and(|it| it.channels.is_empty() && declared_alias(top, it, policy) != Some(alias))
         });
         // No cluster has the id 0.
-        if is_apart && !self.is_deposed(key) && self.check_alias(0, alias).is_ok() {
+        if is_separate && !self.is_deposed(key) && self.check_alias(0, alias).is_ok() {
             let id = self.found_cluster(key);
             self.edit_cluster(id, |cluster| cluster.alias.clone_from(alias));
             self.edit_if_known(key, |server| server.cluster = Some(id));

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ClusterId, LOST_IN_RECOVERY, Place, Registry, Standing};
+use super::{ClusterId, LOST_IN_RECOVERY, Locality, Registry, Standing};
 use crate::policy::is_listed;
 use crate::sighting::{Sighting, Verdict};
 use crate::{Channel, Instance, InstanceKey, LastAddress, Policy, Thread};
@@ -137,7 +137,8 @@ impl Registry {
         let has_old_feed = instance.channels.iter().any(|channel| self.is_handed_over(key, channel));
         let source = canonical(instance.upstream()).filter(|source| source != key && !has_old_feed);
         self.edit_if_known(key, |server| {
-            (server.source, server.server_id, server.place) = (source, instance.server_id, Place::of(&instance.labels));
+            (server.source, server.server_id, server.place) =
+                (source, instance.server_id, Locality::of(&instance.labels));
             server.was_deposed =
                 server.standing == Standing::Deposed || (server.was_deposed && instance.is_transaction_read_only);
             server.group_kind = instance.group.as_ref().map(|group| group.kind);

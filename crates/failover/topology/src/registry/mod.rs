@@ -27,7 +27,7 @@ use crate::{
     Resume,
 };
 
-pub use crate::recovery::{ClusterId, Place};
+pub use crate::recovery::{ClusterId, Locality};
 
 /// The most database servers. The leader needs some 10 kB for each.
 const SERVERS_MAX: usize = 20_000;
@@ -72,7 +72,7 @@ pub struct Server {
     /// Its `server_id` when it last answered.
     pub server_id: u32,
     /// Where it was when it last answered.
-    pub place: Place,
+    pub place: Locality,
     /// Its address when it last answered, if it has a name.
     pub address: Option<LastAddress>,
     /// The options of its first channel when it last had one.
@@ -242,7 +242,7 @@ impl Cluster {
     }
 }
 
-impl Place {
+impl Locality {
     fn of(labels: &Labels) -> Self {
         let Labels { datacenter, region, environment, .. } = labels;
         Self { datacenter: datacenter.clone(), region: region.clone(), environment: environment.clone() }
@@ -356,7 +356,7 @@ impl Registry {
         Ok(edit(self.servers.get_mut(key).ok_or_else(|| Refused::unknown(key))?, change))
     }
 
-    /// The same for a server that may have been forgotten.
+    /// Changes a server's entry, unless the server has been forgotten.
     fn edit_if_known(&mut self, key: &InstanceKey, change: impl FnOnce(&mut Server)) {
         if let Some(server) = self.servers.get_mut(key) {
             edit(server, change);

@@ -70,18 +70,18 @@ impl Framing {
         Self { context: 0, alignment: 1, payload_bytes_max }
     }
 
-    /// The same, with each frame padded to a multiple of `alignment`.
+    /// Pads each frame to a multiple of `alignment`.
     pub const fn aligned(self, alignment: usize) -> Self {
         Self { alignment, ..self }
     }
 
-    /// The same, in the context of these bytes.
+    /// Puts the frames in the context of these bytes.
     pub fn in_context(self, context: &[u8]) -> Self {
         Self { context: checksum(context), ..self }
     }
 
-    /// The same, in the context of everything that this checksum covers. Frames linked this way form a chain in which
-    /// none can be missing, repeated or moved.
+    /// Puts the frames in the context of everything that this checksum covers. Frames linked this way form a chain in
+    /// which none can be missing, repeated or moved.
     pub const fn after(self, checksum: u32) -> Self {
         Self { context: checksum, ..self }
     }

@@ -144,13 +144,13 @@ pub struct StreamReader {
     part_offset: u64,
     /// The record taken last, as a range of `fed`.
     record: Range<usize>,
-    place: Place,
+    phase: Phase,
     /// In the context of everything read so far.
     framing: Framing,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum Phase {
     Head,
     Records,
     Done,
@@ -160,7 +160,7 @@ impl StreamReader {
     /// A reader for a file of this kind.
     pub fn new(kind: StreamKind) -> Self {
         let framing = kind.framing();
-        Self { kind, fed: Vec::new(), consumed: 0, base: 0, part_offset: 0, record: 0..0, place: Place::Head, framing }
+        Self { kind, fed: Vec::new(), consumed: 0, base: 0, part_offset: 0, record: 0..0, phase: Phase::Head, framing }
     }
 
     /// Adds the next bytes of the file.
@@ -190,13 +190,13 @@ impl StreamReader {
     /// Whether [`Self::next_part`] can return a part or an error without more bytes.
     pub fn is_ready(&self) -> bool {
         let rest = self.rest();
-        let announced = match self.place {
-            Place::Head => self.kind.file.announced_bytes(rest),
-            Place::Records => match rest.first_chunk() {
+        let announced = match self.phase {
+            Phase::Head => self.kind.file.announced_bytes(rest),
+            Phase::Records => match rest.first_chunk() {
                 Some(head) => self.framing.announced_bytes(head).map_err(BadHead::from),
                 None => return false,
             },
-            Place::Done => return !rest.is_empty(),
+            Phase::Done => return !rest.is_empty(),
         };
         match announced {
             Ok(bytes) => bytes <= rest.len(),
@@ -206,11 +206,11 @@ impl StreamReader {
 
     /// The next part; `None` if it needs more bytes, or everything is read.
     pub fn next_part(&mut self) -> Result<Option<Part<'_>>, Unreadable> {
-        let taken = match self.place {
-            Place::Head => self.take_head()?,
-            Place::Records => self.take_frame()?,
-            Place::Done if self.rest().is_empty() => None,
-            Place::Done => return Err(self.damaged(Damage::Trailing)),
+        let taken = match self.phase {
+            Phase::Head => self.take_head()?,
+            Phase::Records => self.take_frame()?,
+            Phase::Done if self.rest().is_empty() => None,
+            Phase::Done => return Err(self.damaged(Damage::Trailing)),
         };
         Ok(taken.map(|taken| match taken {
             Taken::Head { version, fields } => Part::Head { version, fields: &self.fed[fields] },
@@ -226,7 +226,7 @@ impl StreamReader {
 
     /// Call this when there are no more bytes. It fails unless the file was complete.
     pub fn finish(&self) -> Result<(), Unreadable> {
-        if self.place == Place::Done { Ok(()) } else { Err(Unreadable::CutShort(self.fed_bytes())) }
+        if self.phase == Phase::Done { Ok(()) } else { Err(Unreadable::CutShort(self.fed_bytes())) }
     }
 
     fn rest(&self) -> &[u8] {
@@ -249,7 +249,7 @@ impl StreamReader {
             Ok(Head { version, fields, bytes, checksum }) => {
                 let fields = self.consumed + bytes - fields.len()..self.consumed + bytes;
                 self.pass(bytes, checksum);
-                self.place = Place::Records;
+                self.phase = Phase::Records;
                 Ok(Some(Taken::Head { version, fields }))
             }
             Err(BadHead::Broken(Broken::Torn)) => Ok(None),
@@ -272,7 +272,7 @@ impl StreamReader {
                 Taken::Record
             }
             Some((&KIND_END, [])) => {
-                self.place = Place::Done;
+                self.phase = Phase::Done;
                 Taken::End(checksum)
             }
             _ => return Err(self.damaged(Damage::Kind)),

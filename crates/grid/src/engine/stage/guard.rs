@@ -108,7 +108,7 @@ impl Guard {
         for (link, signal) in undo.log.drain(..) {
             // What it makes can't borrow the state, so that need not be taken.
             let turn = Turn { is_last: true, signals_max: 0 };
-            // The same parts panic again, and have been reported.
+            // Parts that panicked before panic again here, and have already been reported.
             parts::guarded(|| self.links[link].fire(owner, signal.slot, turn, &mut made))
                 .unwrap_or_else(|panic| resume_unwind(panic));
             discard(&self.slots, owner, made.drain(..));

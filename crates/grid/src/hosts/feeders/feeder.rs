@@ -99,7 +99,7 @@ impl<E: From<FlowError>> Feeder<E> {
         Ok((Self { end: End::new(session), batches, position, is_in_doubt: false, error: PhantomData }, deliveries))
     }
 
-    /// The same feeder with a different type of errors, such as [`FlowError`].
+    /// Changes the feeder's error type, for example to [`FlowError`].
     pub fn with_error<F: From<FlowError>>(self) -> Feeder<F> {
         let Self { end, batches, position, is_in_doubt, .. } = self;
         Feeder { end, batches, position, is_in_doubt, error: PhantomData }
@@ -175,7 +175,7 @@ impl<E: From<FlowError>> Feeder<E> {
 }
 
 impl<E: From<FlowError>> Deliveries<E> {
-    /// The same deliveries with a different type of errors, such as [`FlowError`].
+    /// Changes the error type of the deliveries, for example to [`FlowError`].
     pub fn with_error<F: From<FlowError>>(self) -> Deliveries<F> {
         let Self { end, batches, next, last_at_opening, .. } = self;
         Deliveries { end, batches, next, last_at_opening, error: PhantomData }

@@ -208,7 +208,7 @@ wire_enum!(Topic {
     31 = ServiceCa since 9,
     32 = ServiceRoots since 9,
 });
-wire_struct!(Header { index, offset, floor, restored, clock_ms, format since 2 else FORMAT_FIRST });
+wire_struct!(Header { index, offset, reaped, restored, clock_ms, format since 2 else FORMAT_FIRST });
 
 impl Wire for SessionReference {
     fn put(&self, out: &mut Writer<'_>) {

@@ -90,7 +90,7 @@ impl State {
         restored.header = Header {
             index,
             offset: self.header.offset.saturating_add(index - effects.index),
-            floor: index,
+            reaped: index,
             restored: index,
             clock_ms,
             // The format belongs to the cluster: its servers, not the archive, decide how entries are written from now

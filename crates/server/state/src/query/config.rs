@@ -41,7 +41,7 @@ impl State {
             }
             _ => None,
         });
-        (index >= self.header.floor).then(|| deletions.collect())
+        (index >= self.header.reaped).then(|| deletions.collect())
     }
 
     /// Whether config entries are a copy, or are being handed over.

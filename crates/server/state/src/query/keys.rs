@@ -66,7 +66,7 @@ impl State {
 
     /// The keys that were deleted after an index; `None` if some of them were forgotten.
     pub fn keys_deleted_after(&self, index: Index) -> Option<impl Iterator<Item = &Key> + use<'_>> {
-        (index >= self.header.floor).then(|| self.keys.tombstones_from(index.saturating_add(1)))
+        (index >= self.header.reaped).then(|| self.keys.tombstones_from(index.saturating_add(1)))
     }
 
     /// How many keys there are.

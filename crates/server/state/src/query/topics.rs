@@ -10,21 +10,21 @@ impl State {
         let changed = match topic {
             Topic::Key(key) => match self.keys.get(key) {
                 Some(entry) => entry.stamp.modified,
-                None => self.keys.tombstone(key).unwrap_or(header.floor),
+                None => self.keys.tombstone(key).unwrap_or(header.reaped),
             },
-            Topic::KeysUnder(prefix) => self.keys.last_change_under(prefix).max(header.floor),
+            Topic::KeysUnder(prefix) => self.keys.last_change_under(prefix).max(header.reaped),
             Topic::Session(id) => match self.sessions.get(*id) {
                 Some(session) => session.stamp.modified,
-                None => self.marks.get(topic).unwrap_or(header.floor),
+                None => self.marks.get(topic).unwrap_or(header.reaped),
             },
             Topic::Token(accessor) => match self.token(*accessor) {
                 Some(token) => token.stamp.modified,
-                None => self.marks.get(topic).unwrap_or(header.floor),
+                None => self.marks.get(topic).unwrap_or(header.reaped),
             },
             Topic::NodeCoordinate(name) => {
                 match self.coordinates.of(name).map(|coordinate| coordinate.modified).max() {
                     Some(modified) => modified,
-                    None => self.marks.get(topic).unwrap_or(header.floor),
+                    None => self.marks.get(topic).unwrap_or(header.reaped),
                 }
             }
             Topic::Autopilot => self.autopilot.as_ref().map_or(0, |autopilot| autopilot.stamp.modified),
@@ -51,7 +51,7 @@ impl State {
 
     /// When a topic was last marked. Something that exists but was never marked came with a restore.
     fn marked(&self, topic: &Topic) -> Index {
-        let unmarked = || if self.exists(topic) { 0 } else { self.header.floor };
+        let unmarked = || if self.exists(topic) { 0 } else { self.header.reaped };
         self.marks.get(topic).unwrap_or_else(unmarked)
     }
 

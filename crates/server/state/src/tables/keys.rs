@@ -280,13 +280,13 @@ mod tests {
                     false => keys.put(key(number), entry(index)),
                 }
             }
-            let mut floor = 0;
+            let mut reaped = 0;
             while let Some(index) = keys.reap_tombstone(reaped_up_to) {
-                floor = index;
+                reaped = index;
             }
             for prefix in ["", "0", "3/", "3/1", "3/17/", "6/60/3999", "7", "5/5/5"] {
                 let found = keys.last_change_under(&Key::from(prefix));
-                prop_assert_eq!(found.max(floor), looked_up(&keys, prefix).max(floor), "{}", prefix);
+                prop_assert_eq!(found.max(reaped), looked_up(&keys, prefix).max(reaped), "{}", prefix);
             }
         }
     }

@@ -4,7 +4,7 @@
 //! spans, for which the answer is known, and parts of at most two others, whose keys are looked at.
 //!
 //! A span still remembers the deletion of a key after the tombstone was reaped. That changes no answer: answers are
-//! never below the floor, and the floor is at least as high as any reaped tombstone.
+//! never below the reaped index, and the reaped index is at least as high as any reaped tombstone.
 
 use crate::tables::Table;
 use crate::{Index, Key};

@@ -123,8 +123,8 @@ fn stamp(stamp: &Stamp) -> String {
 pub(crate) fn record(record: &Record) -> String {
     match record {
         Record::Federation(record) => format!("{record:?}"),
-        Record::Header(Header { index, offset, floor, restored, clock_ms, format: _ }) => {
-            format!("header index {index} offset {offset} floor {floor} restored {restored} clock {clock_ms}\n")
+        Record::Header(Header { index, offset, reaped, restored, clock_ms, format: _ }) => {
+            format!("header index {index} offset {offset} reaped {reaped} restored {restored} clock {clock_ms}\n")
         }
         Record::Key(name, entry) => format!("key {}", key(name, entry)),
         Record::Tombstone(name, index) => format!("tombstone {} @{index}\n", show(name.as_bytes())),
