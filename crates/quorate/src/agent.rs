@@ -9,7 +9,6 @@
 //!   the process. A reload that is requested during the start happens after it; a stop happens immediately.
 //! - The agent reports that it is ready only when nothing can fail any more.
 
-mod adoption;
 mod auto_reload;
 mod banner;
 mod certificates;
@@ -17,7 +16,8 @@ mod cloud_join;
 mod cluster;
 mod cluster_ports;
 mod config_entries;
-mod consul_port;
+#[cfg(feature = "consul")]
+mod consul;
 mod data_directory;
 mod events;
 mod expiry;
@@ -45,18 +45,22 @@ mod telemetry;
 mod terms;
 mod tokens;
 mod watches;
+#[cfg(not(feature = "consul"))]
+mod without_consul;
 
 use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
-pub(crate) use self::adoption::hand_back;
+pub(crate) use self::consul::hand_back;
 pub(crate) use self::preflight::check;
 pub(crate) use self::recovery::Recovery;
 pub(crate) use self::signals::hold as hold_signals;
 use self::signals::{Signals, Stop};
 use self::start::Running;
 pub(crate) use self::telemetry::send as send_metrics;
+#[cfg(not(feature = "consul"))]
+use self::without_consul as consul;
 use crate::logging::Log;
 use quorate_config::Configuration;
 

@@ -312,6 +312,7 @@ const MODULES: &[(&str, &str)] = &[
     // No other command of that crate logs.
     ("quorate_cli", "snapshot"),
     ("quorate_consensus", "agent.server.raft"),
+    ("quorate_consul_interop", "agent.server"),
     ("quorate_consul_rpc", "agent.rpc"),
     ("quorate_gossip", "agent.serf.lan"),
     ("quorate_dns", "agent.dns"),

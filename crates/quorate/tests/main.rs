@@ -29,3 +29,5 @@ mod start;
 mod stopping;
 mod tls;
 mod watches;
+#[cfg(not(feature = "consul"))]
+mod without_consul;

@@ -111,7 +111,6 @@ pub fn others(machine: &Machine, life: &Life, addresses: &[IpAddr], expected: us
         wan: None,
         tls: Arc::new(Tls::new(&life.host, TlsSettings::default()).expect("plain connections need nothing")),
         limits: Limits::default(),
-        consul_listener: None,
         is_allowed: Arc::new(|_| true),
         join: Vec::new(),
         retry_join: Joining {

@@ -8,7 +8,8 @@ use std::time::Duration;
 use quorate_base::Host;
 use quorate_base::msgpack::Value;
 use quorate_base::network::Stream;
-use quorate_protocol::{Caller, Consistency, ConsulError, ConsulServer, LONG_BYTES, Refusal, Wait};
+use quorate_consul_interop::SendError;
+use quorate_protocol::{Caller, Consistency, ConsulServer, LONG_BYTES, Refusal, Wait};
 use tokio::time::Instant;
 
 use crate::dial::{self, Protocol};
@@ -145,7 +146,7 @@ impl Call {
     }
 
     /// What an error of one of its calls means for the request.
-    pub(crate) fn conclude(&self, error: Error) -> ConsulError {
+    pub(crate) fn conclude(&self, error: Error) -> SendError {
         error.conclude(Circumstances {
             may_have_written: self.attempt.writes.load(Ordering::Relaxed) > 0,
             is_remote: self.datacenter != self.attempt.endpoint.servers_datacenter,

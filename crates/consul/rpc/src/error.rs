@@ -6,7 +6,8 @@
 use std::fmt::Display;
 
 use quorate_base::msgpack::Malformed;
-use quorate_protocol::{ConsulError, Denial, ReadError, Refusal};
+use quorate_consul_interop::SendError;
+use quorate_protocol::{Denial, ReadError, Refusal};
 
 /// What each server that forwarded a call puts before its error.
 const FORWARDED: &str = "rpc error making call: ";
@@ -115,12 +116,12 @@ impl Error {
     }
 
     /// The error of the whole request, from which the node decides whether to send it again.
-    pub(crate) fn conclude(self, Circumstances { may_have_written, is_remote }: Circumstances) -> ConsulError {
+    pub(crate) fn conclude(self, Circumstances { may_have_written, is_remote }: Circumstances) -> SendError {
         let is_not_taken = self.is_not_taken();
         match self {
-            error if is_not_taken && may_have_written => ConsulError::Lost(error.to_string()),
-            Self::Unsent(reason) => ConsulError::NotSent(reason),
-            Self::Broken(reason) => ConsulError::Lost(reason),
+            error if is_not_taken && may_have_written => SendError::Lost(error.to_string()),
+            Self::Unsent(reason) => SendError::NotSent(reason),
+            Self::Broken(reason) => SendError::Lost(reason),
             // Its status would invite the client to try again.
             Self::Refused(Refusal::NoRoom(_)) if may_have_written => {
                 Refusal::Other("the write may have taken place, but there is no room for its answer".to_owned()).into()
@@ -128,7 +129,7 @@ impl Error {
             Self::Refused(refusal) => refusal.into(),
             Self::Server(text) if is_remote && (is_not_taken || is_interruption(&text)) => Refusal::Remote(text).into(),
             Self::Server(_) if is_not_taken => Refusal::from(ReadError::NoLeader).into(),
-            Self::Server(text) if is_interruption(&text) => ConsulError::Lost(text),
+            Self::Server(text) if is_interruption(&text) => SendError::Lost(text),
             Self::Server(text) => refusal(text).into(),
         }
     }
@@ -198,7 +199,7 @@ mod tests {
     fn a_request_that_has_written_is_never_sent_again() {
         let written = Circumstances { may_have_written: true, ..FIRST_CALL };
         assert_means("No cluster leader", written, "Lost");
-        assert!(matches!(Error::Unsent("refused".to_owned()).conclude(written), ConsulError::Lost(_)));
+        assert!(matches!(Error::Unsent("refused".to_owned()).conclude(written), SendError::Lost(_)));
     }
 
     #[test]

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_base::{Account, Host};
+use quorate_consul_interop::{ConsulTransport, SendError};
 use quorate_peer::Tls;
 use quorate_protocol::migration::{Depth, Finding};
-use quorate_protocol::{BoxFuture, Caller, ConsulError, ConsulServer, ConsulTransport, Reply, Request};
+use quorate_protocol::{BoxFuture, Caller, ConsulServer, Reply, Request};
 use tokio::sync::mpsc;
 
 use crate::call::Call;
@@ -29,7 +30,7 @@ impl ConsulServers {
 }
 
 impl ConsulTransport for ConsulServers {
-    fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, ConsulError>> {
+    fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, SendError>> {
         let call = Call::new(&self.0, server, &request.datacenter, request.caller).charged_to(request.client);
         Box::pin(async move { dispatch::serve(&call, &request.body).await.map_err(|error| call.conclude(error)) })
     }
@@ -40,7 +41,7 @@ impl ConsulTransport for ConsulServers {
         datacenter: &str,
         caller: &Caller,
         archive: mpsc::Receiver<Bytes>,
-    ) -> BoxFuture<'static, Result<(), ConsulError>> {
+    ) -> BoxFuture<'static, Result<(), SendError>> {
         let call = Call::new(&self.0, server, datacenter, caller.clone());
         Box::pin(async move { snapshot::restore(&call, archive).await.map_err(|error| call.conclude(error)) })
     }

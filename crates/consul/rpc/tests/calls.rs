@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use quorate_archive::structs::{put, to_json};
 use quorate_base::msgpack::{Scan, Value};
-use quorate_protocol::{Ask, Body, Consistency, ConsulError, Query, Refusal, Reply, Retry, Wait};
+use quorate_consul_interop::SendError;
+use quorate_protocol::{Ask, Body, Consistency, Query, Refusal, Reply, Retry, Wait};
 use serde_json::{Value as Json, json};
 use tokio::time::{Instant, sleep};
 
@@ -44,7 +45,7 @@ async fn a_frozen_server_loses_only_the_calls_that_it_may_have_got() {
         agent.ask(Body::Logout).await
     };
     let ended = tokio::join!(agent.ask(Body::Logout), later);
-    assert!(matches!(ended, (Err(ConsulError::Lost(_)), Err(ConsulError::NotSent(_)))), "{ended:?}");
+    assert!(matches!(ended, (Err(SendError::Lost(_)), Err(SendError::NotSent(_)))), "{ended:?}");
     assert_eq!(started.elapsed().as_secs(), 6);
     assert!(agent.ask(Body::Logout).await.is_ok(), "the next call gets a new connection");
     assert_eq!(received.lock().unwrap().len(), 2);
@@ -62,9 +63,9 @@ async fn a_write_may_be_retried_only_if_no_leader_took_it() {
     ] {
         let error = agent(vec![answer]).0.ask(Body::Logout).await.unwrap_err();
         let allows_retry = match &error {
-            ConsulError::NotSent(_) => true,
-            ConsulError::Lost(_) => false,
-            ConsulError::Refused(refusal) => Retry::after(refusal) == Retry::Elsewhere,
+            SendError::NotSent(_) => true,
+            SendError::Lost(_) => false,
+            SendError::Refused(refusal) => Retry::after(refusal) == Retry::Elsewhere,
         };
         assert_eq!(allows_retry, may_retry, "{error}");
     }
@@ -95,7 +96,7 @@ async fn answers_are_charged_while_they_are_held() {
         [ACCOUNT_BYTES / 8, 2 * ACCOUNT_BYTES].map(|bytes| answer("", json!({"": "x".repeat(bytes)})));
     let (agent, _) = agent([vec![too_long; 2], vec![fits; 10]].concat());
     let refused = agent.ask(read(Consistency::Default, None)).await;
-    assert!(matches!(refused, Err(ConsulError::Refused(Refusal::NoRoom(_)))), "{refused:?}");
+    assert!(matches!(refused, Err(SendError::Refused(Refusal::NoRoom(_)))), "{refused:?}");
     assert!(agent.ask(Body::Logout).await.unwrap_err().to_string().contains("may have taken place"));
     for _ in 0..10 {
         agent.ask(read(Consistency::Default, None)).await.unwrap();

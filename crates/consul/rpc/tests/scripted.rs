@@ -8,10 +8,11 @@ use std::sync::Arc;
 use quorate_base::metrics::Registry;
 use quorate_base::network::{Datagrams, Listener, Network, Stream};
 use quorate_base::{Account, Host};
+use quorate_consul_interop::{ConsulTransport, SendError};
 use quorate_consul_rpc::ConsulServers;
 use quorate_consul_rpc::yamux::{ACK, Chunk, FIN, FrameReader, Header, Kind};
 use quorate_peer::{Tls, TlsSettings};
-use quorate_protocol::{Body, BoxFuture, ConsulError, ConsulServer, ConsulTransport, Reply, Request};
+use quorate_protocol::{Body, BoxFuture, ConsulServer, Reply, Request};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 
 /// From the bytes of a request to those of its answer. `None` freezes the connection.
@@ -30,7 +31,7 @@ impl Agent {
         Self(ConsulServers::new(host, Arc::new(tls), Account::new(ACCOUNT_BYTES, &Registry::default()), "dc1", "web-1"))
     }
 
-    pub(crate) async fn ask(&self, body: Body) -> Result<Reply, ConsulError> {
+    pub(crate) async fn ask(&self, body: Body) -> Result<Reply, SendError> {
         let server = ConsulServer {
             id: Default::default(),
             name: "server-1".to_owned(),

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
-use quorate_node::{AgentToken, Migrator};
+use quorate_node::AgentToken;
+use quorate_node::extension::Migrator;
 use quorate_protocol as protocol;
 use quorate_protocol::{Access, Caller, Consistency, Permissions, Refusal, Resource, Served, calls};
 
@@ -185,7 +186,7 @@ impl Call {
     async fn serve_on_standby(&self, request: protocol::Request) -> Served {
         let node = &self.server.node;
         if let (protocol::Body::Ask(ask), true) = (&request.body, self.parameters.has("rehearsal")) {
-            let read = async { Migrator::new(node, self.caller()).await?.read(ask.clone(), self.peer).await };
+            let read = async { self.migrator().await?.read(ask.clone(), self.peer).await };
             return Served::Now(read.await);
         }
         match node.serve(request).await {
@@ -195,6 +196,13 @@ impl Call {
             }
             served => served,
         }
+    }
+
+    /// The steps of a migration, if the caller may direct one here.
+    pub(crate) async fn migrator(&self) -> Result<Box<dyn Migrator>, Refusal> {
+        let migrations = self.server.local.as_ref().and_then(|local| local.hooks.migrations.as_ref());
+        let absent = || Refusal::Other("this build of Quorate can't migrate from Consul".to_owned());
+        migrations.ok_or_else(absent)?.direct(self.caller()).await
     }
 
     /// The datacenter that the query names, unless that is this one.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_agent::Agent;
 use quorate_node::AgentToken;
+use quorate_node::extension::Migrations;
 use quorate_state::Secret;
 use tokio::sync::mpsc;
 use tracing::Level;
@@ -33,6 +34,8 @@ pub struct Hooks {
     pub leave: Option<Arc<dyn Fn() -> Leaving + Send + Sync>>,
     /// Sets one of the agent's tokens and keeps it over restarts. Without this hook, it is set until the agent stops.
     pub set_token: Option<Arc<dyn Fn(AgentToken, Secret) -> SettingToken + Send + Sync>>,
+    /// The steps of a migration from Consul.
+    pub migrations: Option<Arc<dyn Migrations>>,
     /// The source of log lines.
     pub logs: Option<Arc<dyn LogSource>>,
     /// Where audit events go. Without it, there are none.

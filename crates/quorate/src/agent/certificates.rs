@@ -4,13 +4,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use quorate_base::{Host, text_file};
-use quorate_consul_rpc::{Registrar, saved_auto_config};
+use quorate_base::Host;
 use quorate_node::{AgentToken, Credential, Enrolment, Handle, Introducer, Issuing, Renewal};
 use quorate_peer::Tls;
-use tracing::{error, warn};
+use tracing::error;
 
 use super::cloud_join::{self, Port};
+use super::consul;
 use super::introducer::JwtIntroducer;
 use super::tokens::Tokens;
 use quorate_config::{Settings, introduced};
@@ -23,8 +23,8 @@ pub(super) fn issuing(settings: &Settings, host: &Host) -> anyhow::Result<Option
     let introducer = introducer.map(|introducer| Arc::new(introducer) as Arc<dyn Introducer>);
     let usual = Issuing::new(settings.dns.zone.domain.trim_end_matches('.').to_owned());
     let is_on = accepts_tokens || introducer.is_some();
-    let allows_consul_agents = settings.cluster.allows_consul_agents;
-    Ok(is_on.then_some(Issuing { accepts_tokens, allows_consul_agents, introducer, ..usual }))
+    let serves_other_agents = settings.cluster.allows_consul_agents;
+    Ok(is_on.then_some(Issuing { accepts_tokens, serves_other_agents, introducer, ..usual }))
 }
 
 /// A client agent that has a certificate from the servers.
@@ -45,7 +45,6 @@ pub(super) async fn enrol(
     let port = settings.addresses.nodes.port();
     // auto_encrypt borrows the entries of retry_join, whose ports are for gossip.
     let port = if wanted.credential == Credential::AgentToken { Port::Always(port) } else { Port::Default(port) };
-    let consul = Registrar { host: host.clone(), tls: tls.clone(), datacenter: settings.datacenter.clone() };
     let enrolment = Enrolment {
         host: host.clone(),
         tls,
@@ -53,28 +52,14 @@ pub(super) async fn enrol(
         names: wanted.names,
         servers: wanted.servers,
         discovery: cloud_join::discovery(&wanted.clouds, port, settings.cluster.retry_interval),
-        consul: Some(Arc::new(consul)),
+        fallback: None,
         credential: wanted.credential,
         files: introduced::files(directory),
     };
-    let saved = directory.join("auto-config.json");
-    if enrolment.credential != Credential::AgentToken
-        && let Err(error) = inherit(&enrolment, &saved)
-    {
-        warn!(path = %saved.display(), %error, "what Consul's agent got by auto_config can't be used");
-    }
+    let enrolment = consul::extend_enrolment(enrolment, directory);
     let agent = Tokens::load(&settings.acl, host, directory)?.in_use.for_use(AgentToken::Agent);
     let due = enrolment.begin(&agent).await.with_context(|| enrolment.files.0.display().to_string())?;
     Ok(Some(Enrolled { enrolment, due, takes_token: wanted.takes_token }))
-}
-
-/// Takes over what Consul's agent has saved, if anything. Its intro token has usually expired long ago.
-fn inherit(enrolment: &Enrolment, saved: &Path) -> anyhow::Result<()> {
-    /// Such a file has a few kilobytes.
-    const BYTES_MAX: usize = 1 << 20;
-    let Some(json) = text_file::read(&*enrolment.host.disk, saved, BYTES_MAX)? else { return Ok(()) };
-    let (grant, key) = saved_auto_config(&json).map_err(anyhow::Error::msg)?;
-    Ok(enrolment.inherit(&grant, &key)?)
 }
 
 impl Enrolled {

@@ -9,7 +9,6 @@ use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
-use quorate_consul_rpc::ConsulServers;
 use quorate_gossip::keyring::{self, Keyring};
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
 use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NotJoined, WanConfig};
@@ -44,7 +43,6 @@ pub(super) fn config(
         wan: wan(settings, directory),
         tls,
         limits: settings.peers.limits,
-        consul_listener: None,
         is_allowed: is_allowed(&settings.gossip.member_networks),
         join: cluster.start_join.clone(),
         retry_join: Joining {
@@ -132,13 +130,6 @@ fn gossip(settings: &Settings, directory: &Path, metrics: &Registry) -> quorate_
     }
 }
 
-/// Lets a server federate with datacenters of Consul, if the settings allow it.
-pub(super) fn allow_consul_datacenters(config: &mut ClusterConfig, settings: &Settings, consul: Arc<ConsulServers>) {
-    if let Some(wan) = config.wan.as_mut().filter(|_| settings.cluster.allows_consul_datacenters) {
-        wan.consul = Some(Arc::new(move |name| Arc::new(consul.for_datacenter(name))));
-    }
-}
-
 fn wan(settings: &Settings, directory: &Path) -> Option<WanConfig> {
     let pool = settings.federation.pool.as_ref()?;
     // The gossip metrics stay those of the LAN pool.
@@ -153,7 +144,7 @@ fn wan(settings: &Settings, directory: &Path) -> Option<WanConfig> {
     let addresses = [&pool.start_join[..], &pool.retry_join].concat();
     let discovery = cloud_join::discovery(&pool.clouds, Port::Default(pool.bind.port()), pool.retry_interval);
     let join = Joining { addresses, discovery, interval: pool.retry_interval, retries_max: pool.retries_max };
-    Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join, consul: None })
+    Some(WanConfig { gossip, is_allowed: is_allowed(&pool.member_networks), join, extension: None, source: None })
 }
 
 fn coordinates(settings: &Settings) -> CoordinateConfig {

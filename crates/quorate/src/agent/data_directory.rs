@@ -2,10 +2,13 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::disk::make_private;
+use quorate_config::Settings;
+use quorate_config::settings::Mode;
 
 use quorate_config::introduced;
 
@@ -66,6 +69,27 @@ pub(super) fn agent_directory(directory: &Path) -> PathBuf {
     directory.join("agent")
 }
 
+/// Files that were copied together differ in age by less than this.
+const COPY_TIME: Duration = Duration::from_secs(60);
+
+/// A directory that this agent has taken over, now or earlier.
+pub(crate) struct Adopted {
+    /// Whether Consul ran here until a moment ago.
+    pub(super) is_recent: bool,
+    pub(super) _lock: Box<dyn Send + Sync>,
+}
+
+/// The data directory, if this is a client agent and Consul's has run there.
+pub(super) fn directory_of_consul(settings: &Settings) -> Option<&Path> {
+    let (Mode::Disk(directory), false) = (&settings.mode, settings.cluster.is_server) else { return None };
+    let modified = |path: &Path| path.metadata().and_then(|found| found.modified()).ok();
+    let consul_ran = modified(&serf_snapshot(directory))?;
+    // Earlier releases ignored Consul's files. What they have stored since must not be replaced.
+    let we_ran = modified(&agent_directory(directory)).max(modified(&gossip_directory(directory)));
+    let is_superseded = we_ran.is_some_and(|we_ran| consul_ran < we_ran + COPY_TIME);
+    (adopted_directory(directory).exists() || !is_superseded).then_some(directory)
+}
+
 /// The record of a takeover from Consul, and the files whose usual names Consul has taken.
 pub(super) fn adopted_directory(directory: &Path) -> PathBuf {
     directory.join("adopted")
@@ -79,10 +103,6 @@ pub(super) fn serf_directory(directory: &Path) -> PathBuf {
 /// Consul's list of members, which every one of its agents has.
 pub(super) fn serf_snapshot(directory: &Path) -> PathBuf {
     serf_directory(directory).join(SERF_SNAPSHOT)
-}
-
-pub(super) fn remove_if_present(host: &Host, path: &Path) -> io::Result<()> {
-    host.disk.remove(path).or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 /// Creates the directory, or makes an existing one private.

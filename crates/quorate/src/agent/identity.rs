@@ -19,8 +19,7 @@ use quorate_base::{Host, OpenMode};
 use quorate_config::Settings;
 use uuid::Uuid;
 
-use super::adoption::directory_of_consul;
-use super::data_directory::{cluster_file, formed_file, has_log, id_file, raft_directory};
+use super::data_directory::{cluster_file, directory_of_consul, formed_file, has_log, id_file, raft_directory};
 
 /// The text of a UUID with its line end.
 const ID_BYTES: usize = 37;

@@ -9,11 +9,11 @@ use quorate_agent::{Agent, Settings as AgentSettings};
 use quorate_base::Host;
 use quorate_http::{Hooks, Leaving, Local, Reloading, SettingToken};
 use quorate_node::Handle;
+use quorate_node::extension::Migrations;
 use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
 
-use super::adoption::Adopted;
-use super::data_directory::agent_directory;
+use super::data_directory::{Adopted, agent_directory};
 use super::open_files;
 use super::side_thread::SideThread;
 use super::tokens::Tokens;
@@ -94,7 +94,7 @@ fn docker_socket() -> Option<PathBuf> {
 }
 
 impl Program {
-    pub(super) fn hooks(self, tokens: Arc<Tokens>) -> Hooks {
+    pub(super) fn hooks(self, tokens: Arc<Tokens>, migrations: Option<Arc<dyn Migrations>>) -> Hooks {
         let Self { log, leave, reload } = self;
         Hooks {
             audit: log.audit_sink(),
@@ -120,6 +120,7 @@ impl Program {
                 let tokens = tokens.clone();
                 Box::pin(async move { tokens.set(purpose, secret).await })
             })),
+            migrations,
             logs: Some(log.followers),
         }
     }

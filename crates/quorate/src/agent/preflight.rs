@@ -9,7 +9,7 @@ use quorate_base::Host;
 use quorate_http::tls::Tls;
 
 use super::identity::Identity;
-use super::{adoption, certificates, cluster, failover, files, last_seen, lease, listening};
+use super::{certificates, cluster, consul, failover, files, last_seen, lease, listening};
 use quorate_config::settings::{HttpSettings, Mode, NodeTls};
 use quorate_config::{ConfigError, Purpose, Settings};
 
@@ -36,7 +36,7 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
         settings.failover.as_ref().map_or(Ok(()), failover::check),
         settings.lease.as_ref().map_or(Ok(()), |own| lease::Prepared::new(own, &Host::real()).map(drop)),
         check_data(settings),
-        adoption::check(settings).map(|warnings| review.warnings.extend(warnings)),
+        consul::check(settings).map(|warnings| review.warnings.extend(warnings)),
         last_seen::check(settings),
     ];
     review.warnings.extend(judge(checked.into_iter().filter_map(Result::err), purpose)?);

@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use quorate_agent::Agent;
 use quorate_base::metrics::{Counter, Gauge, Registry};
-use quorate_consul_rpc::ConsulPort;
 use quorate_dns::Zone;
 use quorate_http::Server;
 use quorate_http::tls::Tls;
@@ -20,12 +19,12 @@ use quorate_node::Handle;
 use tokio::sync::{oneshot, watch};
 use tracing::{error, info, warn};
 
-use super::consul_port::port_settings;
+use super::consul::Consul;
 use super::listening;
 use super::terms::{proposal_bytes_max, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
-use super::{adoption, failover, local, registration};
+use super::{failover, local, registration};
 use crate::logging::Log;
 use quorate_config::definitions::Definitions;
 use quorate_config::keys::{is_for_bootstrap, is_reloaded, needs_manual_reload};
@@ -122,7 +121,7 @@ pub(super) struct Parts {
     /// TLS for connections between nodes.
     pub(super) node_tls: Arc<quorate_peer::Tls>,
     /// Consul's protocol on the server port, if that is served.
-    pub(super) consul_port: Option<ConsulPort>,
+    pub(super) consul: Consul,
     /// The API of failover, if that runs.
     pub(super) failover: Option<failover::Api>,
     /// DNS, if that is served.
@@ -336,16 +335,13 @@ impl Reloader {
 
     /// Has all parts use the current settings.
     fn apply(&self) {
-        let Parts { log, server, agent, node, consul_port, telemetry, .. } = &self.parts;
+        let Parts { log, server, agent, node, consul, telemetry, .. } = &self.parts;
         log.set_level(self.current.log.level);
         server.set_terms(terms(&self.current));
-        if let Some(port) = consul_port {
-            port.set_settings(port_settings(&self.current, &self.parts.node_tls));
-        }
         node.set_request_limits(self.current.limits.requests);
         node.set_registration(registration::of_agent(&self.current, node.status().id));
         agent.set_settings(local::agent_settings(&self.current, node));
-        adoption::note_services(&self.current);
+        consul.reload(&self.current, &self.parts.node_tls);
         telemetry.send_replace(self.current.process.telemetry.clone());
         if let Some((api, settings)) = self.parts.failover.as_ref().zip(self.current.failover.as_ref()) {
             api.rules.send_replace(settings.api.rules.clone());

@@ -14,17 +14,16 @@ use anyhow::Context as _;
 use quorate_agent::Agent;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
-use quorate_consul_rpc::{ConsulPort, ConsulServers};
 use quorate_http::{Local, Server};
 use quorate_node::{Cluster, Config, Handle};
 use quorate_protocol::{Consistency, NodeId, StatusFreshness, calls};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::adoption::{self, Adopted};
 use super::certificates::Enrolled;
 use super::cluster_ports::{ClusterPorts, calling_host};
-use super::data_directory::raft_directory;
+use super::consul::{self, Consul};
+use super::data_directory::{Adopted, raft_directory};
 use super::expiry::{Expiry, InUse};
 use super::files::Temporary;
 use super::identity::Identity;
@@ -34,8 +33,8 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, cluster, config_entries, consul_port, data_directory, events, failover, files,
-    last_seen, lease, listening, local, measure, open_files, peers_file, preflight, reload, telemetry,
+    Askers, banner, certificates, cluster, config_entries, data_directory, events, failover, files, last_seen, lease,
+    listening, local, measure, open_files, peers_file, preflight, reload, telemetry,
 };
 use quorate_config::settings::Mode;
 use quorate_config::version;
@@ -58,7 +57,7 @@ pub(super) struct Running {
     /// Whether it is a server that works without other nodes.
     pub(super) is_self_sufficient: bool,
     server: Server,
-    consul_port: Option<ConsulPort>,
+    consul: Consul,
     agent: Agent,
     check_thread: Arc<SideThread>,
     http_thread: Option<Arc<SideThread>>,
@@ -104,7 +103,7 @@ impl<'a> Sockets<'a> {
 /// Starts all parts of the agent. If it is dropped halfway, nothing was acknowledged yet.
 pub(super) async fn start(configuration: Configuration, program: local::Program) -> anyhow::Result<Running> {
     preflight::check(&configuration.settings, Purpose::Start)?;
-    let adopted = adoption::take_over(&configuration.settings, &Host::real())?;
+    let adopted = consul::take_over(&configuration.settings, &Host::real())?;
     let (configuration, node_tls, enrolled) = prepare(configuration).await?;
     let settings = &configuration.settings;
     let file_limit = open_files::raise_limit();
@@ -121,7 +120,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     info!(version = version::QUORATE, node = settings.node.name, %id, data = banner::data(settings), "starting");
     let metrics = Registry::new(host.wall.now_ms());
     let tokens = Tokens::load(&settings.acl, &host, &directory)?;
-    let (node, cluster, consul_port) =
+    let (node, cluster, consul) =
         start_node(settings, id, &directory, &host, &metrics, (&ports, node_tls.clone()), &tokens).await?;
     if let Some(enrolled) = enrolled {
         enrolled.keep(&node, tls.clone());
@@ -132,7 +131,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let panicked = metrics.counter("quorate.requests.panicked");
     quorate_base::panics::after_contained(move || panicked.increment());
     let check_thread = Arc::new(SideThread::new("checks"));
-    let hooks = program.hooks(tokens.clone());
+    let hooks = program.hooks(tokens.clone(), consul.migrations());
     let local = local::start(settings, &host, &directory, adopted.as_ref(), &node, check_thread.clone(), hooks)?;
     let agent = local.agent.clone();
     node.receive_events(Arc::new(events::Receiver::new(settings, &node, &agent)));
@@ -165,7 +164,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         watches,
         tls,
         node_tls,
-        consul_port: consul_port.clone(),
+        consul: consul.clone(),
         failover: failover_api,
         dns,
         telemetry,
@@ -179,7 +178,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         cluster,
         is_self_sufficient: ports.is_self_sufficient,
         server,
-        consul_port,
+        consul,
         agent,
         check_thread,
         http_thread,
@@ -195,9 +194,7 @@ impl Running {
     /// leaves the cluster permanently.
     pub(super) async fn end_in_order(&mut self, leaving: Option<Askers>) {
         self.agent.freeze_checks();
-        if let Some(port) = &self.consul_port {
-            port.drain();
-        }
+        self.consul.drain();
         self.node.hand_over().await;
         if let Some(failover) = &self.failover {
             failover.stop();
@@ -264,23 +261,17 @@ async fn start_node(
     metrics: &Registry,
     (ports, tls): (&ClusterPorts, Arc<quorate_peer::Tls>),
     tokens: &Tokens,
-) -> anyhow::Result<(Handle, Cluster, Option<ConsulPort>)> {
+) -> anyhow::Result<(Handle, Cluster, Consul)> {
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
-    let account = config.account.clone();
-    let name = &settings.node.name;
-    let consul =
-        Arc::new(ConsulServers::new(calling_host(settings, host), tls.clone(), account, &settings.datacenter, name));
-    let config = Config { issuing: certificates::issuing(settings, host)?, consul: Some(consul.clone()), ..config };
+    let config = Config { issuing: certificates::issuing(settings, host)?, ..config };
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }
-    let consul_port = consul_port::of(settings, &tls, metrics);
-    let mut cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
-    cluster::allow_consul_datacenters(&mut cluster, settings, consul);
-    cluster.consul_listener = consul_port.clone().map(|port| Arc::new(port) as _);
-    let host = &Host { network: ports.network.clone(), ..host.clone() };
-    let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
+    let cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
+    let listening = Host { network: ports.network.clone(), ..host.clone() };
+    let (node, cluster, consul) =
+        Consul::start_node(settings, config, cluster, calling_host(settings, host), &listening).await?;
     node.set_request_limits(settings.limits.requests);
     last_seen::start(settings, &node);
     if let Some(reason) = &ports.closed {
@@ -292,7 +283,7 @@ async fn start_node(
     if has_log {
         host.spawn(say_what_was_recovered(node.clone()));
     }
-    Ok((node, cluster, consul_port))
+    Ok((node, cluster, consul))
 }
 
 /// Says how much the data directory held. A server can't know that before there is a leader, because only the leader

@@ -25,7 +25,7 @@ const FILE_BYTES_MAX: usize = 64 << 10;
 const TOKEN_BYTES_MAX: usize = 1 << 10;
 
 /// The word for the recovery token up to Consul 1.10.
-const OLD_RECOVERY: &str = "agent_master";
+pub(super) const OLD_RECOVERY: &str = "agent_master";
 
 /// Secrets, by the word for each purpose.
 pub(super) type StoredTokens = BTreeMap<String, String>;
@@ -113,14 +113,6 @@ pub(super) fn read(host: &Host, directory: &Path) -> anyhow::Result<StoredTokens
 
 pub(super) fn write(disk: &dyn Disk, directory: &Path, tokens: &StoredTokens) -> io::Result<()> {
     text_file::replace(disk, directory, FILE, &serde_json::json!(tokens).to_string())
-}
-
-/// Writes the file for any release of Consul.
-pub(super) fn write_for_consul(host: &Host, directory: &Path, mut tokens: StoredTokens) -> io::Result<()> {
-    if let Some(secret) = tokens.get(AgentToken::Recovery.word()) {
-        tokens.insert(OLD_RECOVERY.to_owned(), secret.clone());
-    }
-    write(&*host.disk, directory, &tokens)
 }
 
 fn read_file(host: &Host, path: &Path) -> anyhow::Result<StoredTokens> {

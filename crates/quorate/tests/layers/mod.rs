@@ -76,9 +76,10 @@ const CRATES: &[(&str, &[&str])] = &[
             "tls",
         ],
     ),
+    ("consul-interop", &["base", "gossip", "node", "peer", "protocol", "state"]),
     (
         "consul-rpc",
-        &["acl", "api", "archive", "base", "ca", "grpc", "mesh", "node", "peer", "protocol", "state", "tls"],
+        &["acl", "archive", "base", "ca", "consul-interop", "grpc", "mesh", "node", "peer", "protocol", "state", "tls"],
     ),
     ("agent", &["api", "base", "grpc", "mesh", "node", "protocol", "state", "tls"]),
     ("dns", &["base", "node", "protocol", "state"]),
@@ -166,6 +167,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "cli",
             "cloud",
             "config",
+            "consul-interop",
             "consul-rpc",
             "dns",
             "failover",
@@ -189,6 +191,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "archive",
             "base",
             "consensus",
+            "consul-interop",
             "failover",
             "gossip",
             "harness",
@@ -216,8 +219,8 @@ const NODE_PARTS: &[&[&str]] = &[
     &["federation"],
     &["certificates"],
     &["node"],
-    &["consul"],
     &["start"],
+    &["extension"],
 ];
 
 /// A known knot: its crate, the parent of its members, the members, and why it is still there.
@@ -276,6 +279,21 @@ fn the_parts_of_a_node_import_downwards() {
     let upwards = edges.iter().filter(|edge| edge.to != "sabotage" && row(&edge.from) <= row(&edge.to));
     let problems: Vec<_> = upwards.map(|it| format!("{}:{}: {}", it.file.display(), it.line, it.import)).collect();
     assert!(problems.is_empty(), "parts that import upwards or sideways:\n{}", problems.join("\n"));
+}
+
+/// `Internals` checks no permissions, so a front end must not use it.
+#[test]
+fn only_extensions_reach_into_a_node() {
+    for folder in
+        crates().iter().filter(|folder| !["node", "consul-interop", "consul-rpc"].contains(&&*name_of(folder)))
+    {
+        for root in ["src/lib.rs", "src/main.rs"].map(|root| folder.join(root)).iter().filter(|root| root.exists()) {
+            for module in Modules::below(root).by_path.values() {
+                let text = std::fs::read_to_string(&module.file).unwrap();
+                assert!(!text.contains("Internals::of"), "{} reaches into a node", module.file.display());
+            }
+        }
+    }
 }
 
 /// Cargo does not find the files beside a `tests/main.rs`. Tests in one that it does not name would never run.

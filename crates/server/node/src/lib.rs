@@ -18,11 +18,12 @@
 //! | `federation` | the WAN pool, requests to other datacenters, and replication |
 //! | `certificates` | the CAs of client agents and of services, and those who ask them |
 //! | `node` | the pipeline that every request passes, and the [`Handle`] |
-//! | `consul` | Consul's members as callers, and the steps of a migration |
 //! | `start` | builds all of that, and starts its tasks |
+//! | [`extension`] | the seams through which a crate above lets members of a different kind take part |
 //!
 //! **Invariants**
-//! - Nothing above this crate touches consensus, and it reaches the state only through a request or a [`View`].
+//! - Nothing above this crate touches consensus, and only an [`extension`] reaches the state by anything but a request
+//!   or a [`View`].
 //! - A watch is registered before its query is evaluated, and a batch is published before watches are woken.
 //! - A leader's duties are proposals like any other.
 //! - Answers are shared only if everything that determines them is equal, including the caller and its permissions.
@@ -30,7 +31,7 @@
 mod acl;
 mod certificates;
 mod client;
-mod consul;
+pub mod extension;
 mod federation;
 mod leader;
 mod local;
@@ -59,9 +60,6 @@ pub use self::certificates::agent_ca::{Introducer, Issuing, Newcomer};
 pub use self::certificates::enrolment::{Credential, Enrolment, IssuedFiles, Renewal};
 pub use self::certificates::identities::{Identities, IdentityRequest, KnownRoots, Leaf};
 pub use self::client::Subject;
-pub use self::consul::callers::ConsulListener;
-pub use self::consul::migration::{MIGRATION_FILE, uses_own_servers};
-pub use self::consul::migrator::{MigrationError, Migrator};
 pub use self::federation::Gathered;
 pub use self::federation::wan::Wan;
 pub use self::federation::wan::member::WanConfig;
@@ -70,15 +68,13 @@ pub use self::local::generations::Generations;
 pub use self::local::workers::{Permit, Permits};
 pub use self::membership::identity::KeepCluster;
 pub use self::membership::pool::{CoordinateConfig, Discovery, EventReceiver, Joining, NotJoined, OwnService};
-pub use self::membership::pool_files::{ANY_POOL_FILE, OWN_POOL_FILE};
 pub use self::node::Asker;
 pub use self::node::config::{Config, READ_WAIT, ROTATION_SPREAD};
 pub use self::node::handle::Handle;
 pub use self::node::restore::{Restore, Restored, unusable};
 pub use self::reads::{Templates, View, WaitPermit};
-pub use self::routing::link::ConsulDatacenters;
 pub use self::routing::throttle::RequestRate;
-pub use self::routing::{ConsulRoute, Fault, Peers, Switch};
+pub use self::routing::{Fault, Peers};
 #[cfg(feature = "sabotage")]
 pub use self::sabotage::Sabotage;
 #[cfg(feature = "sabotage")]

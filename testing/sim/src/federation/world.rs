@@ -155,7 +155,7 @@ impl World {
         let addresses = self.machines[..NAMES.len()].iter().map(|(_, it)| it.address.to_string()).collect();
         let join = Joining { addresses, discovery: Vec::new(), interval: Duration::from_secs(1), retries_max: 0 };
         let local: Vec<IpAddr> = self.machines_in(datacenter).map(|it| it.address).collect();
-        let wan = Some(WanConfig { gossip, is_allowed: Arc::new(|_| true), join, consul: None });
+        let wan = Some(WanConfig { gossip, is_allowed: Arc::new(|_| true), join, extension: None, source: None });
         (config, ClusterConfig { wan, ..settings::others(machine, life, &local, local.len()) })
     }
 }

@@ -2,11 +2,13 @@
 
 use std::cell::Cell;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_migration::{Cluster, Error, Snapshot, Step};
-use quorate_node::{Handle, Migrator};
+use quorate_node::Handle;
+use quorate_node::extension::{Migrations, Migrator};
 use quorate_protocol::migration::{Advance, Depth, Finding, Overview, RaftPeer};
 use quorate_protocol::{Body, Caller, Consistency, Reply, Request};
 use quorate_state::Record;
@@ -23,6 +25,7 @@ pub(super) struct Command<'a> {
     world: &'a World,
     variant: Variant,
     server: Option<Handle>,
+    migrations: Option<Arc<dyn Migrations>>,
     /// During which call it is killed, counted from the hold on. The server still carries out that call.
     fatal_call: Option<usize>,
     calls: Cell<Option<usize>>,
@@ -35,7 +38,9 @@ pub(super) struct Command<'a> {
 impl<'a> Command<'a> {
     pub(super) fn new(world: &'a World, variant: Variant, fatal_call: Option<usize>) -> Self {
         let (calls, hidden, holding, killed) = Default::default();
-        Self { world, variant, server: world.any_server(), fatal_call, calls, hidden, holding, killed }
+        let server = world.any_server();
+        let migrations = server.as_ref().map(|server| world.migrations(server));
+        Self { world, variant, server, migrations, fatal_call, calls, hidden, holding, killed }
     }
 
     fn count_call(&self) {
@@ -44,13 +49,14 @@ impl<'a> Command<'a> {
         }
     }
 
-    async fn call<T, Work>(&self, work: impl FnOnce(Migrator) -> Work + Send + 'static) -> Result<T, Error>
+    async fn call<T, Work>(&self, work: impl FnOnce(Box<dyn Migrator>) -> Work + Send + 'static) -> Result<T, Error>
     where
         T: Send + 'static,
         Work: Future<Output = Result<T, Box<dyn std::error::Error + Send + Sync>>> + Send,
     {
         self.count_call();
-        let work = |node| async move { work(Migrator::new(&node, Caller::anonymous()).await?).await };
+        let migrations = self.migrations.clone();
+        let work = |_| async move { work(migrations.expect("it runs").direct(Caller::anonymous()).await?).await };
         on(self.server.clone(), work).await.map_err(Error::Failed)
     }
 }
@@ -88,7 +94,7 @@ impl Cluster for Command<'_> {
 
     async fn restore(&self, epoch: u64, archive: Bytes) -> Result<(), Error> {
         let upload_time = Duration::from_millis(self.world.below(1_000) as u64);
-        let restore = move |server: Migrator| async move {
+        let restore = move |server: Box<dyn Migrator>| async move {
             let mut restore = server.restore(epoch, None);
             restore.feed(&archive).await?;
             sleep(upload_time).await;

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use quorate_archive::{ArchiveReader, ArchiveWriter, Contents, Next};
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
+use quorate_consul_interop::{ConsulTransport, SendError};
 use quorate_protocol::migration::{Depth, Finding};
 use quorate_protocol::{
-    Answer, Answered, Archive, Ask, Body, BoxFuture, Caller, Consistency, ConsulError, ConsulServer, ConsulTransport,
-    Freshness, Indexed, Query, ReadError, Refusal, Reply, Request,
+    Answer, Answered, Archive, Ask, Body, BoxFuture, Caller, Consistency, ConsulServer, Freshness, Indexed, Query,
+    ReadError, Refusal, Reply, Request,
 };
 use quorate_state::State;
 use tokio::sync::mpsc;
@@ -48,13 +49,13 @@ impl Seam {
 }
 
 impl ConsulTransport for Seam {
-    fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, ConsulError>> {
+    fn ask(&self, server: &ConsulServer, request: Request) -> BoxFuture<'static, Result<Reply, SendError>> {
         let seam = self.clone();
         let server = server_at(server.address);
         Box::pin(async move {
             seam.travel().await;
             if !seam.is_running(server) {
-                return Err(ConsulError::NotSent("connection refused".to_owned()));
+                return Err(SendError::NotSent("connection refused".to_owned()));
             }
             if request.body == Body::Resolve {
                 return Err(Refusal::AclsDisabled.into());
@@ -63,7 +64,7 @@ impl ConsulTransport for Seam {
             seam.travel().await;
             match seam.is_running(server) {
                 true => reply.ok_or_else(|| Refusal::from(ReadError::NoLeader).into()),
-                false => Err(ConsulError::Lost("connection reset".to_owned())),
+                false => Err(SendError::Lost("connection reset".to_owned())),
             }
         })
     }
@@ -74,7 +75,7 @@ impl ConsulTransport for Seam {
         _: &str,
         _: &Caller,
         archive: mpsc::Receiver<Bytes>,
-    ) -> BoxFuture<'static, Result<(), ConsulError>> {
+    ) -> BoxFuture<'static, Result<(), SendError>> {
         let seam = self.clone();
         Box::pin(async move {
             let state = read(&whole(archive).await);
@@ -86,7 +87,7 @@ impl ConsulTransport for Seam {
             let mut consul = seam.consul.lock();
             consul.settle();
             let is_done = consul.generation == generation && consul.uploads.iter().all(|(at, _)| *at != due);
-            is_done.then_some(()).ok_or_else(|| ConsulError::Lost("connection reset".to_owned()))
+            is_done.then_some(()).ok_or_else(|| SendError::Lost("connection reset".to_owned()))
         })
     }
 

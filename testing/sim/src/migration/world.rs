@@ -1,13 +1,17 @@
 //! The machines of one pool, and what happens to them.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_base::MemoryNetwork;
+use quorate_consul_interop::{Interop, Settings, start};
 use quorate_gossip::{Gossip, pool};
-use quorate_node::{Config, Handle, start_cluster};
+use quorate_node::Handle;
+use quorate_node::extension::Migrations;
+use quorate_protocol::NodeId;
 use quorate_state::FORMAT_NEWEST;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -30,6 +34,8 @@ pub(super) struct World {
     machines: RefCell<Vec<Machine>>,
     /// Consul's servers as members of the pool.
     members: RefCell<[Option<(Life, Gossip)>; SERVERS]>,
+    /// Those of each node since its last start.
+    migrations: RefCell<BTreeMap<NodeId, Arc<dyn Migrations>>>,
     has_faults: bool,
 }
 
@@ -43,6 +49,7 @@ impl World {
             network: MemoryNetwork::new(plan.seed),
             machines: RefCell::new((0..AGENTS + plan.servers).map(machine).collect()),
             members: RefCell::default(),
+            migrations: RefCell::default(),
             has_faults,
         };
         world.start_consul();
@@ -64,6 +71,11 @@ impl World {
     /// The node of a random server, if it is running.
     pub(super) fn any_server(&self) -> Option<Handle> {
         self.node(AGENTS + self.below(self.machines.borrow().len() - AGENTS))
+    }
+
+    /// The steps of a migration at a node that is running.
+    pub(super) fn migrations(&self, node: &Handle) -> Arc<dyn Migrations> {
+        self.migrations.borrow()[&node.id()].clone()
     }
 
     /// Starts those of Consul's servers that are not running.
@@ -159,14 +171,15 @@ impl World {
             let machine = &machines[position];
             let life = Life::new(seed, &machine.disk, &self.network, machine.address, self.started);
             let seam = Seam { consul: self.consul.clone(), host: life.host.clone(), may_stall: self.has_faults };
-            let usual = settings::node(machine, &life);
-            let config = Config { consul: Some(Arc::new(seam)), migrates_from_consul: machine.is_server, ..usual };
+            let config = settings::node(machine, &life);
+            let consul = Settings { migrates: machine.is_server, ..Settings::new(Arc::new(seam)) };
             let others = settings::others(machine, &life, &self.addresses(), machines.len() - AGENTS);
             let host = life.host.clone();
-            life.host.spawn(async move { drop(sender.send(start_cluster(config, others, Vec::new(), &host).await)) });
+            life.host.spawn(async move { drop(sender.send(start(config, others, consul, Vec::new(), &host).await)) });
             life
         };
-        let (node, others) = receiver.await.expect("it has power").expect("it starts");
+        let Interop { node, cluster: others, migrations } = receiver.await.expect("it has power").expect("it starts");
+        self.migrations.borrow_mut().insert(node.id(), migrations);
         self.machines.borrow_mut()[position].running = Some(Running { life, node, others: Some(others) });
     }
 }

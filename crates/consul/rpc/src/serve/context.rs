@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
+use quorate_consul_interop::callers;
+use quorate_node::extension::Internals;
 use quorate_node::{Asker, Handle};
 use quorate_protocol::{
     Answer, Answered, Ask, Body, BoxFuture, Caller, Consistency, Freshness, Query, Refusal, Reply, Request, Wait, calls,
@@ -150,6 +152,15 @@ impl Context {
         &self.call.peer.node
     }
 
+    pub(crate) fn internals(&self) -> Internals<'_> {
+        Internals::of(self.node())
+    }
+
+    /// The caller's release; zeros if that is not known.
+    pub(crate) fn release(&self) -> [u32; 3] {
+        callers::release(self.node(), self.address())
+    }
+
     pub(crate) fn address(&self) -> IpAddr {
         self.call.peer.address
     }
@@ -208,7 +219,7 @@ impl Context {
         let writes = body.is_write();
         let waits = matches!(body, Body::Ask(Ask { wait: Some(_), .. }));
         let request = Request { client: Some(self.address()), ..Request::by(self.caller().clone(), body) };
-        let served = self.node().serve_consul_caller(request.to(self.datacenter()), self.asker());
+        let served = self.internals().serve_for(request.to(self.datacenter()), self.asker());
         match (writes, waits) {
             (true, _) => Box::pin(self.count_write(served)),
             (false, true) => Box::pin(self.until_closing(served)),
@@ -231,7 +242,7 @@ impl Context {
         tokio::select! {
             () = tokio::time::sleep(wait) => Ok(()),
             () = self.call.peer.closing() => Err(Refusal::stopping()),
-            refusal = self.node().until_standby() => Err(refusal),
+            refusal = self.internals().until_standby() => Err(refusal),
         }
     }
 

@@ -11,6 +11,7 @@ use quorate_base::metrics::{Counter, Registry};
 use quorate_base::panics::OrAbort as _;
 use quorate_base::throttle::LogThrottle;
 use quorate_base::{Account, printable};
+use quorate_consul_interop::callers;
 use quorate_node::{Asker, Handle};
 use quorate_protocol::{ReadError, Refusal};
 use tokio::sync::watch;
@@ -161,7 +162,7 @@ impl ConsulPeer {
         if let Some((standing, _)) = self.verdict().as_ref().filter(|(_, expiry)| now < *expiry) {
             return standing.clone();
         }
-        let standing = self.node.admit_consul_caller(self.address);
+        let standing = callers::admit(&self.node, self.address);
         self.remember(standing.clone());
         standing
     }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
 use quorate_base::metrics::Registry;
-use quorate_node::{Asker, ConsulListener, Handle};
+use quorate_consul_interop::ConsulListener;
+use quorate_node::{Asker, Handle};
 use quorate_peer::{ConsulConnection, ConsulHandler, Opening};
 use quorate_protocol::BoxFuture;
 

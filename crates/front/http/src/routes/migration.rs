@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use hyper::StatusCode;
-use quorate_node::{MigrationError, Migrator};
+use quorate_node::extension::{MigrationError, Migrator};
 use quorate_protocol::RestoreError;
 use quorate_protocol::migration::Depth;
 
@@ -64,15 +64,15 @@ async fn finish(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(call.json(&true)))
 }
 
-async fn migrator(call: &Call) -> Result<Migrator, Refused> {
+async fn migrator(call: &Call) -> Result<Box<dyn Migrator>, Refused> {
     if call.remote_datacenter().is_some() {
         return Err(Refused::bad_request("A migration is directed from a server of its own datacenter"));
     }
-    let migrator = Migrator::new(&call.server.node, call.caller()).await?;
-    if call.parameters.first("join").is_empty() {
-        return Ok(migrator);
+    let mut migrator = call.migrator().await?;
+    if !call.parameters.first("join").is_empty() {
+        migrator.include_pool(address(call, "join")?).await?;
     }
-    Ok(Box::pin(migrator.with_pool_at(address(call, "join")?)).await?)
+    Ok(migrator)
 }
 
 fn epoch(call: &Call) -> Result<u64, Refused> {

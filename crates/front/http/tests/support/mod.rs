@@ -107,7 +107,6 @@ fn cluster_of_one(host: &Host) -> ClusterConfig {
         gossip: quorate_gossip::Settings::new("n1", "127.0.0.1:8301".parse().unwrap()),
         tls: Arc::new(Tls::new(host, TlsSettings::default()).unwrap()),
         limits: Limits::default(),
-        consul_listener: None,
         is_allowed: Arc::new(|_| true),
         join: Vec::new(),
         retry_join: Joining { addresses: Vec::new(), discovery: Vec::new(), interval: TIMEOUT, retries_max: 0 },

@@ -9,7 +9,7 @@ mod text;
 use std::time::Duration;
 
 use quorate_migration::{Assessment, Cluster as _, Error, Options, Run};
-use quorate_protocol::migration::{HOLD_MS_MAX, Kind};
+use quorate_protocol::migration::{FINISHED, HOLD_MS_MAX, Kind};
 use quorate_scripts::child::Shutdown;
 use quorate_state::Phase;
 
@@ -93,7 +93,7 @@ async fn finish(flags: &MigrateFlags) -> Result<(), Failure> {
 }
 
 fn is_finished(error: &Error) -> bool {
-    matches!(error, Error::Failed(reason) if reason.contains(quorate_node::Migrator::FINISHED))
+    matches!(error, Error::Failed(reason) if reason.contains(FINISHED))
 }
 
 async fn move_to(goal: Phase, flags: &MoveFlags, stop_command: Option<StopCommand>) -> Result<(), Failure> {

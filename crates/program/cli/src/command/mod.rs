@@ -27,6 +27,7 @@ mod kv_transfer;
 mod lock;
 mod login;
 mod members;
+#[cfg(feature = "consul")]
 mod migrate;
 mod operator;
 mod output;
@@ -106,6 +107,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Logout(flags) => login::logout(flags).await,
         Command::Maint(flags) => agent_control::maint(flags).await,
         Command::Members(flags) => members::members(flags).await,
+        #[cfg(feature = "consul")]
         Command::Migrate(command) => Box::pin(migrate::run(command)).await,
         Command::Monitor(flags) => agent_control::monitor(flags).await,
         Command::Reload(flags) => agent_control::reload(flags).await,

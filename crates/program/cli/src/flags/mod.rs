@@ -18,6 +18,7 @@ mod failover;
 mod go_style;
 mod grid;
 mod login;
+#[cfg(feature = "consul")]
 mod migrate;
 mod operator;
 mod proxy;
@@ -44,6 +45,7 @@ pub(crate) use self::failover::*;
 pub(crate) use self::go_style::{Misuse, names};
 pub(crate) use self::grid::*;
 pub(crate) use self::login::*;
+#[cfg(feature = "consul")]
 pub(crate) use self::migrate::*;
 pub(crate) use self::operator::*;
 pub(crate) use self::proxy::ProxyFlags;
@@ -160,6 +162,7 @@ pub(crate) enum Command {
     Members(MembersFlags),
     /// Moves a live cluster from Consul's servers to Quorate's, and back.
     #[command(subcommand, after_help = MIGRATE_HELP)]
+    #[cfg(feature = "consul")]
     Migrate(MigrateCommand),
     /// Prints the agent's log as it is written.
     #[command(after_help = "Example: quorate monitor -log-level=DEBUG")]

@@ -6,7 +6,7 @@ use quorate_protocol::inspect::{AccessQuery, Explanation, Subject};
 use quorate_protocol::{Bearer, Caller, Holder, Permissions, Refusal};
 use quorate_state::{Grants, State};
 
-use super::consul_primary::has_copies;
+use super::secondary::has_copies;
 use super::{Acl, AclConfig};
 
 impl Acl {

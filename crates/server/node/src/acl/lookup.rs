@@ -34,8 +34,7 @@ impl Acl {
         }
         // While the servers change, DNS must not wait for a token.
         let is_extended = config.down_policy == DownPolicy::AsyncCache
-            || config.down_policy != DownPolicy::Deny
-                && client.router.switch().is_some_and(|it| it.position().is_holding());
+            || config.down_policy != DownPolicy::Deny && client.router.is_holding();
         let old = self.cache.get(&caller.digest(), |_| is_extended)?;
         self.refresh(client, caller);
         Some(old)
@@ -109,10 +108,10 @@ impl Acl {
         Ok(())
     }
 
-    /// Whether any member may enforce ACLs. Consul's tag has more values than ours, so its servers are always asked.
+    /// Whether any member may enforce ACLs. The tags of upstream servers don't say, so those are always asked.
     fn is_cluster_closed(&self) -> bool {
         self.config().is_some()
-            || self.role.router().is_consul()
+            || self.role.router().uses_upstream()
             || self.gossip.as_ref().is_some_and(|gossip| gossip.members().iter().any(|it| it.has_tag(ACLS_TAG, "1")))
     }
 

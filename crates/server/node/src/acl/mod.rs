@@ -14,15 +14,14 @@
 mod admission;
 mod cache;
 mod config;
-mod consul_primary;
 mod explain;
 pub(crate) mod limits;
 mod login;
 mod lookup;
 mod needs;
-mod rehearsed;
 mod resolve;
 mod secondary;
+mod standby;
 mod token_name;
 mod tokens;
 mod validate;
@@ -32,12 +31,12 @@ use std::sync::Arc;
 
 use quorate_auth::{Methods, Web};
 use quorate_gossip::Gossip;
-use quorate_protocol::ConsulTransport;
 
 use self::cache::Cache;
 pub use self::config::{AclConfig, DownPolicy};
-pub(crate) use self::consul_primary::{origin_of, token_of};
 pub(crate) use self::resolve::is_far_ahead;
+pub use self::secondary::has_copies;
+pub use self::standby::TokenAuthority;
 pub use self::tokens::{AgentToken, AgentTokens};
 pub use self::validate::template as checked_template;
 pub(crate) use self::write::commit;
@@ -57,8 +56,8 @@ pub(crate) struct Acl {
     role: Role,
     gossip: Option<Gossip>,
     wan: Option<Arc<dyn LinkTable>>,
-    /// Consul's servers, if this server is to take over from them.
-    consul_servers: Option<Arc<dyn ConsulTransport>>,
+    /// Who decides about tokens while this server is on standby.
+    authority: Option<Arc<dyn TokenAuthority>>,
     /// `None` if this node enforces no ACLs.
     config: Option<AclConfig>,
     /// The agent's own tokens.
@@ -74,7 +73,7 @@ impl Acl {
         role: Role,
         gossip: Option<Gossip>,
         wan: Option<Arc<dyn LinkTable>>,
-        consul_servers: Option<Arc<dyn ConsulTransport>>,
+        authority: Option<Arc<dyn TokenAuthority>>,
         config: Option<AclConfig>,
         tokens: Arc<AgentTokens>,
     ) -> Self {
@@ -85,7 +84,7 @@ impl Acl {
             role,
             gossip,
             wan,
-            consul_servers,
+            authority,
             config,
             tokens,
             cache: Cache::default(),

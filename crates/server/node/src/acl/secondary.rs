@@ -8,18 +8,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_protocol::{Caller, Consistency, DefaultPolicy, FederationReply, Held, Holder, Refusal, calls};
-use quorate_state::{ANONYMOUS_TOKEN, Feed, Revocation, Token, Topic};
+use quorate_state::{ANONYMOUS_TOKEN, Feed, Grants, Revocation, State, Token, Topic};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
 use super::Acl;
 use super::cache::{Resolved, Source};
 use super::config::{AclConfig, DownPolicy};
-use super::consul_primary::{Resolution, has_copies};
 use super::resolve::SHORT_RULES_BYTES_MAX;
 use super::tokens::AgentToken;
 use crate::routing::LeaderWait;
-use crate::routing::link::Link;
+use crate::routing::link::{Link, Resolution};
 
 /// How long a local client waits for the primary at most.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -202,8 +201,9 @@ impl Acl {
     }
 
     async fn send_resolve(&self, link: &Link, caller: &Caller) -> Result<Resolution, Refusal> {
-        if link.is_consul() {
-            return Box::pin(self.resolve_in_consul(link, caller)).await;
+        if link.is_adapted() {
+            let replication = self.for_remote(self.tokens.get(AgentToken::Replication));
+            return link.adapter()?.resolve(link, &self.store, caller, replication).await;
         }
         // A primary that has just handed over still has the tokens, so this names it.
         let resolve = calls::resolve_for(self.local.datacenter.clone()).by(caller.clone()).to(&link.datacenter);
@@ -261,4 +261,11 @@ impl Acl {
             state.lineage(&Feed::Acls),
         ))
     }
+}
+
+/// Whether the policies and roles of these grants have been copied.
+pub fn has_copies(state: &State, grants: &Grants) -> bool {
+    state.cursor(&Feed::Acls).is_some()
+        && grants.policies.iter().all(|link| state.policy(link.id).is_some())
+        && grants.roles.iter().all(|link| state.role(link.id).is_some())
 }

@@ -10,6 +10,7 @@ use crate::acl::Acl;
 use crate::local::Local;
 use crate::reads::Parked;
 use crate::role::Role;
+use crate::routing::Upstream;
 use crate::routing::members::{Presence, servers};
 
 /// Some parts of a node, and a way to send requests through all of it.
@@ -28,10 +29,10 @@ impl Requester {
         call.via(&self.send)
     }
 
-    /// The servers that gossip takes for alive: Quorate's, and then Consul's if this agent uses them.
+    /// The servers that gossip takes for alive: Quorate's, and then the upstream's if this agent uses them.
     pub(super) fn live_servers(&self) -> Vec<SocketAddr> {
         let known = self.gossip.as_ref().map(servers).unwrap_or_default();
         let own = known.iter().filter(|server| server.presence == Presence::Alive).map(|server| server.address);
-        own.chain(self.role.router().consul_servers().iter().map(|server| server.address)).collect()
+        own.chain(self.role.router().upstream().into_iter().flat_map(Upstream::live_servers)).collect()
     }
 }

@@ -13,8 +13,8 @@ use super::{Client, Part, ViewKey};
 const IDLE: Duration = Duration::from_mins(3);
 /// How long to wait for a change before asking again.
 const WAIT: Duration = Duration::from_mins(10);
-/// How long to wait for a change at Consul's servers, which don't end a wait when the caller's permissions change.
-const CONSUL_WAIT: Duration = Duration::from_mins(1);
+/// How long to wait for a change at upstream servers, which don't end a wait when the caller's permissions change.
+const UPSTREAM_WAIT: Duration = Duration::from_mins(1);
 /// The pause after no server has answered.
 const RETRY: Duration = Duration::from_secs(1);
 /// How long to batch changes, per entry. A service with ten thousand instances changes constantly, and is sent in full
@@ -72,7 +72,7 @@ impl Client {
             let answered = if was_lost {
                 self.queries.current(view_key.permissions.caller().clone(), ask.clone()).await
             } else {
-                let at_most = if self.router.is_consul() { CONSUL_WAIT } else { WAIT };
+                let at_most = if self.router.uses_upstream() { UPSTREAM_WAIT } else { WAIT };
                 self.queries
                     .wait(
                         "".into(),

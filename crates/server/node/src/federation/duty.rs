@@ -69,14 +69,14 @@ impl Datacenters {
         {
             return None;
         }
-        let consul: Vec<_> = wan.links().into_iter().filter(|link| link.is_consul()).collect();
+        let consul: Vec<_> = wan.links().into_iter().filter(|link| link.is_adapted()).collect();
         if let Some(primary) = consul.iter().find(|it| self.local.configured_primary.as_ref() == Some(&it.datacenter)) {
             return Some(founded_among_consul(&primary.datacenter));
         }
         let mut all = vec![(self.local.datacenter.clone(), self.local.configured_primary.clone())];
         for link in wan.links() {
             match link.state() {
-                _ if link.is_consul() => {}
+                _ if link.is_adapted() => {}
                 LinkState::Up => all.push((link.datacenter.clone(), link.heartbeat()?.configured_primary)),
                 LinkState::Connecting => return None,
                 LinkState::Local | LinkState::NoLeader | LinkState::Down(_) => {}

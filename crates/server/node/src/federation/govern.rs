@@ -78,7 +78,7 @@ impl Datacenters {
 
     async fn amend_in_primary(&self, old: &Federation, caller: &Caller, amendment: &Amendment) -> Result<(), Refusal> {
         let link = self.wan()?.link(&old.primary)?;
-        if link.is_consul() {
+        if link.is_adapted() {
             return Err(Refusal::Other(format!("the primary {:?} runs Consul; migrate it first", old.primary)));
         }
         // A datacenter that doesn't know yet that it is the primary would send it back.
@@ -151,7 +151,7 @@ impl Datacenters {
 
     /// Consul's datacenters know nothing of the record, so no change may depend on them.
     fn check_suits_consul(&self, amendment: &Amendment) -> Result<(), String> {
-        for link in self.links().iter().filter(|link| link.is_consul()) {
+        for link in self.links().iter().filter(|link| link.is_adapted()) {
             let consequence = match amendment {
                 Amendment::HandOver(_) => "which would not follow a new primary; migrate it first",
                 Amendment::Replicate(owned) if owned.owner == link.datacenter => "whose keys can't be replicated",
@@ -213,7 +213,7 @@ impl Datacenters {
         if old.is_led_by(own) {
             return Ok(());
         }
-        if self.is_up(&old.primary) && self.wan()?.link(&old.primary)?.is_consul() {
+        if self.is_up(&old.primary) && self.wan()?.link(&old.primary)?.is_adapted() {
             return Err(Refusal::Other(format!(
                 "{:?} runs Consul, which would go on as a second primary; migrate it, or stop its servers",
                 old.primary
@@ -242,7 +242,7 @@ impl Datacenters {
         let deadline = Instant::now() + SPREADING;
         let knows = |link: &Arc<Link>| {
             link.state() != LinkState::Up
-                || link.is_consul()
+                || link.is_adapted()
                 || link.heartbeat().and_then(|it| it.federation).is_some_and(|it| it.primary == self.local.datacenter)
         };
         while !self.links().iter().all(knows) && Instant::now() < deadline {

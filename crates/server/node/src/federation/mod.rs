@@ -12,7 +12,6 @@
 //! - No commit waits for the WAN.
 
 mod config_entries;
-mod consul_source;
 mod duty;
 mod everywhere;
 mod fail_over;

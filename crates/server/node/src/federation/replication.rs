@@ -10,11 +10,10 @@ use quorate_state::{
 use tokio::time::{Instant, sleep};
 
 use super::Datacenters;
-use super::consul_source::{ConsulSource, continues_copy, has_deleted};
 use super::progress::Listed;
 use crate::acl::AgentToken;
 use crate::leader::Leader;
-use crate::routing::link::Link;
+use crate::routing::link::{Link, Source};
 use crate::routing::pages::{PAGE_BYTES, take_page};
 
 /// How long a pull waits for a change. After a failure, the lag is too high by this much at most.
@@ -40,7 +39,7 @@ pub(super) struct Replicator<'a> {
     pull: Pull,
     /// The source's state, if the last round was held for consent.
     held_at: Option<Cursor>,
-    consul: ConsulSource,
+    extension: Option<Box<dyn Source>>,
     progress: Listed<'a>,
 }
 
@@ -69,7 +68,7 @@ impl Datacenters {
             federation_changed: state.last_change(&Topic::Federation),
             pull,
             held_at: None,
-            consul: ConsulSource::default(),
+            extension: self.wan.as_ref().and_then(|wan| wan.new_source()),
             progress,
         }
     }
@@ -176,7 +175,9 @@ impl Replicator<'_> {
         }
         let link = self.node.wan()?.link(&self.source)?;
         self.node.store.published().federation().ok_or(Refusal::NotPrimary)?;
-        self.consul.prepare(&link).await?;
+        if let Some(extension) = &mut self.extension {
+            extension.prepare(&link).await?;
+        }
         let delta = self.fetch(&link, self.pull.clone()).await?;
         let cursor = delta.cursor.clone();
         if delta.is_empty() {
@@ -200,9 +201,9 @@ impl Replicator<'_> {
     }
 
     async fn plan(&mut self, link: &Link, mut delta: Delta) -> Result<Update, Refusal> {
-        let is_consul = delta.lineage.is_nil();
-        if is_consul {
-            self.consul.complete(link, &mut delta).await?;
+        let is_adapted = delta.lineage.is_nil();
+        if let Some(extension) = self.extension.as_mut().filter(|_| is_adapted) {
+            extension.complete(link, &mut delta).await?;
         }
         let feed = self.pull.feed.clone();
         let state = self.node.store.snapshot();
@@ -215,7 +216,10 @@ impl Replicator<'_> {
                 entry.fit_into(state.format());
             }
         }
-        let is_continued = continues_copy(link, &feed, &delta, &state).await?;
+        let is_continued = match &self.extension {
+            Some(extension) => extension.continues_copy(link, &feed, &delta, &state).await?,
+            None => false,
+        };
         let mut update = self
             .node
             .workers
@@ -225,8 +229,8 @@ impl Replicator<'_> {
         if is_continued {
             update.conflicts.clear();
         }
-        if is_consul {
-            // Consul keeps no revocations.
+        if is_adapted {
+            // Such a primary keeps no revocations.
             update.to_revoke.clear();
         }
         Ok(update)
@@ -238,9 +242,9 @@ impl Replicator<'_> {
         else {
             return Ok(());
         };
-        let is_deleted = if link.is_consul() {
+        let is_deleted = if link.is_adapted() {
             let lineage = self.node.store.published().lineage(&Feed::Acls);
-            has_deleted(link, caller, lineage).await?
+            link.adapter()?.has_deleted(link, caller, lineage).await?
         } else {
             link.call(calls::is_revoked(token).to(&self.source)).await?
         };

@@ -18,9 +18,8 @@ use uuid::Uuid;
 
 pub(crate) use self::controller::within_answer_time;
 pub use self::controller::{Controller, FailoverGateway};
-pub(crate) use self::duties::mark_failed;
 pub(crate) use self::duties::run as run_duties;
-pub use self::duties::{Duty, Leader};
+pub use self::duties::{Duty, Leader, mark_failed};
 use crate::local::Local;
 use crate::role::Role;
 use crate::routing::LeaderWait;

@@ -1,238 +1,61 @@
-//! Who may be in this node's pool, and which kind of pool that is.
-//!
-//! A server's configuration decides for it. A client agent starts undecided, and never connects the two kinds: once it
-//! knows a server, only the end of a migration changes its decision. docs/internals/gossip.md has the reasons for each
-//! rule.
+//! Who may be in this node's pool. docs/internals/gossip.md has the reasons for each rule.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::BoxFuture;
-use quorate_gossip::pool::{Asked, Candidate, Member};
-use quorate_gossip::swim::Refused;
-use quorate_gossip::{JoinProblem, Owner, Preview, Previewed};
-use quorate_protocol::tags::{PoolKind, Welcome, is_in_consuls_wan, is_server};
+use quorate_gossip::pool::{Asked, Candidate};
+use quorate_gossip::{Owner, Preview, Previewed};
+use quorate_protocol::tags::{PoolKind, Welcome};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
 
 use super::duplicate;
 use super::identity::ClusterId;
-use super::pool_state::{PoolState, TO_MIGRATE, check_newcomer, refuse_consuls_pool, witness};
-use crate::routing::members::{Own, Presence, Server, Tags};
+use crate::routing::members::Own;
+use crate::server::Server;
 
 /// The gossip query that only the leader answers.
 pub(crate) const WHO_LEADS: &str = "quorate:who-leads";
-/// How long a pool of Consul waits for the names of the other join addresses to be resolved.
-const WAIT_FOR_NAMES: Duration = Duration::from_millis(50);
-/// How long it then waits for their answers. Consul gives an agent that restarts at least four seconds to come back.
-const WAIT_FOR_PREVIEWS: Duration = Duration::from_millis(500);
 
-/// See the module's description.
-pub(crate) struct Admission {
-    own: Own,
-    cluster: Arc<ClusterId>,
+/// The rules of a pool of Quorate.
+pub struct Admission {
+    /// What this node announces at its start.
+    pub own: Own,
+    pub(crate) cluster: Arc<ClusterId>,
     is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-    pool_state: watch::Sender<PoolState>,
-    /// Whether a pool of Consul may take this agent in, because the agent doesn't look for a pool itself.
-    is_passive: AtomicBool,
-    /// Each preview in flight holds a receiver.
-    previews: watch::Sender<()>,
     /// The member that has this server's id, in the last pool that refused it for that.
     pub(crate) original: watch::Sender<Option<Previewed>>,
     /// Who answers [`WHO_LEADS`].
-    pub(crate) server: OnceLock<Weak<crate::server::Server>>,
+    pub(crate) server: OnceLock<Weak<Server>>,
 }
 
 impl Admission {
-    /// `kind` is `None` for an agent that can use either kind of pool.
-    pub(crate) fn new(
-        own: Own,
-        cluster: Arc<ClusterId>,
-        is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-        kind: Option<PoolKind>,
-    ) -> Self {
-        let pool_state = watch::Sender::new(PoolState::new(kind, own.server.map(|_| own.allows_consul_agents)));
-        let (is_passive, previews, original, server) = Default::default();
-        Self { own, cluster, is_allowed, pool_state, is_passive, previews, original, server }
+    pub(crate) fn new(own: Own, cluster: ClusterId, is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>) -> Self {
+        let (original, server) = Default::default();
+        Self { own, cluster: Arc::new(cluster), is_allowed, original, server }
     }
 
-    /// `None` while this agent is undecided.
-    pub(crate) fn kind(&self) -> Option<PoolKind> {
-        self.pool_state().kind
-    }
-
-    fn pool_state(&self) -> PoolState {
-        *self.pool_state.borrow()
-    }
-
-    /// Wakes whenever the kind or the tags may have changed.
-    pub(crate) fn changes(&self) -> watch::Receiver<PoolState> {
-        self.pool_state.subscribe()
-    }
-
-    fn update(&self, change: impl FnOnce(&mut PoolState)) {
-        self.pool_state.send_if_modified(|pool_state| {
-            let before = *pool_state;
-            change(pool_state);
-            *pool_state != before
-        });
-    }
-
-    /// The tags for the current decision. A server's hold only at its start.
-    pub(crate) fn tags(&self) -> Tags {
-        let pool_state = self.pool_state();
-        let allows_consul_agents = self.own.allows_consul_agents || pool_state.is_open();
-        Own { allows_consul_agents, ..self.own.clone() }.tags_in(pool_state.kind)
-    }
-
-    /// From now on, this is a pool of Quorate.
-    pub(crate) fn finish_migration(&self) {
-        self.update(PoolState::turn);
-    }
-
-    /// A client agent allows Consul's agents as long as any of its servers does.
-    pub(crate) fn follow_servers(&self, servers: &[Server]) {
-        let there = servers.iter().filter(|server| server.presence != Presence::Left);
-        let allow = there.map(|server| server.allows_consul_agents).max();
-        self.update(|pool_state| pool_state.servers_allow = allow.or(pool_state.servers_allow));
-    }
-
-    /// Notes that this node has no addresses left to try.
-    pub(crate) fn become_passive(&self) {
-        self.is_passive.store(true, Ordering::Relaxed);
-    }
-
-    /// Decides for a kind, unless it is too late for that. Returns the kind that holds.
-    fn decide(&self, kind: PoolKind) -> PoolKind {
-        self.update(|pool_state| {
-            if pool_state.kind.is_none() && kind == PoolKind::Consul {
-                tracing::info!("this is a pool of Consul; using Consul's servers");
+    /// Whether members may be at this address.
+    pub fn check_address(&self, address: IpAddr) -> Result<(), String> {
+        match (self.is_allowed)(address) {
+            true => Ok(()),
+            false => {
+                Err(format!("{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"))
             }
-            pool_state.kind.get_or_insert(kind);
-        });
-        self.kind().unwrap_or(kind)
-    }
-
-    /// Whether this is a pool of Quorate that admits Consul's members.
-    fn is_mixed(&self) -> bool {
-        self.kind() == Some(PoolKind::Quorate) && self.pool_state().welcome() == Welcome::All
-    }
-
-    /// Lets a client agent learn from a pool whether Quorate's servers allow Consul's agents.
-    fn meet(&self, theirs: &[Previewed]) {
-        if let (None, Some((witness, kind))) = (self.own.server, witness(theirs))
-            && self.check(kind, witness.candidate()).is_ok()
-        {
-            self.update(|pool_state| pool_state.meet(witness));
         }
     }
 
-    /// Whether a candidate would be admitted if this node were in a pool of this kind.
-    fn check(&self, kind: PoolKind, Candidate { name, address, tags }: Candidate<'_>) -> Result<(), String> {
-        let address = address.ip();
-        if !(self.is_allowed)(address) {
-            return Err(format!(
-                "{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"
-            ));
-        }
-        let welcome = self.pool_state().welcome();
-        self.own.admit((kind, welcome), name, address, tags, self.cluster.get()).map_err(|reason| {
-            match (self.own.server, kind, welcome, PoolKind::of(tags)) {
-                (Some(_), PoolKind::Quorate, Welcome::Nobody, Some(PoolKind::Consul)) => {
-                    format!("{reason}; {TO_MIGRATE}")
-                }
-                _ => reason,
-            }
-        })
-    }
-
-    /// The kind of a pool that this agent can join, if any of its members has decided.
-    fn kind_of(&self, members: &[Previewed]) -> Result<Option<PoolKind>, Refused> {
-        let Some((member, kind)) = witness(members) else { return Ok(None) };
-        if members.iter().all(|member| is_in_consuls_wan(&member.name, &member.tags)) {
-            return Err(member.refused("it is in a WAN pool, and this is a LAN pool; check the port"));
-        }
-        match (self.check(kind, member.candidate()), kind) {
-            (Ok(()), _) => Ok(Some(kind)),
-            // The join will fail, and both sides will log why.
-            (Err(_), PoolKind::Quorate) => Ok(None),
-            (Err(reason), PoolKind::Consul) => Err(member.refused(reason)),
-        }
-    }
-
-    /// Decides by a pool that is about to be joined. If the addresses lead to both kinds, Quorate's comes first.
-    async fn decide_by(&self, preview: Preview<'_>) -> Result<(), JoinProblem> {
-        let in_flight = self.previews.subscribe();
-        let theirs = preview.await?;
-        let Some(kind) = self.kind_of(&theirs)? else { return Ok(()) };
-        self.meet(&theirs);
-        if kind == PoolKind::Consul {
-            drop(in_flight);
-            sleep(WAIT_FOR_NAMES).await;
-            // Addresses that don't answer in time have no say.
-            let _ = timeout(WAIT_FOR_PREVIEWS, self.previews.closed()).await;
-        }
-        if self.decide(kind) != kind {
-            tracing::warn!("found both a pool of Quorate and a pool of Consul; check the addresses to join");
-        }
-        if self.is_mixed() {
-            refuse_consuls_pool(&theirs)?;
-        }
-        Ok(())
+    /// Whether a candidate's tags would fit if this node were in such a pool.
+    pub fn check_tags(&self, pool: (PoolKind, Welcome), candidate: Candidate<'_>) -> Result<(), String> {
+        self.own.admit(pool, candidate.name, candidate.address.ip(), candidate.tags, self.cluster.get())
     }
 }
 
 impl Owner for Admission {
     fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
-        let kind = match (self.kind(), PoolKind::of(candidate.tags)) {
-            (Some(kind), _) => kind,
-            // Both kinds have the same rules for such a member.
-            (None, None) => PoolKind::Quorate,
-            // Consul keeps calling the addresses of former members for days.
-            (None, Some(PoolKind::Consul)) if !self.is_passive.load(Ordering::Relaxed) => {
-                return Err(
-                    "it is in a pool of Consul, which the agent's own join addresses have not led to".to_owned()
-                );
-            }
-            (None, Some(theirs)) => {
-                self.check(theirs, candidate)?;
-                self.decide(theirs)
-            }
-        };
-        self.check(kind, candidate)?;
-        self.update(|pool_state| pool_state.knows_server |= is_server(candidate.tags));
-        Ok(())
-    }
-
-    fn admit_pool(&self, theirs: &[Previewed], ours: &mut dyn Iterator<Item = &Member>) -> Result<(), Refused> {
-        self.meet(theirs);
-        if self.is_mixed() {
-            refuse_consuls_pool(theirs)?;
-            check_newcomer(theirs, ours)?;
-        }
-        Ok(())
-    }
-
-    fn prepare_join<'a>(&'a self, preview: Preview<'a>) -> BoxFuture<'a, Result<Option<Tags>, JoinProblem>> {
-        Box::pin(async move {
-            match self.kind() {
-                None => self.decide_by(preview).await?,
-                Some(PoolKind::Consul) => {
-                    let theirs = preview.await?;
-                    // Only a preview shows that it is the WAN pool.
-                    self.kind_of(&theirs)?;
-                    self.meet(&theirs);
-                }
-                // Consul would take our members before we could refuse its own.
-                Some(PoolKind::Quorate) if self.is_mixed() => refuse_consuls_pool(&preview.await?)?,
-                Some(PoolKind::Quorate) => {}
-            }
-            // A server's tags have changed since it started.
-            Ok((self.own.server.is_none() && self.kind().is_some()).then(|| self.tags()))
-        })
+        self.check_address(candidate.address.ip())?;
+        self.check_tags((PoolKind::Quorate, Welcome::Nobody), candidate)
     }
 
     fn join_refused<'a>(&'a self, own: SocketAddr, preview: Preview<'a>) -> BoxFuture<'a, ()> {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use quorate_base::panics::OrAbort as _;
 use quorate_consensus::NodeId;
-use quorate_protocol::ConsulServer;
 use tokio::time::Instant;
 
 use crate::routing::Fault;
@@ -14,9 +13,6 @@ use crate::routing::members::{Presence, Server};
 
 /// How long a failed server is deprioritized.
 const AVOIDED_FOR: Duration = Duration::from_secs(5);
-
-/// How long a failed Consul server is deprioritized. Trying one that has no leader costs a request seven seconds.
-const CONSUL_AVOIDED_FOR: Duration = Duration::from_mins(5);
 
 /// Remembers which servers have failed, how, and when to forget that.
 #[derive(Default)]
@@ -39,30 +35,9 @@ impl Choice {
         })
     }
 
-    /// Picks the Consul server that this client agent should ask.
-    pub(crate) fn best_consul_server<'a>(
-        &self,
-        client: NodeId,
-        servers: &'a [(ConsulServer, Presence)],
-    ) -> Option<&'a ConsulServer> {
-        let avoided = self.avoided();
-        let there = servers.iter().filter(|(_, presence)| *presence != Presence::Left);
-        let best = there.min_by_key(|(server, presence)| {
-            // Those that have failed take strict turns: how they failed may be minutes out of date.
-            let until = avoided.get(&server.id).map(|(_, until)| *until);
-            (*presence != Presence::Alive, until, preference(client, server.id))
-        });
-        best.map(|(server, _)| server)
-    }
-
     /// Notes that a server has failed.
     pub(crate) fn avoid(&self, server: NodeId, fault: Fault) {
         self.avoided().insert(server, (fault, Instant::now() + AVOIDED_FOR));
-    }
-
-    /// Deprioritizes a Consul server that has failed.
-    pub(crate) fn avoid_consul(&self, server: NodeId, fault: Fault) {
-        self.avoided().insert(server, (fault, Instant::now() + CONSUL_AVOIDED_FOR));
     }
 
     /// The servers that are still avoided.
@@ -75,7 +50,7 @@ impl Choice {
 }
 
 /// A server's rank in a client's preference order: a number that mixes both ids.
-fn preference(client: NodeId, server: NodeId) -> u64 {
+pub fn preference(client: NodeId, server: NodeId) -> u64 {
     const ODD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
     let mixed = (client.as_u128() ^ server.as_u128().rotate_left(64)).wrapping_mul(ODD);
     (mixed >> 64) as u64 ^ mixed as u64

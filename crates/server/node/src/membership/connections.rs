@@ -10,20 +10,17 @@ use bytes::Bytes;
 use quorate_base::Host;
 use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError, wire};
 use quorate_peer::{Call, CallError, Endpoint, Outcome, Target};
-use quorate_protocol::migration::{MigrationReply, MigrationRequest};
-use quorate_protocol::tags::PoolKind;
 use quorate_protocol::{Refusal, Reply};
 use quorate_state::{FORMAT_FIRST, FORMAT_NEWEST, Format};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::addresses::Addresses;
-use super::admission::Admission;
 use super::choice::Choice;
-use crate::routing::calls::{CONSENSUS, MIGRATION, REQUEST, fetch_archive};
+use crate::routing::calls::{CONSENSUS, EXTENSION, REQUEST, fetch_archive};
 use crate::routing::members::{Presence, Servers, distinct};
 use crate::routing::pages;
-use crate::routing::{ConsulRoute, Fault, Peers, Switch};
+use crate::routing::{Fault, Peers, Upstream};
 
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
 const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
@@ -31,18 +28,17 @@ const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
 const URGENT_BYTES_MAX: usize = 64 << 10;
 
 /// This node's routes to the servers.
-pub(crate) struct Connections {
+pub struct Connections {
     pub(crate) host: Host,
     pub(crate) endpoint: Endpoint,
-    pub(crate) servers: Servers,
+    /// The members that claim to be servers.
+    pub servers: Servers,
     pub(crate) addresses: Addresses,
     pub(crate) own: NodeId,
     /// How long a consensus message may take.
     pub(crate) rpc_timeout: Duration,
     pub(crate) choice: Choice,
-    admission: Arc<Admission>,
-    /// `None` if this node can't use Consul's servers.
-    pub(crate) consul: Option<Arc<ConsulRoute>>,
+    upstream: Option<Arc<dyn Upstream>>,
 }
 
 impl Connections {
@@ -52,11 +48,10 @@ impl Connections {
         servers: Servers,
         own: NodeId,
         rpc_timeout: Duration,
-        admission: Arc<Admission>,
-        consul: Option<Arc<ConsulRoute>>,
+        upstream: Option<Arc<dyn Upstream>>,
     ) -> Self {
         let (addresses, choice) = Default::default();
-        Self { host, endpoint, servers, addresses, own, rpc_timeout, choice, admission, consul }
+        Self { host, endpoint, servers, addresses, own, rpc_timeout, choice, upstream }
     }
 
     /// Where to find a server. `known` is its address in the membership.
@@ -66,10 +61,31 @@ impl Connections {
     }
 
     /// The one of Quorate's servers that a client agent should ask.
-    pub(crate) fn own_server(&self) -> Option<(NodeId, Member)> {
+    pub fn own_server(&self) -> Option<(NodeId, Member)> {
         let servers = self.servers.borrow();
         let best = self.choice.best(self.own, &servers)?;
         Some((best.id, self.addresses.get(best.id).unwrap_or_else(|| best.raft_member())))
+    }
+
+    /// Notes that one of Quorate's servers has not answered.
+    pub fn avoid_own(&self, server: NodeId) {
+        self.choice.avoid(server, Fault::Silent);
+    }
+
+    /// Calls the [extension](crate::extension::PortExtension) of one of Quorate's servers.
+    pub async fn call_extension(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, CallError> {
+        let call = Call { kind: EXTENSION, is_urgent: false, deadline: Instant::now() + timeout, request };
+        self.endpoint.call(&self.target(to, &member.address), call).await
+    }
+
+    fn upstream_in_use(&self) -> Option<&dyn Upstream> {
+        self.upstream().filter(|upstream| upstream.is_in_use())
     }
 
     /// Sends a small request to a server.
@@ -161,42 +177,11 @@ impl Peers for Connections {
     }
 
     fn server(&self) -> Option<(NodeId, Member)> {
-        if let Some(consul) = self.consul() {
-            let servers = consul.servers();
-            let best = self.choice.best_consul_server(self.own, &servers)?;
-            return Some((best.id, Member { name: best.name.clone(), address: best.address.to_string() }));
-        }
-        self.own_server()
+        self.upstream_in_use().map_or_else(|| self.own_server(), Upstream::server)
     }
 
-    fn consul(&self) -> Option<&ConsulRoute> {
-        self.consul.as_deref().filter(|_| self.switch().is_some_and(|switch| switch.position().uses_consul()))
-    }
-
-    fn switch(&self) -> Option<&Switch> {
-        self.consul.as_ref().filter(|_| self.admission.kind() == Some(PoolKind::Consul)).map(|consul| &consul.switch)
-    }
-
-    fn came_from_consul(&self) -> bool {
-        let has_moved = |consul: &ConsulRoute| consul.switch.position().status.phase.is_at_quorate();
-        self.switch().is_some() || self.consul.as_deref().is_some_and(has_moved)
-    }
-
-    fn ask_about_migration(
-        &self,
-        to: NodeId,
-        member: &Member,
-        request: MigrationRequest,
-        at_most: Duration,
-    ) -> BoxFuture<'static, Result<MigrationReply, String>> {
-        let endpoint = self.endpoint.clone();
-        let target = self.target(to, &member.address);
-        let call =
-            Call { kind: MIGRATION, is_urgent: false, deadline: Instant::now() + at_most, request: request.encode() };
-        Box::pin(async move {
-            let reply = endpoint.call(&target, call).await.map_err(|error| error.to_string())?;
-            MigrationReply::decode(&reply).map_err(|error| error.to_string())
-        })
+    fn upstream(&self) -> Option<&dyn Upstream> {
+        self.upstream.as_deref()
     }
 
     fn moved(&self) -> Vec<(NodeId, Member)> {
@@ -204,7 +189,7 @@ impl Peers for Connections {
     }
 
     fn format(&self) -> Format {
-        if self.consul().is_some() {
+        if self.upstream_in_use().is_some() {
             // Nothing is encoded for them.
             return FORMAT_NEWEST;
         }
@@ -218,8 +203,8 @@ impl Peers for Connections {
     }
 
     fn avoid(&self, server: NodeId, fault: Fault) {
-        match self.consul() {
-            Some(_) => self.choice.avoid_consul(server, fault),
+        match self.upstream_in_use() {
+            Some(upstream) => upstream.avoid(server),
             None => self.choice.avoid(server, fault),
         }
     }

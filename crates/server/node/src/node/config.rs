@@ -8,10 +8,10 @@ use quorate_base::Account;
 use quorate_base::metrics::Registry;
 use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
-use quorate_protocol::{ConsulTransport, FORMAT_AUTOMATIC_MAX};
+use quorate_protocol::FORMAT_AUTOMATIC_MAX;
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration, ServiceCaConfig};
 
-use crate::acl::{AclConfig, AgentTokens};
+use crate::acl::{AclConfig, AgentTokens, TokenAuthority};
 use crate::certificates::agent_ca::Issuing;
 use crate::federation::wan::Wan;
 use crate::routing::throttle::RequestRate;
@@ -40,12 +40,10 @@ pub struct Config {
     pub wan: Option<Arc<Wan>>,
     /// How requests get to other servers. Without it, anything that only the leader may answer is refused.
     pub peers: Option<Arc<dyn Peers>>,
-    /// How requests get to Consul's servers. Without it, a client agent joins no pool of Consul.
-    pub consul: Option<Arc<dyn ConsulTransport>>,
-    /// Whether this server joins a pool of Consul, and serves programs only once it has taken over from Consul's servers.
-    pub migrates_from_consul: bool,
-    /// Whether Consul's client agents may join this server's pool, and use it.
-    pub allows_consul_agents: bool,
+    /// Whether this server serves programs only once a migration has given it the data.
+    pub starts_on_standby: bool,
+    /// Who decides about tokens until then.
+    pub token_authority: Option<Arc<dyn TokenAuthority>>,
     /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
     pub gossip: Option<Gossip>,
     /// How this server issues certificates to client agents. Without it, it issues none and trusts none that were
@@ -128,9 +126,8 @@ impl Config {
             consensus: None,
             datacenter: "dc1".to_owned(),
             peers: None,
-            consul: None,
-            migrates_from_consul: false,
-            allows_consul_agents: false,
+            starts_on_standby: false,
+            token_authority: None,
             primary_datacenter: None,
             wan: None,
             gossip: None,

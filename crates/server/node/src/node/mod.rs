@@ -10,7 +10,7 @@ pub(crate) mod restore;
 
 use std::sync::Arc;
 
-use quorate_protocol::{ConsulTransport, Status};
+use quorate_protocol::Status;
 
 pub use self::encoded::Asker;
 pub(crate) use self::encoded::{read_request, serve_archive, serve_bytes, serve_pull};
@@ -48,8 +48,6 @@ pub(crate) struct Node {
     pub(crate) pool: Arc<Pool>,
     pub(crate) datacenters: Arc<Datacenters>,
     pub(crate) service_ca: Arc<ServiceIssuer>,
-    /// The way to Consul's servers, if this server takes over from them.
-    pub(crate) consul_servers: Option<Arc<dyn ConsulTransport>>,
     /// See [`Config::restore_step_bytes`](crate::Config::restore_step_bytes).
     pub(crate) restore_step_bytes: usize,
 }

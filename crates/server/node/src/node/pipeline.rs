@@ -26,8 +26,8 @@ impl Node {
     /// Answers a request, here or by forwarding it.
     #[inline(never)]
     pub(crate) fn serve<'a>(self: &'a Arc<Self>, request: Request, wait: LeaderWait) -> BoxFuture<'a, Served> {
-        if acts_on_all_members(&request.body) && self.role.router().is_consul() {
-            Box::pin(async move { Served::Now(self.hand_to_consul(request).await) })
+        if acts_on_all_members(&request.body) && self.role.router().uses_upstream() {
+            Box::pin(async move { Served::Now(self.hand_to_upstream(request).await) })
         } else if self.local.is_remote(&request.datacenter) {
             Box::pin(self.datacenters.forward(request))
         } else if self.role.is_server() && request.body.rules().scope == Scope::Global {
@@ -53,8 +53,8 @@ impl Node {
         }
     }
 
-    /// Has a Consul server act on the pool. Only that server knows by which default policy the caller is judged.
-    async fn hand_to_consul(&self, request: Request) -> Result<Reply, Refusal> {
+    /// Has an upstream server act on the pool. Only that server knows by which default policy the caller is judged.
+    async fn hand_to_upstream(&self, request: Request) -> Result<Reply, Refusal> {
         if let Body::Fire(event) = &request.body {
             self.pool.check_filters(event).await?;
         }

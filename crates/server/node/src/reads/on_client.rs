@@ -55,8 +55,8 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
 /// can't.
 async fn view_of(node: &Reads, client: &Arc<Client>, caller: &Caller, ask: &Ask) -> Option<(Asked, Freshness)> {
     let (Query::Health(query) | Query::MeshHealth(query)) = &ask.query else { return None };
-    // Consul servers may have imported instances, which no view has.
-    if ask.near.is_some() || query.is_imported && client.router.is_consul() {
+    // Upstream servers may have imported instances, which no view has.
+    if ask.near.is_some() || query.is_imported && client.router.uses_upstream() {
         return None;
     }
     let freshness = client.contact().freshness_within(ask.consistency)?;

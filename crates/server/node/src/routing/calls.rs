@@ -17,8 +17,8 @@ pub(crate) const REQUEST: u8 = 2;
 pub(crate) const ARCHIVE: u8 = 3;
 /// New servers agree to form a cluster.
 pub(crate) const BOOTSTRAP: u8 = 4;
-/// A call about a migration from Consul.
-pub(crate) const MIGRATION: u8 = 5;
+/// A call that an [extension](crate::extension) answers.
+pub(crate) const EXTENSION: u8 = 5;
 /// A pull, whose answer is a stream of [pages](crate::routing::pages).
 pub(crate) const PAGES: u8 = 6;
 

@@ -12,13 +12,14 @@ use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_consensus::{ProposeError, TransportError};
 use quorate_protocol::{
-    Ask, Body, Consistency, ConsulError, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry,
-    ServiceCaRequest, Wait, Waiting, message,
+    Ask, Body, Consistency, Effect, LONG_BYTES, ReadError, Refusal, Reply, Request, Retry, ServiceCaRequest, Wait,
+    Waiting, message,
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::switch::{Switch, passes_hold};
-use super::{ConsulRoute, Fault, LATE, LeaderWait, Peers, Router, Target, is_from_lost_server, next_try};
+use super::{
+    Delivery, Fault, LATE, LeaderWait, Peers, Router, SendError, Target, Upstream, is_from_lost_server, next_try,
+};
 use crate::routing::calls::is_paged;
 
 /// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
@@ -89,37 +90,9 @@ impl Forwarded {
 
     /// Sends the request, if necessary to several servers in turn, until one answers.
     async fn first_reply(&mut self) -> Result<Option<Reply>, Refusal> {
-        match self.router.clone().switch() {
-            // Boxed, so that requests in a pool of Quorate don't pay for its size.
-            Some(switch) => Box::pin(self.try_both_sides(switch)).await,
-            None => self.try_servers().await,
-        }
-    }
-
-    /// A request waits while the servers change, and then gets its full time at the new ones. A write in flight is
-    /// never interrupted.
-    async fn try_both_sides(&mut self, switch: &Switch) -> Result<Option<Reply>, Refusal> {
-        let is_write = self.request.body.is_write();
-        if !passes_hold(&self.request.body) {
-            switch.released().await;
-        }
-        loop {
-            let in_flight = if is_write { Some(switch.begin_write().await) } else { None };
-            let before = switch.position();
-            self.server = None;
-            let reply = tokio::select! {
-                biased;
-                () = switch.until(|now| now.uses_consul() != before.uses_consul()), if !is_write => continue,
-                reply = self.try_servers() => reply,
-            };
-            drop(in_flight);
-            let now = switch.position();
-            let may_retry = matches!(reply.as_ref().map_err(Retry::after), Err(Retry::At(_) | Retry::Elsewhere));
-            if !may_retry || !now.is_unsettled() && now.status == before.status {
-                return reply;
-            }
-            next_try(Instant::now() + LATE).await;
-            switch.released().await;
+        match self.router.clone().peers().and_then(|peers| peers.upstream()) {
+            Some(upstream) if upstream.is_attached() => upstream.carry(self).await,
+            _ => self.try_servers().await,
         }
     }
 
@@ -198,10 +171,10 @@ impl Forwarded {
 
     /// Sends a read once, and gives up at the deadline.
     async fn send_until(&mut self, deadline: Instant) -> Result<Reply, Failure> {
-        // Without a leader, a Consul server holds a request for longer than that, so it would never be seen to fail.
-        let consul = self.router.consul().and_then(|_| self.server.clone().or_else(|| self.router.route.target()));
+        // Without a leader, such a server holds a request for longer than that, so it would never be seen to fail.
+        let upstream = self.router.upstream().and_then(|_| self.server.clone().or_else(|| self.router.route.target()));
         let sent = timeout_at(deadline, self.send()).await;
-        if let (Err(_), Some((server, _)), Some(peers)) = (&sent, consul, self.router.peers()) {
+        if let (Err(_), Some((server, _)), Some(peers)) = (&sent, upstream, self.router.peers()) {
             peers.avoid(server, Fault::Silent);
         }
         sent.unwrap_or_else(|_| Err(unreachable(false)))
@@ -253,9 +226,8 @@ impl Forwarded {
     }
 
     async fn send_to(&mut self, server: &Target) -> Result<Reply, Failure> {
-        if let Some(consul) = self.router.consul() {
-            // Boxed, so that requests to our own servers don't pay for its size.
-            return Box::pin(self.send_to_consul(consul, server)).await;
+        if let Some(upstream) = self.router.upstream() {
+            return self.send_upstream(upstream, server).await;
         }
         if let Body::Save(_) = &self.request.body {
             return self.router.fetch(server, &self.request).await;
@@ -274,21 +246,18 @@ impl Forwarded {
         answer.await
     }
 
-    async fn send_to_consul(&self, consul: &ConsulRoute, server: &Target) -> Result<Reply, Failure> {
+    async fn send_upstream(&self, upstream: &dyn Upstream, server: &Target) -> Result<Reply, Failure> {
         let started = Instant::now();
         let is_write = self.request.body.is_write();
-        let sent = match self.is_remote() {
-            true => consul.send(server.0, &self.request, self.router.timeouts.request).await,
-            false => consul.send_locally(server.0, &self.request, self.router.timeouts.request).await,
-        };
+        let sent = upstream.send(server.0, &self.request, self.router.timeouts.request).await;
         sent.map_err(|error| match error {
-            ConsulError::NotSent(_) => unreachable(is_write),
-            ConsulError::Lost(reason) => Failure::of(&TransportError::Failed(reason), is_write, started),
+            SendError::NotSent(_) => unreachable(is_write),
+            SendError::Lost(reason) => Failure::of(&TransportError::Failed(reason), is_write, started),
             // It is the other datacenter that has no leader.
-            ConsulError::Refused(refusal) if self.is_remote() && Retry::after(&refusal) == Retry::Elsewhere => {
+            SendError::Refused(refusal) if self.is_remote() && Retry::after(&refusal) == Retry::Elsewhere => {
                 Failure::answered(Refusal::Remote(refusal.to_string()))
             }
-            ConsulError::Refused(refusal) => Failure::answered(refusal),
+            SendError::Refused(refusal) => Failure::answered(refusal),
         })
     }
 
@@ -303,6 +272,17 @@ impl Forwarded {
             Body::Ask(ask) => ask.wait.as_mut(),
             _ => None,
         }
+    }
+}
+
+impl Delivery for Forwarded {
+    fn body(&self) -> &Body {
+        &self.request.body
+    }
+
+    fn attempt(&mut self) -> BoxFuture<'_, Result<Option<Reply>, Refusal>> {
+        self.server = None;
+        Box::pin(self.try_servers())
     }
 }
 

@@ -2,11 +2,10 @@
 //!
 //! Every request is first tried here. A part that may not answer it refuses, and names the node that may. The
 //! [`Router`] then forwards it, and asks its [`Route`] whenever it must choose again. A server's route leads to the
-//! leader, and a client agent's to any server. From a server, a `link` leads on to other datacenters. In a pool of
-//! Consul, a client agent's requests go to `consul` servers by the same rules, until a migration throws the `switch`.
+//! leader, and a client agent's to any server. From a server, a `link` leads on to other datacenters. A client
+//! agent's requests may go to an `upstream` of a different kind instead, by the same rules.
 
 pub(crate) mod calls;
-mod consul;
 mod formats;
 mod forward;
 pub(crate) mod link;
@@ -15,31 +14,27 @@ pub(crate) mod members;
 pub(crate) mod pages;
 mod peers;
 mod sharing;
-mod switch;
 pub(crate) mod throttle;
+mod upstream;
 mod waits;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_consensus::{BoxFuture, Member, NodeId};
-use quorate_protocol::{
-    Body, Call, ConsulServer, Freshness, Presence, ReadError, Refusal, Reply, Request, Retry, Waiting,
-};
+use quorate_protocol::{Body, Call, Freshness, ReadError, Refusal, Reply, Request, Retry, Waiting};
 use quorate_state::Format;
 use tokio::time::Instant;
 
-pub use self::consul::ConsulRoute;
 pub(crate) use self::forward::{Forwarded, decode, demand_newest};
 pub(crate) use self::marks::Marks;
 pub use self::peers::{Fault, Peers};
 pub(crate) use self::sharing::SharedQueries;
-pub(crate) use self::switch::Position;
-pub use self::switch::Switch;
+pub use self::upstream::{Delivery, SendError, Upstream};
 use crate::local::Local;
 
 /// A server that has not replied after this long is probed for liveness.
-const LATE: Duration = Duration::from_millis(250);
+pub const LATE: Duration = Duration::from_millis(250);
 
 /// After this much silence, a leader counts as lost. An election takes less, though a follower's state may
 /// count as this old for a moment after one.
@@ -133,31 +128,28 @@ impl Router {
         self.peers.as_ref()
     }
 
-    /// See [`Peers::consul`].
-    pub(crate) fn consul(&self) -> Option<&ConsulRoute> {
-        self.peers.as_ref()?.consul()
+    /// The servers of a different kind, while requests go to them.
+    pub(crate) fn upstream(&self) -> Option<&dyn Upstream> {
+        self.peers.as_ref()?.upstream().filter(|upstream| upstream.is_in_use())
     }
 
-    /// Those of Consul's servers that are alive, if this agent uses them.
-    pub(crate) fn consul_servers(&self) -> Vec<ConsulServer> {
-        let servers = self.consul().map(ConsulRoute::servers).unwrap_or_default();
-        servers.iter().filter(|(_, presence)| *presence == Presence::Alive).map(|(server, _)| server.clone()).collect()
+    pub(crate) fn uses_upstream(&self) -> bool {
+        self.upstream().is_some()
     }
 
-    /// See [`Peers::switch`].
-    pub(crate) fn switch(&self) -> Option<&Switch> {
-        self.peers.as_ref()?.switch()
+    /// See [`Upstream::is_holding`].
+    pub(crate) fn is_holding(&self) -> bool {
+        self.peers.as_ref().and_then(|peers| peers.upstream()).is_some_and(Upstream::is_holding)
     }
 
-    /// Whether requests go to Consul's servers.
-    pub(crate) fn is_consul(&self) -> bool {
-        self.consul().is_some()
-    }
-
-    /// How long a read waits for a leader. With Consul it waits as long as a write, and programs rely on that after a move.
+    /// How long a read waits for a leader.
     fn read_wait(&self) -> Duration {
-        let is_patient = self.is_consul() || self.peers.as_ref().is_some_and(|peers| peers.came_from_consul());
-        if is_patient { self.timeouts.leader_wait.0 } else { self.timeouts.read_wait }
+        let upstream = self.peers.as_ref().and_then(|peers| peers.upstream());
+        if upstream.is_some_and(Upstream::extends_read_wait) {
+            self.timeouts.leader_wait.0
+        } else {
+            self.timeouts.read_wait
+        }
     }
 
     pub(crate) fn timeouts(&self) -> Timeouts {
@@ -204,7 +196,7 @@ impl Router {
 
 /// Waits a moment before the next attempt, but not past `deadline`. Waiting for a change in the status of consensus
 /// instead would not work, because asking causes one.
-pub(crate) async fn next_try(deadline: Instant) {
+pub async fn next_try(deadline: Instant) {
     const PAUSE: Duration = Duration::from_millis(20);
     let left = deadline.saturating_duration_since(Instant::now());
     // A caller that goes on after its deadline must not spin.

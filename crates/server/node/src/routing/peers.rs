@@ -4,13 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::{BoxFuture, Member, NodeId, TransportError};
-use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 use quorate_protocol::{Refusal, Reply, message};
 use quorate_state::Format;
 use tokio::sync::mpsc;
 
-use super::consul::ConsulRoute;
-use super::switch::Switch;
+use super::upstream::Upstream;
 
 /// How a request to a server failed. Servers with an earlier variant are retried first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,31 +63,9 @@ pub trait Peers: Send + Sync + 'static {
     /// A server for a client agent to ask. The choice is sticky as long as that server responds.
     fn server(&self) -> Option<(NodeId, Member)>;
 
-    /// The way to Consul's servers, while this client agent uses them. [`server`](Self::server) then names one of
-    /// those. It is looked up for each attempt.
-    fn consul(&self) -> Option<&ConsulRoute> {
+    /// Servers of a different kind. While they are in use, [`server`](Self::server) names one of them.
+    fn upstream(&self) -> Option<&dyn Upstream> {
         None
-    }
-
-    /// What decides between the two kinds of servers, if this is a client agent in a pool of Consul.
-    fn switch(&self) -> Option<&Switch> {
-        None
-    }
-
-    /// Whether this client agent has been in a pool of Consul since it started.
-    fn came_from_consul(&self) -> bool {
-        false
-    }
-
-    /// Asks one of Quorate's servers about a migration.
-    fn ask_about_migration(
-        &self,
-        _to: NodeId,
-        member: &Member,
-        _request: MigrationRequest,
-        _at_most: Duration,
-    ) -> BoxFuture<'static, Result<MigrationReply, String>> {
-        Box::pin(std::future::ready(Err(format!("{} can't be asked about a migration", member.name))))
     }
 
     /// The servers that have proved to have a different name or address than the Raft configuration says.

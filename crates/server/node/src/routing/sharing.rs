@@ -13,7 +13,7 @@ use super::waits::{Answer, Key, Waits};
 const WAIT_THERE: Duration = Duration::from_mins(10);
 
 /// How long a query at a Consul server outlasts the caller that sent it, so that it is not sent again for a moment.
-const CONSUL_WAIT_MARGIN: Duration = Duration::from_secs(1);
+const UPSTREAM_WAIT_MARGIN: Duration = Duration::from_secs(1);
 
 /// Sends queries, and each only once at a time.
 pub(crate) struct SharedQueries {
@@ -36,11 +36,12 @@ impl SharedQueries {
     fn join(&self, key: &Key, deadline: Option<Instant>) -> (u64, Answer) {
         self.waits.join(key, || {
             let (datacenter, caller, mut ask) = key.clone();
-            // A Consul server can't be told that nobody waits any more, so long waits would pile up there.
+            // An upstream server can't be told that nobody waits any more, so long waits would pile up there.
             if let (Some(wait), Some(deadline)) = (&mut ask.wait, deadline)
-                && self.router.is_consul()
+                && self.router.uses_upstream()
             {
-                wait.at_most = WAIT_THERE.min(deadline.saturating_duration_since(Instant::now()) + CONSUL_WAIT_MARGIN);
+                wait.at_most =
+                    WAIT_THERE.min(deadline.saturating_duration_since(Instant::now()) + UPSTREAM_WAIT_MARGIN);
             }
             let reply = (self.send)(Request { datacenter, ..Request::by(caller, Body::Ask(ask)) });
             Box::pin(async move { reply.await?.into_answered() })

@@ -4,7 +4,7 @@
 //! - `commit`: writes; `consistency`, `read_index` and `shown`: when the state is fresh enough for a read;
 //! - `leadership`: who leads; `route`: how requests get there;
 //! - `health`: whether it makes progress; `formats`: when a newer one is activated;
-//! - `save`: the state as an archive; `migration`: what agents are told about one.
+//! - `save`: the state as an archive.
 //!
 //! **Invariants**
 //! - The watchdog never waits for openraft or a disk. Whether a server leads is `Server::leads`, not openraft's
@@ -22,7 +22,6 @@ mod health;
 #[cfg(feature = "sabotage")]
 mod inside;
 mod leadership;
-mod migration;
 mod read_index;
 mod route;
 mod save;
@@ -47,8 +46,6 @@ pub use self::health::Unready;
 #[cfg(feature = "sabotage")]
 pub use self::inside::Inside;
 pub use self::leadership::{Leadership, LeadershipWatch};
-use self::migration::Reports;
-pub(crate) use self::migration::status_wait;
 use self::read_index::ReadIndices;
 use self::route::ToLeader;
 use self::save::Origin;
@@ -69,7 +66,6 @@ pub(crate) struct Server {
     pub(crate) consensus: Consensus<Replicated>,
     pub(crate) shown: Arc<Shown>,
     read_indices: ReadIndices,
-    pub(crate) reports: Reports,
     /// The longest that the leader can be silent before a server may start an election.
     pub(crate) election_timeout: Duration,
     /// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is
@@ -98,19 +94,8 @@ impl Server {
             started: Instant::now(),
         };
         let router = Arc::new(Router::new(local.clone(), Arc::new(route), links));
-        let (read_indices, reports, joining) = Default::default();
-        Ok(Arc::new(Self {
-            local,
-            store,
-            gossip,
-            router,
-            consensus,
-            shown,
-            read_indices,
-            reports,
-            election_timeout,
-            joining,
-        }))
+        let (read_indices, joining) = Default::default();
+        Ok(Arc::new(Self { local, store, gossip, router, consensus, shown, read_indices, election_timeout, joining }))
     }
 
     /// Waits until the server has stopped for good, and returns the reason. One that stopped at a command it can't read

@@ -4,29 +4,25 @@
 //! other nodes. Only then does it look for them, so any node that discovers it can talk to it.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
 use quorate_base::Host;
 use quorate_consensus::{BoxFuture, NodeId, StartError};
-use quorate_gossip::Gossip;
+use quorate_gossip::{Gossip, Owner};
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
-use quorate_protocol::tags::{MIXED_WAN_PORT, PoolKind, Standing, WAN_PORT};
+use quorate_protocol::tags::{MIXED_WAN_PORT, PoolKind, WAN_PORT};
 use quorate_protocol::{Caller, Govern, Refusal, calls};
-use quorate_state::MigrationStatus;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::condition::Condition;
+use super::announce::Announcement;
 use super::coordinates;
 use super::cut_off;
-use super::incoming::Incoming;
+use super::incoming::{Incoming, PortExtension};
 use super::moves;
-use crate::consul;
-use crate::consul::callers::ConsulListener;
-use crate::consul::migration;
 use crate::federation::wan::Wan;
 use crate::federation::wan::member::{WanConfig, WanMember};
 use crate::leader::Duty;
@@ -36,13 +32,11 @@ use crate::membership::connections::Connections;
 use crate::membership::duplicate;
 use crate::membership::elections;
 use crate::membership::identity::{ClusterId, KeepCluster};
-use crate::membership::pool::{CoordinateConfig, JoinCheck, Joining, NotJoined, join, join_once};
-use crate::membership::pool_files;
-use crate::node::Node;
+use crate::membership::pool::{CoordinateConfig, Joining, NotJoined, join, join_once};
 use crate::node::config::Config;
 use crate::node::handle::Handle;
-use crate::routing::ConsulRoute;
-use crate::routing::link::Context;
+use crate::routing::Upstream;
+use crate::routing::link::{Adapters, Context};
 use crate::routing::members::{Own, OwnServer, Tags, claims, follow_servers, live_servers};
 use crate::server::Server;
 
@@ -69,8 +63,6 @@ pub struct ClusterConfig {
     pub tls: Arc<Tls>,
     /// Limits on the resources that other nodes may use on this server.
     pub limits: Limits,
-    /// What serves Consul's protocol on the server port. Without it, such connections are refused.
-    pub consul_listener: Option<Arc<dyn ConsulListener>>,
     /// Whether members may be at this address.
     pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     /// Addresses of which at least one must answer for the node to start.
@@ -104,9 +96,6 @@ pub enum ClusterError {
     /// Consensus did not start.
     #[error(transparent)]
     Consensus(#[from] StartError),
-    /// What the data directory says about a migration can't be read, or contradicts the configuration.
-    #[error("{0}")]
-    Migration(String),
     /// None of the `join` addresses answered.
     #[error(transparent)]
     NotJoined(#[from] NotJoined),
@@ -129,93 +118,132 @@ pub fn start(
     duties: Vec<Arc<dyn Duty>>,
     host: &Host,
 ) -> BoxFuture<'_, Result<(Handle, Cluster), ClusterError>> {
-    // Boxed, so that it is compiled once, and not in each crate that starts a node.
-    Box::pin(start_member(config, cluster, duties, host))
+    let admission = Arc::new(cluster.admission(&config, host));
+    let tags = admission.own.tags_in(Some(PoolKind::Quorate));
+    let membership = Membership { rules: admission.clone(), admission, tags, upstream: None };
+    Box::pin(async move { Started::new(config, cluster, membership, duties, host).await?.join(None).await })
 }
 
-async fn start_member(
-    mut config: Config,
+/// How a node takes part in its pool.
+pub struct Membership {
+    /// The usual rules.
+    pub admission: Arc<Admission>,
+    /// Those, or rules that build on them.
+    pub rules: Arc<dyn Owner>,
+    /// Its first tags.
+    pub tags: Tags,
+    /// Servers of a different kind, which a client agent may use.
+    pub upstream: Option<Arc<dyn Upstream>>,
+}
+
+/// A node that runs, but neither serves nor looks for others yet.
+pub struct Started {
+    /// The node.
+    pub node: Handle,
+    /// The node as a member of its pool.
+    pub gossip: Gossip,
+    /// Its routes to the servers.
+    pub connections: Arc<Connections>,
+    /// Its tags, if it is a server.
+    pub announcement: Arc<Announcement>,
     cluster: ClusterConfig,
-    duties: Vec<Arc<dyn Duty>>,
-    host: &Host,
-) -> Result<(Handle, Cluster), ClusterError> {
-    let is_server = config.consensus.is_some();
-    let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
-    let directory = cluster.gossip.directory.clone();
-    let kept = migration::at_start(&mut config, &*host.disk, directory.as_deref()).map_err(ClusterError::Migration)?;
-    let mut own = own(&config, &cluster, kept);
-    let kind = pool_kind(&config).or_else(|| pool_files::at_start(&*host.disk, directory.as_deref()?));
-    let admission = Arc::new(Admission::new(own.clone(), id.clone(), cluster.is_allowed.clone(), kind));
-    let endpoint = Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
-    let gossip = quorate_gossip::Settings { tags: admission.tags(), ..cluster.gossip };
-    let originals = admission.original.subscribe();
-    let gossip = Gossip::start(host, gossip, admission.clone())?;
-    if is_server {
-        host.spawn(duplicate::hold_calls(originals, gossip.clone(), endpoint.clone()));
-    }
-    if let (None, Some(directory)) = (kind, directory.clone()) {
-        host.spawn(pool_files::note_own_pool(host.clone(), directory, admission.changes()));
-    }
-    let connections = connect(&config, host, &gossip, endpoint.clone(), admission.clone(), kept);
-    config.peers = Some(connections.clone());
-    config.gossip = Some(gossip.clone());
-    let wan_member =
-        cluster.wan.filter(|_| is_server).and_then(|wan| open_wan(wan, &config, host, &endpoint, &mut own, &gossip));
-    let wan = wan_member.as_ref().map(|member| member.wan.clone());
-    config.wan.clone_from(&wan);
-    let is_id_fixed = config.consensus.as_ref().is_some_and(|consensus| consensus.is_id_fixed);
-    let bootstrap = Arc::new(Bootstrap::new(&own, is_id_fixed, id.clone()));
-    let node = Handle::start(config, duties, host.clone(), connections.clone()).await?;
-    node.0.local.cluster.get_or_init(|| id.watch());
+    admission: Arc<Admission>,
+    bootstrap: Arc<Bootstrap>,
+    wan: Option<WanMember>,
+}
 
-    host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
-    migration::follow(&node, &connections, admission.clone(), &gossip, directory);
+impl Started {
+    /// Binds the gossip ports, and starts the node. Boxed, so that it is compiled once, and not in each crate that
+    /// starts a node.
+    pub fn new(
+        mut config: Config,
+        mut cluster: ClusterConfig,
+        Membership { admission, rules, tags, upstream }: Membership,
+        duties: Vec<Arc<dyn Duty>>,
+        host: &Host,
+    ) -> BoxFuture<'_, Result<Self, ClusterError>> {
+        Box::pin(async move {
+            let is_server = config.consensus.is_some();
+            let own = &admission.own;
+            let endpoint =
+                Endpoint::new(host.clone(), identity(&config, &cluster), cluster.tls.clone(), &config.metrics);
+            let originals = admission.original.subscribe();
+            let gossip = Gossip::start(host, quorate_gossip::Settings { tags, ..cluster.gossip.clone() }, rules)?;
+            if is_server {
+                host.spawn(duplicate::hold_calls(originals, gossip.clone(), endpoint.clone()));
+            }
+            let connections = connect(&config, host, &gossip, endpoint.clone(), upstream);
+            let announcement = Arc::new(Announcement::new(own.clone(), gossip.clone()));
+            let wan = cluster.wan.take().filter(|_| is_server);
+            let wan = wan.and_then(|wan| open_wan(wan, &config, host, &endpoint, own, &gossip));
+            if let Some(WanMember { wan, .. }) = &wan {
+                let tag = if wan.has_adapters() { MIXED_WAN_PORT } else { WAN_PORT };
+                announcement
+                    .update(|own| _ = own.others.insert(tag.to_owned(), wan.gossip().address().port().to_string()));
+            }
+            config.peers = Some(connections.clone());
+            config.gossip = Some(gossip.clone());
+            config.wan = wan.as_ref().map(|member| member.wan.clone());
+            let is_id_fixed = config.consensus.as_ref().is_some_and(|consensus| consensus.is_id_fixed);
+            let bootstrap = Arc::new(Bootstrap::new(own, is_id_fixed, admission.cluster.clone()));
+            let node = Handle::start(config, duties, host.clone(), connections.clone()).await?;
+            node.0.local.cluster.get_or_init(|| admission.cluster.watch());
+            host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
+            Ok(Self { node, gossip, connections, announcement, cluster, admission, bootstrap, wan })
+        })
+    }
 
-    let mut listener = None;
-    if let Some(server) = node.0.role.server() {
+    /// Begins to serve other nodes, and then looks for them.
+    pub fn join(
+        mut self,
+        extension: Option<Arc<dyn PortExtension>>,
+    ) -> BoxFuture<'static, Result<(Handle, Cluster), ClusterError>> {
+        Box::pin(async move {
+            let wan = self.wan.as_ref().map(|member| member.wan.clone());
+            let server = self.node.0.role.server().cloned();
+            let listener = server.map(|server| self.serve(server, extension)).transpose()?;
+            let Self { node, gossip, cluster, .. } = self;
+            if cluster.coordinates.is_enabled {
+                node.host().spawn(coordinates::report(Arc::downgrade(&node.0), cluster.coordinates));
+            }
+            let not_joined = look_for_others(node.host(), &gossip, node.id(), cluster.join, cluster.retry_join).await?;
+            Ok((node, Cluster { gossip, wan, listener, not_joined }))
+        })
+    }
+
+    /// Opens a server's port, and starts the tasks that only a server has.
+    fn serve(
+        &mut self,
+        server: Arc<Server>,
+        extension: Option<Arc<dyn PortExtension>>,
+    ) -> Result<quorate_peer::Server, ClusterError> {
+        let Self { node: Handle(node, _), gossip, connections, announcement, cluster, admission, bootstrap, wan } =
+            self;
+        let host = &node.local.host;
+        let id = &admission.cluster;
         let handler = Incoming {
-            node: node.0.clone(),
+            node: node.clone(),
             server: server.clone(),
             cluster: id.clone(),
             bootstrap: bootstrap.clone(),
-            consul_handler: cluster.consul_listener.map(|port| port.open(node.clone())),
+            extension,
         };
-        let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
-        listener = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
-        if let Some(member) = wan_member {
+        let listener = connections.endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
+        let listener = listener.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?;
+        if let Some(member) = wan.take() {
             let known = connections.servers.clone();
-            host.spawn(member.run(server.clone(), node.0.store.clone(), id.clone(), gossip.clone(), known));
+            host.spawn(member.run(server.clone(), node.store.clone(), id.clone(), gossip.clone(), known));
         }
-        admission.server.get_or_init(|| Arc::downgrade(server));
-        host.spawn(cut_off::watch(Arc::downgrade(&node.0), gossip.clone()));
-        if own.allows_consul_agents && node.0.consul_servers.is_some() {
-            let join_check = JoinCheck::new(gossip.clone(), cluster.is_allowed.clone());
-            host.spawn(node.0.pool.join_check.get_or_init(|| join_check).clone().note_pruned());
-        }
-        host.spawn(announce(own, id, Arc::downgrade(&node.0), gossip.clone(), endpoint));
+        admission.server.get_or_init(|| Arc::downgrade(&server));
+        host.spawn(cut_off::watch(Arc::downgrade(node), gossip.clone()));
+        host.spawn(announcement.clone().keep_current(id.clone(), Arc::downgrade(node), connections.endpoint.clone()));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
         let others = Joining { addresses, ..cluster.retry_join.clone() };
-        host.spawn(found(bootstrap, server.clone(), connections.clone(), gossip.clone(), others));
-        host.spawn(coordinates::write(Arc::downgrade(&node.0), cluster.coordinates.clone()));
-        host.spawn(elections::stay_connected(Arc::downgrade(server), connections.clone()));
-        host.spawn(elections::watch_leaders(server.clone(), connections));
-    }
-    if cluster.coordinates.is_enabled {
-        host.spawn(coordinates::report(Arc::downgrade(&node.0), cluster.coordinates));
-    }
-    let keeps_looking = !cluster.retry_join.is_empty();
-    let not_joined = look_for_others(host, &gossip, node.id(), cluster.join, cluster.retry_join).await?;
-    if !keeps_looking {
-        admission.become_passive();
-    }
-    Ok((node, Cluster { gossip, wan, listener, not_joined }))
-}
-
-/// `None` for a client agent that can use either kind.
-fn pool_kind(config: &Config) -> Option<PoolKind> {
-    match config.migrates_from_consul {
-        true => Some(PoolKind::Consul),
-        false => (config.consensus.is_some() || config.consul.is_none()).then_some(PoolKind::Quorate),
+        host.spawn(found(bootstrap.clone(), server.clone(), connections.clone(), gossip.clone(), others));
+        host.spawn(coordinates::write(Arc::downgrade(node), cluster.coordinates.clone()));
+        host.spawn(elections::stay_connected(Arc::downgrade(&server), connections.clone()));
+        host.spawn(elections::watch_leaders(server, connections.clone()));
+        Ok(listener)
     }
 }
 
@@ -235,33 +263,25 @@ fn connect(
     host: &Host,
     gossip: &Gossip,
     endpoint: Endpoint,
-    admission: Arc<Admission>,
-    status: MigrationStatus,
+    upstream: Option<Arc<dyn Upstream>>,
 ) -> Arc<Connections> {
     let (sender, known) = watch::channel(claims(gossip));
     host.spawn(follow_servers(gossip.clone(), sender));
-    if config.consensus.is_none() {
-        host.spawn(consul::pool::announce(gossip.clone(), admission.clone(), known.clone()));
-    }
-    let consul = config.consul.clone().filter(|_| config.consensus.is_none());
-    let consul = consul.map(|transport| Arc::new(ConsulRoute::new(transport, &config.metrics)));
-    if let Some(consul) = &consul {
-        consul.switch.set_status(status);
-        host.spawn(consul::pool::follow(gossip.clone(), admission.clone(), consul.clone()));
-    }
     let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
-    Arc::new(Connections::new(host.clone(), endpoint, known, config.id, rpc_timeout, admission, consul))
+    Arc::new(Connections::new(host.clone(), endpoint, known, config.id, rpc_timeout, upstream))
 }
 
-/// Opens the port of the WAN pool, and announces it in the LAN pool.
+/// Opens the port of the WAN pool.
 fn open_wan(
     wan: WanConfig,
     config: &Config,
     host: &Host,
     endpoint: &Endpoint,
-    own: &mut Own,
+    own: &Own,
     lan: &Gossip,
 ) -> Option<WanMember> {
+    let adapters =
+        wan.extension.clone().map(|extension| -> Box<Adapters> { Box::new(move |name| extension.adapter(name)) });
     let context = Context {
         host: host.clone(),
         datacenter: config.datacenter.clone(),
@@ -269,18 +289,13 @@ fn open_wan(
         timeouts: config.links().timeouts,
         endpoint: endpoint.clone(),
         metrics: config.metrics.clone(),
-        consul: wan.consul.clone(),
+        adapters,
+        source: wan.source,
         forwarded: config.metrics.counter("consul.rpc.cross-dc"),
         news: watch::Sender::new(()),
         started: Instant::now(),
     };
-    let member = WanMember::start(wan, own, lan, context)?;
-    let tag = if member.wan.allows_consul() { MIXED_WAN_PORT } else { WAN_PORT };
-    own.others.insert(tag.to_owned(), member.wan.gossip().address().port().to_string());
-    if let Err(error) = lan.set_tags(own.server_tags()) {
-        tracing::error!(%error, "announcing this server's WAN port failed");
-    }
-    Some(member)
+    WanMember::start(wan, own, lan, context)
 }
 
 /// Takes part in forming a cluster, after first contacting nodes that may already belong to one.
@@ -305,26 +320,26 @@ async fn found(
     bootstrap.run(server, gossip, connections).await;
 }
 
-fn own(config: &Config, cluster: &ClusterConfig, kept: MigrationStatus) -> Own {
-    let port = cluster.bind.port();
-    let is_read_replica = cluster.is_read_replica;
-    let expected = if is_read_replica { 0 } else { cluster.expected };
-    Own {
-        id: config.id,
-        datacenter: config.datacenter.clone(),
-        version: cluster.version.clone(),
-        consul_version: cluster.consul_version.clone(),
-        format_newest: config.format_newest,
-        server: config.consensus.is_some().then_some(OwnServer {
-            port,
-            expected,
-            cluster: cluster.cluster,
-            is_read_replica,
-        }),
-        standing: config.migrates_from_consul.then_some(Standing::Empty),
-        has_served: kept.phase.is_at_quorate(),
-        allows_consul_agents: config.allows_consul_agents,
-        others: cluster.tags.clone(),
+impl ClusterConfig {
+    /// The usual rules for the pool of a node with this configuration.
+    pub fn admission(&self, config: &Config, host: &Host) -> Admission {
+        let is_read_replica = self.is_read_replica;
+        let expected = if is_read_replica { 0 } else { self.expected };
+        let server = OwnServer { port: self.bind.port(), expected, cluster: self.cluster, is_read_replica };
+        let own = Own {
+            id: config.id,
+            datacenter: config.datacenter.clone(),
+            version: self.version.clone(),
+            consul_version: self.consul_version.clone(),
+            format_newest: config.format_newest,
+            server: config.consensus.is_some().then_some(server),
+            standing: None,
+            has_served: false,
+            allows_consul_agents: false,
+            others: self.tags.clone(),
+        };
+        let id = ClusterId::new(host.clone(), self.cluster, self.keep_cluster.clone());
+        Admission::new(own, id, self.is_allowed.clone())
     }
 }
 
@@ -364,38 +379,6 @@ async fn look_for_others(
 
 fn has_other_server(gossip: &Gossip, own: NodeId) -> bool {
     live_servers(gossip).iter().any(|server| *server != own)
-}
-
-/// Announces this server's cluster to the other nodes once it has joined one, its standing in a migration, and its
-/// [`Condition`].
-async fn announce(mut own: Own, id: Arc<ClusterId>, node: Weak<Node>, gossip: Gossip, endpoint: Endpoint) {
-    let Some(mut migration) = node.upgrade().map(|node| node.store.migration_changes()) else { return };
-    let mut clusters = id.watch();
-    let mut condition = Condition::default();
-    migration.mark_changed();
-    loop {
-        tokio::select! {
-            biased;
-            Ok(()) = clusters.changed() => {
-                let cluster = *clusters.borrow_and_update();
-                endpoint.set_cluster(cluster);
-                own.server = own.server.map(|server| OwnServer { cluster, ..server });
-            }
-            Ok(()) = migration.changed(), if own.standing.is_some() => {
-                let record = migration.borrow_and_update();
-                own.standing = (!record.is_finished).then(|| Standing::of(&record));
-                own.has_served |= record.status.phase.is_at_quorate();
-            }
-            changed = condition.changed(&node) => {
-                let Some(changed) = changed else { return };
-                condition = changed;
-                condition.write(&mut own.others);
-            }
-        }
-        if let Err(error) = gossip.ensure_tags(own.server_tags()) {
-            tracing::error!(%error, "announcing this server's cluster to the other nodes failed");
-        }
-    }
 }
 
 /// Asks the other servers to remove this one from the cluster, if there are any.

@@ -8,16 +8,25 @@ use futures_util::{FutureExt as _, TryFutureExt as _};
 use quorate_base::panics::contain;
 use quorate_consensus::wire;
 use quorate_peer::{CallStream, ConsulHandler, Handler, Peer, Refusal, Registrar, Request, Role};
-use quorate_protocol::migration::{MigrationReply, MigrationRequest};
 use uuid::Uuid;
 
 use super::registrar::Issuer;
 use crate::membership::bootstrap::Bootstrap;
 use crate::membership::identity::ClusterId;
 use crate::node::{Asker, Node, serve_archive, serve_bytes, serve_pull};
-use crate::routing::calls::{ARCHIVE, BOOTSTRAP, CONSENSUS, MIGRATION, PAGES, REQUEST, with_length};
+use crate::routing::calls::{ARCHIVE, BOOTSTRAP, CONSENSUS, EXTENSION, PAGES, REQUEST, with_length};
 use crate::routing::pages;
 use crate::server::Server;
+
+/// What else a server answers on its port.
+pub trait PortExtension: Send + Sync + 'static {
+    /// Answers [`Connections::call_extension`](crate::extension::Connections::call_extension). `None` refuses the call
+    /// as one of an unknown kind.
+    fn call<'a>(&'a self, request: &'a Request, from: Asker) -> Option<BoxFuture<'a, Result<Bytes, Refusal>>>;
+
+    /// What serves connections in a different protocol. Without it, they are refused.
+    fn protocol(&self) -> Option<Arc<dyn ConsulHandler>>;
+}
 
 /// The context needed to handle calls from other nodes.
 #[derive(Clone)]
@@ -26,7 +35,7 @@ pub(crate) struct Incoming {
     pub(crate) server: Arc<Server>,
     pub(crate) cluster: Arc<ClusterId>,
     pub(crate) bootstrap: Arc<Bootstrap>,
-    pub(crate) consul_handler: Option<Arc<dyn ConsulHandler>>,
+    pub(crate) extension: Option<Arc<dyn PortExtension>>,
 }
 
 impl Handler for Incoming {
@@ -37,9 +46,7 @@ impl Handler for Incoming {
                 CONSENSUS => this.take_part(&request).await,
                 REQUEST => Ok(serve_bytes(&this.node, &request.body, this.asker(&request.from)).await),
                 BOOTSTRAP => this.agree(&request),
-                MIGRATION if this.node.store.came_from_consul() => {
-                    Box::pin(this.answer_about_migration(&request)).await
-                }
+                EXTENSION if let Some(answer) = this.extend(&request) => answer.await,
                 kind => Err(Refusal::Refused(format!(
                     "calls of kind {kind} are unknown here; run one release on all nodes"
                 ))),
@@ -79,7 +86,7 @@ impl Handler for Incoming {
     }
 
     fn consul_handler(&self) -> Option<Arc<dyn ConsulHandler>> {
-        self.consul_handler.clone()
+        self.extension.as_ref()?.protocol()
     }
 
     fn registrar(&self) -> Option<Arc<dyn Registrar>> {
@@ -112,19 +119,8 @@ impl Incoming {
         Ok(vec![self.bootstrap.agree(&self.server, &initial).into()].into())
     }
 
-    /// Any node may learn the migration status, as it may learn who leads.
-    async fn answer_about_migration(&self, Request { from, body, .. }: &Request) -> Result<Bytes, Refusal> {
-        let reply = match MigrationRequest::decode(body).map_err(|error| Refusal::Refused(error.to_string()))? {
-            MigrationRequest::Follow { seen, report } => {
-                let status = self.server.migration_status_for(&from.identity.name, seen, report).await;
-                status.map_err(|error| Refusal::Refused(error.to_string()))?
-            }
-            MigrationRequest::Reports => {
-                self.check_server(from)?;
-                MigrationReply::Reports(self.server.reports.recent())
-            }
-        };
-        Ok(reply.encode())
+    fn extend<'a>(&'a self, request: &'a Request) -> Option<BoxFuture<'a, Result<Bytes, Refusal>>> {
+        self.extension.as_ref()?.call(request, self.asker(&request.from))
     }
 
     fn check_server(&self, peer: &Peer) -> Result<(), Refusal> {

@@ -1,8 +1,9 @@
 //! Starts a node: its parts, and the tasks that run with it.
 //!
-//! - `cluster` starts it among others, and `incoming` and `registrar` answer their calls.
+//! - `cluster` starts it among others, `announce` keeps a server's tags current, and `incoming` and `registrar` answer their calls.
 //! - `condition`, `coordinates`, `cut_off` and `moves` are tasks that last as long as the node.
 
+mod announce;
 mod cluster;
 mod condition;
 mod coordinates;
@@ -20,7 +21,9 @@ use quorate_consensus::{
 };
 use quorate_state::Registration;
 
-pub use self::cluster::{Cluster, ClusterConfig, ClusterError, start as start_cluster};
+pub use self::announce::Announcement;
+pub use self::cluster::{Cluster, ClusterConfig, ClusterError, Membership, Started, start as start_cluster};
+pub use self::incoming::PortExtension;
 use crate::acl::limits::Limiter;
 use crate::acl::{Acl, AclWriter};
 use crate::certificates::agent_ca::Ca;
@@ -101,7 +104,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         allows_by_default,
     });
     let store = Arc::new(Store::new(config.watches_max, &metrics));
-    if config.migrates_from_consul {
+    if config.starts_on_standby {
         store.expect_migration();
     }
     let workers = Arc::new(Workers::new(host, config.account.clone()));
@@ -121,9 +124,8 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     };
     let base = (local.clone(), store.clone(), workers.clone());
     let wan = config.wan.clone().map(|wan| wan as _);
-    let consul_servers = config.consul.filter(|_| config.migrates_from_consul);
     let acl =
-        Acl::new(base.clone(), role.clone(), gossip.clone(), wan, consul_servers.clone(), config.acl, config.tokens);
+        Acl::new(base.clone(), role.clone(), gossip.clone(), wan, config.token_authority, config.acl, config.tokens);
     let acl = Arc::new(acl);
     let parked = Arc::new(Parked::new(config.parked_max, config.account));
     let cache = AnswerCache::new(config.cached_answer_bytes_max);
@@ -163,7 +165,6 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         pool,
         datacenters,
         service_ca: Arc::new(service_ca),
-        consul_servers,
         restore_step_bytes: config.restore_step_bytes,
         local,
         store,

@@ -4,7 +4,7 @@
 
 pub(crate) mod clocks;
 mod metrics;
-mod migration;
+mod standby;
 pub(crate) mod watch;
 
 use std::sync::Arc;
@@ -16,11 +16,11 @@ use quorate_state::{Session, SessionId, State, Topic};
 
 use self::clocks::{LeaderClock, SessionClock};
 use self::metrics::Metrics;
-use self::migration::MigrationWatch;
+use self::standby::MigrationWatch;
 use self::watch::{Watch, WatchTable};
 
 /// What the apply task shares with readers.
-pub(crate) struct Store {
+pub struct Store {
     /// The state after the last batch.
     pub(crate) published: ArcSwap<State>,
     /// The watches on that state.
@@ -46,12 +46,12 @@ impl Store {
     }
 
     /// The state that this server has now, for a quick look. Costs a few nanoseconds; don't hold it across an await.
-    pub(crate) fn published(&self) -> Guard<Arc<State>> {
+    pub fn published(&self) -> Guard<Arc<State>> {
         self.published.load()
     }
 
     /// The state that this server has now, to keep.
-    pub(crate) fn snapshot(&self) -> Arc<State> {
+    pub fn snapshot(&self) -> Arc<State> {
         self.published.load_full()
     }
 

@@ -85,7 +85,7 @@ impl Closed {
             names: CertificateNames { node: format!("n{CLIENT}"), ..CertificateNames::default() },
             servers: vec![format!("{}:8300", ip(server))],
             discovery: Vec::new(),
-            consul: None,
+            fallback: None,
             credential: Credential::AgentToken,
             files: IssuedFiles(format!("/from-{server}").into()),
         }
@@ -231,7 +231,11 @@ async fn the_number_of_roots_is_bounded() {
 /// Stands for Consul's way of asking.
 struct NeverAsked;
 
-impl ConsulRegistrar for NeverAsked {
+impl extension::FallbackRegistrar for NeverAsked {
+    fn kind(&self) -> &'static str {
+        "a Consul server"
+    }
+
     fn enrol<'a>(
         &'a self,
         server: SocketAddr,
@@ -256,7 +260,7 @@ async fn a_slow_server_that_has_greeted_is_the_only_one_asked() {
         timeout(Duration::from_secs(3), tokio::io::copy(&mut server, &mut caller)).await.unwrap_err();
     };
     closed.enrolment(2).begin(&agent).await.expect("the next server would answer at once");
-    let mut enrolment = Enrolment { consul: Some(Arc::new(NeverAsked)), ..closed.enrolment(CLIENT) };
+    let mut enrolment = Enrolment { fallback: Some(Arc::new(NeverAsked)), ..closed.enrolment(CLIENT) };
     enrolment.servers.extend(closed.enrolment(2).servers);
     tokio::select! {
         () = stalling => {}
@@ -266,7 +270,7 @@ async fn a_slow_server_that_has_greeted_is_the_only_one_asked() {
 
 #[tokio::test(start_paused = true)]
 async fn the_ca_from_consul_counts_only_for_the_certificates_of_agents() {
-    let closed = Closed::start(|config| config.migrates_from_consul = true).await;
+    let closed = Closed::start(|config| config.starts_on_standby = true).await;
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(rcgen::DnType::CommonName, "Consul");

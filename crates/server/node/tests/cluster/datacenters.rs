@@ -27,7 +27,8 @@ pub(super) async fn federation_with(change: fn(&mut Config)) -> World {
         }
         let gossip = quorate_gossip::Settings::new("", (others.bind.ip(), 8302).into());
         let join = Joining { addresses: [1, FAR].map(|it| ip(it).to_string()).into(), ..others.retry_join.clone() };
-        others.wan = Some(WanConfig { gossip, is_allowed: others.is_allowed.clone(), join, consul: None });
+        others.wan =
+            Some(WanConfig { gossip, is_allowed: others.is_allowed.clone(), join, extension: None, source: None });
     })
     .await;
     for (node, datacenter) in [(1, "far"), (2, "far"), (3, "far"), (CLIENT, "far"), (FAR, "dc1")] {

@@ -3,7 +3,6 @@
 mod acl;
 mod certificates;
 mod config_entries;
-mod consul;
 mod controller;
 mod datacenters;
 mod forming;
@@ -21,7 +20,13 @@ mod world;
 use std::time::Duration;
 
 use self::world::*;
+use quorate_base::Host;
+use quorate_node::{Cluster, ClusterConfig, Config, Handle, start_cluster};
 use quorate_protocol::{Answer, Body, Caller, Consistency, NodeId, Query, Reply};
+
+async fn start_node(config: Config, cluster: ClusterConfig, host: &Host) -> (Handle, Cluster) {
+    start_cluster(config, cluster, Vec::new(), host).await.expect("it starts")
+}
 
 #[tokio::test(start_paused = true)]
 async fn a_client_agent_reads_what_another_one_wrote() {

@@ -329,7 +329,7 @@ impl Machine {
         let mut config = config(number, metrics.clone());
         let mut cluster = cluster(&host, number);
         change(&mut config, &mut cluster);
-        let (node, cluster) = start_cluster(config, cluster, Vec::new(), &host).await.expect("it starts");
+        let (node, cluster) = super::start_node(config, cluster, &host).await;
         Self { node, metrics, life, cluster, disk, tripwire }
     }
 }
@@ -349,7 +349,6 @@ pub(crate) fn config(number: u8, metrics: Registry) -> Config {
 pub(crate) fn cluster(host: &Host, number: u8) -> ClusterConfig {
     let first = format!("{}:8301", ip(SERVERS[0]));
     ClusterConfig {
-        consul_listener: None,
         is_allowed: std::sync::Arc::new(|_| true),
         bind: (ip(number), 8300).into(),
         expected: SERVERS.len(),

@@ -5,6 +5,9 @@ use std::net::SocketAddr;
 use quorate_state::{Index, Phase};
 use serde::{Deserialize, Serialize};
 
+/// Why a server refuses every step after the finish.
+pub const FINISHED: &str = "the migration is finished; migrate_from_consul is no longer needed";
+
 /// The longest hold. It leaves time to copy the largest state.
 pub const HOLD_MS_MAX: u64 = 600_000;
 /// The longest note. It has room for hundreds of servers.

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use quorate_archive::structs::field;
 use quorate_base::Host;
 use quorate_ca::SigningRequest;
+use quorate_node::extension::FallbackRegistrar;
 use quorate_peer::Tls;
 use quorate_protocol::{
-    Applicant, BoxFuture, CaRequest, Caller, CertificateNames, Consistency, ConsulRegistrar, Grant, Reply, ServiceRoots,
+    Applicant, BoxFuture, CaRequest, Caller, CertificateNames, Consistency, Grant, Reply, ServiceRoots,
 };
 use quorate_state::Secret;
 
@@ -33,7 +34,11 @@ pub struct Registrar {
     pub datacenter: String,
 }
 
-impl ConsulRegistrar for Registrar {
+impl FallbackRegistrar for Registrar {
+    fn kind(&self) -> &'static str {
+        "a Consul server"
+    }
+
     fn enrol<'a>(
         &'a self,
         server: SocketAddr,

@@ -10,6 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use h2::server::{Builder, Connection};
 use h2::{Ping, PingPong};
 use quorate_base::network::Stream;
+use quorate_node::extension::Internals;
 use tokio::time::{sleep, timeout};
 
 use super::follow;
@@ -29,8 +30,8 @@ pub(crate) async fn serve(peer: &Arc<ConsulPeer>, stream: Box<dyn Stream>) -> io
     tokio::select! {
         // After a handshake, the agent would not try the next server.
         biased;
-        () = peer.node.until_cut_off() => Ok(()),
-        _ = peer.node.until_standby() => Ok(()),
+        () = Internals::of(&peer.node).until_cut_off() => Ok(()),
+        _ = Internals::of(&peer.node).until_standby() => Ok(()),
         () = peer.closing() => Ok(()),
         ended = run(peer, stream) => ended,
     }

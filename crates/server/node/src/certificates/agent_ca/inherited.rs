@@ -1,7 +1,7 @@
-//! Consul signs for client agents with the CA of services. Servers that take over from Consul get that CA with its
-//! snapshot, and use it in the same way. So an agent's certificate is valid at both kinds of servers.
+//! Signs for client agents with the CA of services, as Consul does. A cluster that has migrated inherits that CA, and
+//! goes on using it in this way. So an agent's certificate is valid at both kinds of servers.
 //!
-//! Consul's own agents accept no other CA, so it signs for them in any cluster that allows them.
+//! Agents of a different kind accept no other CA, so it signs for them in any cluster that allows them.
 
 use std::sync::Arc;
 
@@ -13,17 +13,17 @@ use super::{Ca, x509};
 
 impl Ca {
     pub(super) fn inherited(&self) -> Option<Arc<ServiceCa>> {
-        self.store.published().service_ca().filter(|_| self.store.came_from_consul()).cloned()
+        self.store.published().service_ca().filter(|_| self.store.has_migration()).cloned()
     }
 
-    fn for_consul_agents(&self) -> Option<Arc<ServiceCa>> {
-        let is_allowed = self.issuing.as_ref().is_some_and(|issuing| issuing.allows_consul_agents);
+    fn for_other_agents(&self) -> Option<Arc<ServiceCa>> {
+        let is_allowed = self.issuing.as_ref().is_some_and(|issuing| issuing.serves_other_agents);
         self.store.published().service_ca().filter(|_| is_allowed).cloned()
     }
 
     /// The roots of that CA if it signs for any agents, with the active one first.
     pub(crate) fn inherited_roots(&self) -> Vec<Root> {
-        self.inherited().or_else(|| self.for_consul_agents()).map(|ca| roots(&ca)).unwrap_or_default()
+        self.inherited().or_else(|| self.for_other_agents()).map(|ca| roots(&ca)).unwrap_or_default()
     }
 
     /// The roots of both CAs. The first one signs for our own agents.
@@ -34,8 +34,8 @@ impl Ca {
     }
 
     /// Signs for names that were checked. `None` if the built-in CA should do so.
-    pub(super) async fn sign_as_consul(&self, applicant: &Applicant) -> Result<Option<Grant>, Refusal> {
-        match (x509::key_info(&applicant.public_key), self.inherited(), self.for_consul_agents()) {
+    pub(super) async fn sign_with_service_ca(&self, applicant: &Applicant) -> Result<Option<Grant>, Refusal> {
+        match (x509::key_info(&applicant.public_key), self.inherited(), self.for_other_agents()) {
             // It may be unable to sign, because its key is in Vault.
             (Some(key), Some(ca), _) => Ok(self.sign_with(ca, applicant, key).await?.ok()),
             (None, _, Some(ca)) => {

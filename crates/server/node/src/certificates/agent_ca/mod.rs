@@ -39,8 +39,8 @@ pub struct Issuing {
     pub domain: String,
     /// Whether a token is enough for a first certificate: Consul's `auto_encrypt.allow_tls`.
     pub accepts_tokens: bool,
-    /// Whether Consul's agents get certificates too, from the CA of services.
-    pub allows_consul_agents: bool,
+    /// Whether agents of a different kind get certificates too, from the CA of services.
+    pub serves_other_agents: bool,
     /// What checks intro tokens, if they are accepted: Consul's `auto_config.authorization`.
     pub introducer: Option<Arc<dyn Introducer>>,
     /// How long a certificate is valid; 72 h as in Consul. Servers may be away for three tenths of that without harm.
@@ -55,7 +55,7 @@ impl Issuing {
     pub fn new(domain: String) -> Self {
         let lifetime = Duration::from_hours(72);
         let root_lifetime = Duration::from_hours(10 * 365 * 24);
-        Self { domain, accepts_tokens: false, allows_consul_agents: false, introducer: None, lifetime, root_lifetime }
+        Self { domain, accepts_tokens: false, serves_other_agents: false, introducer: None, lifetime, root_lifetime }
     }
 
     /// How far the clocks of nodes may differ: an hour, with the usual lifetime.

@@ -70,7 +70,7 @@ impl Ca {
     async fn sign(&self, signer: Signer<'_>, applicant: &Applicant) -> Result<Grant, Refusal> {
         let issuing = signer.issuing;
         applicant.names.check(&issuing.domain, &addresses_of_servers(signer.leader.server)).map_err(Refusal::Other)?;
-        if let Some(grant) = self.sign_as_consul(applicant).await? {
+        if let Some(grant) = self.sign_with_service_ca(applicant).await? {
             info!(node = applicant.names.node, "issued a certificate from the CA of services");
             return Ok(grant);
         }

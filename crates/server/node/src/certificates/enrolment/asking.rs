@@ -1,6 +1,7 @@
 //! Asks for a certificate without showing one, at addresses where servers of either kind may be.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,7 +9,7 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_peer::DialProblem;
-use quorate_protocol::{Applicant, CaRequest, Caller, ConsulRegistrar, Grant, message};
+use quorate_protocol::{Applicant, BoxFuture, CaRequest, Caller, Grant, message};
 use quorate_state::{Format, Secret};
 use tokio::time::sleep;
 
@@ -18,9 +19,23 @@ use super::{Credential, Enrolment, files, grant};
 const FORMAT_OF_CERTIFICATES: Format = 5;
 /// How long a silent address delays the next. An agent that replaces another must join before that is declared dead.
 const HEAD_START: Duration = Duration::from_secs(1);
-/// How long a server may be silent before it is also asked in Consul's way. Consul takes our first byte for the start
+/// How long a server may be silent before the fallback asks it too. Consul takes our first byte for the start
 /// of TLS, and waits 5 s for the rest.
-const CONSUL_DELAY: Duration = Duration::from_millis(250);
+const FALLBACK_DELAY: Duration = Duration::from_millis(250);
+
+/// Gets a certificate from a server of a different kind.
+pub trait FallbackRegistrar: Send + Sync + 'static {
+    /// What such a server is called in messages.
+    fn kind(&self) -> &'static str;
+
+    /// Sends [`CaRequest::Sign`] or [`CaRequest::Introduce`], after the server has proved that it is one.
+    fn enrol<'a>(
+        &'a self,
+        server: SocketAddr,
+        caller: &'a Caller,
+        request: &'a CaRequest,
+    ) -> BoxFuture<'a, Result<Grant, String>>;
+}
 
 /// What the cluster has decided. No other server would decide differently.
 type Decision = Result<Grant, String>;
@@ -108,15 +123,15 @@ impl Enrolment {
         let encoded = message::encode_request(&self.request(request.clone(), caller), FORMAT_OF_CERTIFICATES);
         let encoded = encoded.map_err(|error| error.to_string())?;
         let mut own = pin!(quorate_peer::enrol(&self.host, &self.tls, address, &encoded, greeted));
-        let Some(registrar) = self.consul.as_deref() else {
+        let Some(registrar) = self.fallback.as_deref() else {
             return own.await.map(|reply| decision(&reply)).map_err(|error| error.to_string());
         };
-        let mut consul = pin!(self.ask_consul(registrar, address, request, caller));
+        let mut fallback = pin!(self.ask_by_fallback(registrar, address, request, caller));
         let if_silent = async {
-            sleep(CONSUL_DELAY).await;
-            if greeted.load(Ordering::Relaxed) { None } else { Some(consul.as_mut().await) }
+            sleep(FALLBACK_DELAY).await;
+            if greeted.load(Ordering::Relaxed) { None } else { Some(fallback.as_mut().await) }
         };
-        let (answer, consul_problem) = tokio::select! {
+        let (answer, fallback_problem) = tokio::select! {
             biased;
             answer = &mut own => (answer, None),
             Some(granted) = if_silent => match granted {
@@ -127,16 +142,16 @@ impl Enrolment {
         match answer {
             Ok(reply) => Ok(decision(&reply)),
             Err(error) if matches!(error.problem, DialProblem::NotGreeted(_)) && !greeted.load(Ordering::Relaxed) => {
-                let granted = if let Some(problem) = consul_problem { Err(problem) } else { consul.await };
-                granted.map(Ok).map_err(|problem| format!("{error}; asked as a Consul server: {problem}"))
+                let granted = if let Some(problem) = fallback_problem { Err(problem) } else { fallback.await };
+                granted.map(Ok).map_err(|problem| format!("{error}; asked as {}: {problem}", registrar.kind()))
             }
             Err(error) => Err(error.to_string()),
         }
     }
 
-    async fn ask_consul(
+    async fn ask_by_fallback(
         &self,
-        registrar: &dyn ConsulRegistrar,
+        registrar: &dyn FallbackRegistrar,
         address: &str,
         request: &CaRequest,
         caller: &Caller,

@@ -7,8 +7,8 @@
 //! **Invariant:** each certificate has a new key, which never leaves this machine.
 
 mod asking;
-mod consul;
 mod files;
+mod inherited;
 
 use std::io;
 use std::path::PathBuf;
@@ -17,13 +17,12 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_peer::{OwnCertificate, Tls};
-use quorate_protocol::{
-    Applicant, Body, CaRequest, Caller, CertificateNames, ConsulRegistrar, Grant, LocalKey, Reply, Request,
-};
+use quorate_protocol::{Applicant, Body, CaRequest, Caller, CertificateNames, Grant, LocalKey, Reply, Request};
 use quorate_state::Secret;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
+pub use self::asking::FallbackRegistrar;
 pub use self::files::IssuedFiles;
 use crate::acl::AgentToken;
 use crate::certificates::agent_ca::x509;
@@ -57,7 +56,7 @@ pub struct Enrolment {
     /// Where more servers are looked up, if none of those answers.
     pub discovery: Vec<Arc<dyn Discovery>>,
     /// Asks the servers that turn out not to be Quorate's.
-    pub consul: Option<Arc<dyn ConsulRegistrar>>,
+    pub fallback: Option<Arc<dyn FallbackRegistrar>>,
     /// What the agent shows when it has no usable certificate.
     pub credential: Credential,
     /// Where the certificate is kept.
@@ -157,7 +156,7 @@ impl Enrolment {
     async fn renew(&self, applicant: Applicant, node: &Requester) -> Result<Grant, String> {
         let agent = node.acl.tokens.for_use(AgentToken::Agent);
         let request = self.request(CaRequest::Sign(applicant.clone()), &agent);
-        let refusal = match self.has_expired_consul_certificate() {
+        let refusal = match self.has_expired_service_certificate() {
             true => "the certificate has expired".to_owned(),
             false => match (node.send)(request).await {
                 Ok(reply) => return grant(reply),

@@ -4,12 +4,9 @@
 //! Gossip takes a minute to notice a death across the WAN, so it only supplies addresses. Whether a datacenter is up is
 //! decided by its link's heartbeats alone.
 
-mod consul;
 pub(crate) mod member;
 mod rules;
 mod saved;
-mod stand_in;
-mod successors;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,11 +20,9 @@ use quorate_state::Federation;
 use tokio::sync::{mpsc, oneshot, watch};
 use uuid::Uuid;
 
-pub(crate) use self::consul::MAY_GO_BACK;
-pub(crate) use self::rules::{AdmittedConsul, Rules};
+pub use self::rules::Rules;
 pub(crate) use self::saved::Saved;
-pub(crate) use self::successors::live_consul_servers;
-use crate::routing::link::{Context, Link, LinkTable, Remote};
+use crate::routing::link::{Context, Link, LinkTable, Remote, Source};
 use crate::routing::members::{Member, Presence};
 
 /// The most other datacenters that a server links to. Each costs two heartbeats a second.
@@ -37,8 +32,10 @@ pub(crate) const LINKS_MAX: usize = 512;
 pub struct Wan {
     /// A migration replaces it, because a member that has left its pool can't come back.
     gossip: ArcSwap<Gossip>,
-    pub(crate) settings: quorate_gossip::Settings,
-    pub(crate) rules: Arc<Rules>,
+    /// How its member of the pool is started, except for the keys.
+    pub settings: quorate_gossip::Settings,
+    /// Who may be in the pool.
+    pub rules: Arc<Rules>,
     links: ArcSwap<BTreeMap<String, Arc<Link>>>,
     /// The federation in this server's state.
     federation: ArcSwapOption<Federation>,
@@ -47,8 +44,6 @@ pub struct Wan {
     /// The servers from before a restart whose datacenter has not been in the pool since. They count as failed.
     /// While this server waits for a migration: those that it sees from outside.
     remembered: ArcSwap<Vec<Member>>,
-    /// The datacenter for which this server has made up a `stand_in`.
-    stand_in_for: ArcSwapOption<String>,
     context: Arc<Context>,
     /// Asks the task to bring the links up to date.
     refreshes: mpsc::Sender<oneshot::Sender<()>>,
@@ -66,7 +61,7 @@ impl Wan {
     ) -> Arc<Self> {
         let remembered = ArcSwap::from_pointee(remembered);
         let (refreshes, mut wanted) = mpsc::channel::<oneshot::Sender<()>>(1);
-        let (links, federation, merged, stand_in_for, is_stopped) = Default::default();
+        let (links, federation, merged, is_stopped) = Default::default();
         let mut changes = gossip.changes();
         let context = Arc::new(context);
         let gossip = ArcSwap::from_pointee(gossip);
@@ -77,7 +72,6 @@ impl Wan {
             links,
             federation,
             merged,
-            stand_in_for,
             remembered,
             context,
             refreshes,
@@ -102,8 +96,22 @@ impl Wan {
     }
 
     /// This server as a member of the pool.
-    pub(crate) fn gossip(&self) -> Arc<Gossip> {
+    pub fn gossip(&self) -> Arc<Gossip> {
         self.gossip.load_full()
+    }
+
+    /// The name of this server's datacenter.
+    pub fn datacenter(&self) -> &str {
+        &self.context.datacenter
+    }
+
+    /// Whether datacenters of a different kind are allowed.
+    pub fn has_adapters(&self) -> bool {
+        self.context.adapters.is_some()
+    }
+
+    pub(crate) fn new_source(&self) -> Option<Box<dyn Source>> {
+        self.context.source.map(|new| new())
     }
 
     /// Goes on as a new member, after the old one was stopped.
@@ -113,7 +121,7 @@ impl Wan {
     }
 
     /// Links to these servers, although they are not in this server's pool.
-    pub(crate) async fn remember(&self, members: Vec<Member>) {
+    pub async fn remember(&self, members: Vec<Member>) {
         self.remembered.store(Arc::new(members));
         self.refresh().await;
     }
@@ -160,12 +168,12 @@ impl Wan {
     }
 
     /// The members of other datacenters that have not left.
-    pub(crate) fn remote_members(&self) -> impl Iterator<Item = Member> + use<'_> {
+    pub fn remote_members(&self) -> impl Iterator<Item = Member> + use<'_> {
         self.members().filter(|it| it.datacenter() != self.context.datacenter && it.presence != Presence::Left)
     }
 
     /// The members of the pool, without those of removed datacenters.
-    pub(crate) fn members(&self) -> impl Iterator<Item = Member> + use<'_> {
+    pub fn members(&self) -> impl Iterator<Item = Member> + use<'_> {
         let members = self.gossip().members().into_iter().map(|member| Member::from(&member)).chain(self.remembered());
         members.filter(|it| it.datacenter() == self.context.datacenter || !self.has_removed(it.datacenter()))
     }
@@ -211,8 +219,8 @@ impl Wan {
         self.links.load().get(datacenter).filter(|link| self.is_federated(link)).cloned().ok_or(Refusal::NoPath)
     }
 
-    /// All of those, nearest first. Differences below a millisecond are noise, so then the name decides.
-    pub(crate) fn links(&self) -> Vec<Arc<Link>> {
+    /// The links of this federation, nearest first. Differences below a millisecond are noise, so then the name decides.
+    pub fn links(&self) -> Vec<Arc<Link>> {
         let mut links: Vec<_> = self.links.load().values().filter(|link| self.is_federated(link)).cloned().collect();
         links.sort_by_cached_key(|link| link.round_trip().map_or(u128::MAX, |time| time.as_millis()));
         links
@@ -235,7 +243,7 @@ impl Wan {
     }
 
     /// Signals that a datacenter has come or gone, or has said something new.
-    pub(crate) fn news(&self) -> watch::Receiver<()> {
+    pub fn news(&self) -> watch::Receiver<()> {
         self.context.news.subscribe()
     }
 

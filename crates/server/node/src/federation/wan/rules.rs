@@ -1,7 +1,6 @@
-//! Who may be in the WAN pool: servers of this federation whose datacenter was not removed, and Consul's if allowed.
+//! Who may be in the WAN pool: servers of this federation whose datacenter was not removed, and others if allowed.
 
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_base::panics::OrAbort as _;
@@ -12,20 +11,15 @@ use quorate_gossip::{JoinProblem, Owner, Preview};
 use quorate_protocol::tags::{FEDERATION, Tags, is_of_consul, wan_datacenter};
 use uuid::Uuid;
 
-pub(crate) struct Rules {
-    is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-    consul: AdmittedConsul,
-    is_migrating: AtomicBool,
-    known: Mutex<Known>,
-}
+/// Decides about a server of a different kind, by its datacenter.
+pub(super) type AdmitOther = dyn Fn(&str) -> Result<(), String> + Send + Sync;
 
-/// Which of Consul's servers are admitted.
-pub(crate) enum AdmittedConsul {
-    None,
-    /// Those of other datacenters than this one.
-    Outside(String),
-    /// Also those of this one, until its migration is finished.
-    Replacing(String),
+/// The rules of the WAN pool.
+pub struct Rules {
+    is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
+    /// Without it, all servers of a different kind are refused.
+    admit_other: Option<Box<AdmitOther>>,
+    known: Mutex<Known>,
 }
 
 struct Known {
@@ -35,23 +29,13 @@ struct Known {
 }
 
 impl Rules {
-    pub(crate) fn new(
+    pub(super) fn new(
         is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-        consul: AdmittedConsul,
+        admit_other: Option<Box<AdmitOther>>,
         federation: Option<Uuid>,
     ) -> Self {
-        let is_migrating = AtomicBool::new(matches!(consul, AdmittedConsul::Replacing(_)));
         let known = Mutex::new(Known { ids: Vec::from_iter(federation), removed: Vec::new() });
-        Self { is_allowed, consul, is_migrating, known }
-    }
-
-    /// Whether this datacenter can still go back to Consul's servers.
-    pub(crate) fn is_migrating(&self) -> bool {
-        self.is_migrating.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn finish_migration(&self) {
-        self.is_migrating.store(false, Ordering::Relaxed);
+        Self { is_allowed, admit_other, known }
     }
 
     /// Sets the federations that are admitted, and the datacenters that are not.
@@ -59,25 +43,13 @@ impl Rules {
         *self.known() = Known { ids, removed };
     }
 
-    pub(super) fn check_address(&self, address: IpAddr) -> Result<(), String> {
+    /// Whether members may be at this address.
+    pub fn check_address(&self, address: IpAddr) -> Result<(), String> {
         match (self.is_allowed)(address) {
             true => Ok(()),
             false => {
                 Err(format!("{address} is in none of the networks that members may be in (serf_wan_allowed_cidrs)"))
             }
-        }
-    }
-
-    fn check_consul(&self, name: &str, datacenter: &str) -> Result<(), String> {
-        match &self.consul {
-            AdmittedConsul::None => Err(format!(
-                "Member '{name}' is not a server of Quorate; set allow_consul_datacenters to federate with Consul"
-            )),
-            AdmittedConsul::Replacing(_) if self.is_migrating() => Ok(()),
-            AdmittedConsul::Outside(own) | AdmittedConsul::Replacing(own) if own == datacenter => Err(format!(
-                "Consul's datacenter has the same name as this one, {own:?}; to replace it, see quorate migrate"
-            )),
-            AdmittedConsul::Outside(_) | AdmittedConsul::Replacing(_) => Ok(()),
         }
     }
 
@@ -91,7 +63,12 @@ impl Owner for Rules {
         self.check_address(address.ip())?;
         let datacenter = wan_datacenter(name, tags)?;
         if is_of_consul(tags) {
-            self.check_consul(name, datacenter)?;
+            let admit = self.admit_other.as_ref().ok_or_else(|| {
+                format!(
+                    "Member '{name}' is not a server of Quorate; set allow_consul_datacenters to federate with Consul"
+                )
+            })?;
+            admit(datacenter)?;
         }
         let mut known = self.known();
         if known.removed.iter().any(|removed| removed == datacenter) {
@@ -110,10 +87,10 @@ impl Owner for Rules {
         Ok(())
     }
 
-    /// Consul would keep this server and send it requests, even if it were refused here a moment later.
+    /// Servers of a different kind would keep this server and send it requests, even if it were refused here a moment later.
     fn prepare_join<'a>(&'a self, preview: Preview<'a>) -> BoxFuture<'a, Result<Option<Tags>, JoinProblem>> {
         Box::pin(async move {
-            let members = if let AdmittedConsul::None = self.consul { Vec::new() } else { preview.await? };
+            let members = if self.admit_other.is_none() { Vec::new() } else { preview.await? };
             for member in members {
                 let admitted = self.admit(member.candidate());
                 admitted.map_err(|reason| Refused { node: member.name, address: member.address, reason })?;

@@ -26,6 +26,10 @@ const SLEEP_MAX: Duration = Duration::from_mins(1);
 pub(super) struct KeepAcls;
 
 impl Duty for KeepAcls {
+    fn runs_on_standby(&self) -> bool {
+        true
+    }
+
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let Some(config) = leader.acl.config() else { return };

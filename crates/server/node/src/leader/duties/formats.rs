@@ -19,6 +19,10 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 pub(super) struct ActivateFormats;
 
 impl Duty for ActivateFormats {
+    fn runs_on_standby(&self) -> bool {
+        true
+    }
+
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let newest = leader.local.format_newest.min(leader.local.format_automatic_max);

@@ -273,7 +273,7 @@ fn fail(state: &State, member: &Member) -> Option<Correction> {
 
 /// Makes a node's membership check critical. A registration would bring the node back if it has been renamed meanwhile;
 /// this fails instead.
-pub(crate) fn mark_failed(node: &str) -> Operation {
+pub fn mark_failed(node: &str) -> Operation {
     let check = Box::new(membership_check(node, CheckStatus::Critical));
     Operation::Txn(vec![TxnOperation::Check(CatalogVerb::Set, check)])
 }

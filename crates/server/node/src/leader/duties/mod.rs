@@ -6,10 +6,8 @@
 //! know it yet can't interfere with the duties of the next one.
 
 mod acl;
-mod consul;
 mod formats;
 mod members;
-mod migration;
 mod registration;
 mod restores;
 mod room;
@@ -27,12 +25,11 @@ use quorate_base::metrics::Sample;
 use quorate_consensus::{BoxFuture, ReadError, Role};
 use quorate_gossip::Gossip;
 use quorate_protocol::ProposeError;
-use quorate_state::{Operation, Response};
+use quorate_state::{Operation, Phase, Response};
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
-pub(crate) use self::members::mark_failed;
-use self::migration::while_serving;
+pub use self::members::mark_failed;
 use super::LeaderState;
 use crate::acl::Acl;
 use crate::local::Local;
@@ -49,6 +46,12 @@ pub trait Duty: Send + Sync + 'static {
     /// Runs as long as this server leads; the future is dropped when it no longer does. A duty that returns has nothing
     /// more to do in this term.
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()>;
+
+    /// Whether it goes on while a migration keeps the state from taking writes. Other duties rest then, and start afresh
+    /// afterwards.
+    fn runs_on_standby(&self) -> bool {
+        false
+    }
 }
 
 /// The current leader, for its duties.
@@ -69,6 +72,16 @@ impl Leader {
         self.term
     }
 
+    /// The state of this server.
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
+    /// This server as a member of its pool, if it has one.
+    pub fn gossip(&self) -> Option<&Gossip> {
+        self.gossip.as_ref()
+    }
+
     /// Commits an operation in this term, or not at all.
     pub async fn propose(&self, operation: &Operation) -> Result<Response, ProposeError> {
         self.server.commit(operation, Some(self.term), self.server.router.timeouts().leader_wait).await
@@ -86,18 +99,15 @@ impl Leader {
 /// The duties that every node has.
 fn own_duties(state: &LeaderState) -> Vec<Arc<dyn Duty>> {
     vec![
-        while_serving(Arc::new(sessions::EndSessions)),
-        while_serving(Arc::new(tombstones::ForgetTombstones { ttl: state.tombstone_ttl })),
-        while_serving(Arc::new(registration::StayRegistered)),
-        while_serving(Arc::new(members::FollowMembers)),
+        Arc::new(sessions::EndSessions),
+        Arc::new(tombstones::ForgetTombstones { ttl: state.tombstone_ttl }),
+        Arc::new(registration::StayRegistered),
+        Arc::new(members::FollowMembers),
         Arc::new(servers::KeepServers),
         Arc::new(room::LeadWithRoom),
         Arc::new(restores::EndRestores),
         Arc::new(acl::KeepAcls),
         Arc::new(formats::ActivateFormats),
-        Arc::new(migration::EndHolds),
-        while_serving(Arc::new(consul::AnnounceLeader)),
-        while_serving(Arc::new(consul::ReportConsulServers)),
     ]
 }
 
@@ -110,7 +120,7 @@ pub(crate) async fn run(
     parked: Arc<Parked>,
     duties: Vec<Arc<dyn Duty>>,
 ) {
-    let duties = [own_duties(&state), duties.into_iter().map(while_serving).collect()].concat();
+    let duties = [own_duties(&state), duties].concat();
     let mut status = server.consensus.status();
     let local = state.local.clone();
     let store = state.store.clone();
@@ -163,10 +173,25 @@ async fn lead(leader: &Leader, duties: &[Arc<dyn Duty>]) {
     // Scripts that start a server wait for this Consul log message.
     info!(term = leader.term, "cluster leadership acquired");
     info!(payload = leader.local.name, "New leader elected");
-    let mut running: FuturesUnordered<_> = duties.iter().map(|duty| duty.run(leader.clone())).collect();
+    let mut running: FuturesUnordered<_> = duties.iter().map(|duty| perform(&**duty, leader)).collect();
     while running.next().await.is_some() {}
     // All duties are done for this term, but the term continues.
     std::future::pending().await
+}
+
+/// Runs a duty whenever it may run, until it returns.
+async fn perform(duty: &dyn Duty, leader: &Leader) {
+    if duty.runs_on_standby() || !leader.store.is_migrating() {
+        return duty.run(leader.clone()).await;
+    }
+    let mut changes = leader.store.migration_changes();
+    while changes.wait_for(|it| it.status.phase == Phase::Quorate).await.is_ok() {
+        tokio::select! {
+            biased;
+            _ = changes.wait_for(|it| it.status.phase != Phase::Quorate) => {}
+            () = duty.run(leader.clone()) => return,
+        }
+    }
 }
 
 /// Waits until a watch wakes; forever without one.

@@ -22,6 +22,10 @@ const GRANULARITY: Duration = Duration::from_secs(5);
 pub(super) struct EndRestores;
 
 impl Duty for EndRestores {
+    fn runs_on_standby(&self) -> bool {
+        true
+    }
+
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(end_restores(leader))
     }

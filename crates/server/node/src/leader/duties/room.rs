@@ -9,6 +9,10 @@ use super::{Duty, Leader, RETRY_DELAY};
 pub(super) struct LeadWithRoom;
 
 impl Duty for LeadWithRoom {
+    fn runs_on_standby(&self) -> bool {
+        true
+    }
+
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut status = leader.server.consensus.status();

@@ -35,6 +35,10 @@ const STANDBY_LAG_MAX: u64 = 1024;
 pub(super) struct KeepServers;
 
 impl Duty for KeepServers {
+    fn runs_on_standby(&self) -> bool {
+        true
+    }
+
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut history = History::new();

@@ -51,7 +51,7 @@ pub struct Joining {
 
 impl Joining {
     /// Whether there is nobody to look for.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.addresses.is_empty() && self.discovery.is_empty()
     }
 }

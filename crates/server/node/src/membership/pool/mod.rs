@@ -3,11 +3,10 @@
 
 mod coordinates;
 mod events;
-mod join_check;
 mod joining;
 mod requests;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use quorate_gossip::Gossip;
 use quorate_protocol::{Body, PoolRequest};
@@ -17,7 +16,6 @@ pub use self::coordinates::CoordinateConfig;
 use self::coordinates::Reports;
 use self::events::Events;
 pub use self::events::{EventReceiver, OwnService};
-pub(crate) use self::join_check::JoinCheck;
 pub use self::joining::{Discovery, Joining, NotJoined};
 pub(crate) use self::joining::{join, join_once};
 pub(crate) use self::requests::acl_filtered;
@@ -39,10 +37,8 @@ pub(crate) struct Pool {
     events: Events,
     /// The network coordinates that nodes have reported to this server.
     pub(crate) reports: Reports,
-    /// Whether this server has lost a leader that others still have. Known only with `allow_consul_agents`.
+    /// Whether this server has lost a leader that others still have.
     pub(crate) is_cut_off: watch::Sender<bool>,
-    /// Only on a server that may go back to Consul with `allow_consul_agents`.
-    pub(crate) join_check: OnceLock<Arc<JoinCheck>>,
 }
 
 impl Pool {
@@ -63,7 +59,6 @@ impl Pool {
             events,
             reports: Reports::default(),
             is_cut_off: watch::Sender::new(false),
-            join_check: OnceLock::new(),
         }
     }
 }

@@ -18,8 +18,8 @@ use quorate_base::account::{Charge, NoRoom};
 use quorate_base::{Account, Host};
 use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
 use quorate_protocol::{
-    Access, Ask, Body, Call, Caller, ClusterHealth, Consistency, ConsulServer, Execute, Execution, Permissions,
-    ProposeError, Refusal, Request, Resource, Served, Status, Waiting, calls,
+    Access, Ask, Body, Call, Caller, ClusterHealth, Consistency, Execute, Execution, Permissions, ProposeError,
+    Refusal, Request, Resource, Served, Status, Waiting, calls,
 };
 use quorate_state::{FORMAT_OF_FEDERATION, Operation, Registration, Response, Token};
 
@@ -329,19 +329,20 @@ impl Handle {
         self.0.role.is_server()
     }
 
-    /// Whether this is a server that waits while Consul's servers have the data.
+    /// Whether this is a server that waits while other servers have the data.
     pub fn is_on_standby(&self) -> bool {
         self.0.store.check_has_data().is_err()
     }
 
     /// Whether this is a client agent that uses Consul's servers.
     pub fn uses_consul_servers(&self) -> bool {
-        self.0.role.router().is_consul()
+        self.0.role.router().uses_upstream()
     }
 
-    /// Those of Consul's servers that are alive, if this agent uses them.
-    pub fn consul_servers(&self) -> Vec<ConsulServer> {
-        self.0.role.router().consul_servers()
+    /// Whether this node knows that Consul's servers answer for a datacenter. An empty name stands for this one.
+    pub fn is_served_by_consul(&self, datacenter: &str) -> bool {
+        let link = self.0.datacenters.wan.as_ref().and_then(|wan| wan.link(datacenter).ok());
+        self.uses_consul_servers() || link.is_some_and(|link| link.is_adapted())
     }
 
     /// Whether this server leads and holds its lease. If so, its state includes everything that was ever acknowledged.

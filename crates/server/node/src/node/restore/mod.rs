@@ -1,4 +1,4 @@
-//! Restores an archive that arrives in pieces: `staged` through our own log, or as an `upload` to Consul's servers.
+//! Restores an archive that arrives in pieces: `staged` through our own log, or as an `upload` to other servers.
 //!
 //! **Invariant:** nothing of a snapshot is visible before all of it has arrived and its checksums match.
 
@@ -31,18 +31,18 @@ impl Restore {
             return Err(Refusal::NoPath);
         }
         if let Ok(link) = node.0.datacenters.wan().and_then(|wan| wan.link(datacenter))
-            && link.is_consul()
+            && link.is_adapted()
         {
             return Ok(Self(Method::Upload(Upload::across(link, node.0.acl.for_remote(caller)))));
         }
-        Ok(Self(match node.uses_consul_servers() {
-            true => Method::Upload(Upload::begin(node.0.role.router(), datacenter, &caller)?),
-            false => Method::Staged(Box::new(Staged::begin(node, datacenter, caller, client))),
+        Ok(Self(match node.0.role.router().upstream() {
+            Some(upstream) => Method::Upload(Upload::begin(upstream, datacenter, &caller)?),
+            None => Method::Staged(Box::new(Staged::begin(node, datacenter, caller, client))),
         }))
     }
 
-    /// Starts copying Consul's state in this epoch of a migration.
-    pub(crate) fn from_consul(node: &Handle, epoch: u64, client: Option<IpAddr>) -> Self {
+    /// Starts taking over the state of other servers, in this epoch of a migration.
+    pub(crate) fn in_migration(node: &Handle, epoch: u64, client: Option<IpAddr>) -> Self {
         Self(Method::Staged(Box::new(Staged::begin(node, "", Caller::itself(), client).in_migration(epoch))))
     }
 
@@ -54,7 +54,7 @@ impl Restore {
         }
     }
 
-    /// Ends the archive, and replaces the state with it. Consul's servers report nothing about its contents.
+    /// Ends the archive, and replaces the state with it. Servers of a different kind report nothing about its contents.
     pub async fn finish(&mut self) -> Result<Restored, RestoreError> {
         match &mut self.0 {
             Method::Staged(staged) => staged.finish().await,

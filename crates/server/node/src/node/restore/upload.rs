@@ -1,33 +1,31 @@
-//! Passes an archive to one of Consul's servers, which reads and checks it. It is not kept, so there is no retry.
+//! Passes an archive to a server of a different kind, which reads and checks it. It is not kept, so there is no retry.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::Shared;
-use quorate_protocol::{BoxFuture, Caller, ConsulError, ReadError, Refusal};
+use quorate_protocol::{BoxFuture, Caller, ReadError, Refusal};
 use tokio::sync::mpsc;
 
-use crate::routing::Router;
 use crate::routing::link::Link;
+use crate::routing::{SendError, Upstream};
 
 pub(super) struct Upload {
     /// Makes progress only while it is polled. It is dropped first, so an abandoned archive never looks complete.
-    outcome: Shared<BoxFuture<'static, Result<(), ConsulError>>>,
+    outcome: Shared<BoxFuture<'static, Result<(), SendError>>>,
     /// `None` after the end of the archive.
     pieces: Option<mpsc::Sender<Bytes>>,
 }
 
 impl Upload {
-    pub(super) fn begin(router: &Router, datacenter: &str, caller: &Caller) -> Result<Self, Refusal> {
-        let (consul, (id, _)) = router.consul().zip(router.route().target()).ok_or(ReadError::NoLeader)?;
-        let server = consul.server(id).ok_or(ReadError::NoLeader)?;
+    pub(super) fn begin(upstream: &dyn Upstream, datacenter: &str, caller: &Caller) -> Result<Self, Refusal> {
         let (pieces, archive) = mpsc::channel(1);
-        let outcome = consul.transport.restore(&server, datacenter, caller, archive).shared();
+        let outcome = upstream.restore(datacenter, caller, archive).ok_or(ReadError::NoLeader)?.shared();
         Ok(Self { outcome, pieces: Some(pieces) })
     }
 
-    /// Starts an upload from one of our servers to a Consul datacenter.
+    /// Starts an upload from one of our servers to a datacenter behind an adapter.
     pub(super) fn across(link: Arc<Link>, caller: Caller) -> Self {
         let (pieces, archive) = mpsc::channel(1);
         Self { outcome: link.restore(caller, archive).boxed().shared(), pieces: Some(pieces) }
@@ -48,10 +46,10 @@ impl Upload {
     }
 }
 
-fn refusal(error: ConsulError) -> Refusal {
+fn refusal(error: SendError) -> Refusal {
     match error {
-        ConsulError::Refused(refusal) => refusal,
-        ConsulError::NotSent(reason) => Refusal::Other(format!("the snapshot was not restored: {reason}")),
-        ConsulError::Lost(reason) => Refusal::Other(format!("the snapshot may or may not be restored: {reason}")),
+        SendError::Refused(refusal) => refusal,
+        SendError::NotSent(reason) => Refusal::Other(format!("the snapshot was not restored: {reason}")),
+        SendError::Lost(reason) => Refusal::Other(format!("the snapshot may or may not be restored: {reason}")),
     }
 }

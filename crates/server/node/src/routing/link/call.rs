@@ -8,9 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_consensus::BoxFuture;
 use quorate_peer::{Call, CallError, Outcome, Target};
-use quorate_protocol::{
-    Body, Caller, ConsulError, ConsulServer, ReadError, Refusal, Reply, Request, Retry, Wait, message,
-};
+use quorate_protocol::{Body, Caller, ReadError, Refusal, Reply, Request, Retry, Wait, message};
 use quorate_state::Format;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
@@ -18,33 +16,34 @@ use tokio::time::{Instant, sleep_until};
 use super::remote::Remote;
 use super::{Link, REQUESTS_MAX, WAITS_MAX};
 use crate::routing::calls::{REQUEST, fetch_archive, is_paged};
+use crate::routing::members::Member;
 use crate::routing::pages;
-use crate::routing::{LeaderWait, decode, next_try};
+use crate::routing::{LeaderWait, SendError, decode, next_try};
 
-/// How long a query waits at a server of Consul at a time. It can't be cancelled, so long waits would pile up there.
-const CONSUL_WAIT_MAX: Duration = Duration::from_secs(60);
+/// How long a query waits behind an adapter at a time. It can't be cancelled, so long waits would pile up there.
+const ADAPTED_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Why one attempt brought no reply.
 enum Failure {
     Refused(Refusal),
     Call(CallError),
-    /// A server of Consul can't be used any more, for this reason.
+    /// A server behind an adapter can't be used any more, for this reason.
     Gone(Outcome, String),
 }
 
-impl From<ConsulError> for Failure {
-    fn from(error: ConsulError) -> Self {
+impl From<SendError> for Failure {
+    fn from(error: SendError) -> Self {
         match error {
-            ConsulError::Refused(refusal) => Self::Refused(refusal),
-            ConsulError::NotSent(reason) => Self::Gone(Outcome::NotTaken, reason),
-            ConsulError::Lost(reason) => Self::Gone(Outcome::Unknown, reason),
+            SendError::Refused(refusal) => Self::Refused(refusal),
+            SendError::NotSent(reason) => Self::Gone(Outcome::NotTaken, reason),
+            SendError::Lost(reason) => Self::Gone(Outcome::Unknown, reason),
         }
     }
 }
 
 impl Link {
     /// Sends a client's request, within the link's budget.
-    pub(crate) async fn ask(&self, mut request: Request) -> Result<Reply, Refusal> {
+    pub async fn ask(&self, mut request: Request) -> Result<Reply, Refusal> {
         let (budget, limit, what) = match wait_of(&mut request) {
             Some(_) => (&self.waits, WAITS_MAX, "blocking queries"),
             None => (&self.requests, REQUESTS_MAX, "requests"),
@@ -60,7 +59,7 @@ impl Link {
     }
 
     /// Sends a request of this server's own, which clients can't crowd out.
-    pub(crate) fn call<R>(&self, call: quorate_protocol::Call<R>) -> impl Future<Output = Result<R, Refusal>> {
+    pub fn call<R>(&self, call: quorate_protocol::Call<R>) -> impl Future<Output = Result<R, Refusal>> {
         call.via(|request| self.send(request))
     }
 
@@ -115,25 +114,19 @@ impl Link {
                 .await
                 .map_err(Failure::Call)?
                 .map_err(Failure::Refused),
-            Remote::Consul(server) => Box::pin(self.call_consul(server, request.clone(), deadline)).await,
-            Remote::Untested(reason) => Err(Failure::Gone(Outcome::NotTaken, reason.clone())),
+            Remote::Adapted(server) => Box::pin(self.call_adapted(server, request.clone(), deadline)).await,
         }
     }
 
-    async fn call_consul(
-        &self,
-        server: &ConsulServer,
-        mut request: Request,
-        deadline: Instant,
-    ) -> Result<Reply, Failure> {
+    async fn call_adapted(&self, server: &Member, mut request: Request, deadline: Instant) -> Result<Reply, Failure> {
         if let Some(wait) = wait_of(&mut request) {
-            wait.at_most = wait.at_most.min(CONSUL_WAIT_MAX);
+            wait.at_most = wait.at_most.min(ADAPTED_WAIT_MAX);
         }
         // A snapshot has limits of its own.
         let has_deadline = !matches!(request.body, Body::Save(_));
         tokio::select! {
             biased;
-            reply = self.consul()?.ask(server, request) => Ok(reply?),
+            reply = self.adapter_for(server)?.ask(server, request) => Ok(reply?),
             () = self.taken_over() => Err(Failure::Gone(Outcome::Unknown, "its servers were replaced".to_owned())),
             () = sleep_until(deadline), if has_deadline => {
                 Err(Failure::Call(CallError::TimedOut { outcome: Outcome::Unknown }))
@@ -141,17 +134,17 @@ impl Link {
         }
     }
 
-    /// Passes an archive to a datacenter of Consul, which replaces its state with it.
+    /// Passes an archive to a datacenter behind an adapter, which replaces its state with it.
     pub(crate) async fn restore(
         self: Arc<Self>,
         caller: Caller,
         archive: mpsc::Receiver<Bytes>,
-    ) -> Result<(), ConsulError> {
+    ) -> Result<(), SendError> {
         let server = self.server().await.map_err(|reason| self.unreachable(reason))?;
-        let Remote::Consul(server) = &*server else {
+        let Remote::Adapted(server) = &*server else {
             return Err(self.unreachable("its servers were replaced").into());
         };
-        self.consul()?.restore(server, &self.datacenter, &caller, archive).await
+        self.adapter_for(server)?.restore(server, &caller, archive).await
     }
 
     async fn call_server(
@@ -225,7 +218,7 @@ impl Link {
     }
 
     /// Clients look for its beginning, which is Consul's.
-    fn unreachable(&self, reason: impl std::fmt::Display) -> Refusal {
+    pub(super) fn unreachable(&self, reason: impl std::fmt::Display) -> Refusal {
         Refusal::Remote(format!("Remote DC has no server currently reachable: {}: {reason}", self.datacenter))
     }
 }

@@ -3,6 +3,7 @@
 //! All servers are probed at once, and the first that has a leader is chosen. Only that one gets heartbeats. When it
 //! fails, the search starts again; requests wait for its outcome, and fail immediately if it finds nobody.
 
+mod adapter;
 mod call;
 mod remote;
 
@@ -16,17 +17,17 @@ use quorate_base::Host;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_base::panics::OrAbort as _;
 use quorate_peer::{Call, CallError, Endpoint, Target};
-use quorate_protocol::{
-    ConsulError, ConsulServer, ConsulTransport, Heartbeat, LinkState, LinkStatus, Refusal, calls, message,
-};
+use quorate_protocol::{Heartbeat, LinkState, LinkStatus, Refusal, calls, message};
 use quorate_state::{Federation, Format};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, MissedTickBehavior, sleep_until, timeout_at};
 
-pub use self::remote::ConsulDatacenters;
+pub(crate) use self::adapter::Adapters;
+pub use self::adapter::{Adapter, Resolution, Source};
 pub(crate) use self::remote::Remote;
 use crate::routing::calls::REQUEST;
-use crate::routing::{Timeouts, decode};
+use crate::routing::members::Member;
+use crate::routing::{SendError, Timeouts, decode};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -51,6 +52,8 @@ pub(crate) const REQUESTS_MAX: usize = 1_024;
 /// The most blocking queries in flight on a link. With [`REQUESTS_MAX`], this leaves room for replication.
 pub(crate) const WAITS_MAX: usize = 4_096;
 
+const NO_ADAPTER: &str = "it runs Consul, and allow_consul_datacenters is not set";
+
 const UP: &str = "quorate.federation.link.up";
 const ROUND_TRIP: &str = "quorate.federation.link.round_trip_ms";
 
@@ -67,8 +70,9 @@ pub(crate) struct Context {
     pub(crate) format_newest: Format,
     pub(crate) timeouts: Timeouts,
     pub(crate) endpoint: Endpoint,
-    /// `None` unless datacenters of Consul are allowed.
-    pub(crate) consul: Option<Arc<ConsulDatacenters>>,
+    /// `None` unless datacenters of a different kind are allowed.
+    pub(crate) adapters: Option<Box<Adapters>>,
+    pub(crate) source: Option<fn() -> Box<dyn Source>>,
     pub(crate) metrics: Registry,
     /// Counts the requests of clients.
     pub(crate) forwarded: Counter,
@@ -79,12 +83,13 @@ pub(crate) struct Context {
     pub(crate) started: Instant,
 }
 
-/// See the module's description.
-pub(crate) struct Link {
-    pub(crate) datacenter: String,
+/// The link to one datacenter.
+pub struct Link {
+    /// Its name.
+    pub datacenter: String,
     pub(crate) context: Arc<Context>,
     pub(crate) endpoint: Endpoint,
-    consul: Option<Arc<dyn ConsulTransport>>,
+    adapter: Option<Arc<dyn Adapter>>,
     pub(crate) requests: Semaphore,
     pub(crate) waits: Semaphore,
     /// Failed ones included. The link ends when there are none.
@@ -119,7 +124,7 @@ impl Link {
         let link = Arc::new(Self {
             datacenter: datacenter.to_owned(),
             endpoint: context.endpoint.for_datacenter(datacenter),
-            consul: context.consul.as_ref().map(|open| open(datacenter)),
+            adapter: context.adapters.as_ref().map(|open| open(datacenter)),
             requests: Semaphore::new(REQUESTS_MAX),
             waits: Semaphore::new(WAITS_MAX),
             servers: watch::Sender::new(servers),
@@ -143,10 +148,15 @@ impl Link {
         link
     }
 
+    /// The name of this server's own datacenter.
+    pub fn origin(&self) -> &str {
+        &self.context.datacenter
+    }
+
     pub(crate) fn set_servers(&self, servers: Vec<Remote>) {
-        let was_consul = self.is_consul();
+        let was_adapted = self.is_adapted();
         self.servers.send_replace(servers);
-        if self.is_consul() != was_consul {
+        if self.is_adapted() != was_adapted {
             self.choice.send_replace(Choice::Searching);
             self.doubt();
         }
@@ -198,25 +208,30 @@ impl Link {
         !self.servers.borrow().iter().any(|server| matches!(server, Remote::Own(_, known) if *known < format))
     }
 
-    /// Whether the datacenter runs Consul.
-    pub(crate) fn is_consul(&self) -> bool {
-        self.servers.borrow().iter().any(Remote::is_consul)
+    /// Whether the datacenter's servers are of a different kind.
+    pub fn is_adapted(&self) -> bool {
+        self.servers.borrow().iter().any(Remote::is_adapted)
     }
 
     /// The way to its servers in that case.
-    pub(crate) fn consul(&self) -> Result<&dyn ConsulTransport, ConsulError> {
-        let closed = || ConsulError::NotSent("it runs Consul, and allow_consul_datacenters is not set".to_owned());
-        self.consul.as_deref().ok_or_else(closed)
+    pub(crate) fn adapter(&self) -> Result<&dyn Adapter, Refusal> {
+        self.adapter.as_deref().ok_or_else(|| self.unreachable(NO_ADAPTER))
+    }
+
+    /// The way to one of them, unless it must not be called.
+    fn adapter_for(&self, server: &Member) -> Result<&dyn Adapter, SendError> {
+        let adapter = self.adapter.as_deref().ok_or_else(|| SendError::NotSent(NO_ADAPTER.to_owned()))?;
+        adapter.check(server).map(|()| adapter).map_err(SendError::NotSent)
     }
 
     fn has(&self, server: &Remote) -> bool {
         self.servers.borrow().iter().any(|it| it.is_same_as(server))
     }
 
-    /// Resolves when Quorate's servers have taken over from Consul's.
+    /// Resolves when Quorate's servers have taken over from the others.
     pub(crate) async fn taken_over(&self) {
         // The sender is in `self`.
-        let _ = self.servers.subscribe().wait_for(|all| !all.iter().any(Remote::is_consul)).await;
+        let _ = self.servers.subscribe().wait_for(|all| !all.iter().any(Remote::is_adapted)).await;
     }
 
     /// What the datacenter said last.
@@ -241,7 +256,8 @@ impl Link {
         self.heard().leaderless_since
     }
 
-    pub(crate) fn state(&self) -> LinkState {
+    /// Whether a server answers.
+    pub fn state(&self) -> LinkState {
         let has_leader = self.leaderless_since().is_none();
         match &*self.choice.borrow() {
             Choice::Searching => LinkState::Connecting,
@@ -261,9 +277,9 @@ impl Link {
         let mut was_up = None;
         loop {
             let searched = Instant::now();
-            let was_consul = self.is_consul();
+            let was_adapted = self.is_adapted();
             let found = self.search().await;
-            if self.is_consul() != was_consul {
+            if self.is_adapted() != was_adapted {
                 continue;
             }
             self.choice.send_replace(found.clone().map_or_else(Choice::Nobody, Choice::Server));
@@ -291,7 +307,7 @@ impl Link {
         self.context.news.send_replace(());
     }
 
-    /// Drops the connection to one of Quorate's servers when it falls silent. Those to Consul's watch themselves.
+    /// Drops the connection to one of Quorate's servers when it falls silent. Those of an adapter watch themselves.
     fn monitor(&self, server: &Remote) -> Option<impl Sized> {
         if let Remote::Own(target, _) = server { Some(self.endpoint.monitor(target, SILENCE)) } else { None }
     }
@@ -344,18 +360,18 @@ impl Link {
     async fn beat(&self, server: &Remote) -> Result<(Heartbeat, Duration), String> {
         match server {
             Remote::Own(target, format) => self.beat_own(target, *format).await,
-            Remote::Consul(server) => {
-                self.beat_consul(server).await.map_err(|error| format!("{}: {error}", server.address))
+            Remote::Adapted(server) => {
+                let adapter = self.adapter_for(server).map_err(|error| error.to_string())?;
+                let address = server.consul_server().map_or(server.address, |it| it.address);
+                Self::beat_adapted(adapter, server).await.map_err(|error| format!("{address}: {error}"))
             }
-            Remote::Untested(reason) => Err(reason.clone()),
         }
     }
 
-    async fn beat_consul(&self, server: &ConsulServer) -> Result<(Heartbeat, Duration), ConsulError> {
+    async fn beat_adapted(adapter: &dyn Adapter, server: &Member) -> Result<(Heartbeat, Duration), SendError> {
         let sent = Instant::now();
-        let consul = self.consul()?;
-        let reply = timeout_at(sent + HEARTBEAT_TIMEOUT, calls::heartbeat(0).via(|it| consul.ask(server, it))).await;
-        let heartbeat = reply.map_err(|_| ConsulError::Lost("no answer in time".to_owned()))??;
+        let reply = timeout_at(sent + HEARTBEAT_TIMEOUT, calls::heartbeat(0).via(|it| adapter.ask(server, it))).await;
+        let heartbeat = reply.map_err(|_| SendError::Lost("no answer in time".to_owned()))??;
         Ok((heartbeat.ok_or_else(Refusal::wrong_reply)?, sent.elapsed()))
     }
 

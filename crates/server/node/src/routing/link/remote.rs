@@ -1,32 +1,23 @@
-//! The servers of a different datacenter, which runs either Quorate or Consul.
-
-use std::sync::Arc;
+//! The servers of a different datacenter: Quorate's, or those that take an adapter.
 
 use quorate_peer::Target;
-use quorate_protocol::tags::check_build;
-use quorate_protocol::{ConsulServer, ConsulTransport};
 use quorate_state::Format;
 
 use crate::routing::members::{Member, Presence};
-
-/// Opens the way to the servers of the Consul datacenter with this name.
-pub type ConsulDatacenters = dyn Fn(&str) -> Arc<dyn ConsulTransport> + Send + Sync;
 
 /// A remote server, ready to be called.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Remote {
     /// One of Quorate's, and a format that both sides know.
     Own(Target, Format),
-    Consul(ConsulServer),
-    /// One of Consul's that is not called, for this reason.
-    Untested(String),
+    Adapted(Member),
 }
 
 impl Remote {
     /// The servers that speak for a datacenter, each once. One that was renamed is in the pool twice.
     ///
-    /// Around a migration there are both kinds. Quorate's are in the pool only while they have the data, whereas Consul's
-    /// may be fenced or still empty.
+    /// Around a migration there are both kinds. Quorate's are in the pool only while they have the data, whereas the
+    /// others may be fenced or still empty.
     pub(crate) fn all_among(mut members: Vec<Member>, format_newest: Format) -> Vec<Self> {
         let best = members.iter().max_by_key(|it| (it.presence == Presence::Alive, it.is_agent()));
         let is_quorate = best.is_some_and(Member::is_agent);
@@ -41,22 +32,21 @@ impl Remote {
             let target = Target { id: server.id, name: None, address: server.address.to_string() };
             return Some(Self::Own(target, server.format_newest.min(format_newest)));
         }
-        let server = member.consul_server()?;
-        Some(match check_build(&member.name, &member.tags) {
-            Ok(()) => Self::Consul(server),
-            Err(reason) => Self::Untested(reason),
-        })
+        member.consul_server().map(|_| Self::Adapted(member.clone()))
     }
 
     /// Whether the two are one server, whatever has happened to its address or its format.
     pub(crate) fn is_same_as(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Own(one, _), Self::Own(other, _)) => one.id == other.id,
-            _ => self == other,
+            (Self::Adapted(one), Self::Adapted(other)) => {
+                one.consul_server() == other.consul_server() && one.consul_version() == other.consul_version()
+            }
+            _ => false,
         }
     }
 
-    pub(crate) fn is_consul(&self) -> bool {
-        !matches!(self, Self::Own(..))
+    pub(crate) fn is_adapted(&self) -> bool {
+        matches!(self, Self::Adapted(_))
     }
 }

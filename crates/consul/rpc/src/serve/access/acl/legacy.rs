@@ -34,7 +34,7 @@ pub(super) async fn policy(context: &Context, arguments: &Value<'_>) -> Outcome 
         .with("Parent", if holder.allows_by_default { "allow" } else { "deny" })
         // The answer has no place for an expiry, so such a token is not cached.
         .with("TTL", node.acl().filter(|_| holder.expires_ms.is_none()).map(|config| config.ttl));
-    let held = node.compile_rules(holder).await?;
+    let held = context.internals().compile_rules(holder).await?;
     node.offload(move || result.with("Policy", rules(&held.authorizer)).into()).await
 }
 

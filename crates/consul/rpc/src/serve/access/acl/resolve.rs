@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use quorate_archive::structs::field;
 use quorate_base::msgpack::Value;
 use quorate_node::Asker;
-use quorate_protocol::{Consistency, Holder, LONG_BYTES, Permissions, Refusal, Resource, calls};
+use quorate_protocol::{AclQuery, Consistency, Holder, LONG_BYTES, Permissions, Refusal, Resource, calls};
 use quorate_state::{AclEntry, Grants, Link, Policy, Token, parse_id};
 
 use super::entries::entry_fields;
@@ -47,17 +47,16 @@ pub(super) fn is_agent(context: &Context) -> bool {
 /// Whether a secondary of Consul 1.8 asks about a token that is local to this datacenter. It must not learn of one: it
 /// takes its own refusal of such a token for an outage, during which it may allow everything.
 pub(super) fn must_hide_token(context: &Context) -> bool {
-    let node = context.node();
     !is_agent(context)
-        && node.consul_release(context.address()) < [1, 9, 0]
-        && matches!(node.own_acl_entries(context.caller()).first(), Some(AclEntry::Token(token)) if token.is_local)
+        && context.release() < [1, 9, 0]
+        && matches!(own_entries(context).first(), Some(AclEntry::Token(token)) if token.is_local)
 }
 
 /// The caller's token, with the made-up policy in place of all that it has.
 pub(super) async fn token(context: &Context) -> Result<Fields, Refusal> {
     let holder = holder(context).await?;
     // A secondary datacenter may know only the rules of a global token.
-    let stored = context.node().own_acl_entries(context.caller()).into_iter().next();
+    let stored = own_entries(context).into_iter().next();
     let mut token = if let Some(AclEntry::Token(token)) = stored { Token::clone(&token) } else { Token::default() };
     token.accessor = holder.accessor;
     token.secret = context.caller().token().unwrap_or_default().into();
@@ -91,14 +90,14 @@ async fn merged_policy(context: &Context, wanted: &Value<'_>) -> Outcome {
         Ok(holder) => holder,
         Err(refusal @ Refusal::Denied(_)) => return Err(refusal),
         // An id always stands for the same rules, so in an outage any state will do.
-        Err(refusal) => context.node().last_known_holder(context.caller()).ok_or(refusal)?,
+        Err(refusal) => last_known_holder(context).ok_or(refusal)?,
     };
     let id = id_of(&holder.rules);
     if wanted.texts() != [id.to_string()] {
         return Err(Refusal::denied_without_reason());
     }
     let is_long = holder.bytes() > LONG_BYTES;
-    let held = context.node().compile_rules(holder).await?;
+    let held = context.internals().compile_rules(holder).await?;
     let encode = move || {
         let policy =
             Policy { id, name: MERGED.to_owned(), rules: held.authorizer.to_text().into(), ..Policy::default() };
@@ -118,7 +117,7 @@ pub(super) async fn roles(context: &Context, arguments: &Value<'_>) -> Outcome {
 async fn linked(context: &Context, ids: &Value<'_>, name: &'static str) -> Outcome {
     holder(context).await?;
     let mut wanted = BTreeSet::from_iter(ids.texts().iter().map(|id| parse_id(id)));
-    let stored = context.node().own_acl_entries(context.caller());
+    let stored = own_entries(context);
     let rewrite =
         move || Vec::from_iter(stored.iter().map(portable::entry).chain(portable::policies_for(stored.iter())));
     let mut entries = context.node().offload(rewrite).await?;
@@ -146,7 +145,7 @@ pub(super) async fn authorize(context: &Context, arguments: &Value<'_>) -> Outco
         )));
     }
     let permissions =
-        Permissions::new(context.caller().clone(), context.node().compile_rules(holder(context).await?).await?);
+        Permissions::new(context.caller().clone(), context.internals().compile_rules(holder(context).await?).await?);
     let decisions: Result<Vec<_>, _> = cases.iter().map(|case| decide(&permissions, case)).collect();
     decisions.map(Output::of).map_err(Refusal::Other)
 }
@@ -161,4 +160,19 @@ fn decide(permissions: &Permissions, case: &Value<'_>) -> Result<Fields, String>
 
 pub(super) async fn holder(context: &Context) -> Result<Holder, Refusal> {
     context.send(calls::resolve()).await
+}
+
+/// The caller's token, roles and policies, if this server has that token. Any token may read these, but whether it is
+/// still valid is up to [`calls::resolve`].
+fn own_entries(context: &Context) -> Vec<AclEntry> {
+    let state = context.internals().store().published();
+    state.token_by_secret(&context.caller().digest()).map(|token| AclQuery::expand(token, &state)).unwrap_or_default()
+}
+
+/// The rules of the caller's token by this server's state, however old that is.
+fn last_known_holder(context: &Context) -> Option<Holder> {
+    let node = context.node();
+    let state = context.internals().store().published();
+    let token = state.token_by_secret(&context.caller().digest())?;
+    Some(Holder::of(token, &state, node.datacenter(), node.acl()?.default_policy))
 }

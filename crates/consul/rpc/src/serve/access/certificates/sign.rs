@@ -3,8 +3,8 @@
 use quorate_archive::structs::{field, time_bytes};
 use quorate_base::msgpack::Value;
 use quorate_ca::{Certificate, Requested, Subject};
-use quorate_protocol::{Applicant, CertificateNames, LocalKey, Refusal, calls};
-use quorate_state::Index;
+use quorate_protocol::{Applicant, CertificateNames, Consistency, LocalKey, Refusal, calls};
+use quorate_state::{Index, Operation, Response};
 
 use super::ca::{Roots, refused};
 use crate::fields::{Binary, Fields};
@@ -22,7 +22,7 @@ pub(super) struct Issued {
 impl Issued {
     pub(super) async fn new(context: &Context, chain: String) -> Result<Self, Refusal> {
         let certificate = Certificate::read(&chain).map_err(refused)?;
-        Ok(Self { chain, certificate, index: context.node().advance_index().await? })
+        Ok(Self { chain, certificate, index: advance_index(context).await? })
     }
 
     fn fields(&self, subject: &Subject) -> Fields {
@@ -56,7 +56,7 @@ pub(super) async fn sign(context: &Context, arguments: &Value<'_>) -> Outcome {
 
 /// An agent's first certificate, with all that it needs to verify the servers.
 pub(super) async fn auto_encrypt(context: &Context, arguments: &Value<'_>) -> Outcome {
-    if !context.node().accepts_tokens_for_certificates() {
+    if !context.internals().accepts_tokens_for_certificates() {
         return Err(Refusal::Other(
             "a token is not enough for a certificate here; set auto_encrypt.allow_tls".to_owned(),
         ));
@@ -110,4 +110,13 @@ async fn sign_leaf(context: &Context, service: String, requested: Requested) -> 
     }
     let signed = context.send(calls::sign_leaf(service, requested.public_key, LocalKey::default())).await?;
     signed.map(|signed| signed.chain).ok_or_else(|| Refusal::Other("Rate limit reached, try again later".to_owned()))
+}
+
+/// An index that is greater than any before this call. It takes an entry in the log.
+async fn advance_index(context: &Context) -> Result<Index, Refusal> {
+    if let Response::Refused(refusal) = context.node().propose(Operation::AdvanceIndex).await? {
+        return Err(Refusal::Other(refusal.to_string()));
+    }
+    context.internals().catch_up(Consistency::Default).await?;
+    Ok(context.internals().store().published().index())
 }

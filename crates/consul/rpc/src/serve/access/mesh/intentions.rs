@@ -40,7 +40,7 @@ pub(super) async fn matches(context: &Context, arguments: &Value<'_>) -> Outcome
     };
     // The agent would take an empty list to mean that nothing is denied.
     if !context.is_remote() {
-        context.node().require_intentions()?;
+        context.internals().require_intentions()?;
     }
     let pack = if by_source { remote::pack_matches_by_source } else { remote::pack_matches_by_destination };
     let query = ConfigQuery::Match { by_source, names: names.clone() };

@@ -2,26 +2,26 @@
 //!
 //! Nothing here can keep a server from starting or make it stop: local service never depends on the WAN.
 
-mod migration;
+mod extension;
 
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join3;
 use quorate_base::Host;
-use quorate_consensus::BoxFuture;
 use quorate_gossip::{Gossip, Settings};
-use quorate_protocol::tags::{Tags, open_to_consul};
-use quorate_state::{Federation, Topic};
+use quorate_protocol::tags::Tags;
+use quorate_state::{Federation, Migration, Topic};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
-use super::{AdmittedConsul, MAY_GO_BACK, Rules, Saved, Wan};
+pub use self::extension::{Participant, WanExtension};
+use super::rules::AdmitOther;
+use super::{Rules, Saved, Wan};
 use crate::membership::identity::ClusterId;
 use crate::membership::pool::{Joining, join, join_once};
-use crate::routing::link::{ConsulDatacenters, Context};
+use crate::routing::link::{Context, Source};
 use crate::routing::members::{Member, Own, OwnServer, Presence, Servers};
 use crate::server::Server;
 use crate::store::Store;
@@ -40,8 +40,10 @@ pub struct WanConfig {
     pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     /// The addresses that are tried until one answers.
     pub join: Joining,
-    /// How requests get to datacenters of Consul. Without it, none is admitted.
-    pub consul: Option<Arc<ConsulDatacenters>>,
+    /// What lets datacenters of a different kind take part. Without it, none is admitted.
+    pub extension: Option<Arc<dyn WanExtension>>,
+    /// Makes what each copy needs if its primary is of a different kind, or was.
+    pub source: Option<fn() -> Box<dyn Source>>,
 }
 
 /// A server that has opened its port in the WAN pool.
@@ -49,8 +51,7 @@ pub(crate) struct WanMember {
     pub(crate) wan: Arc<Wan>,
     host: Host,
     own: Own,
-    /// Whether it is in the pool only while Quorate's servers have the data.
-    migrates: bool,
+    extension: Option<Arc<dyn WanExtension>>,
     directory: Option<PathBuf>,
     joining: Joining,
     /// What it knew before the restart, and for how long it looks for those servers.
@@ -65,28 +66,26 @@ impl WanMember {
         let directory = config.gossip.directory.clone();
         let saved = directory.as_ref().map(|it| Saved::load(&*host.disk, it)).unwrap_or_default();
         let reconnect_timeout = config.gossip.config.reconnect_timeout;
-        let consul = match (&config.consul, own.standing) {
-            (None, _) => AdmittedConsul::None,
-            (Some(_), None) => AdmittedConsul::Outside(own.datacenter.clone()),
-            (Some(_), Some(_)) => AdmittedConsul::Replacing(own.datacenter.clone()),
-        };
-        let migrates = matches!(consul, AdmittedConsul::Replacing(_));
-        let rules = Arc::new(Rules::new(config.is_allowed, consul, saved.federation));
+        let extension = config.extension;
+        let admit_other = extension
+            .clone()
+            .map(|extension| -> Box<AdmitOther> { Box::new(move |datacenter| extension.admit(datacenter)) });
+        let rules = Arc::new(Rules::new(config.is_allowed, admit_other, saved.federation));
         let tags = own.wan_tags(saved.federation);
         let settings = Settings {
             name: format!("{}.{}", lan.name(), own.datacenter),
-            tags: if config.consul.is_some() { open_to_consul(tags) } else { tags },
+            tags: if let Some(extension) = &extension { extension.tags(tags, None) } else { tags },
             ..config.gossip
         };
-        let gossip = match migrates {
-            true => migration::hold_port(&host, with_keys(&settings, lan)),
-            false => Gossip::start(&host, with_keys(&settings, lan), rules.clone()),
+        let gossip = match &extension {
+            Some(extension) => extension.open(with_keys(&settings, lan), rules.clone()),
+            None => Gossip::start(&host, with_keys(&settings, lan), rules.clone()),
         };
         let gossip = gossip.inspect_err(|error| {
             tracing::warn!(%error, "this server runs without other datacenters; give it a free ports.serf_wan, or -1");
         });
         let wan = Wan::start(gossip.ok()?, settings, rules, saved.members.clone(), context);
-        Some(Self { wan, host, own: own.clone(), migrates, directory, joining: config.join, saved, reconnect_timeout })
+        Some(Self { wan, host, own: own.clone(), extension, directory, joining: config.join, saved, reconnect_timeout })
     }
 
     /// Takes part in the pool until the server stops or its datacenter is removed.
@@ -98,21 +97,11 @@ impl WanMember {
         lan: Gossip,
         servers: Servers,
     ) {
-        let take_part = || -> BoxFuture<'_, ()> {
-            let joins = join3(self.flood(&lan, servers.clone()), self.reconnect(&store), self.join(&server));
-            let announce = self.announce(&store, &cluster);
-            Box::pin(async {
-                tokio::select! {
-                    biased;
-                    () = announce => {}
-                    _ = joins => std::future::pending().await,
-                }
-            })
-        };
-        let until_removed = if self.migrates {
-            Box::pin(self.follow_migration(&server, &store, &lan, &take_part))
-        } else {
-            take_part()
+        let participant =
+            Participant { member: &self, server: &server, store: &store, cluster: &cluster, lan: &lan, servers };
+        let until_removed = match &self.extension {
+            Some(extension) => extension.run(&participant),
+            None => participant.take_part(),
         };
         tokio::select! {
             biased;
@@ -135,15 +124,13 @@ impl WanMember {
         let mut saved = self.saved.clone();
         let mut migration = store.migration_changes();
         loop {
-            if migration.borrow_and_update().is_finished {
-                self.wan.rules.finish_migration();
-            }
+            let record = migration.borrow_and_update().clone();
             let current = store.published().federation().cloned();
             if let Some(federation) = current.filter(|current| known.as_ref() != Some(current)) {
                 id = Some(self.adopt(&federation).await);
                 known = Some(federation);
             }
-            let tags = self.tags(cluster.get(), id);
+            let tags = self.tags(cluster.get(), id, &record);
             if tags != announced
                 && let Err(error) = self.wan.gossip().set_tags(tags.clone())
             {
@@ -164,11 +151,10 @@ impl WanMember {
         }
     }
 
-    fn tags(&self, cluster: Option<Uuid>, federation: Option<Uuid>) -> Tags {
+    fn tags(&self, cluster: Option<Uuid>, federation: Option<Uuid>, record: &Migration) -> Tags {
         let server = self.own.server.map(|server| OwnServer { cluster, ..server });
-        let mut tags = Own { server, ..self.own.clone() }.wan_tags(federation);
-        tags.extend(self.wan.rules.is_migrating().then(|| (MAY_GO_BACK.to_owned(), "1".to_owned())));
-        if self.wan.allows_consul() { open_to_consul(tags) } else { tags }
+        let tags = Own { server, ..self.own.clone() }.wan_tags(federation);
+        if let Some(extension) = &self.extension { extension.tags(tags, Some(record)) } else { tags }
     }
 
     fn is_removal_confirmed(&self, own: &Federation) -> bool {

@@ -1,0 +1,172 @@
+//! A client agent in a pool of Consul follows the status of a migration. It keeps one call waiting at one of
+//! Quorate's servers, and each call reports how far the agent has come.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::Host;
+use quorate_node::extension::{Connections, Internals, Started};
+use quorate_protocol::migration::{MigrationReply, MigrationRequest, Report};
+use quorate_protocol::tags::Standing;
+use quorate_state::{MigrationStatus, Phase};
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::reports::{ask, status_wait};
+use super::{file, index_min};
+use crate::lan::Rules;
+use crate::route::{ConsulRoute, Position};
+
+/// The first pause after a failure. Requests may be held meanwhile.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+/// The longest pause.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// How long a call may take beyond its wait.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+const NO_SERVER: &str = "the pool has no server of Quorate; if the cluster has moved back to Consul, delete \
+                         migration.json in this agent's data directory and restart it";
+
+/// See the module's description.
+pub(crate) struct Follower {
+    host: Host,
+    reset_outage: Box<dyn Fn() + Send + Sync>,
+    connections: Arc<Connections>,
+    consul: Arc<ConsulRoute>,
+    directory: Option<PathBuf>,
+    /// The latest status that is safe on disk: after a restart, this agent would use the servers that it names.
+    durable: MigrationStatus,
+    /// The epoch of the last answer, unless something has failed since.
+    seen: Option<u64>,
+    is_finished: bool,
+}
+
+impl Follower {
+    pub(crate) fn new(started: &Started, consul: Arc<ConsulRoute>, directory: Option<PathBuf>) -> Self {
+        Self {
+            host: started.node.host().clone(),
+            reset_outage: Internals::of(&started.node).outage_reset(),
+            connections: started.connections.clone(),
+            durable: consul.switch.position().status,
+            consul,
+            directory,
+            seen: None,
+            is_finished: false,
+        }
+    }
+
+    /// Ends with the migration or with the pool, whose changes these are.
+    pub(crate) async fn run<T>(self, mut pool: watch::Receiver<T>, rules: Arc<Rules>) {
+        let consul = self.consul.clone();
+        tokio::select! {
+            biased;
+            () = async { while pool.changed().await.is_ok() {} } => {}
+            () = self.keep_asking() => rules.finish_migration(),
+            () = index_min::keep_checking(&consul) => {}
+        }
+    }
+
+    async fn keep_asking(mut self) {
+        let mut pause = PAUSE_MIN;
+        let mut is_reported = false;
+        while !self.is_finished {
+            // Empty servers don't know Consul's CA yet, and might refuse this agent's certificate.
+            self.consul
+                .switch
+                .until(|now| {
+                    now.announced > Some(Standing::Empty) || now.status.phase.is_at_quorate() && now.consul_servers > 0
+                })
+                .await;
+            let Err(problem) = self.step().await else {
+                (pause, is_reported) = (PAUSE_MIN, false);
+                continue;
+            };
+            if pause == PAUSE_MAX && !std::mem::replace(&mut is_reported, true) {
+                warn!(problem, "this agent can't follow the migration, and keeps using the same servers");
+            }
+            self.seen = None;
+            sleep(pause).await;
+            pause = PAUSE_MAX.min(pause * 2);
+        }
+        info!("the migration is finished");
+    }
+
+    /// Reports, and waits until there is an answer or something new to report.
+    async fn step(&mut self) -> Result<(), String> {
+        let switch = &self.consul.switch;
+        let position @ Position { consul_servers, .. } = switch.position();
+        let is_drained = position.is_holding() && !switch.has_writes();
+        let report = Report { epoch: self.durable.epoch, is_drained, consul_servers };
+        let status = tokio::select! {
+            biased;
+            status = self.ask(report, position.status.phase) => status?,
+            () = switch.drained(), if position.is_holding() && !is_drained => return Ok(()),
+            () = switch.until(|now| now.consul_servers != consul_servers) => return Ok(()),
+        };
+        let Some(mut status) = status else {
+            self.is_finished = true;
+            // This agent may have missed the switch itself.
+            return self.follow(position.status, MigrationStatus { phase: Phase::Quorate, ..position.status });
+        };
+        self.seen = Some(status.epoch);
+        if !status.phase.is_at_quorate() {
+            // These may be new servers, which know nothing of an earlier move back.
+            status.index_min = status.index_min.max(position.status.index_min);
+        }
+        self.follow(position.status, status)?;
+        self.keep(status).await
+    }
+
+    /// `None` if the migration is finished.
+    async fn ask(&self, report: Report, phase: Phase) -> Result<Option<MigrationStatus>, String> {
+        let (id, server) = self.connections.own_server().ok_or(NO_SERVER)?;
+        let at_most = TIMEOUT + self.seen.map_or(Duration::ZERO, |_| status_wait(phase));
+        let request = MigrationRequest::Follow { seen: self.seen, report };
+        let problem = match ask(&self.connections, id, &server, request, at_most).await {
+            Ok(MigrationReply::Status(status)) => return Ok(Some(status)),
+            Ok(MigrationReply::Finished) => return Ok(None),
+            Ok(MigrationReply::Reports(_)) => "it answered something else".to_owned(),
+            Err(problem) => problem,
+        };
+        self.connections.avoid_own(id);
+        Err(format!("{}: {problem}", server.name))
+    }
+
+    /// Calls take turns and a leader confirms each answer, so the last one has the highest epoch. The exception is a
+    /// cluster that was started afresh, which must not send this agent back to Consul.
+    fn follow(&self, old: MigrationStatus, new: MigrationStatus) -> Result<(), String> {
+        if old.phase.is_at_quorate() && !new.phase.is_at_quorate() && new.index_min <= old.index_min {
+            return Err("Quorate's servers have lost their data, and have not handed it back to Consul".to_owned());
+        }
+        if new.phase != old.phase {
+            match new.phase {
+                Phase::ToQuorate | Phase::ToConsul => {
+                    info!(epoch = new.epoch, "holding requests while the servers change")
+                }
+                Phase::Quorate => info!(epoch = new.epoch, "using Quorate's servers"),
+                Phase::Consul => info!(epoch = new.epoch, "using Consul's servers"),
+            }
+            // Failures of the old servers must not shorten the wait for the new ones.
+            if new.phase.origin() != old.phase.origin() {
+                (self.reset_outage)();
+            }
+        }
+        self.consul.switch.set_status(new);
+        Ok(())
+    }
+
+    async fn keep(&mut self, status: MigrationStatus) -> Result<(), String> {
+        let lasting = |status: MigrationStatus| (status.phase.origin(), status.index_min);
+        if let Some(directory) = self.directory.clone().filter(|_| lasting(status) != lasting(self.durable)) {
+            let disk = self.host.disk.clone();
+            let saved = self.host.offload(move || file::save(&*disk, &directory, status)).await;
+            saved
+                .ok_or("this agent is stopping")?
+                .map_err(|error| format!("writing to the data directory: {error}"))?;
+        }
+        self.durable = status;
+        Ok(())
+    }
+}

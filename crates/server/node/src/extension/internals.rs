@@ -1,0 +1,145 @@
+//! What an extension may do with a running node, besides requests.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_consensus::BoxFuture;
+use quorate_gossip::Gossip;
+use quorate_protocol::{Body, Caller, Consistency, Held, Holder, ReadError, Refusal, Reply, Request};
+use tokio::sync::mpsc;
+
+use crate::federation::wan::Wan;
+use crate::node::handle::Handle;
+use crate::node::restore::Restore;
+use crate::node::{Asker, Node};
+use crate::routing::Upstream;
+use crate::store::Store;
+
+/// The parts of a node that an extension may use. Nothing here checks permissions, unless it takes a request.
+#[derive(Clone, Copy)]
+pub struct Internals<'a>(&'a Handle);
+
+impl<'a> Internals<'a> {
+    /// Those of this node. The layer test keeps this to the crates of extensions.
+    pub fn of(node: &'a Handle) -> Self {
+        Self(node)
+    }
+
+    fn node(self) -> &'a Arc<Node> {
+        &self.0.0
+    }
+
+    /// Its state.
+    pub fn store(self) -> &'a Store {
+        &self.node().store
+    }
+
+    /// The node as a member of its pool, if it has one.
+    pub fn gossip(self) -> Option<&'a Gossip> {
+        self.node().pool.gossip.as_ref()
+    }
+
+    /// Its links, if it is a server with a WAN pool.
+    pub fn wan(self) -> Option<&'a Wan> {
+        self.node().datacenters.wan.as_deref()
+    }
+
+    /// The servers of a different kind that are alive, if this client agent uses them.
+    pub fn upstream_servers(self) -> Vec<SocketAddr> {
+        self.node().role.router().upstream().map(Upstream::live_servers).unwrap_or_default()
+    }
+
+    /// Answers a caller that has not come through Quorate's protocol. It never has the standing of a server of this
+    /// datacenter.
+    pub fn serve_for(self, mut request: Request, from: Asker) -> BoxFuture<'a, Result<Reply, Refusal>> {
+        if request.caller.is_itself() {
+            request.caller = Caller::anonymous();
+        }
+        let node = self.node();
+        let wait = node.leader_wait();
+        // Nothing else would end a wait here once the data has been handed back.
+        let may_move = node.store.is_migrating() && matches!(request.body, Body::Ask(_));
+        // Without a leader, an agent tries the next server, except for a snapshot. A remote server never does.
+        let served = match from {
+            Asker::Client(_) if matches!(request.body, Body::Save(_)) => node.serve(request, wait),
+            Asker::Client(_) => node.serve(request, wait.for_others()),
+            Asker::Remote(_) => node.serve_for_remote(request, wait),
+            Asker::Server | Asker::Removed => return Box::pin(async { Err(Refusal::NoPath) }),
+        };
+        Box::pin(async move {
+            let served = served.await;
+            tokio::select! {
+                biased;
+                reply = served.reply() => reply,
+                refusal = self.until_standby(), if may_move => Err(refusal),
+            }
+        })
+    }
+
+    /// Answers from the local state, even on standby.
+    pub fn answer(self, request: Request) -> BoxFuture<'a, Result<Reply, Refusal>> {
+        Box::pin(async move { self.node().answer(&request, self.node().leader_wait()).await.reply().await })
+    }
+
+    /// Waits until this server's own state has this consistency, through an election if need be.
+    pub fn catch_up(self, consistency: Consistency) -> BoxFuture<'a, Result<(), ReadError>> {
+        Box::pin(self.node().datacenters.catch_up(consistency, self.node().leader_wait()))
+    }
+
+    /// Has the leader confirm this server's state, on behalf of a node that can try other servers too.
+    pub fn confirm_state(self) -> BoxFuture<'a, Result<(), ReadError>> {
+        let wait = self.node().leader_wait().for_others();
+        Box::pin(async move { self.node().role.ready(Consistency::Default, wait).await.map(drop) })
+    }
+
+    /// Waits until this server is on standby, and returns what callers are told then.
+    pub async fn until_standby(self) -> Refusal {
+        let mut changes = self.store().migration_changes();
+        loop {
+            if let Err(error) = self.store().check_has_data() {
+                return error.into();
+            }
+            // The sender is part of the node, so this can't fail.
+            let _ = changes.changed().await;
+        }
+    }
+
+    /// Waits until this server has lost a leader that the others still have.
+    pub async fn until_cut_off(self) {
+        // The sender is part of the node, so this can't fail.
+        let _ = self.node().pool.is_cut_off.subscribe().wait_for(|is_cut_off| *is_cut_off).await;
+    }
+
+    /// Returns what makes a client agent forget that its servers don't answer. That doesn't keep the node alive.
+    pub fn outage_reset(self) -> Box<dyn Fn() + Send + Sync> {
+        let client = self.node().role.client().map(Arc::downgrade).unwrap_or_default();
+        Box::new(move || client.upgrade().iter().for_each(|client| client.contact().regain()))
+    }
+
+    /// Starts taking over the state of other servers. It fails unless it ends in this epoch of the migration.
+    pub fn restore(self, epoch: u64, client: Option<IpAddr>) -> Restore {
+        Restore::in_migration(self.0, epoch, client)
+    }
+
+    /// Streams an archive of a server's state, leaving out the membership checks of these nodes.
+    pub fn save_without(self, unchecked: BTreeSet<String>) -> Result<mpsc::Receiver<Bytes>, ReadError> {
+        Ok(self.node().role.require_server()?.save_archive_without(unchecked))
+    }
+
+    /// Compiles the rules of a token, unless the same ones were compiled before.
+    pub fn compile_rules(self, holder: Holder) -> BoxFuture<'a, Result<Arc<Held>, Refusal>> {
+        Box::pin(self.node().acl.compile(holder))
+    }
+
+    /// Refuses in a secondary datacenter that has no copy of the primary's intentions yet.
+    pub fn require_intentions(self) -> Result<(), Refusal> {
+        self.node().acl.require_intentions()
+    }
+
+    /// Whether a token is enough for an agent's first certificate.
+    pub fn accepts_tokens_for_certificates(self) -> bool {
+        self.node().ca.issuing.as_ref().is_some_and(|issuing| issuing.accepts_tokens)
+    }
+}
