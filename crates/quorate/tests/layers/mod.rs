@@ -53,11 +53,11 @@ const CRATES: &[(&str, &[&str])] = &[
     ("peer", &["base", "tls"]),
     ("state", &["base"]),
     ("mesh", &["acl", "api", "base", "filter", "hcl", "state", "tls"]),
-    ("ca", &["base", "state", "tls"]),
     ("mysql", &["base", "tls", "topology"]),
     ("archive", &["api", "base", "mesh", "state"]),
     ("auth", &["acl", "api", "base", "filter", "state", "tls"]),
     ("protocol", &["acl", "archive", "base", "consensus", "filter", "gossip", "mesh", "state"]),
+    ("ca", &["base", "protocol", "state", "tls"]),
     (
         "node",
         &[
@@ -144,6 +144,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "archive",
             "backup",
             "base",
+            "ca",
             "config",
             "grid",
             "hcl",

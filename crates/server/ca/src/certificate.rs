@@ -16,7 +16,8 @@ pub struct Certificate {
     pub valid_ms: Range<u64>,
     /// Its first URI; empty if it has none.
     pub uri: String,
-    pub(crate) der: CertificateDer<'static>,
+    /// Its bytes.
+    pub der: CertificateDer<'static>,
     pub(crate) serial: Vec<u8>,
     pub(crate) subject: Vec<u8>,
     pub(crate) issuer: Vec<u8>,
@@ -29,7 +30,11 @@ pub struct Certificate {
 impl Certificate {
     /// The first certificate in a text of PEM.
     pub fn read(pem: &str) -> Result<Self, Error> {
-        let der = all(pem)?.swap_remove(0);
+        Self::from_der(all(pem)?.swap_remove(0))
+    }
+
+    /// Reads a certificate in DER.
+    pub fn from_der(der: CertificateDer<'static>) -> Result<Self, Error> {
         let (_, x509) =
             x509_parser::parse_x509_certificate(&der).map_err(|reason| Error::unusable("the certificate", reason))?;
         let ms = |time: ASN1Time| u64::try_from(time.timestamp()).unwrap_or(0) * 1_000;

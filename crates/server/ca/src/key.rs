@@ -1,4 +1,4 @@
-//! Makes private keys, and signs with them. New ones are written in SEC 1 or PKCS #1, as Consul writes them.
+//! Makes private keys, and signs with them. Those for services are written in SEC 1 or PKCS #1, as in Consul.
 
 use pkcs8::der::{Decode as _, Encode as _};
 use quorate_state::Secret;
@@ -19,11 +19,12 @@ use crate::error::Error;
 use crate::text;
 
 /// How each kind of key signs, and how a certificate says so.
-const SIGNATURES: [(SignatureScheme, AlgorithmIdentifier); 4] = [
+const SIGNATURES: [(SignatureScheme, AlgorithmIdentifier); 5] = [
     (SignatureScheme::ECDSA_NISTP256_SHA256, alg_id::ECDSA_SHA256),
     (SignatureScheme::ECDSA_NISTP384_SHA384, alg_id::ECDSA_SHA384),
     (SignatureScheme::ECDSA_NISTP521_SHA512, alg_id::ECDSA_SHA512),
     (SignatureScheme::RSA_PKCS1_SHA256, alg_id::RSA_PKCS1_SHA256),
+    (SignatureScheme::ED25519, alg_id::ED25519),
 ];
 
 /// The algorithm and size of a key.
@@ -77,6 +78,10 @@ fn unsupported() -> Error {
     Error::unusable("the key", "it must be ECDSA on P-256, P-384 or P-521, or RSA with at least 2048 bits")
 }
 
+fn not_generated() -> Error {
+    Error::Unusable("generating a key failed".to_owned())
+}
+
 /// A private key.
 pub struct Key {
     /// The key in PEM.
@@ -96,17 +101,29 @@ impl Key {
             KeyKind::P521 => ("EC PRIVATE KEY", generate_p521()),
             KeyKind::Rsa(bits) => ("RSA PRIVATE KEY", generate_rsa(bits)),
         };
-        let der = der.ok_or_else(|| Error::Unusable("generating a key failed".to_owned()))?;
-        Self::read(&Secret { exposed: text::pem(label, &der) })
+        Self::from_pem(text::pem(label, &der.ok_or_else(not_generated)?).as_bytes())
     }
 
+    /// A new key on P-256 in PKCS #8, for nodes and their CAs. Older servers can read no other form of such a CA's key.
+    pub fn generate_pkcs8() -> Result<Self, Error> {
+        let document = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &SystemRandom::new());
+        Self::from_pem(text::pem("PRIVATE KEY", document.map_err(|_| not_generated())?.as_ref()).as_bytes())
+    }
+
+    /// Reads a key of one of the kinds in [`KeyKind`].
     pub(crate) fn read(pem: &Secret) -> Result<Self, Error> {
-        let key = quorate_tls::pem::private_key(pem.exposed.as_bytes()).and_then(|der| quorate_tls::signing_key(&der));
+        let key = Self::from_pem(pem.exposed.as_bytes())?;
+        if key.algorithm == alg_id::ED25519 { Err(unsupported()) } else { Ok(key) }
+    }
+
+    /// Reads a key of any kind that TLS accepts.
+    pub fn from_pem(pem: &[u8]) -> Result<Self, Error> {
+        let key = quorate_tls::pem::private_key(pem).and_then(|der| quorate_tls::signing_key(&der));
         let key = key.map_err(|reason| Error::unusable("the private key", reason))?;
         let usable = |(scheme, algorithm)| Some((key.choose_scheme(&[scheme])?, algorithm));
         let (signer, algorithm) = SIGNATURES.into_iter().find_map(usable).ok_or_else(unsupported)?;
         let public = key.public_key().ok_or_else(unsupported)?.to_vec().into();
-        Ok(Self { pem: pem.clone(), public, algorithm, signer })
+        Ok(Self { pem: Secret { exposed: String::from_utf8_lossy(pem).into_owned() }, public, algorithm, signer })
     }
 
     pub(crate) fn check_against(&self, certificate: &Certificate) -> Result<(), Error> {

@@ -1,4 +1,4 @@
-//! The CA for services: its settings, keys and certificates, and how its roots change.
+//! Writes all certificates, and has the CA for services: its settings, its keys, and how its roots change.
 //!
 //! The stored [`ServiceCa`](quorate_state::ServiceCa) and the time go in, and a certificate or the next record comes
 //! out. There is no task, socket, file or clock. Keys, serial numbers and signatures take their randomness from the
@@ -6,9 +6,13 @@
 //!
 //! - [`Signer`] issues certificates.
 //! - [`primary`] creates, rotates and renews roots; [`secondary`] copies them, and renews an intermediate.
+//! - [`agents`] makes and reads the certificates of client agents, which have a CA of their own.
+//! - [`template`] writes the bytes, also for the `tls` commands.
 //!
-//! **Invariant:** a key is stored only after a trial certificate that it signed was verified against the root.
+//! **Invariant:** the CA for services stores a key only after a trial certificate that it signed was verified against
+//! the root.
 
+pub mod agents;
 mod certificate;
 mod error;
 mod key;
@@ -20,7 +24,7 @@ pub mod secondary;
 mod settings;
 mod signer;
 mod spiffe;
-mod template;
+pub mod template;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -10,7 +10,7 @@ use crate::roots::{self, ROOTS_MAX, active_root};
 use crate::settings::Settings;
 use crate::signer::Signer;
 use crate::spiffe;
-use crate::template::{Party, Template, ca_name, key_id, uri_name, validity};
+use crate::template::{Party, Profile, Template, ca_name, key_id, uri_name, validity};
 
 /// The CA after routine work: it has a root that lasts, and nothing that is no longer needed. `fresh_id` becomes the
 /// id of a cluster that has none.
@@ -82,9 +82,9 @@ fn new_root(ca: &mut ServiceCa, settings: &Settings, fresh_id: Uuid, now_ms: u64
         Some(own) => own.exposed.clone(),
         None => {
             let subject = Party { name: &ca_name("pri", &ca.cluster_id)?, key_id: &key_id(&key.public) };
-            let uri = &spiffe::of_ca(&ca.cluster_id);
+            let names = &uri_name(&spiffe::of_ca(&ca.cluster_id));
             let valid_ms = validity(now_ms, settings.root_ttl_ms);
-            Template { subject, public_key: &key.public, names: &uri_name(uri), is_ca: true, valid_ms }
+            Template { serial: None, subject, public_key: &key.public, names, profile: Profile::Ca(&[]), valid_ms }
                 .sign(subject, &key)?
         }
     };

@@ -3,18 +3,17 @@
 use std::net::IpAddr;
 
 use quorate_state::Secret;
-use yasna::{Tag, construct_der};
+use yasna::construct_der;
 
 use crate::error::Error;
 use crate::key::Key;
-use crate::template::{ALTERNATIVE_NAMES, NO_NAME, bits, ca_name, octets, oid, sequence, tagged, uri_name};
+use crate::template::{
+    ALTERNATIVE_NAMES, DNS_NAME, NO_NAME, address_name, bits, ca_name, constructed, octets, oid, sequence, tagged,
+    uri_name,
+};
 use crate::{spiffe, text};
 
 const EXTENSION_REQUEST: &[u64] = &[1, 2, 840, 113_549, 1, 9, 14];
-
-/// The tags of alternative names.
-const DNS_NAME: u64 = 2;
-const IP_ADDRESS: u64 = 7;
 
 /// A request before it is signed.
 pub struct SigningRequest {
@@ -47,10 +46,7 @@ impl SigningRequest {
 
     /// Asks for an address too.
     pub fn add_address(&mut self, address: IpAddr) {
-        self.names.extend(match address {
-            IpAddr::V4(address) => tagged(IP_ADDRESS, &address.octets()),
-            IpAddr::V6(address) => tagged(IP_ADDRESS, &address.octets()),
-        });
+        self.names.extend(address_name(address));
     }
 
     /// The request for this private key. Both are in PEM.
@@ -64,7 +60,7 @@ impl SigningRequest {
             &construct_der(|version| version.write_u8(0)),
             self.subject.as_deref().unwrap_or(NO_NAME),
             &key.public,
-            &construct_der(|out| out.write_tagged(Tag::context(0), |out| out.write_der(&attribute))),
+            &constructed(0, &attribute),
         ]);
         let algorithm = sequence(&[key.algorithm.as_ref()]);
         let signature = key.sign(&content)?;

@@ -13,7 +13,7 @@ use crate::request::SigningRequest;
 use crate::roots::{active_root, signing_certificate};
 use crate::settings::Settings;
 use crate::spiffe;
-use crate::template::{NO_NAME, Party, Template, ca_name, key_id, uri_name, validity};
+use crate::template::{NO_NAME, Party, Profile, Template, ca_name, key_id, uri_name, validity};
 
 /// How long the old root vouches for a new one, as in Consul. Every peer must learn the new root in that time.
 const CROSS_SIGNED_MS: u64 = 7 * 24 * 3_600_000;
@@ -52,10 +52,11 @@ impl<'a> Signer<'a> {
     /// must have checked the names.
     pub fn sign_request(&self, request: &SigningRequest, public_key: &[u8]) -> Result<String, Error> {
         let mut chain = self.sign(Template {
+            serial: None,
             subject: Party { name: NO_NAME, key_id: &key_id(public_key) },
             public_key,
             names: &request.names,
-            is_ca: false,
+            profile: Profile::Service,
             valid_ms: validity(self.now_ms, self.settings.leaf_ttl_ms),
         })?;
         // The list ends with the leaf's issuer, and TLS wants that first.
@@ -74,7 +75,7 @@ impl<'a> Signer<'a> {
 
     /// A certificate that stands in for a new root at peers that only know this one.
     pub(crate) fn cross_sign(&self, root: &Certificate) -> Result<String, Error> {
-        self.sign_ca(Party { name: &root.subject, key_id: &root.key_id }, &root.public_key, CROSS_SIGNED_MS)
+        self.sign_ca(Party::of(root), &root.public_key, CROSS_SIGNED_MS)
     }
 
     /// Makes sure that peers will accept what this signs.
@@ -88,15 +89,15 @@ impl<'a> Signer<'a> {
     }
 
     fn sign_ca(&self, subject: Party<'_>, public_key: &[u8], ttl_ms: u64) -> Result<String, Error> {
-        let uri = &spiffe::of_ca(self.cluster_id);
+        let names = &uri_name(&spiffe::of_ca(self.cluster_id));
         let valid_ms = validity(self.now_ms, ttl_ms);
-        self.sign(Template { subject, public_key, names: &uri_name(uri), is_ca: true, valid_ms })
+        self.sign(Template { serial: None, subject, public_key, names, profile: Profile::Ca(&[]), valid_ms })
     }
 
     fn sign(&self, mut template: Template<'_>) -> Result<String, Error> {
         KeyKind::of(template.public_key)?;
         // Its holder renews it by this date, so the whole chain must last until then.
         template.valid_ms.end = template.valid_ms.end.min(self.certificate.valid_ms.end).min(self.root.not_after_ms);
-        template.sign(Party { name: &self.certificate.subject, key_id: &self.certificate.key_id }, &self.key)
+        template.sign(Party::of(&self.certificate), &self.key)
     }
 }

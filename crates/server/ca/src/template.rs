@@ -1,28 +1,50 @@
-//! Writes certificates (RFC 5280).
+//! Writes all certificates (RFC 5280): those of services, of client agents and of the `tls` commands.
 //!
-//! rcgen, which writes those of client agents, doesn't fit here. It re-encodes the issuer's name, which breaks the
-//! chain to an operator's root with two `DC` or `OU` parts, and it can't sign with P-521.
+//! rcgen doesn't fit. It re-encodes the issuer's name, which breaks the chain to an operator's root with two `DC` or
+//! `OU` parts, and it can't sign with P-521.
 
+use std::net::IpAddr;
 use std::ops::Range;
 
 use ring::digest::{SHA256, digest};
 use x509_parser::time::ASN1Time;
 use yasna::models::{GeneralizedTime, ObjectIdentifier, UTCTime};
-use yasna::{DERWriter, DERWriterSeq, Tag, construct_der};
+use yasna::{DERWriter, Tag, construct_der};
 
+use crate::certificate::Certificate;
 use crate::error::Error;
 use crate::key::Key;
 use crate::text;
 
-const COMMON_NAME: &[u64] = &[2, 5, 4, 3];
+/// The part `CN` of a [`name`].
+pub const COMMON_NAME: &[u64] = &[2, 5, 4, 3];
+/// The part `OU` of a [`name`].
+pub const ORGANIZATIONAL_UNIT: &[u64] = &[2, 5, 4, 11];
 const SUBJECT_KEY_ID: &[u64] = &[2, 5, 29, 14];
 const KEY_USAGE: &[u64] = &[2, 5, 29, 15];
 pub(crate) const ALTERNATIVE_NAMES: &[u64] = &[2, 5, 29, 17];
 const BASIC_CONSTRAINTS: &[u64] = &[2, 5, 29, 19];
+const NAME_CONSTRAINTS: &[u64] = &[2, 5, 29, 30];
 const AUTHORITY_KEY_ID: &[u64] = &[2, 5, 29, 35];
 const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
 const SERVER_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 1];
 const CLIENT_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 2];
+
+/// The bits of a key usage.
+const DIGITAL_SIGNATURE: u8 = 0x80;
+const KEY_ENCIPHERMENT: u8 = 0x20;
+const DATA_ENCIPHERMENT: u8 = 0x10;
+const KEY_AGREEMENT: u8 = 0x08;
+const CERTIFICATE_AND_CRL_SIGNING: u8 = 0x06;
+
+/// The tags of alternative names.
+pub(crate) const DNS_NAME: u64 = 2;
+const URI: u64 = 6;
+const IP_ADDRESS: u64 = 7;
+
+/// The tags of name constraints.
+const PERMITTED: u64 = 0;
+const EXCLUDED: u64 = 1;
 
 /// The name without any parts, which leaves have.
 pub(crate) const NO_NAME: &[u8] = &[0x30, 0];
@@ -32,59 +54,107 @@ const CLOCK_SKEW_MS: u64 = 60_000;
 
 /// The subject or the issuer of a certificate.
 #[derive(Clone, Copy)]
-pub(crate) struct Party<'a> {
+pub struct Party<'a> {
     /// In DER.
-    pub(crate) name: &'a [u8],
+    pub name: &'a [u8],
     /// Left out if it is empty.
-    pub(crate) key_id: &'a [u8],
+    pub key_id: &'a [u8],
+}
+
+impl<'a> Party<'a> {
+    /// The subject of a certificate, byte for byte.
+    pub fn of(certificate: &'a Certificate) -> Self {
+        Self { name: &certificate.subject, key_id: &certificate.key_id }
+    }
+}
+
+/// What a certificate may be used for.
+#[derive(Clone, Copy)]
+pub enum Profile<'a> {
+    /// A CA. If domains are given, it can only sign for names within them.
+    Ca(&'a [String]),
+    /// The CA of client agents. It can sign neither for this name nor for other CAs.
+    AgentCa(&'a str),
+    /// A leaf of the CA for services.
+    Service,
+    /// A client agent that has enrolled. It may serve HTTPS too.
+    Agent,
+    /// A node, for both ends of its connections.
+    Node,
+    /// The command line. It has no extended key usage.
+    Cli,
 }
 
 /// A certificate before it is signed.
-pub(crate) struct Template<'a> {
-    pub(crate) subject: Party<'a>,
-    pub(crate) public_key: &'a [u8],
-    /// The alternative names, in DER.
-    pub(crate) names: &'a [u8],
-    pub(crate) is_ca: bool,
-    pub(crate) valid_ms: Range<u64>,
+pub struct Template<'a> {
+    /// Random if absent.
+    pub serial: Option<u128>,
+    /// Who it is for.
+    pub subject: Party<'a>,
+    /// The subject's `SubjectPublicKeyInfo`.
+    pub public_key: &'a [u8],
+    /// The alternative names, in DER. Left out if it is empty.
+    pub names: &'a [u8],
+    /// What it may be used for.
+    pub profile: Profile<'a>,
+    /// When it is valid, in milliseconds since the Unix epoch. Certificates count whole seconds.
+    pub valid_ms: Range<u64>,
 }
 
 impl Template<'_> {
     /// The certificate in PEM.
-    pub(crate) fn sign(&self, issuer: Party<'_>, key: &Key) -> Result<String, Error> {
-        // The API shows a root's serial number as a JSON number, which many clients read as a float.
-        let serial = random()? >> if self.is_ca { 11 } else { 0 };
+    pub fn sign(&self, issuer: Party<'_>, key: &Key) -> Result<String, Error> {
+        let serial = match (self.serial, self.profile) {
+            (Some(serial), _) => serial,
+            // The API shows a root's serial number as a JSON number, which many clients read as a float.
+            (None, Profile::Ca(_)) => u128::from(random()? >> 11),
+            (None, _) => u128::from(random()?),
+        };
+        let extensions = self.extensions(issuer)?;
         let algorithm = sequence(&[key.algorithm.as_ref()]);
         let content = sequence(&[
             &construct_der(|out| out.write_tagged(Tag::context(0), |version| version.write_u8(2))),
-            &construct_der(|out| out.write_u64(serial.max(1))),
+            &construct_der(|out| out.write_bigint_bytes(&serial.max(1).to_be_bytes(), true)),
             &algorithm,
             issuer.name,
             &sequence(&[&time(self.valid_ms.start)?, &time(self.valid_ms.end)?]),
             self.subject.name,
             self.public_key,
-            &construct_der(|out| {
-                out.write_tagged(Tag::context(3), |out| out.write_sequence(|list| self.extensions(issuer, list)));
-            }),
+            &constructed(3, &extensions),
         ]);
         let signature = key.sign(&content)?;
         Ok(text::pem("CERTIFICATE", &sequence(&[&content, &algorithm, &bits(&signature, 8 * signature.len())])))
     }
 
-    fn extensions(&self, issuer: Party<'_>, list: &mut DERWriterSeq<'_>) {
+    fn extensions(&self, issuer: Party<'_>) -> Result<Vec<u8>, Error> {
         let yes = construct_der(|out| out.write_bool(true));
+        let mut list = Vec::new();
         let mut add = |id, is_critical: bool, value: Vec<u8>| {
-            list.next().write_der(&sequence(&[&oid(id), if is_critical { &yes } else { &[] }, &octets(&value)]));
+            list.extend(sequence(&[&oid(id), if is_critical { &yes } else { &[] }, &octets(&value)]));
         };
-        if self.is_ca {
-            // Signs data, certificates and revocation lists.
-            add(KEY_USAGE, true, bits(&[0b1000_0110], 7));
-            add(BASIC_CONSTRAINTS, true, sequence(&[&yes]));
-        } else {
-            // Signs, enciphers keys and data, and agrees on keys.
-            add(KEY_USAGE, true, bits(&[0b1011_1000], 5));
+        let usage = match self.profile {
+            Profile::Ca(_) => DIGITAL_SIGNATURE | CERTIFICATE_AND_CRL_SIGNING,
+            Profile::AgentCa(_) => CERTIFICATE_AND_CRL_SIGNING,
+            Profile::Service => DIGITAL_SIGNATURE | KEY_ENCIPHERMENT | DATA_ENCIPHERMENT | KEY_AGREEMENT,
+            Profile::Agent => DIGITAL_SIGNATURE,
+            Profile::Node | Profile::Cli => DIGITAL_SIGNATURE | KEY_ENCIPHERMENT,
+        };
+        add(KEY_USAGE, true, bits(&[usage], 8 - usage.trailing_zeros() as usize));
+        if matches!(self.profile, Profile::Service | Profile::Agent | Profile::Node) {
             add(EXTENDED_KEY_USAGE, false, sequence(&[&oid(CLIENT_AUTH), &oid(SERVER_AUTH)]));
-            add(BASIC_CONSTRAINTS, true, sequence(&[]));
+        }
+        match self.profile {
+            Profile::Ca(domains) => {
+                add(BASIC_CONSTRAINTS, true, sequence(&[&yes]));
+                if !domains.is_empty() {
+                    add(NAME_CONSTRAINTS, true, constraints(PERMITTED, domains)?);
+                }
+            }
+            Profile::AgentCa(name) => {
+                add(BASIC_CONSTRAINTS, true, sequence(&[&yes, &construct_der(|depth| depth.write_u8(0))]));
+                add(NAME_CONSTRAINTS, true, constraints(EXCLUDED, &[name.to_owned()])?);
+            }
+            _ => add(BASIC_CONSTRAINTS, true, sequence(&[])),
         }
         if !self.subject.key_id.is_empty() {
             add(SUBJECT_KEY_ID, false, octets(self.subject.key_id));
@@ -92,13 +162,61 @@ impl Template<'_> {
         if !issuer.key_id.is_empty() {
             add(AUTHORITY_KEY_ID, false, sequence(&[&tagged(0, issuer.key_id)]));
         }
-        add(ALTERNATIVE_NAMES, self.subject.name == NO_NAME, sequence(&[self.names]));
+        if !self.names.is_empty() {
+            add(ALTERNATIVE_NAMES, self.subject.name == NO_NAME, sequence(&[self.names]));
+        }
+        Ok(sequence(&[&list]))
     }
 }
 
-/// A URI as an alternative name.
-pub(crate) fn uri_name(uri: &str) -> Vec<u8> {
-    tagged(6, uri.as_bytes())
+fn constraints(tag: u64, domains: &[String]) -> Result<Vec<u8>, Error> {
+    let mut subtrees = Vec::new();
+    for domain in domains {
+        subtrees.extend(sequence(&[&dns_name(domain)?]));
+    }
+    Ok(sequence(&[&constructed(tag, &subtrees)]))
+}
+
+/// The name of a subject, from its parts.
+pub fn name(parts: &[(&[u64], &str)]) -> Vec<u8> {
+    let mut sets = Vec::new();
+    for (id, value) in parts {
+        let part = sequence(&[&oid(id), &construct_der(|out| out.write_utf8_string(value))]);
+        sets.extend(construct_der(|out| out.write_set(|set| set.next().write_der(&part))));
+    }
+    sequence(&[&sets])
+}
+
+/// DNS names and addresses as alternative names. An error if a name is not ASCII.
+pub fn host_names<'a>(
+    dns_names: impl IntoIterator<Item = &'a String>,
+    addresses: impl IntoIterator<Item = &'a IpAddr>,
+) -> Result<Vec<u8>, Error> {
+    let mut names = Vec::new();
+    for name in dns_names {
+        names.extend(dns_name(name)?);
+    }
+    names.extend(addresses.into_iter().copied().flat_map(address_name));
+    Ok(names)
+}
+
+fn dns_name(name: &str) -> Result<Vec<u8>, Error> {
+    if !name.is_ascii() {
+        return Err(Error::Unusable(format!("{name:?} is not a DNS name")));
+    }
+    Ok(tagged(DNS_NAME, name.as_bytes()))
+}
+
+pub(crate) fn address_name(address: IpAddr) -> Vec<u8> {
+    match address {
+        IpAddr::V4(address) => tagged(IP_ADDRESS, &address.octets()),
+        IpAddr::V6(address) => tagged(IP_ADDRESS, &address.octets()),
+    }
+}
+
+/// A URI, which must be ASCII, as an alternative name.
+pub fn uri_name(uri: &str) -> Vec<u8> {
+    tagged(URI, uri.as_bytes())
 }
 
 /// A period of this length that has just begun.
@@ -107,15 +225,15 @@ pub(crate) fn validity(now_ms: u64, ttl_ms: u64) -> Range<u64> {
     start..start.saturating_add(ttl_ms)
 }
 
-pub(crate) fn key_id(public_key: &[u8]) -> Vec<u8> {
+/// The identifier of a `SubjectPublicKeyInfo`.
+pub fn key_id(public_key: &[u8]) -> Vec<u8> {
     digest(&SHA256, public_key).as_ref().to_vec()
 }
 
 /// A new name for a CA, in Consul's pattern. `level` is `pri` or `sec`.
 pub(crate) fn ca_name(level: &str, cluster_id: &str) -> Result<Vec<u8>, Error> {
-    let name = format!("{level}-{:08x}.consul.ca.{cluster_id:.8}.consul", random()? >> 32);
-    let part = sequence(&[&oid(COMMON_NAME), &construct_der(|out| out.write_utf8_string(&name))]);
-    Ok(sequence(&[&construct_der(|out| out.write_set(|set| set.next().write_der(&part)))]))
+    let common_name = format!("{level}-{:08x}.consul.ca.{cluster_id:.8}.consul", random()? >> 32);
+    Ok(name(&[(COMMON_NAME, common_name.as_str())]))
 }
 
 fn random() -> Result<u64, Error> {
@@ -145,6 +263,10 @@ pub(crate) fn octets(bytes: &[u8]) -> Vec<u8> {
 
 pub(crate) fn bits(bytes: &[u8], count: usize) -> Vec<u8> {
     construct_der(|out| out.write_bitvec_bytes(bytes, count))
+}
+
+pub(crate) fn constructed(tag: u64, der: &[u8]) -> Vec<u8> {
+    construct_der(|out| out.write_tagged(Tag::context(tag), |out| out.write_der(der)))
 }
 
 pub(crate) fn tagged(tag: u64, bytes: &[u8]) -> Vec<u8> {

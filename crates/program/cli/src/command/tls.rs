@@ -12,7 +12,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use self::certificate::{Ca, Created, Purpose, Subject};
+use quorate_ca::template::Profile;
+
+use self::certificate::{Ca, Created, Subject};
 use super::connect::client;
 use super::output::{Failure, print, print_block};
 use crate::flags::{HttpFlags, TlsCaCreateFlags, TlsCertCreateFlags};
@@ -121,8 +123,8 @@ fn subject(flags: &TlsCertCreateFlags, kind: &str) -> Result<Subject, Failure> {
     if kind != "cli" {
         ip_addresses.push(Ipv4Addr::LOCALHOST.into());
     }
-    let purpose = if kind == "cli" { Purpose::Any } else { Purpose::Connections };
-    Ok(Subject { name, dns_names, ip_addresses, purpose })
+    let profile = if kind == "cli" { Profile::Cli } else { Profile::Node };
+    Ok(Subject { name, dns_names, ip_addresses, profile })
 }
 
 fn days(days: i64) -> Result<u32, Failure> {

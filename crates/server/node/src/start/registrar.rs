@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use quorate_ca::agents;
 use quorate_peer::Registrar;
 use quorate_protocol::{Body, CaRequest, message};
 use rustls::pki_types::CertificateDer;
 
-use crate::certificates::agent_ca::x509;
 use crate::node::{Asker, Node, read_request};
 
 /// A server that issues certificates.
@@ -17,11 +17,11 @@ pub(crate) struct Issuer(pub(crate) Arc<Node>);
 
 impl Registrar for Issuer {
     fn issuers(&self) -> Vec<CertificateDer<'static>> {
-        self.0.ca.all_roots().iter().filter_map(|root| x509::decode(&root.certificate)).collect()
+        self.0.ca.all_roots().iter().filter_map(|root| agents::decode(&root.certificate)).collect()
     }
 
     fn is_for_agent(&self, certificate: &CertificateDer<'_>) -> bool {
-        x509::is_for_agent(certificate)
+        agents::is_for_agent(certificate)
     }
 
     fn enrol(&self, request: Bytes, from: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>> {

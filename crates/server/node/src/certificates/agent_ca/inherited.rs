@@ -5,11 +5,11 @@
 
 use std::sync::Arc;
 
-use quorate_ca::{Signer, SigningRequest};
+use quorate_ca::{Signer, SigningRequest, agents};
 use quorate_protocol::{Applicant, Grant, Refusal};
 use quorate_state::{Root, ServiceCa, ServiceRoot};
 
-use super::{Ca, x509};
+use super::Ca;
 
 impl Ca {
     pub(super) fn inherited(&self) -> Option<Arc<ServiceCa>> {
@@ -35,7 +35,7 @@ impl Ca {
 
     /// Signs for names that were checked. `None` if the built-in CA should do so.
     pub(super) async fn sign_with_service_ca(&self, applicant: &Applicant) -> Result<Option<Grant>, Refusal> {
-        match (x509::key_info(&applicant.public_key), self.inherited(), self.for_other_agents()) {
+        match (agents::key_info(&applicant.public_key), self.inherited(), self.for_other_agents()) {
             // It may be unable to sign, because its key is in Vault.
             (Some(key), Some(ca), _) => Ok(self.sign_with(ca, applicant, key).await?.ok()),
             (None, _, Some(ca)) => {

@@ -1,11 +1,10 @@
 //! The built-in CA, which issues certificates to client agents.
 //!
-//! The leader signs (`signing`), and client agents ask ([`crate::certificates::enrolment`]). `x509` makes keys and certificates, and
-//! reads them.
+//! The leader signs (`signing`), and client agents ask ([`crate::certificates::enrolment`]).
+//! [`quorate_ca::agents`] makes keys and certificates, and reads them.
 
 mod inherited;
 mod signing;
-pub(crate) mod x509;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,13 +8,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_ca::agents;
 use quorate_protocol::{Applicant, CaRequest, Consistency, Grant, Refusal, Reply};
 use quorate_state::{
     AclEntry, AclOperation, BuiltInCa, Grants, NodeIdentity, Operation, Response, Root, Secret, Token,
 };
 use tracing::info;
 
-use super::{Ca, Issuing, Newcomer, x509};
+use super::{Ca, Issuing, Newcomer};
 use crate::routing::LeaderWait;
 use crate::routing::members::{Presence, servers};
 use crate::server::{Leading, Server};
@@ -81,7 +82,7 @@ impl Ca {
         let applicant = applicant.clone();
         let sign = move || {
             let root = ca.roots.first().map_or("", |root| &root.certificate);
-            x509::sign((root, &ca.key), &applicant, serial, valid)
+            agents::sign((root, &ca.key), &applicant, serial, valid)
         };
         let certificate = self.workers.run(sign).await?.map_err(not_made)?;
         info!(node, serial = %serial.simple(), "issued a certificate");
@@ -146,7 +147,7 @@ impl Ca {
         let needed_until_ms = self.validity(issuing, issuing.root_lifetime / LAST_PART).end;
         let now_ms = self.local.host.wall.now_ms();
         let is_usable =
-            |root: &Root| root.trusted_until_ms > needed_until_ms && x509::has_begun(&root.certificate, now_ms);
+            |root: &Root| root.trusted_until_ms > needed_until_ms && agents::has_begun(&root.certificate, now_ms);
         let current = self.store.published().ca().cloned();
         match current {
             Some(ca) if ca.roots.first().is_some_and(is_usable) => Ok(ca),
@@ -165,7 +166,7 @@ impl Ca {
         let valid = self.validity(issuing, issuing.root_lifetime);
         let trusted_until_ms = valid.end;
         let server_name = format!("server.{}.{}", self.local.datacenter(), issuing.domain);
-        let created = self.workers.run(move || x509::create_root(serial, valid, &server_name)).await?;
+        let created = self.workers.run(move || agents::create_root(serial, valid, &server_name)).await?;
         let (certificate, key) = created.map_err(not_made)?;
         // If it is this clock that is slow, the old root is good, and must outlast the correction.
         let lead_ms = self.store.published().clock_ms().saturating_sub(self.local.host.wall.now_ms());
@@ -185,13 +186,13 @@ impl Ca {
     }
 
     /// From now on, even by a clock that is somewhat slow, for this long.
-    fn validity(&self, issuing: &Issuing, lifetime: Duration) -> x509::Validity {
+    fn validity(&self, issuing: &Issuing, lifetime: Duration) -> agents::Validity {
         let now_ms = self.local.host.wall.now_ms();
         now_ms.saturating_sub(issuing.leeway().as_millis() as u64)..now_ms + lifetime.as_millis() as u64
     }
 }
 
-fn not_made(error: rcgen::Error) -> Refusal {
+fn not_made(error: quorate_ca::Error) -> Refusal {
     Refusal::Other(format!("the certificate can't be made: {error}"))
 }
 

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::Host;
+use quorate_ca::agents;
 use quorate_peer::{OwnCertificate, Tls};
 use quorate_protocol::{Applicant, Body, CaRequest, Caller, CertificateNames, Grant, LocalKey, Reply, Request};
 use quorate_state::Secret;
@@ -25,7 +26,6 @@ use tracing::{info, warn};
 pub use self::asking::FallbackRegistrar;
 pub use self::files::IssuedFiles;
 use crate::acl::AgentToken;
-use crate::certificates::agent_ca::x509;
 use crate::certificates::identities::Identities;
 use crate::certificates::requester::Requester;
 use crate::membership::pool::Discovery;
@@ -137,7 +137,7 @@ impl Enrolment {
         &self,
         ask: impl FnOnce(Applicant) -> Asking,
     ) -> Result<(Renewal, Grant), String> {
-        let (key, public_key) = x509::create_key().map_err(|error| format!("no key can be made: {error}"))?;
+        let (key, public_key) = agents::create_key().map_err(|error| format!("no key can be made: {error}"))?;
         let grant =
             ask(Applicant { names: self.names.clone(), public_key, private_key: LocalKey(key.clone()) }).await?;
         let own = Secret { exposed: key.exposed + &grant.certificate };
@@ -176,16 +176,16 @@ impl Enrolment {
 
     /// Presents a key and its certificate from now on. Returns when it is valid, and whether it has the permission
     /// names.
-    fn present(&self, own: &Secret) -> Result<(x509::Validity, bool), String> {
+    fn present(&self, own: &Secret) -> Result<(agents::Validity, bool), String> {
         let chain = quorate_tls::pem::certificates(own.exposed.as_bytes()).unwrap_or_default();
         let certificate = chain.first().ok_or("there is no certificate")?;
-        let inspected = x509::inspect(certificate, &self.names).ok_or("the certificate is malformed")?;
+        let inspected = agents::inspect(certificate, &self.names).ok_or("the certificate is malformed")?;
         let key = quorate_tls::pem::private_key(own.exposed.as_bytes()).map_err(|_| "there is no key")?;
         self.tls.present(&OwnCertificate::new(chain, &key).map_err(|_| "the key is not the certificate's")?);
         Ok(inspected)
     }
 
-    fn renewal(&self, valid: &x509::Validity) -> Renewal {
+    fn renewal(&self, valid: &agents::Validity) -> Renewal {
         let percent_ms = valid.end.saturating_sub(valid.start) / 100;
         let jitter_ms = self.host.random.below(percent_ms * (RENEWAL.end - RENEWAL.start) + 1);
         Renewal(valid.start + percent_ms * RENEWAL.start + jitter_ms)

@@ -1,23 +1,20 @@
-//! Makes keys and certificates, and reads them. All keys are ECDSA on P-256.
-//!
-//! Keys and signatures take their randomness from the system and not from the host, as the handshakes of TLS do.
+//! Makes the keys and certificates of client agents and their CA, and reads them. All keys are ECDSA on P-256.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::Range;
-use std::time::Duration;
 
 use quorate_protocol::{Applicant, CertificateNames};
 use quorate_state::Secret;
-use rcgen::string::Ia5String;
-use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, NameConstraints, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType,
-    SignatureAlgorithm,
-};
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, alg_id};
+use rustls::sign::public_key_to_spki;
 use uuid::Uuid;
 use x509_parser::extensions::GeneralName;
+
+use crate::certificate::Certificate;
+use crate::error::Error;
+use crate::key::Key;
+use crate::template::{self, COMMON_NAME, ORGANIZATIONAL_UNIT, Party, Profile, Template, host_names, key_id};
 
 /// The length of an uncompressed point on P-256, and its first byte.
 const POINT_BYTES: usize = 65;
@@ -27,99 +24,60 @@ const UNCOMPRESSED: u8 = 4;
 const AGENT_NAME: &str = "Quorate client agent";
 
 /// When a certificate is valid, in milliseconds since the Unix epoch. Certificates count whole seconds.
-pub(crate) type Validity = Range<u64>;
+pub type Validity = Range<u64>;
 
 /// A new key in PEM, and its public half.
-pub(crate) fn create_key() -> Result<(Secret, Box<[u8]>), rcgen::Error> {
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-    Ok((Secret { exposed: key.serialize_pem() }, key.public_key_raw().into()))
+pub fn create_key() -> Result<(Secret, Box<[u8]>), Error> {
+    let key = Key::generate_pkcs8()?;
+    Ok((key.pem, Box::from(&key.public[key.public.len() - POINT_BYTES..])))
 }
 
 /// A new root in PEM, and its key. It can sign neither for `server_name` nor for other CAs.
-pub(crate) fn create_root(serial: Uuid, valid: Validity, server_name: &str) -> Result<(String, Secret), rcgen::Error> {
-    let mut params = params(&[(DnType::CommonName, &format!("Quorate client CA {serial}"))], serial, valid);
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    // rcgen panics on a constraint that is not ASCII.
-    Ia5String::try_from(server_name)?;
-    let excluded_subtrees = vec![GeneralSubtree::DnsName(server_name.to_owned())];
-    params.name_constraints = Some(NameConstraints { permitted_subtrees: Vec::new(), excluded_subtrees });
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-    Ok((params.self_signed(&key)?.pem(), Secret { exposed: key.serialize_pem() }))
+pub fn create_root(serial: Uuid, valid_ms: Validity, server_name: &str) -> Result<(String, Secret), Error> {
+    let key = Key::generate_pkcs8()?;
+    let name = template::name(&[(COMMON_NAME, format!("Quorate client CA {serial}").as_str())]);
+    let subject = Party { name: &name, key_id: &key_id(&key.public) };
+    let profile = Profile::AgentCa(server_name);
+    let serial = Some(serial.as_u128());
+    let template = Template { serial, subject, public_key: &key.public, names: &[], profile, valid_ms };
+    Ok((template.sign(subject, &key)?, key.pem))
 }
 
 /// The certificate of a client agent, in PEM. Its names must have been checked.
-pub(crate) fn sign(
+pub fn sign(
     (root, key): (&str, &Secret),
     applicant: &Applicant,
     serial: Uuid,
-    valid: Validity,
-) -> Result<String, rcgen::Error> {
+    valid_ms: Validity,
+) -> Result<String, Error> {
     let Applicant { names, public_key, .. } = applicant;
-    if !is_point(public_key) {
-        return Err(rcgen::Error::CouldNotParseKeyPair);
-    }
+    let public_key = &key_info(public_key).ok_or_else(|| Error::unusable("the key", "it is not a point on P-256"))?;
     // Some programs take a common name for a host name, and a node may be called anything.
-    let subject = [(DnType::OrganizationalUnitName, &*names.node), (DnType::CommonName, AGENT_NAME)];
-    let mut params = params(&subject, serial, valid);
-    params.is_ca = IsCa::ExplicitNoCa;
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    // The agent may serve HTTPS with it.
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth, ExtendedKeyUsagePurpose::ServerAuth];
-    params.use_authority_key_identifier_extension = true;
-    for name in names.all_dns_names() {
-        params.subject_alt_names.push(SanType::DnsName(name.try_into()?));
-    }
-    params.subject_alt_names.extend(names.all_ip_addresses().into_iter().map(SanType::IpAddress));
-    let issuer = Issuer::from_ca_cert_pem(root, KeyPair::from_pem(&key.exposed)?)?;
-    Ok(params.signed_by(&Point(public_key), &issuer)?.pem())
+    let name = template::name(&[(ORGANIZATIONAL_UNIT, &*names.node), (COMMON_NAME, AGENT_NAME)]);
+    let subject = Party { name: &name, key_id: &key_id(public_key) };
+    let names = &host_names(&names.all_dns_names(), &names.all_ip_addresses())?;
+    Template { serial: Some(serial.as_u128()), subject, public_key, names, profile: Profile::Agent, valid_ms }
+        .sign(Party::of(&Certificate::read(root)?), &Key::read(key)?)
 }
 
 /// An applicant's public key with its algorithm, in DER; `None` if it is malformed.
-pub(crate) fn key_info(point: &[u8]) -> Option<Vec<u8>> {
-    is_point(point).then(|| rcgen::PublicKeyData::subject_public_key_info(&Point(point)))
-}
-
-fn is_point(bytes: &[u8]) -> bool {
-    bytes.len() == POINT_BYTES && bytes[0] == UNCOMPRESSED
-}
-
-fn params(subject: &[(DnType, &str)], serial: Uuid, valid: Validity) -> CertificateParams {
-    let time = |ms| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(ms);
-    let mut params = CertificateParams::default();
-    params.distinguished_name = DistinguishedName::new();
-    subject.iter().for_each(|(kind, value)| params.distinguished_name.push(kind.clone(), *value));
-    params.serial_number = Some(serial.as_bytes().to_vec().into());
-    (params.not_before, params.not_after) = (time(valid.start), time(valid.end));
-    params
-}
-
-/// Somebody else's public key.
-struct Point<'a>(&'a [u8]);
-
-impl PublicKeyData for Point<'_> {
-    fn der_bytes(&self) -> &[u8] {
-        self.0
-    }
-
-    fn algorithm(&self) -> &'static SignatureAlgorithm {
-        &PKCS_ECDSA_P256_SHA256
-    }
+pub fn key_info(point: &[u8]) -> Option<Vec<u8>> {
+    let is_point = point.len() == POINT_BYTES && point[0] == UNCOMPRESSED;
+    is_point.then(|| public_key_to_spki(&alg_id::ECDSA_P256, point).to_vec())
 }
 
 /// Whether the validity of a certificate in PEM has begun.
-pub(crate) fn has_begun(certificate: &str, now_ms: u64) -> bool {
-    let validity = decode(certificate).and_then(|der| quorate_tls::Validity::of(&der));
-    validity.is_some_and(|validity| validity.not_before <= (now_ms / 1_000).cast_signed())
+pub fn has_begun(certificate: &str, now_ms: u64) -> bool {
+    Certificate::read(certificate).is_ok_and(|certificate| certificate.valid_ms.start <= now_ms)
 }
 
 /// The first certificate in a text of PEM.
-pub(crate) fn decode(text: &str) -> Option<CertificateDer<'static>> {
+pub fn decode(text: &str) -> Option<CertificateDer<'static>> {
     quorate_tls::pem::certificates(text.as_bytes()).ok()?.into_iter().next()
 }
 
 /// When a certificate is valid, and whether it has exactly these names. `None` if it is malformed.
-pub(crate) fn inspect(certificate: &CertificateDer<'_>, names: &CertificateNames) -> Option<(Validity, bool)> {
+pub fn inspect(certificate: &CertificateDer<'_>, names: &CertificateNames) -> Option<(Validity, bool)> {
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let ms = |time: x509_parser::time::ASN1Time| u64::try_from(time.timestamp()).unwrap_or(0) * 1_000;
     let mut dns_names = BTreeSet::new();
@@ -141,7 +99,7 @@ pub(crate) fn inspect(certificate: &CertificateDer<'_>, names: &CertificateNames
 
 /// Whether a certificate is as [`sign`] makes it, or has an agent's SPIFFE id as its only URI. The CA of services signs
 /// nothing without a URI.
-pub(crate) fn is_for_agent(certificate: &CertificateDer<'_>) -> bool {
+pub fn is_for_agent(certificate: &CertificateDer<'_>) -> bool {
     let Ok((_, certificate)) = x509_parser::parse_x509_certificate(certificate) else { return false };
     let Ok(Some(names)) = certificate.subject_alternative_name() else { return false };
     let uris: Vec<_> = names.value.general_names.iter().filter(|name| matches!(name, GeneralName::URI(_))).collect();
@@ -160,6 +118,8 @@ fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use quorate_tls::{Purpose, Roots};
     use rustls::pki_types::UnixTime;
 
