@@ -80,7 +80,8 @@ impl<T> Ask<T> {
 
     /// Makes an error name the type of the message, the actor, its kind, its node and the cause.
     pub async fn explained(self) -> Result<T, Explained<AskError>> {
-        let (target, began) = (self.target.clone(), Instant::now());
+        let target = self.target.clone();
+        let began = Instant::now();
         let error = match self.await {
             Ok(answer) => return Ok(answer),
             Err(error) => error,

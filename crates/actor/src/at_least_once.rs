@@ -101,7 +101,8 @@ impl Sender {
         use SendError::{TooLarge, Undecodable, Unencodable};
 
         self.last.number += 1;
-        let (started, mut pause) = (Instant::now(), PAUSE_MIN);
+        let started = Instant::now();
+        let mut pause = PAUSE_MIN;
         let time_left = || self.patience.saturating_sub(started.elapsed());
         loop {
             let ask = target.ask(|reply| request(self.last, reply));

@@ -72,7 +72,8 @@ impl<M: Send + 'static> Cell<M> {
         }
         system.0.directory.insert(name, parent, |id, name| {
             let life = Mutex::new(Life { stage: Stage::Spawning, watchers: None });
-            let (system, parent) = (system.clone(), parent.cloned());
+            let system = system.clone();
+            let parent = parent.cloned();
             Self {
                 inbox: Inbox::new(mailbox),
                 system,
@@ -292,7 +293,8 @@ impl<M: Send + 'static> LocalActor for Cell<M> {
 
     fn status(&self) -> ActorStatus {
         let (mailbox_len, received) = self.inbox.counts();
-        let (parent, takes_messages) = (self.parent.clone(), self.inbox.is_open());
+        let parent = self.parent.clone();
+        let takes_messages = self.inbox.is_open();
         ActorStatus { parent, message_type: type_name::<M>(), takes_messages, mailbox_len, received }
     }
 }

@@ -92,7 +92,8 @@ impl Overdue {
         timeout: Duration,
         excuse: BoxFuture<'static, Option<Credit>>,
     ) -> Self {
-        let (system, target) = (target.system().clone(), target.into_pid());
+        let system = target.system().clone();
+        let target = target.into_pid();
         let listing = Listing::new(&system, target.clone());
         Self { began, listing, expiry: Box::pin(expire(system, target, began, timeout.min(NEVER), excuse)) }
     }
@@ -166,7 +167,9 @@ struct Step {
 /// Goes depth first. With `through`, only a cycle counts that has the wait with this id.
 async fn search(start: &Pid, through: Option<u64>, actors_max: usize) -> Option<Cycle> {
     let purpose = if through.is_some() { SearchFor::Deadlock } else { SearchFor::Diagnosis };
-    let (mut actor, mut path, mut visited) = (locate(start)?, Vec::<Step>::new(), BTreeSet::new());
+    let mut actor = locate(start)?;
+    let mut path = Vec::<Step>::new();
+    let mut visited = BTreeSet::new();
     loop {
         if visited.contains(&actor)
             && let Some(first) = path.iter().position(|step| step.actor == actor)

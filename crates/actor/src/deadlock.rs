@@ -41,9 +41,12 @@ pub(crate) async fn resolve(recipient: Arc<dyn Recipient>) {
 }
 
 async fn keep_searching(recipient: Arc<dyn Recipient>, began: Instant) {
-    let (system, target) = (recipient.system().clone(), recipient.into_pid());
+    let system = recipient.system().clone();
+    let target = recipient.into_pid();
     let mut listing = Listing::new(&system, target.clone());
-    let (mut pause, mut stuck_since, mut is_logged) = (PAUSE_MIN, None, false);
+    let mut pause = PAUSE_MIN;
+    let mut stuck_since = None;
+    let mut is_logged = false;
     for search in 0..u64::MAX {
         listing.list_under(task::try_id());
         pause = PAUSE_MAX.min(2 * pause);

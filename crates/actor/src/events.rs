@@ -52,7 +52,8 @@ impl EventStream {
         let subscriber = Arc::new(move |event: &dyn Any| event.downcast_ref().into_iter().for_each(&handle));
         let mut subscribers = lock(&self.0);
         subscribers.last_id += 1;
-        let (event_type, id) = (TypeId::of::<E>(), subscribers.last_id);
+        let event_type = TypeId::of::<E>();
+        let id = subscribers.last_id;
         Arc::make_mut(subscribers.by_type.entry(event_type).or_default()).push((id, subscriber));
         Subscription { subscribers: Arc::downgrade(&self.0), event_type, id }
     }

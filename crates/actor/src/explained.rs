@@ -61,7 +61,8 @@ pub struct Explained<E> {
 
 impl<E> Explained<E> {
     fn new(error: E, recipient: Arc<dyn Recipient>) -> Self {
-        let (message_type, pid) = (recipient.message_type_name(), recipient.into_pid());
+        let message_type = recipient.message_type_name();
+        let pid = recipient.into_pid();
         let target = pid.0.as_distant().map_or_else(|| format!("the actor {:?}", pid.name()), |it| it.describe());
         Self { error, message_type, target, cause: None }
     }
@@ -140,7 +141,8 @@ fn search(error: AskError, recipient: &Arc<dyn Recipient>, began: Instant) -> Bo
 }
 
 async fn newest(error: AskError, recipient: &Arc<dyn Recipient>) -> Option<(Step, Cause)> {
-    let (pid, mut found) = (recipient.clone().into_pid(), Vec::new());
+    let pid = recipient.clone().into_pid();
+    let mut found = Vec::new();
     for &step in suspects(error) {
         let cause = match pid.0.as_distant() {
             Some(distant) => distant.cause(step).await,

@@ -31,7 +31,8 @@ impl<M: Send + 'static> Address<M> {
     }
 
     pub(crate) fn send_after(&self, delay: Duration, envelope: Envelope<M>) -> Timer {
-        let (target, due) = (self.clone(), Instant::now() + delay.min(NEVER));
+        let target = self.clone();
+        let due = Instant::now() + delay.min(NEVER);
         Timer(self.system().spawn_task(async move {
             sleep_until(due).await;
             let _ = target.send(envelope).await;
@@ -54,13 +55,15 @@ impl<M: Send + 'static> Address<M> {
         mut message: impl FnMut() -> M + Send + 'static,
     ) -> Timer {
         assert!(!period.is_zero(), "the period of a timer must not be zero");
-        let (target, period) = (self.clone(), period.min(NEVER));
+        let target = self.clone();
+        let period = period.min(NEVER);
         let first = Instant::now() + period;
         Timer(self.system().spawn_task(async move {
             let mut ticks = interval_at(first, period);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
             // The position of its last tick among all letters of the actor.
-            let (mut was_busy, mut last_tick) = (false, None);
+            let mut was_busy = false;
+            let mut last_tick = None;
             loop {
                 ticks.tick().await;
                 let is_shutting_down = target.system().is_shutting_down();

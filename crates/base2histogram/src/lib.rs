@@ -91,7 +91,8 @@ fn least(bucket: usize) -> u64 {
     if bucket < 4 {
         return bucket as u64;
     }
-    let (power, quarter) = ((bucket - 4) / 4, (bucket - 4) % 4);
+    let power = (bucket - 4) / 4;
+    let quarter = (bucket - 4) % 4;
     (4 + quarter as u64) << power
 }
 

@@ -163,7 +163,8 @@ impl Findings<'_> {
 
     fn orphans(&mut self) {
         let schema = self.schema;
-        let (successors, all) = (schema.successors(|_| true), 0..schema.contacts.len());
+        let successors = schema.successors(|_| true);
+        let all = 0..schema.contacts.len();
         // A limit can be exceeded anywhere, so a contact for errors needs no link that leads to it.
         let is_source =
             |it: &usize| schema.writer(*it).is_none() || schema.contacts[*it].role == Role::Errors || *it == UNHANDLED;

@@ -196,7 +196,8 @@ impl<T: Value> Values for Vec<T> {
 
 /// The least tag, if they are a range in any order. That is usual where the sides of a switch meet again.
 fn least_of_range(tags: &[u32]) -> Option<u32> {
-    let (least, mut seen) = (tags.iter().fold(u32::MAX, |least, tag| least.min(*tag)), vec![0_u8; tags.len()]);
+    let least = tags.iter().fold(u32::MAX, |least, tag| least.min(*tag));
+    let mut seen = vec![0_u8; tags.len()];
     for tag in tags {
         *seen.get_mut((tag - least) as usize)? = 1;
     }
@@ -215,7 +216,8 @@ pub(crate) fn ranks(tags: &[u32]) -> Vec<u32> {
         positions.sort_by_key(|position| tags[*position as usize]);
         return arranged(0.., &positions);
     }
-    let (mut starts, mut total) = (vec![0; span], 0);
+    let mut starts = vec![0; span];
+    let mut total = 0;
     tags.iter().for_each(|tag| starts[(tag - least) as usize] += 1);
     starts.iter_mut().for_each(|count| total += mem::replace(count, total));
     let take_place = |tag: &u32| {

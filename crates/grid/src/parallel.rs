@@ -95,11 +95,13 @@ impl ParallelRunner {
 
     /// Runs these signals, and returns all outputs in the order in which [`Runner::run`] does.
     pub fn run(&mut self, inputs: Signals) -> Signals {
-        let (threads, mut left) = (self.workers.len(), inputs.len());
+        let threads = self.workers.len();
+        let mut left = inputs.len();
         if threads.min(left) < 2 {
             return self.front.run(inputs);
         }
-        let (mut order, mut outputs) = (VecDeque::from(self.front.load(inputs)), Signals::new());
+        let mut order = VecDeque::from(self.front.load(inputs));
+        let mut outputs = Signals::new();
         let mut before = self.reading();
         while left > 0 {
             let all = Stretch { len: left, threads: threads.min(left) };
@@ -172,7 +174,8 @@ fn take_front(order: &mut VecDeque<(u32, usize)>, mut len: usize) -> impl Iterat
 
 /// Runs all inputs. Returns the shares of the first so many workers: the system may refuse threads for the others.
 fn work_together(workers: &mut [Worker], feed: Feed<'_>, reach: &Reach) -> Vec<Share> {
-    let (feed, turns) = (&Mutex::new(feed), &Turns::new(workers.len()));
+    let feed = &Mutex::new(feed);
+    let turns = &Turns::new(workers.len());
     let mut results: Vec<Result<Share, Panic>> = thread::scope(|scope| {
         let mut jobs = workers.iter_mut().enumerate().map(|(at, it)| move || it.work(feed, turns.seat(at), reach));
         let own = jobs.next();
@@ -190,7 +193,8 @@ fn work_together(workers: &mut [Worker], feed: Feed<'_>, reach: &Reach) -> Vec<S
 
 /// Moves the workers' outputs to `front` in the order of the inputs, and their counts too.
 fn merge(workers: &mut [Worker], shares: Vec<Share>, front: &mut Machine, outputs: &mut Signals) {
-    let (mut runs, mut contacts) = (Vec::new(), Vec::new());
+    let mut runs = Vec::new();
+    let mut contacts = Vec::new();
     for (at, (worker, share)) in workers.iter_mut().zip(shares).enumerate() {
         let list = worker.machine.unload(share.outputs);
         contacts.push(worker::each_contact(worker.machine.load(list)));

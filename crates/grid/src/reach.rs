@@ -50,7 +50,8 @@ impl Reach {
             answers: vec![0; schema.contacts.len()],
             errors: vec![(0, 0); schema.systems.len()],
         };
-        let (handlers, here) = (schema.handlers(), Vec::from_iter((0..schema.systems.len()).map(is_here)));
+        let handlers = schema.handlers();
+        let here = Vec::from_iter((0..schema.systems.len()).map(is_here));
         while reach.spread(schema, &handlers, &here) {}
         reach
     }
@@ -73,7 +74,8 @@ impl Reach {
             self.contacts[link.from] |= self.links[position];
         }
         for (position, contact) in schema.contacts.iter().enumerate().filter(|(_, it)| it.role == Role::Input) {
-            let (call, excess) = (self.call_uses[contact.system], self.errors[contact.system].1);
+            let call = self.call_uses[contact.system];
+            let excess = self.errors[contact.system].1;
             self.answers[position] = if call == 0 { 0 } else { outputs[contact.system] | excess };
             self.contacts[position] |= call | excess | self.answers[position];
         }

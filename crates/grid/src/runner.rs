@@ -43,7 +43,8 @@ impl Runner {
     }
 
     pub(crate) fn on(machine: Machine) -> Self {
-        let (system, schema) = (machine.system(), machine.system().schema());
+        let system = machine.system();
+        let schema = machine.system().schema();
         let way = |contact| match schema.writer(contact) {
             None if let Some(pipeline) = Pipeline::new(&machine, contact) => Way::Pipeline(pipeline),
             None if system.0.plan.allows(ROOT, [contact as u32]) => Way::Batches(Throttle::new(&machine)),
@@ -100,7 +101,8 @@ impl Runner {
 
     /// Like [`send`](Self::send), and notes each signal that comes of it.
     pub fn trace<T: Value>(&mut self, input: Port<T>, value: T) -> (Signals, Trace) {
-        let (mut outputs, mut trace) = (Signals::new(), Trace::default());
+        let mut outputs = Signals::new();
+        let mut trace = Trace::default();
         self.load(Signals::of(input, [value]));
         self.run_next(input.contact, &mut trace, &mut outputs);
         (self.unload(outputs), trace)

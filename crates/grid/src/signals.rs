@@ -109,7 +109,8 @@ impl Signals {
 
     /// A list of these values on one port.
     pub fn of<T: Value>(port: Port<T>, values: impl IntoIterator<Item = T>) -> Self {
-        let (mut signals, values) = (Self::new(), Vec::from_iter(values));
+        let mut signals = Self::new();
+        let values = Vec::from_iter(values);
         signals.note(port.contact, values.len());
         signals.columns.push((port.contact, Box::new(values)));
         signals
@@ -194,9 +195,11 @@ impl Signals {
     #[cfg(feature = "actors")]
     pub(crate) fn into_parts(mut self, len_max: usize) -> impl Iterator<Item = Self> {
         // From the end, so that each value moves once.
-        let (mut parts, mut len) = (Vec::new(), self.len());
+        let mut parts = Vec::new();
+        let mut len = self.len();
         while len > len_max {
-            let (mut part, mut missing) = (Self::new(), len_max);
+            let mut part = Self::new();
+            let mut missing = len_max;
             while let Some((contact, count)) = self.order.pop_if(|_| missing > 0) {
                 let taken = count.min(missing);
                 self.note(contact, count - taken);

@@ -186,7 +186,8 @@ impl StaticSystem {
     /// Sending many signals through a pipeline link by link has the same effect as sending one after the other.
     pub(crate) fn pipeline(&self, input: usize) -> Option<Vec<usize>> {
         let Built { schema, junctions, limits, .. } = &*self.0;
-        let (mut line, mut contact) = (Vec::<usize>::new(), input);
+        let mut line = Vec::<usize>::new();
+        let mut contact = input;
         while let [position] = junctions[contact].links[..]
             && let link = &schema.links[position]
             && let (LinkKind::Map | LinkKind::Delay, Some(&to)) = (&link.kind, link.to.first())

@@ -44,7 +44,8 @@ impl Method {
             ReturnType::Type(_, output) => (**output).clone(),
         };
         let unless_failed = result_parts(&output).filter(|(_, error)| is_named(error, "Failure"));
-        let (can_fail, answer) = (unless_failed.is_some(), unless_failed.map_or(&output, |(answer, _)| answer).clone());
+        let can_fail = unless_failed.is_some();
+        let answer = unless_failed.map_or(&output, |(answer, _)| answer).clone();
         check_travels(&answer)?;
 
         let mut inputs = syntax.sig.inputs.iter_mut().filter_map(typed).peekable();
@@ -52,7 +53,8 @@ impl Method {
         let arguments = inputs.map(Argument::read).collect::<Result<_>>()?;
         let protocol = take_attributes(&mut syntax.attrs, "protocol");
         let options = take_attributes(&mut syntax.attrs, "grain");
-        let (is_one_way, is_bare) = (false, false);
+        let is_one_way = false;
+        let is_bare = false;
         let mut method =
             Self { syntax, protocol, takes_context, arguments, output, answer, can_fail, is_one_way, is_bare };
         options.iter().try_for_each(|options| method.read_options(options))?;

@@ -23,7 +23,8 @@ impl Grain {
 
     fn own_trait(&self) -> TokenStream {
         let mut syntax = self.syntax.clone();
-        let (context, failure) = (self.named("Context"), quote!(::quorate_actor::Failure));
+        let context = self.named("Context");
+        let failure = quote!(::quorate_actor::Failure);
         syntax.colon_token.get_or_insert_default();
         syntax.supertraits.extend::<[syn::TypeParamBound; 3]>([
             parse_quote!(::core::marker::Sized),
@@ -57,7 +58,9 @@ impl Grain {
     }
 
     fn message(&self) -> TokenStream {
-        let (visibility, message, protocol) = (&self.syntax.vis, self.named("Message"), &self.protocol);
+        let visibility = &self.syntax.vis;
+        let message = self.named("Message");
+        let protocol = &self.protocol;
         let doc = format!("A call of a method of [`{}`].", self.syntax.ident);
         let variants = self.methods.iter().map(Method::variant_definition);
         quote! {
@@ -70,11 +73,13 @@ impl Grain {
     }
 
     fn client(&self) -> TokenStream {
-        let (visibility, kind) = (&self.syntax.vis, &self.kind);
-        let (client, message) = (self.named("Client"), self.named("Message"));
+        let visibility = &self.syntax.vis;
+        let kind = &self.kind;
+        let client = self.named("Client");
+        let message = self.named("Message");
         let doc = format!("Calls one [`{}`], wherever it runs. It is cheap to clone.", self.syntax.ident);
-        let (address, calls) =
-            (quote!(::quorate_actor::Address<#message>), self.methods.iter().map(|it| it.call(self)));
+        let address = quote!(::quorate_actor::Address<#message>);
+        let calls = self.methods.iter().map(|it| it.call(self));
         quote! {
             #[doc = #doc]
             #[derive(Clone, Debug)]
@@ -108,8 +113,11 @@ impl Grain {
     }
 
     fn actor(&self) -> TokenStream {
-        let (visibility, kind, name) = (&self.syntax.vis, &self.kind, &self.syntax.ident);
-        let (actor, context) = (self.named("Actor"), self.named("Context"));
+        let visibility = &self.syntax.vis;
+        let kind = &self.kind;
+        let name = &self.syntax.ident;
+        let actor = self.named("Actor");
+        let context = self.named("Context");
         let actor_doc = format!("Runs an implementation of [`{name}`] as an actor.");
         let context_doc = format!("The context of an implementation of [`{name}`].");
         let shared = quote!(::core::marker::Send + ::core::marker::Sync + 'static);
@@ -138,10 +146,13 @@ impl Grain {
     }
 
     fn serving(&self) -> TokenStream {
-        let (name, actor, message) = (&self.syntax.ident, self.named("Actor"), self.named("Message"));
+        let name = &self.syntax.ident;
+        let actor = self.named("Actor");
+        let message = self.named("Message");
         let outcome = quote!(::core::result::Result<(), ::quorate_actor::Failure>);
         let arms = self.methods.iter().map(|method| {
-            let (function, arguments) = (method.name(), method.argument_names());
+            let function = method.name();
+            let arguments = method.argument_names();
             let context = method.takes_context.then(|| quote!(__cx,));
             let failure = method.can_fail.then(|| quote!(?));
             method.arm(&message, &quote!(<G as #name>::#function(&mut self.0, #context #(#arguments),*).await #failure))
@@ -168,14 +179,17 @@ impl Grain {
     }
 
     fn mock(&self) -> TokenStream {
-        let (visibility, mock) = (&self.syntax.vis, self.named("Mock"));
-        let (client, message) = (self.named("Client"), self.named("Message"));
+        let visibility = &self.syntax.vis;
+        let mock = self.named("Mock");
+        let client = self.named("Client");
+        let message = self.named("Message");
         let doc = format!("Stands in for a [`{}`] in tests. A call without a closure fails.", self.syntax.ident);
         let names = self.methods.iter().map(Method::name);
         let closures = self.methods.iter().map(Method::closure);
         let setters = self.methods.iter().map(|method| method.setter(self));
         let arms = self.methods.iter().map(|method| {
-            let (name, arguments) = (method.name(), method.argument_names());
+            let name = method.name();
+            let arguments = method.argument_names();
             let missing = format!("{mock} has no closure for `{name}`");
             let closure = quote!(self.#name.as_mut().ok_or_else(|| ::quorate_actor::Failure::new(#missing))?);
             method.arm(&message, &quote!((#closure)(#(#arguments),*)))
@@ -222,7 +236,9 @@ impl Method {
     }
 
     fn variant_definition(&self) -> TokenStream {
-        let (variant, protocol, answer) = (self.variant(), &self.protocol, &self.answer);
+        let variant = self.variant();
+        let protocol = &self.protocol;
+        let answer = &self.answer;
         let reply = (!self.is_one_way).then(|| quote!(::quorate_actor::Reply<#answer>)).into_iter();
         let fields = if self.is_bare {
             let types = self.argument_types();
@@ -239,7 +255,8 @@ impl Method {
 
     /// Its variant with all fields. It serves as an expression and as a pattern.
     fn value(&self, message: &Ident) -> TokenStream {
-        let (variant, names) = (self.variant(), self.argument_names());
+        let variant = self.variant();
+        let names = self.argument_names();
         let reply = (!self.is_one_way).then(|| quote!(reply));
         if self.is_bare {
             quote!(#message::#variant(#(#names,)* #reply))
@@ -260,7 +277,8 @@ impl Method {
 
     /// The client's method.
     fn call(&self, grain: &Grain) -> TokenStream {
-        let (value, answer) = (self.value(&grain.named("Message")), &self.answer);
+        let value = self.value(&grain.named("Message"));
+        let answer = &self.answer;
         let (output, body) = match result_parts(answer) {
             _ if self.is_one_way => (quote!(::quorate_actor::Delivery), quote!(self.0.tell(#value))),
             None => (quote!(::quorate_actor::Ask<#answer>), quote!(self.0.ask(|reply| #value))),
@@ -269,14 +287,18 @@ impl Method {
                 quote!(::core::convert::From::from(self.0.ask(|reply| #value))),
             ),
         };
-        let (docs, visibility, name) = (self.docs(), &grain.syntax.vis, self.name());
-        let (names, types) = (self.argument_names(), self.argument_types());
+        let docs = self.docs();
+        let visibility = &grain.syntax.vis;
+        let name = self.name();
+        let names = self.argument_names();
+        let types = self.argument_types();
         quote!(#docs #visibility fn #name(&self, #(#names: #types),*) -> #output { #body })
     }
 
     /// The bounds of the closure that stands in for it.
     fn closure(&self) -> TokenStream {
-        let (types, answer) = (self.argument_types(), &self.answer);
+        let types = self.argument_types();
+        let answer = &self.answer;
         let is_unit = matches!(answer, syn::Type::Tuple(tuple) if tuple.elems.is_empty());
         let output = (!is_unit).then(|| quote!(-> #answer));
         quote!(::core::ops::FnMut(#(#types),*) #output + ::core::marker::Send + 'static)
@@ -284,8 +306,11 @@ impl Method {
 
     /// The mock's method.
     fn setter(&self, grain: &Grain) -> TokenStream {
-        let (visibility, name, closure) = (&grain.syntax.vis, self.name(), self.closure());
-        let (setter, doc) = (format_ident!("on_{}", name), format!("Sets what a call of `{name}` does."));
+        let visibility = &grain.syntax.vis;
+        let name = self.name();
+        let closure = self.closure();
+        let setter = format_ident!("on_{}", name);
+        let doc = format!("Sets what a call of `{name}` does.");
         quote! {
             #[doc = #doc]
             #visibility fn #setter(mut self, closure: impl #closure) -> Self {

@@ -127,10 +127,12 @@ impl<'a> Variant<'a> {
     fn write(&self, parts: &mut Parts, format: Format, name: Option<&str>, answer_name: Option<&str>) {
         let ident = &self.syntax.ident;
         let Shape { definition, rust_type, value } = self.shape();
-        let (payload, answer) = (format_ident!("__PAYLOAD_{ident}"), format_ident!("__ANSWER_{ident}"));
+        let payload = format_ident!("__PAYLOAD_{ident}");
+        let answer = format_ident!("__ANSWER_{ident}");
         parts.items.extend([definition, codec_of_fields(&payload, &rust_type, format, name, &self.accessors())]);
 
-        let (members, bindings) = (self.fields.iter().map(|(member, _)| member), self.bindings());
+        let members = self.fields.iter().map(|(member, _)| member);
+        let bindings = self.bindings();
         let fields = quote!(#(#members: #bindings,)*);
         let message = match &self.reply {
             None => {

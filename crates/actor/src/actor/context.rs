@@ -89,7 +89,8 @@ impl<A: Actor> Context<A> {
     /// room, since nobody could make any.
     pub fn send<M: Send + 'static>(&self, target: &Address<M>, mut envelope: Envelope<M>) -> Delivery {
         if let Some(middleware @ [_, ..]) = self.options().map(|options| &options.on_send[..]) {
-            let (headers, incoming) = (std::mem::take(envelope.headers_mut()), self.headers());
+            let headers = std::mem::take(envelope.headers_mut());
+            let incoming = self.headers();
             let message = &envelope.message;
             let mut outgoing = Outgoing { target: target.pid(), message, headers, incoming, is_refused: false };
             for middleware in middleware {

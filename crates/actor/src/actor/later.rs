@@ -61,7 +61,8 @@ impl<A: Actor> Context<A> {
 
     /// Like [`reenter`](Self::reenter), but the future's output is a message for the actor. It overtakes the mailbox.
     pub fn pipe_to_self(&mut self, future: impl Future<Output = A::Message> + Send + 'static) {
-        let (cell, mut label) = (self.cell.clone(), Label::default());
+        let cell = self.cell.clone();
+        let mut label = Label::default();
         self.system().start_trace(&mut label);
         self.start(async move { Sequel::Piped(Piped { message: Some(future.await), cell, label }) });
     }

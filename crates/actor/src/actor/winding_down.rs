@@ -70,7 +70,8 @@ impl<A: Actor> Context<A> {
     }
 
     fn is_looping(&mut self) -> bool {
-        let (now, may_rest) = (Instant::now(), self.cell.inbox.is_open() && self.stash_len() == 0);
+        let now = Instant::now();
+        let may_rest = self.cell.inbox.is_open() && self.stash_len() == 0;
         let WindingDown { set_aside, streak, .. } = self.winding_down();
         let len = streak.take().filter(|it| it.at == now).map_or(1, |it| it.len + 1);
         *streak = Some(Streak { at: now, len });

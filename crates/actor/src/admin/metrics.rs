@@ -24,7 +24,8 @@ pub(super) fn kinds_of(cluster: &Cluster) -> BTreeMap<String, KindCounts> {
 }
 
 pub(super) fn prometheus(cluster: &Cluster) -> String {
-    let (standing, remote) = (cluster.membership().standing().borrow().clone(), cluster.remote().statistics());
+    let standing = cluster.membership().standing().borrow().clone();
+    let remote = cluster.remote().statistics();
     let mut text = PrometheusText::new(Metrics::PREFIX);
     text.gauge("members", standing.view.members.len());
     text.gauge("view_number", standing.view.number);

@@ -151,7 +151,8 @@ impl Admin {
 impl Site {
     fn remember(&self, letter: &DeadLetter) {
         let cut = |name: &str| name[..name.floor_char_boundary(NAME_BYTES_KEPT)].to_owned();
-        let (target, message_type) = (cut(&letter.target), cut(&letter.message_type));
+        let target = cut(&letter.target);
+        let message_type = cut(&letter.message_type);
         let mut latest = lock(&self.dead_letters);
         latest.truncate(DEAD_LETTERS_KEPT - 1);
         latest.push_front(Lost { at: Instant::now(), target, message_type, reason: letter.reason });

@@ -35,7 +35,8 @@ pub struct ClusterBuilder {
 impl Cluster {
     /// Starts the settings of a member that runs on this node, and finds the others through this provider.
     pub fn builder(remote: &Remote, provider: impl Provider) -> ClusterBuilder {
-        let (hold_timeout, handover_timeout) = (Duration::from_secs(10), Duration::from_secs(5));
+        let hold_timeout = Duration::from_secs(10);
+        let handover_timeout = Duration::from_secs(5);
         ClusterBuilder {
             remote: remote.clone(),
             provider: Box::new(provider),

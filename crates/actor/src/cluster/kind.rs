@@ -88,7 +88,9 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
     /// `produce` makes an actor's state: when it is activated, and again for each restart. `name` is the same on all
     /// members. It must not be empty, nor contain `/` or `%`.
     pub fn new(name: impl Into<String>, produce: impl Fn(&Activation) -> A + Send + Sync + 'static) -> Self {
-        let (name, produce, configure) = (name.into(), Arc::new(produce), Box::new(|props| props));
+        let name = name.into();
+        let produce = Arc::new(produce);
+        let configure = Box::new(|props| props);
         Self {
             name,
             placement: None,
@@ -143,8 +145,8 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
             if self.identities.as_ref().is_some_and(|all| !all.iter().any(|it| identity == it)) {
                 return Err(crate::SpawnError::Refused("the kind has no such identity".to_owned()));
             }
-            let (activation, produce) =
-                (Activation { name: name.clone(), identity, epoch, cluster: cluster.clone() }, self.produce.clone());
+            let activation = Activation { name: name.clone(), identity, epoch, cluster: cluster.clone() };
+            let produce = self.produce.clone();
             let props =
                 self.passivate_after.into_iter().fold(Props::new(move || produce(&activation)), Props::passivate_after);
             let props = crate::failure::caught(|| (self.configure)(props));

@@ -258,7 +258,8 @@ impl Cluster {
     /// [`MembershipError::TimedOut`] if the provider can't be reached. The virtual actors are stopped all the same, and the
     /// others evict this member.
     pub fn leave(&self) -> impl Future<Output = Result<(), MembershipError>> + Send + use<> {
-        let (cluster, (sender, outcome)) = (self.clone(), oneshot::channel());
+        let cluster = self.clone();
+        let (sender, outcome) = oneshot::channel();
         self.system().spawn_task(async move { drop(sender.send(cluster.hand_over_and_leave().await)) });
         async {
             outcome.await.unwrap_or_else(|_| Err(MembershipError::Invalid("the runtime has shut down".to_owned())))
@@ -284,7 +285,8 @@ impl Cluster {
             })
         });
         // The node drops its tasks when it shuts down.
-        let (member, (mut running, has_shut_down)) = (Arc::downgrade(&self.0), oneshot::channel::<()>());
+        let member = Arc::downgrade(&self.0);
+        let (mut running, has_shut_down) = oneshot::channel::<()>();
         self.remote().spawn_task(async move { running.closed().await });
         Task::from(self.system().spawn_task(async move {
             let _ = has_shut_down.await;

@@ -75,8 +75,12 @@ struct DeadLetters {
 
 /// Keeps the store up to date. The reference is weak, so that a member that is dropped still falls silent.
 pub(super) async fn publish(system: System, member: Weak<Shared>, mut store: Box<dyn SummaryStore>) {
-    let (mut load, mut visit_at, mut store_at) = (Load::default(), Instant::now(), Instant::now());
-    let (mut last, mut json, mut is_failing) = (None, String::new(), false);
+    let mut load = Load::default();
+    let mut visit_at = Instant::now();
+    let mut store_at = Instant::now();
+    let mut last = None;
+    let mut json = String::new();
+    let mut is_failing = false;
     loop {
         if visit_at <= Instant::now() {
             load = Load::of(&system).await;

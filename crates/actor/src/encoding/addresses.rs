@@ -39,7 +39,8 @@ fn search(bytes: &[u8], nesting: Nesting, attempt: &mut Attempt<'_>) -> Option<(
         if chosen.is_empty() {
             return None;
         }
-        let (mut reader, mut again) = (Reader::new(bytes, nesting).ok()?, Vec::new());
+        let mut reader = Reader::new(bytes, nesting).ok()?;
+        let mut again = Vec::new();
         reader.addresses = &chosen;
         attempt(&mut reader, &mut again)?;
         (find(&again).len() >= candidates.len()).then_some(())

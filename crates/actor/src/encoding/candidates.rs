@@ -21,9 +21,11 @@ pub(super) struct Group<'a> {
 }
 
 pub(super) fn find(mut rest: &[u8]) -> Vec<Address<'_>> {
-    let (mut found, mut field) = (Vec::new(), "");
+    let mut found = Vec::new();
+    let mut field = "";
     loop {
-        let (from_end, mut after) = (rest.len(), rest);
+        let from_end = rest.len();
+        let mut after = rest;
         if let Some(text) = variant(&mut after) {
             found.push(Address { from_end, text, group: None });
             rest = after;

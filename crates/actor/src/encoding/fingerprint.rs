@@ -48,7 +48,8 @@ impl Sum {
     }
 
     fn add(&self, path: u64, content: &[u8]) {
-        let (path, mut sum) = (mix(path, self.has_two_forms.take().into()), self.fingerprint.get());
+        let path = mix(path, self.has_two_forms.take().into());
+        let mut sum = self.fingerprint.get();
         sum.shape = sum.shape.wrapping_add(path);
         sum.content = sum.content.wrapping_add(hash(path, content));
         self.fingerprint.set(sum);

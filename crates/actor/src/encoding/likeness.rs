@@ -77,7 +77,8 @@ fn judge(name: &str, is_other_variant: bool, debug: Option<[&dyn Debug; 2]>) -> 
 }
 
 fn swap([value, copy]: [&dyn Debug; 2]) -> Option<String> {
-    let (sent, read) = (Names::of(value)?, Names::of(copy)?);
+    let sent = Names::of(value)?;
+    let read = Names::of(copy)?;
     Some(format!("`{}` would become `{}`", sent.surplus_over(&read)?, read.surplus_over(&sent)?))
 }
 

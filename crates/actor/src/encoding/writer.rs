@@ -98,7 +98,8 @@ impl<'b> Writer<'b> {
 
     /// Replaces the header at `start`, when the length is known at last.
     fn correct(&mut self, start: usize, header: Header, length: usize) -> Result<()> {
-        let (mut after, mut correct) = (&self.bytes[start..], Vec::new());
+        let mut after = &self.bytes[start..];
+        let mut correct = Vec::new();
         Token::read(&mut after)?;
         header.put(&mut correct, length)?;
         let end = self.bytes.len() - after.len();

@@ -114,7 +114,8 @@ impl<M> State<M> {
     fn rare(&mut self) -> &mut Rare<M> {
         self.rare.get_or_insert_with(|| {
             let (signals, waiting) = Default::default();
-            let (is_stop_sent, is_restart_queued) = (false, false);
+            let is_stop_sent = false;
+            let is_restart_queued = false;
             Box::new(Rare {
                 signals,
                 is_stop_sent,
@@ -149,7 +150,10 @@ impl<M> State<M> {
 
 impl<M> Inbox<M> {
     pub(crate) fn new(Mailbox { capacity, overflow, priority }: Mailbox<M>) -> Self {
-        let (letters, door, is_poisoned, wants_letters) = (VecDeque::new(), Door::Open, false, false);
+        let letters = VecDeque::new();
+        let door = Door::Open;
+        let is_poisoned = false;
+        let wants_letters = false;
         let state = State {
             letters,
             taken: 0,
@@ -431,7 +435,8 @@ impl<M> Inbox<M> {
         let mut state = lock(&self.state);
         if state.door == Door::Open {
             (state.door, state.is_poisoned) = (Door::Draining, true);
-            let (senders, reader) = (self.admit(&mut state, usize::MAX), state.reader());
+            let senders = self.admit(&mut state, usize::MAX);
+            let reader = state.reader();
             drop(state);
             senders.into_iter().chain(reader).for_each(Waker::wake);
         }
@@ -451,7 +456,8 @@ impl<M> Inbox<M> {
     pub(crate) fn close(&self) -> VecDeque<Letter<M>> {
         let mut state = lock(&self.state);
         (state.door, state.taken, state.waker) = (Door::Closed, 0, None);
-        let (mut letters, mut senders) = (std::mem::take(&mut state.letters), Vec::new());
+        let mut letters = std::mem::take(&mut state.letters);
+        let mut senders = Vec::new();
         if let Some(rare) = &mut state.rare {
             for Waiting { ticket, envelope, waker } in rare.waiting.drain(..) {
                 rare.refused_from = rare.refused_from.min(ticket);

@@ -127,7 +127,8 @@ impl Scenario {
 
     /// Does what an actor's task does.
     fn receive(self, Shared { inbox, held }: &Shared) -> Outcomes {
-        let (mut outcomes, mut batch) = (Outcomes::default(), Batch::new());
+        let mut outcomes = Outcomes::default();
+        let mut batch = Batch::new();
         let enough = (self.end == End::AfterAll).then_some((self.backlog + SENDERS * MESSAGES_EACH) as usize);
         while enough != Some(outcomes.handled.len()) && !inbox.has_signal() {
             if self.end == End::Passivation && batch.is_empty() && inbox.drain_if_empty() {

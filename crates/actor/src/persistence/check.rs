@@ -50,7 +50,8 @@ pub(super) async fn each_stream<F>(
 where
     F: Future<Output = Result<Source, PersistenceError>>,
 {
-    let (mut check, mut from) = (StoredCheck::default(), prefix.to_owned());
+    let mut check = StoredCheck::default();
+    let mut from = prefix.to_owned();
     loop {
         let page = journal.streams(&from).await?;
         let Some(last) = page.last() else { return Ok(check) };

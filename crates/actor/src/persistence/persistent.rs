@@ -154,7 +154,8 @@ impl<S: EventSourced> Persistent<S> {
     pub async fn open(&mut self, stream: impl Into<String>, epoch: Epoch) -> Result<(), PersistenceError> {
         self.replay.check()?;
         let opened = self.writer.open(stream.into(), epoch).await?;
-        let (journal, stream) = (self.writer.journal(), self.writer.stream());
+        let journal = self.writer.journal();
+        let stream = self.writer.stream();
         // On the heap, or it would be part of each idle actor's task.
         let replayed = Box::pin(self.replay.open(&mut self.state, journal, stream, &opened)).await?;
         self.last_snapshot = (replayed.snapshot, Instant::now());

@@ -42,7 +42,9 @@ impl Write<'_> {
     }
 
     async fn attempts(&self, time: Duration) -> Result<Head, PersistenceError> {
-        let (began, mut pause, mut is_in_doubt) = (Instant::now(), PAUSE_MIN, false);
+        let began = Instant::now();
+        let mut pause = PAUSE_MIN;
+        let mut is_in_doubt = false;
         let mut limit = ATTEMPT_TIME_MIN;
         let own_log = Throttle::new(1, LOG_PERIOD);
         loop {

@@ -66,7 +66,9 @@ impl Writer {
 
     /// Writes the change that was [begun](Self::begin).
     pub(super) async fn write(&mut self, change: Change) -> Result<(), PersistenceError> {
-        let (journal, stream, before) = (&self.journal, &*self.stream, self.head);
+        let journal = &self.journal;
+        let stream = &*self.stream;
+        let before = self.head;
         // The pauses between attempts count too.
         let _call = JournalCall::begin();
         self.head = match self.retry_time.or_else(|| is_observed().then_some(OUTAGE_TIME_MAX)) {

@@ -131,7 +131,8 @@ impl Remote {
 
     #[inline]
     pub(super) fn answer_to(&self, to: &ReplyTo, answer: Result<Payload, AskError>) {
-        let (node, ask) = (&to.asker.node, Ask { incarnation: to.asker.incarnation, request: to.request });
+        let node = &to.asker.node;
+        let ask = Ask { incarnation: to.asker.incarnation, request: to.request };
         let is_own = node.is(self.node());
         if !is_own && let Some(wire) = self.second_wire(node) {
             return wire.answer(to.clone(), answer);

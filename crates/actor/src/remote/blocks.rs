@@ -101,7 +101,8 @@ impl Remote {
     }
 
     fn current_blocks(&self) -> MutexGuard<'_, Blocks> {
-        let (mut blocks, now) = (lock(&self.0.blocks), Instant::now());
+        let mut blocks = lock(&self.0.blocks);
+        let now = Instant::now();
         blocks.retain(|_, block| block.until > now);
         blocks
     }

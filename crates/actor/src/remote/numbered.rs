@@ -83,7 +83,9 @@ mod tests {
 
     #[test]
     fn it_behaves_like_a_map() {
-        let (mut table, mut map, mut random) = (Numbered::default(), BTreeMap::new(), fastrand::Rng::with_seed(1));
+        let mut table = Numbered::default();
+        let mut map = BTreeMap::new();
+        let mut random = fastrand::Rng::with_seed(1);
         for number in 1..4 * RECENT_MAX as u64 {
             assert_eq!(table.push(number), number);
             map.insert(number, number);

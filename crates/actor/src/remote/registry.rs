@@ -76,7 +76,8 @@ impl Registry {
     /// Adds the payloads and answers of a protocol. Other nodes can then reach every actor with this message type.
     /// Adding it again changes nothing.
     pub fn protocol<M: Protocol>(&mut self) -> Result<(), RegistryError> {
-        let (mut types, mut names) = (self.types.clone(), BTreeSet::new());
+        let mut types = self.types.clone();
+        let mut names = BTreeSet::new();
         for message in M::message_types() {
             if !names.insert(message.payload.name.clone()) {
                 return Err(RegistryError::Ambiguous(message.payload.name, type_name::<M>()));
@@ -113,7 +114,8 @@ impl Registry {
         new: Codec<New>,
         convert: impl Fn(Old) -> New + Send + Sync + 'static,
     ) -> Result<(), RegistryError> {
-        let (from, to) = (old.name().clone(), new.name().clone());
+        let from = old.name().clone();
+        let to = new.name().clone();
         self.replace(from, to, Arc::new(move |payload| new.encode(&convert(old.decode(payload)?))))
     }
 

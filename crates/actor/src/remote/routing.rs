@@ -149,7 +149,8 @@ impl Remote {
 
     /// Hands a packet that has come from a node to its service or its actor.
     pub(crate) fn deliver(&self, from: &Name, packet: Packet) -> Delivery {
-        let (target, type_name) = (packet.target.clone(), packet.payload.type_name.clone());
+        let target = packet.target.clone();
+        let type_name = packet.payload.type_name.clone();
         caught(|| self.hand_over(from, packet))
             .unwrap_or_else(|failure| Delivery::done(Err(self.report_panic(&target, &type_name, &failure))))
     }
@@ -229,7 +230,8 @@ impl Remote {
         if address.cell().is_some_and(|cell| !cell.inbox.is_open()) {
             return Err(Box::new(packet));
         }
-        let (target, failed) = (packet.target.clone(), |error| Ok(Delivery::done(Err(error))));
+        let target = packet.target.clone();
+        let failed = |error| Ok(Delivery::done(Err(error)));
         let offered = self.open(&packet).map(|(envelope, debt)| (address.send_unless_closed(envelope), debt));
         match offered {
             Ok((Ok(delivery), debt)) => Ok(explained(delivery, debt)),

@@ -44,7 +44,8 @@ impl Remote {
         prefix: impl Into<Name>,
         handle: impl Fn(&Name, Packet) -> Delivery + Send + Sync + 'static,
     ) -> Result<Serving, PrefixTaken> {
-        let (prefix, handle): (Name, Service) = (prefix.into(), Arc::new(handle));
+        let prefix: Name = prefix.into();
+        let handle: Service = Arc::new(handle);
         let is_ours = self.change_tables(|tables| {
             Arc::ptr_eq(tables.services.entry(prefix.clone()).or_insert_with(|| handle.clone()), &handle)
         });

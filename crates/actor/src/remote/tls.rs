@@ -135,7 +135,8 @@ impl Tls {
     pub(super) async fn accept(&self, me: &str, stream: Box<dyn Stream>) -> io::Result<(Box<dyn Stream>, Credentials)> {
         let stream = TlsAcceptor::from(self.server.clone()).accept(stream).await.map_err(explained)?;
         let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned();
-        let (tls, me) = (self.clone(), me.to_owned());
+        let tls = self.clone();
+        let me = me.to_owned();
         Ok((Box::new(stream), Credentials(Box::new(move |node| tls.may_be(&me, node, certificate.as_ref())))))
     }
 

@@ -37,7 +37,9 @@ impl Watches {
 impl Remote {
     /// Watches on behalf of the local actor with this name.
     pub(super) fn watch_as(&self, actor: &ActorId, name: Name, watcher: Watcher) -> u64 {
-        let (backlogs, node, target) = (self.0.backlogs.clone(), actor.node.clone(), name.clone());
+        let backlogs = self.0.backlogs.clone();
+        let node = actor.node.clone();
+        let target = name.clone();
         self.watch(actor, Some(name), Box::new(move |reason| backlogs.after(node, target, || watcher(reason))))
     }
 
@@ -53,7 +55,8 @@ impl Remote {
         }
         watches.watching.insert((actor.node.clone(), watch), watcher);
         drop(watches);
-        let (target, incarnation) = (actor.name.clone(), actor.incarnation);
+        let target = actor.name.clone();
+        let incarnation = actor.incarnation;
         self.signal(&actor.node, Signal::Watch { watch, target, incarnation, watcher: name });
         watch
     }
@@ -132,7 +135,8 @@ impl Remote {
         let Some(arrival) = cluster.and_then(|cluster| cluster.arrival(watcher.as_ref()?)) else {
             return self.signal_after(node, terminated, watcher);
         };
-        let (remote, node) = (self.clone(), node.clone());
+        let remote = self.clone();
+        let node = node.clone();
         self.spawn_task(async move {
             arrival.await;
             remote.signal_after(&node, terminated, watcher);
@@ -150,7 +154,8 @@ impl Remote {
         }
         watches.watched.entry(key.clone()).or_default();
         drop(watches);
-        let (remote, own_key) = (self.clone(), key.clone());
+        let remote = self.clone();
+        let own_key = key.clone();
         let mut local = Some(pid.watch(move |terminated| {
             let entry = lock(&remote.0.watches).watched.remove(&own_key);
             if entry.is_some() {
@@ -165,7 +170,8 @@ impl Remote {
 
     /// Whether this node watches an actor of the other, or the reverse.
     pub(super) fn has_watches_with(&self, node: &Name) -> bool {
-        let (range, watches) = ((node.clone(), 0)..=(node.clone(), u64::MAX), lock(&self.0.watches));
+        let range = (node.clone(), 0)..=(node.clone(), u64::MAX);
+        let watches = lock(&self.0.watches);
         watches.watching.range(range.clone()).next().is_some() || watches.watched.range(range).next().is_some()
     }
 

@@ -106,7 +106,8 @@ pub(super) struct Router<M> {
 
 impl<M: Send + 'static> Router<M> {
     pub(super) fn new<C: Send + 'static>(actor: &Address<C>, table: Arc<Table<M>>, routing: Routing<M>) -> Arc<Self> {
-        let (pid, closing) = (actor.pid(), table.clone());
+        let pid = actor.pid();
+        let closing = table.clone();
         let watch = pid.watch(move |_| closing.close());
         Arc::new(Self { table, routing, system: actor.system().clone(), pid, _watch: watch })
     }

@@ -43,7 +43,8 @@ pub struct DeadLetter {
 impl DeadLetter {
     /// A dead letter whose message is gone, or was never decoded.
     pub fn new(target: impl fmt::Display, message_type: impl Into<Cow<'static, str>>, reason: SendError) -> Self {
-        let (target, message_type) = (target.to_string(), message_type.into());
+        let target = target.to_string();
+        let message_type = message_type.into();
         Self { target, sender: None, message_type, reason, is_decoded: false, message: Cell::new(None) }
     }
 
@@ -80,7 +81,8 @@ impl System {
         self.count_dead_letters(reason, 1);
         self.note_undelivered(&letter.target, 1);
         if let Some(suppressed) = self.0.dead_letter_log.admit() {
-            let (to, message_type) = (&letter.target, &*letter.message_type);
+            let to = &letter.target;
+            let message_type = &*letter.message_type;
             tracing::warn!(to, message_type, suppressed, "dead letter: {reason}");
         }
         // A subscriber that passes dead letters to a stopped actor would otherwise never end.

@@ -93,7 +93,8 @@ impl Directory {
     }
 
     pub(crate) fn remove(&self, id: u64, name: Option<&str>) {
-        let (mut tables, slot) = (lock(&self.0), id as u32);
+        let mut tables = lock(&self.0);
+        let slot = id as u32;
         tables.slots[slot as usize] = None;
         tables.free.push(slot);
         // An orphan may have lost its name.

@@ -157,7 +157,8 @@ impl SystemBuilder {
         let wrap = self.wrap_task.take();
         #[cfg(any(feature = "persistence", feature = "remote"))]
         if self.encoding != encoding::Settings::new() {
-            let (settings, wrap) = (self.encoding.clone(), wrap.unwrap_or_else(|| Box::new(|task| task)));
+            let settings = self.encoding.clone();
+            let wrap = wrap.unwrap_or_else(|| Box::new(|task| task));
             return Some(Box::new(move |task| wrap(Box::pin(settings.clone().scope(task)))));
         }
         wrap

@@ -142,7 +142,8 @@ impl System {
     /// # Errors
     /// If a message was not delivered, an actor had to be killed, or a member could not hand its actors over.
     pub async fn try_shutdown(&self, timeout: Duration) -> Result<(), ShutdownError> {
-        let (began, tenth) = (Instant::now(), timeout.min(NEVER) / 10);
+        let began = Instant::now();
+        let tenth = timeout.min(NEVER) / 10;
         let [drained_by, children_by, deadline] = [7, 9, 10].map(|tenths| began + tenth * tenths);
         self.0.shutdown.grace.get_or_init(|| (began, tenth / 2));
         self.0.shutdown.has_begun.store(true, SeqCst);
@@ -258,7 +259,8 @@ impl System {
     /// Has a shutdown await `hook` when the actors are idle, or after half of its time. Dropping the result cancels that.
     #[cfg(feature = "cluster")]
     pub(crate) fn on_shutdown(&self, hook: impl Fn() -> HookFuture + Send + Sync + 'static) -> Arc<Hook> {
-        let (hook, mut hooks) = (Arc::new(hook) as Arc<Hook>, lock(&self.0.shutdown.hooks));
+        let hook = Arc::new(hook) as Arc<Hook>;
+        let mut hooks = lock(&self.0.shutdown.hooks);
         hooks.retain(|it| it.strong_count() > 0);
         hooks.push(Arc::downgrade(&hook));
         hook

@@ -39,7 +39,8 @@ impl Throttle {
 
     /// `None` if this event is one too many. Otherwise, how many were held back since the last one that got through.
     pub fn admit(&self) -> Option<u64> {
-        let (mut window, now) = (lock(&self.window), Instant::now());
+        let mut window = lock(&self.window);
+        let now = Instant::now();
         if window.opened.is_none_or(|opened| now - opened >= self.period) {
             (window.opened, window.admitted) = (Some(now), 0);
         }

@@ -132,7 +132,8 @@ impl Target {
             let (path, parameters) = url.split_once('?').unwrap_or((url, ""));
             (unescaped(path), unescaped(parameters))
         };
-        let ((path, parameters), (own_path, own_parameters)) = (parts(location), parts(&self.text));
+        let (path, parameters) = parts(location);
+        let (own_path, own_parameters) = parts(&self.text);
         path.ends_with(&own_path) && parameters == own_parameters
     }
 

@@ -33,7 +33,8 @@ pub(crate) fn first_term_after(entry: LogId) -> u64 {
 
 /// Whether no log can contain both entries. Within a log, terms never decrease.
 pub(crate) fn conflict(one: LogId, other: LogId) -> bool {
-    let (older, newer) = (one.min(other), one.max(other));
+    let older = one.min(other);
+    let newer = one.max(other);
     older.term < newer.term && older.index >= newer.index
 }
 

@@ -46,13 +46,16 @@ impl Heard {
 impl Lag {
     /// `silence` must be well above the time between heartbeats.
     pub(crate) fn new(silence: Duration) -> Self {
-        let (now, awaited, newest) = (Instant::now(), None, None);
+        let now = Instant::now();
+        let awaited = None;
+        let newest = None;
         Self(Mutex::new(Heard { silence, last_message_at: now, doubted_until: now, current_at: now, awaited, newest }))
     }
 
     /// Notes what the leader of `term` reports as committed.
     pub(crate) fn hear(&self, term: u64, committed: Option<LogId>, applied: Option<LogId>) {
-        let (mut heard, now) = (self.lock(), Instant::now());
+        let mut heard = self.lock();
+        let now = Instant::now();
         if now - std::mem::replace(&mut heard.last_message_at, now) > heard.silence {
             heard.doubted_until = now + heard.silence;
         }

@@ -281,7 +281,8 @@ mod tests {
     fn each_change_of_role_or_leader_is_counted_once() {
         let registry = Registry::default();
         let mut counter = RoleCounter::new(Metrics::new(&registry));
-        let (one, two) = (Some(NodeId::from_u128(1)), Some(NodeId::from_u128(2)));
+        let one = Some(NodeId::from_u128(1));
+        let two = Some(NodeId::from_u128(2));
         let seen = [
             (Role::Learner, None),
             (Role::Follower, None),

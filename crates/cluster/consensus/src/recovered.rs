@@ -55,7 +55,8 @@ impl Server {
 
     /// This server, and the voters that answer and whose log reaches no further than its own.
     async fn voters_not_ahead(&self) -> BTreeSet<NodeId> {
-        let (id, last_log) = (self.config.id, self.log.summary().last);
+        let id = self.config.id;
+        let last_log = self.log.summary().last;
         let vote = Vote { term: self.current_vote().term + 1, node: id, committed: false };
         let members = self.status.borrow().members.clone();
         let others = members.members.iter().filter(|(other, _)| **other != id && members.is_voter(**other));

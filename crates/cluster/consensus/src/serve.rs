@@ -28,7 +28,8 @@ impl Server {
     /// Answers a request from another server, and measures how long that takes. Boxed for the same reason as the start.
     pub(crate) fn serve(self: &Arc<Self>, from: NodeId, rpc: Rpc) -> BoxFuture<'_, Result<RpcReply, RpcError>> {
         Box::pin(async move {
-            let (times, started) = (self.served.times(&rpc), Instant::now());
+            let times = self.served.times(&rpc);
+            let started = Instant::now();
             let reply = self.answer_server(from, rpc).await;
             if let Some(times) = times {
                 times.record_duration(started.elapsed());
@@ -234,7 +235,8 @@ impl Server {
     }
 
     async fn serve_snapshot(&self, chunk: SnapshotChunk) -> Result<SnapshotReply, RpcError> {
-        let (vote, identity) = (chunk.vote, chunk.snapshot);
+        let vote = chunk.vote;
+        let identity = chunk.snapshot;
         if identity.last.term > vote.term {
             return Err(malformed("the snapshot is newer than its leader's term"));
         }

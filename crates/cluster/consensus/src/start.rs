@@ -107,7 +107,8 @@ async fn start_on(
     spawn_chores(&host, &config, &raft, &log, &machine, poke.clone(), stopped);
     let snapshot_receiver = Arc::default();
     host.spawn(receive::remove_stalled(Arc::clone(&snapshot_receiver), rpc_timeout, stop.subscribe()));
-    let (metrics, served) = (raft.metrics(), ServedMetrics::new(&config.metrics));
+    let metrics = raft.metrics();
+    let served = ServedMetrics::new(&config.metrics);
     Ok(Server {
         gate: Arc::new(Gate::new(&config)),
         config,
@@ -182,7 +183,8 @@ async fn start_raft(
 ) -> Result<Raft, StartError> {
     let snapshot_chunk_bytes = config.snapshot_chunk_bytes;
     let applied = machine.applied().subscribe();
-    let (host_for_files, metrics) = (host.clone(), config.metrics.clone());
+    let host_for_files = host.clone();
+    let metrics = config.metrics.clone();
     let network =
         NetworkFactory { host: host_for_files, others, lost_logs, stalls, applied, snapshot_chunk_bytes, metrics };
     let mut storage = LogStorage::new(host.clone(), log.clone(), config.replication_bytes_max);
@@ -301,7 +303,8 @@ fn view(
     removal: Arc<Removal>,
     stalls: Arc<Stalls>,
 ) -> impl Fn() -> View + Send + use<> {
-    let (log, machine) = (log.downgrade(), machine.clone());
+    let log = log.downgrade();
+    let machine = machine.clone();
     move || {
         let log = log.upgrade();
         let unreadable = machine.failure().map(str::to_owned);

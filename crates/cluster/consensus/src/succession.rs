@@ -95,7 +95,8 @@ impl Server {
         let others = members.members.iter().filter(|(other, _)| **other != id && members.is_voter(**other));
         let ask = |(other, member): (&NodeId, &Member)| {
             let rpc = Rpc::EarlyPreVote(request.clone());
-            let (other, member) = (*other, member.clone());
+            let other = *other;
+            let member = member.clone();
             async move { (other, self.others.call(other, &member, rpc).await) }
         };
         let mut answers: FuturesUnordered<_> = others.map(ask).collect();

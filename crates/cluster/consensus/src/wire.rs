@@ -89,7 +89,8 @@ pub fn decode_request(bytes: &Bytes) -> Result<Rpc, Malformed> {
             }),
             7 => {
                 let from = vote(reader)?;
-                let (is_chosen, to) = (flag(reader)?, reader.node()?);
+                let is_chosen = flag(reader)?;
+                let to = reader.node()?;
                 Rpc::TransferLeader(TransferLeader {
                     from,
                     to: is_chosen.then_some(to),
@@ -259,7 +260,9 @@ fn put_append(out: &mut Vec<u8>, kind: u8, request: &AppendEntries) {
 }
 
 fn append(reader: &mut Reader<'_>, all: &Bytes) -> Option<AppendEntries> {
-    let (vote, previous, committed) = (vote(reader)?, codec::log_id(reader)?, codec::log_id(reader)?);
+    let vote = vote(reader)?;
+    let previous = codec::log_id(reader)?;
+    let committed = codec::log_id(reader)?;
     let mut entries = Vec::new();
     let mut last = previous;
     for _ in 0..reader.u32()? {

@@ -262,7 +262,8 @@ impl Gossip {
         let members = self.members().into_iter().filter(|member| !member.is_gone());
         let mut silent: BTreeSet<Name> = members.map(|member| member.name().clone()).collect();
         let mut report = KeyReport { members: silent.len(), ..KeyReport::default() };
-        let (name, payload) = (question.name().to_owned(), encode_key(key));
+        let name = question.name().to_owned();
+        let payload = encode_key(key);
         let mut responses = self.ask(Ask { name, payload, relay_factor, ..Ask::default() })?;
         while !silent.is_empty() {
             match timeout(REPEAT_AFTER, responses.next()).await {

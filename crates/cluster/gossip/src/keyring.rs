@@ -45,7 +45,9 @@ pub enum Key {
 impl Key {
     /// Accepts 16, 24 or 32 bytes.
     pub fn new(bytes: &[u8]) -> Result<Self, KeyringError> {
-        let (short, medium, long) = (bytes.try_into(), bytes.try_into(), bytes.try_into());
+        let short = bytes.try_into();
+        let medium = bytes.try_into();
+        let long = bytes.try_into();
         let key = short.map(Self::Short).or_else(|_| medium.map(Self::Medium)).or_else(|_| long.map(Self::Long));
         key.map_err(|_| KeyringError::KeyLength(bytes.len()))
     }
@@ -247,7 +249,8 @@ mod tests {
 
     #[test]
     fn the_file_is_that_of_consul_and_serf() {
-        let (first, second) = ("AAECAwQFBgcICQoLDA0ODw==", "EBESExQVFhcYGRobHB0eHyAhIiMkJSYnKCkqKywtLi8=");
+        let first = "AAECAwQFBgcICQoLDA0ODw==";
+        let second = "EBESExQVFhcYGRobHB0eHyAhIiMkJSYnKCkqKywtLi8=";
         // Consul writes a new file in one line, and serf lays it out when a key is changed.
         let created = Keyring::from_file(&format!("[\"{first}\"]")).unwrap();
         assert_eq!(created.to_file(), format!("[\n  \"{first}\"\n]"));
@@ -269,7 +272,8 @@ mod tests {
 
     #[test]
     fn the_file_survives_a_restart_and_its_errors_are_named() {
-        let (disk, directory) = (MemoryDisk::default(), Path::new("/data/serf"));
+        let disk = MemoryDisk::default();
+        let directory = Path::new("/data/serf");
         assert_eq!(Keyring::load(&disk, directory).unwrap(), None);
         let mut keyring = Keyring::new(key(1));
         keyring.save(&disk, directory).unwrap();

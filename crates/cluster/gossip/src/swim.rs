@@ -272,7 +272,8 @@ impl Swim {
         self.wake(now);
         if self.presence == Presence::Here {
             self.presence = Presence::Leaving;
-            let (node, from) = (self.me.node.clone(), self.me.node.clone());
+            let node = self.me.node.clone();
+            let from = self.me.node.clone();
             let goodbye = Message::Dead(Claim { incarnation: self.incarnation, node, from });
             self.spread(None, Some(self.me.node.clone()), goodbye);
         }

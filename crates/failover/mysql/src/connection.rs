@@ -41,7 +41,8 @@ pub(crate) struct Connector {
 
 impl Connector {
     pub(crate) fn new(settings: &Settings, host: Host) -> Result<Self, InvalidSettings> {
-        let (logins, step_timeout) = (Logins::new(settings, host.clone())?, settings.probe_timeout / 4);
+        let logins = Logins::new(settings, host.clone())?;
+        let step_timeout = settings.probe_timeout / 4;
         Ok(Self { logins, host, step_timeout, last_addresses: Mutex::default() })
     }
 

@@ -141,7 +141,8 @@ impl Dialect {
     }
 
     pub(crate) fn start_until(self, channel: &str, at: &Position) -> String {
-        let (source, file) = (self.word("MASTER", "SOURCE"), literal(&at.file));
+        let source = self.word("MASTER", "SOURCE");
+        let file = literal(&at.file);
         let until = format!(" UNTIL {source}_LOG_FILE = {file}, {source}_LOG_POS = {}", at.offset);
         self.on_channel(&format!("START {}", self.word("SLAVE", "REPLICA")), channel, &until)
     }

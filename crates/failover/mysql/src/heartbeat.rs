@@ -102,7 +102,9 @@ impl Writer {
             let (mut sender, end) = oneshot::channel();
             let id = Arc::new(AtomicU64::new(0));
             beats.pending = Some(Pending { since: Instant::now(), id: id.clone(), end });
-            let (writer, key, mut connection) = (self.clone(), key.clone(), beats.connection.take());
+            let writer = self.clone();
+            let key = key.clone();
+            let mut connection = beats.connection.take();
             self.host.spawn(async move {
                 let result = tokio::select! {
                     biased;

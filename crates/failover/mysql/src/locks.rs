@@ -93,7 +93,8 @@ fn is_granted(lock: Row) -> bool {
 /// Whether a metadata lock keeps a different one on the same object from being granted.
 fn blocks(other: Row, wanted: Row) -> bool {
     const STRONG: [&str; 3] = ["SHARED_NO_WRITE", "SHARED_NO_READ_WRITE", "EXCLUSIVE"];
-    let (theirs, ours) = (other.get("mode"), wanted.get("mode"));
+    let theirs = other.get("mode");
+    let ours = wanted.get("mode");
     let is_strong = STRONG.contains(&theirs);
     let conflicts = match ours {
         "EXCLUSIVE" => true,

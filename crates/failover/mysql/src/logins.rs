@@ -40,7 +40,8 @@ pub(crate) struct Logins {
 
 impl Logins {
     pub(crate) fn new(settings: &Settings, host: Host) -> Result<Arc<Self>, InvalidSettings> {
-        let (account, mode) = (settings.account.clone(), settings.tls.mode);
+        let account = settings.account.clone();
+        let mode = settings.tls.mode;
         let tls = (mode != TlsMode::Off).then(|| tls::connector(&settings.tls)).transpose().map_err(InvalidSettings)?;
         Ok(Arc::new(Self { account, mode, tls, host, abandoned: watch::Sender::default() }))
     }
@@ -114,7 +115,8 @@ impl Logins {
 
     /// Reads the greeting, and starts TLS.
     async fn open(&self, mut link: Link, key: &InstanceKey, address: SocketAddr) -> Result<(Link, Login<'_>), Failure> {
-        let (mut tls, mut seed) = (self.tls.as_ref(), [0; _]);
+        let mut tls = self.tls.as_ref();
+        let mut seed = [0; _];
         self.host.random.fill(&mut seed);
         loop {
             let greeting = Greeting::read(link.receive().await?)?;

@@ -134,7 +134,9 @@ async fn files_with_more_than(
 
 /// The transactions among these events that do nothing but empty a `MEMORY` table, and the other whole ones.
 fn classify(events: &Rows) -> (Gtids, Gtids) {
-    let (mut emptying, mut others, mut current) = (Gtids::default(), Gtids::default(), None);
+    let mut emptying = Gtids::default();
+    let mut others = Gtids::default();
+    let mut current = None;
     for event in events.iter() {
         let info = event.get("info");
         match event.get("event_type") {

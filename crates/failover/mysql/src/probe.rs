@@ -268,7 +268,9 @@ pub(crate) async fn ask(connection: &mut Connection, binlog: Binlog) -> Result<A
     let answers = connection.query_all(&statements.map(|it| format!("{PROBE_MARK} {it}")).join("; ")).await?;
     let [variables, status, channels, gtids, binlog, replicas] =
         <[Rows; 6]>::try_from(answers).map_err(|_| "the server has not answered each statement".to_owned())?;
-    let (version, variables, status) = (connection.version.clone(), variables.transposed(), status.transposed());
+    let version = connection.version.clone();
+    let variables = variables.transposed();
+    let status = status.transposed();
     let mut answers = Answers { version, variables, status, channels, gtids, binlog, replicas, ..Answers::default() };
     if answers.has_mysql_channels() {
         answers.heartbeats = connection.query_if_allowed(dialect::HEARTBEATS).await?;

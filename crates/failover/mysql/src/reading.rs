@@ -63,7 +63,8 @@ impl Answers {
     pub fn instance(&self, naming: Naming, search: ReplicaSearch) -> Result<Instance, String> {
         let variables = self.variables.first();
         let server_id = variables.number("server_id").ok_or("the server has not given its server_id")?;
-        let (uuid, executed) = (variables.text("server_uuid"), self.executed()?);
+        let uuid = variables.text("server_uuid");
+        let executed = self.executed()?;
         Ok(Instance {
             identity: identity(variables),
             own_name: self.own_name(naming),
@@ -278,7 +279,8 @@ impl Answers {
     }
 
     fn semi_sync(&self) -> SemiSync {
-        let (variables, status) = (self.variables.first(), self.status.first());
+        let variables = self.variables.first();
+        let status = self.status.first();
         let has_source = variables.has("rpl_semi_sync_source_enabled");
         SemiSync {
             is_available: has_source || variables.has("rpl_semi_sync_replica_enabled"),
@@ -296,7 +298,8 @@ impl Answers {
 
     /// Its other nodes are not listed. They are found like any server, or not at all.
     fn galera(&self) -> Option<Group> {
-        let (variables, status) = (self.variables.first(), self.status.first());
+        let variables = self.variables.first();
+        let status = self.status.first();
         let is_node = variables.is_on("wsrep_on") || status.number::<u32>("wsrep_cluster_size") > Some(0);
         is_node.then(|| Group {
             kind: GroupKind::Galera,

@@ -69,7 +69,8 @@ pub(crate) fn privileges(grants: &Rows, account: &str, dialect: Dialect, setting
 /// A line for each risky setting.
 pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own: &Settings) -> Vec<String> {
     let Shown { variables, status, binlog, start } = shown;
-    let (sync, is_primary) = (&instance.semi_sync, instance.channels.is_empty());
+    let sync = &instance.semi_sync;
+    let is_primary = instance.channels.is_empty();
     let set = |assignment: &str| format!("SET GLOBAL {assignment}");
     let restart = |option: &str| format!("restart it with {option}");
     let semi_sync = |name: &str| set(&format!("rpl_semi_sync_{}_{name}", dialect.word("master", "source")));
@@ -149,7 +150,8 @@ pub(crate) fn settings(instance: &Instance, shown: Shown, dialect: Dialect, own:
 fn channel_risks(channel: &Channel, instance: &Instance, dialect: Dialect) -> [(bool, &'static str, String); 2] {
     let name = &channel.name;
     let by_gtids = dialect.change(name, &dialect.resume(&Resume::Gtids));
-    let (stop, start) = (dialect.stop(name, Threads::Both), dialect.start(name, Threads::Both));
+    let stop = dialect.stop(name, Threads::Both);
+    let start = dialect.start(name, Threads::Both);
     let is_stopped = channel.receiver != Thread::Running || channel.applier != Thread::Running;
     [
         (

@@ -57,7 +57,8 @@ impl Texts {
 impl Rows {
     /// Reads what `mysql --batch` prints: a line of names, then rows, with tabs between the values.
     pub(crate) fn from_batch(text: &str) -> Self {
-        let (mut lines, mut rows) = (text.lines(), Self::default());
+        let mut lines = text.lines();
+        let mut rows = Self::default();
         lines.next().unwrap_or_default().split('\t').for_each(|name| rows.push_column(name));
         let width = rows.width();
         for values in lines.map(|line| line.split('\t')).filter(|values| values.clone().count() == width) {

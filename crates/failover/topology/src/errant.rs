@@ -15,7 +15,8 @@ impl Picture {
         if !self.is_member(key) {
             return self.unknown_to_primary(key, &instance.executed).unwrap_or_default();
         }
-        let (sources, ancestors) = (self.sources(key), self.ancestors(key));
+        let sources = self.sources(key);
+        let ancestors = self.ancestors(key);
         if sources.is_empty() || ancestors.contains(&key) || self.is_primary(key) {
             return Gtids::default();
         }
@@ -55,7 +56,8 @@ impl Picture {
 
     /// A replica that has stopped receiving, with transactions of this server that the server itself has lost.
     pub fn replica_ahead_of(&self, key: &InstanceKey) -> Option<&InstanceKey> {
-        let (source, seen_ms) = (self.current(key)?, self.sightings.get(key)?.seen_ms);
+        let source = self.current(key)?;
+        let seen_ms = self.sightings.get(key)?.seen_ms;
         self.replicas(key).iter().find(|replica| {
             let Some((instance, (channel, stream))) = self.current(replica).zip(self.stream(replica, key)) else {
                 return false;

@@ -18,8 +18,8 @@ impl Picture {
         let used = instance.channels.iter().filter(|it| !it.is_unused());
         let feeds = used.filter_map(|channel| {
             let source = channel.source.as_ref()?;
-            let (source_key, cluster) =
-                (self.registry.canonical(source), |key| self.registry.server(key).map(|it| it.cluster));
+            let source_key = self.registry.canonical(source);
+            let cluster = |key| self.registry.server(key).map(|it| it.cluster);
             let is_outside = cluster(source_key) != cluster(primary) || !self.ancestors(source_key).contains(&primary);
             is_outside.then(|| match self.obstacle_to_moving(channel, primary, instance) {
                 Some(obstacle) => Err(format!("{primary} replicates from {source}, and {obstacle}")),

@@ -167,7 +167,8 @@ fn mysql_ranges(item: &str) -> Option<Vec<(Origin, Range)>> {
     if uuid.len() != UUID_BYTES || !uuid.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-') {
         return None;
     }
-    let (mut tag, mut ranges) = (String::new(), Vec::new());
+    let mut tag = String::new();
+    let mut ranges = Vec::new();
     for part in parts.take(RANGES_MAX + 1) {
         if part.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_') {
             let is_tag = part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
@@ -293,7 +294,8 @@ mod tests {
 
     #[test]
     fn mariadb_is_compared_by_domain_and_subtracted_by_origin() {
-        let (old, restored) = (set("0-1-50,0-2-90,1-1-7"), set("0-2-100,1-1-4"));
+        let old = set("0-1-50,0-2-90,1-1-7");
+        let restored = set("0-2-100,1-1-4");
         assert_eq!((old.beyond(&restored), restored.beyond(&old)), (3, 10));
         assert_eq!(old.without(&restored), set("0-1-50,1-1-7"));
         assert_eq!(old.written_on("", 2), set("0-2-90"));

@@ -23,7 +23,8 @@ pub fn listings<'a>(
     policy: &Policy,
     before: impl Fn(&InstanceKey, &Cluster) -> Listing,
 ) -> BTreeMap<&'a InstanceKey, Listing> {
-    let (mut listings, mut with_replicas) = (BTreeMap::new(), BTreeSet::new());
+    let mut listings = BTreeMap::new();
+    let mut with_replicas = BTreeSet::new();
     for (key, _) in picture.registry.servers() {
         let Some(cluster) = picture.registry.cluster_of(key).filter(|it| it.primary != *key) else { continue };
         if serves_reads(key, cluster, picture, policy).unwrap_or_else(|| before(key, cluster).is_replica) {
@@ -71,7 +72,8 @@ fn is_fresh(
     picture: &Picture,
     policy: &Policy,
 ) -> Option<bool> {
-    let (lag_max_ms, seen_ms) = (policy.lag_max_s.saturating_mul(1_000), picture.sightings.get(key)?.seen_ms);
+    let lag_max_ms = policy.lag_max_s.saturating_mul(1_000);
+    let seen_ms = picture.sightings.get(key)?.seen_ms;
     let history = picture.sightings.get(&cluster.primary).filter(|_| instance.has_gtids).map(|it| &it.history);
     match history.map(|history| history.around(&instance.executed)).unwrap_or_default() {
         (Some(_), None) => Some(true),

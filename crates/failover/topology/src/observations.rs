@@ -116,7 +116,8 @@ impl Observations {
         self.observers.insert(observer, now_ms);
         let mut has_news = false;
         for Probed { key, age_ms, valid_ms, result } in probes {
-            let (entry, at_ms) = (self.entries.entry(key).or_default(), now_ms.saturating_sub(age_ms));
+            let entry = self.entries.entry(key).or_default();
+            let at_ms = now_ms.saturating_sub(age_ms);
             entry.sighting.checked_ms = entry.sighting.checked_ms.max(at_ms);
             if let Some(instance) = result.as_ref().ok().filter(|_| at_ms >= entry.sighting.seen_ms) {
                 entry.sighting.see(instance, at_ms, now_ms);
@@ -241,7 +242,8 @@ mod tests {
 
     #[test]
     fn a_vote_is_recorded_as_it_counts() {
-        let (key, mut observations) = ("a".parse::<InstanceKey>().unwrap(), Observations::default());
+        let key = "a".parse::<InstanceKey>().unwrap();
+        let mut observations = Observations::default();
         for (observer, symptom) in [(1, None), (2, Some(Symptom::Gone)), (3, Some(Symptom::Refusing))] {
             let result =
                 symptom.map_or(Ok(Arc::default()), |symptom| Err(ProbeError { symptom, message: "no".into() }));
@@ -254,7 +256,8 @@ mod tests {
 
     #[test]
     fn a_server_that_answers_again_is_not_down_by_older_votes() {
-        let (key, mut observations) = ("a".parse::<InstanceKey>().unwrap(), Observations::default());
+        let key = "a".parse::<InstanceKey>().unwrap();
+        let mut observations = Observations::default();
         let mut is_down_after = |observer, answers: bool, now_ms| {
             let silence = ProbeError { symptom: Symptom::Silent, message: String::new() };
             let result = answers.then(Arc::default).ok_or(silence);

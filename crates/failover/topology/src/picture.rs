@@ -234,7 +234,8 @@ impl Picture {
         let primary = &self.registry.cluster_of(key)?.primary;
         self.instance(primary).and_then(|it| it.filters.as_ref()).or_else(|| {
             let mut all = self.replicas(primary).iter().filter_map(|it| Some(&self.channel(it, primary)?.filters));
-            let (first, second) = (all.next()?, all.next()?);
+            let first = all.next()?;
+            let second = all.next()?;
             (first == second && all.all(|filters| filters == first)).then_some(first)
         })
     }

@@ -60,7 +60,8 @@ pub struct Request {
 
 /// Why a finding that calls for a recovery gets none.
 pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Hindrance> {
-    let (registry, cluster) = (&picture.registry, picture.registry.cluster(finding.cluster)?);
+    let registry = &picture.registry;
+    let cluster = picture.registry.cluster(finding.cluster)?;
     let (kind, filters) = match finding.remedy? {
         Remedy::Promote => (Kind::Failover, &policy.recover_primaries),
         Remedy::Rehome if finding.role == Role::CoPrimary && cluster.is_selected(&policy.recover_primaries) => {
@@ -103,7 +104,9 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
 
 /// The server that would be promoted if a cluster's primary died now, or why none would.
 pub fn forecast(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Result<InstanceKey, String> {
-    let (key, code, remedy) = (cluster.primary.clone(), Some(Code::DeadPrimary), Some(Remedy::Promote));
+    let key = cluster.primary.clone();
+    let code = Some(Code::DeadPrimary);
+    let remedy = Some(Remedy::Promote);
     check_ungrouped(&key, picture)?;
     let server = picture.registry.server(&key);
     if server.is_some_and(|it| it.maintenance.is_some()) || crate::policy::is_listed(&policy.never_recovered, &key) {
@@ -147,7 +150,8 @@ fn check_ungrouped(primary: &InstanceKey, picture: &Picture) -> Result<(), Strin
 
 /// The recovery that a finding starts. If it is hindered: one that only announces the failure, once.
 pub fn react(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Recovery> {
-    let (remedy, cluster) = (finding.remedy?, picture.registry.cluster(finding.cluster)?);
+    let remedy = finding.remedy?;
+    let cluster = picture.registry.cluster(finding.cluster)?;
     let seen_ms = picture.sightings.get(&finding.key)?.seen_ms;
     // A server that has answered meanwhile has failed anew, unless it fails while answering.
     let since_ms = if picture.current(&finding.key).is_some() { 0 } else { seen_ms };

@@ -21,7 +21,8 @@ pub struct Review {
 
 /// Reviews a cluster.
 pub fn review(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Review {
-    let (key, successor) = (&cluster.primary, forecast(cluster, picture, policy));
+    let key = &cluster.primary;
+    let successor = forecast(cluster, picture, policy);
     let servers = || picture.registry.servers_of(cluster.id).map(|(key, _)| key);
     let is_online = |key: &&InstanceKey| {
         picture.current(key).and_then(|it| it.group.as_ref()).is_some_and(|it| it.state == "ONLINE")
@@ -113,7 +114,8 @@ impl Review {
     }
 
     fn add_primary(&mut self, primary: &Instance, cluster: &Cluster, picture: &Picture) {
-        let (key, sync) = (&cluster.primary, &primary.semi_sync);
+        let key = &cluster.primary;
+        let sync = &primary.semi_sync;
         let mut problem = |text: String| self.problems.push(format!("{key}: {text}"));
         if picture.before_rewind(key).is_some() {
             return problem(

@@ -9,7 +9,8 @@ pub(crate) fn likely_successor(cluster: &Cluster, picture: &Picture, policy: &Po
 }
 
 pub(crate) fn new_recovery(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Recovery {
-    let (mut members, mut fenced) = (members::replicas(failed, cluster, picture), Vec::new());
+    let mut members = members::replicas(failed, cluster, picture);
+    let mut fenced = Vec::new();
     if matches!(kind, Kind::Failover | Kind::Forced) {
         members::add_orphans(&mut members, failed, picture);
         let tried = members::failed_candidates(cluster, picture);

@@ -78,7 +78,8 @@ mod tests {
     #[test]
     fn each_client_has_its_own_bound() {
         let clients = Arc::new(Clients::new(2));
-        let (one, other) = (Some([10, 0, 0, 1].into()), Some([10, 0, 0, 2].into()));
+        let one = Some([10, 0, 0, 1].into());
+        let other = Some([10, 0, 0, 2].into());
         let held: Vec<_> = [clients.enter(one), clients.enter(one), clients.enter(other), clients.enter(None)].into();
         assert!(held.iter().all(Option::is_some));
         assert!(clients.enter(one).is_none());

@@ -89,7 +89,8 @@ mod tests {
 
     #[test]
     fn a_client_is_compared_in_its_own_segment() {
-        let (server, client) = (["", "a", "b"], ["a"]);
+        let server = ["", "a", "b"];
+        let client = ["a"];
         assert_eq!(common_segment(server, client), "a");
         assert_eq!(common_segment(client, server), "a");
         assert_eq!(common_segment(server, server), "");

@@ -100,7 +100,8 @@ const OTHERS: u32 = 0o077;
 /// Takes the permissions of other users away from files and directories, which earlier releases left open. The one warning about
 /// them names the directory that they are in.
 pub fn make_private(directory: &Path, paths: impl IntoIterator<Item = PathBuf>) {
-    let (mut were_open, mut failure) = (false, None);
+    let mut were_open = false;
+    let mut failure = None;
     for path in paths {
         match close_to_others(&path) {
             Ok(was_open) => were_open |= was_open,
@@ -253,7 +254,9 @@ mod tests {
         let directory = root.join("data/raft");
         RealDisk.create_directory(&directory).unwrap();
         assert_eq!([mode(&root), mode(&directory)], [0o700; 2]);
-        let (made, replaced, lock) = (directory.join("a"), directory.join("b"), directory.join("lock"));
+        let made = directory.join("a");
+        let replaced = directory.join("b");
+        let lock = directory.join("lock");
         RealDisk.open(&made, OpenMode::CreateNew).unwrap();
         RealDisk.open(&replaced, OpenMode::Replace).unwrap();
         RealDisk.lock(&lock).unwrap();

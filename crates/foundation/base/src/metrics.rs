@@ -481,7 +481,8 @@ mod tests {
     #[test]
     fn what_is_measured_on_demand_is_read_as_it_is_then() {
         let registry = Registry::new(0);
-        let (counter, totals) = (registry.counter("process_cpu_seconds_total"), AtomicU64::new(0));
+        let counter = registry.counter("process_cpu_seconds_total");
+        let totals = AtomicU64::new(0);
         registry.before_reading(move || counter.raise_to(totals.fetch_add(2, Ordering::Relaxed) as f64));
         for expected in [0.0, 2.0, 4.0] {
             let Value::Counter { total, .. } = only(&registry) else { panic!("a counter") };

@@ -99,7 +99,8 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn what_is_encoded_is_decoded(bytes: Vec<u8>) {
-            let (component, mut form) = (encode(&bytes, COMPONENT).to_string(), String::new());
+            let component = encode(&bytes, COMPONENT).to_string();
+            let mut form = String::new();
             encode_form(&bytes, &mut form);
             proptest::prop_assert_eq!(&*decode(component.as_bytes()).unwrap(), &bytes[..]);
             proptest::prop_assert_eq!(decode_form(form.as_bytes()), Ok(bytes));

@@ -35,7 +35,8 @@ pub fn with_current<T>(f: impl FnOnce(Option<&Host>) -> T) -> T {
 pub fn scoped<F: Future>(host: Host, future: F) -> impl Future<Output = F::Output> + use<F> {
     // Boxed because an async function would store the future twice, once as its argument and once where it is polled,
     // and a parked request is little more than its future.
-    let (mut host, mut future) = (Some(host), Box::pin(future));
+    let mut host = Some(host);
+    let mut future = Box::pin(future);
     poll_fn(move |context| {
         let _entered = Entered::new(&mut host);
         future.as_mut().poll(context)

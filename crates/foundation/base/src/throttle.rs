@@ -65,7 +65,8 @@ mod tests {
 
     #[test]
     fn suppressed_lines_are_counted() {
-        let (throttle, mut written) = (LogThrottle::new(Duration::from_secs(10)), Vec::new());
+        let throttle = LogThrottle::new(Duration::from_secs(10));
+        let mut written = Vec::new();
         for second in [1, 2, 3, 11, 12, 40] {
             throttle.write(Duration::from_secs(second), (), |suppressed| written.push(format!("{second}{suppressed}")));
         }

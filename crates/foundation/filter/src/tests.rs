@@ -51,10 +51,13 @@ fn answer(route: &str, text: &str, results: &Value) -> String {
 #[test]
 fn answers_are_those_of_consul() {
     let results: Value = quorate_json::from_str(RESULTS).unwrap();
-    let (mut route, mut question, mut answered) = ("", None::<String>, 0);
+    let mut route = "";
+    let mut question = None::<String>;
+    let mut answered = 0;
     let mut replayed = String::new();
     for line in TRANSCRIPT.lines().chain([""]) {
-        let (kind, rest) = (line.get(..1).unwrap_or_default(), line.get(2..).unwrap_or_default());
+        let kind = line.get(..1).unwrap_or_default();
+        let rest = line.get(2..).unwrap_or_default();
         if kind == "=" || kind == "!" {
             continue;
         }

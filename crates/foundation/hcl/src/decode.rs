@@ -66,7 +66,8 @@ fn join(known: &mut Member, key: Key, value: Value) -> Result<(), Error> {
             known.value.line = value.line;
         }
         (before, now) => {
-            let (before, now) = (before.name(), now.name());
+            let before = before.name();
+            let now = now.name();
             return Err(key.place.error(Problem::Conflict { key: key.name, before, now }));
         }
     }

@@ -81,7 +81,8 @@ struct Extensions<'a> {
 
 impl<'a> Extensions<'a> {
     fn read(all: &[X509Extension<'a>]) -> Result<Self, Refusal> {
-        let (mut read, mut seen) = (Self::default(), BTreeSet::new());
+        let mut read = Self::default();
+        let mut seen = BTreeSet::new();
         for extension in all {
             if !seen.insert(extension.oid.as_bytes()) {
                 return Err(Refusal::Malformed);

@@ -82,7 +82,8 @@ impl Roots {
         name: Option<&ServerName<'_>>,
         now: UnixTime,
     ) -> Result<(), Refusal> {
-        let (leaf, now) = (Certificate::parse(certificate)?, seconds(now));
+        let leaf = Certificate::parse(certificate)?;
+        let now = seconds(now);
         leaf.check(now)?;
         name.map_or(Ok(()), |name| names::check(&leaf, name))?;
         leaf.check_purpose(purpose)?;

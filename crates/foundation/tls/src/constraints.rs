@@ -104,7 +104,8 @@ fn in_domain(domain: &str, name: &str) -> Option<bool> {
     if name.split('.').any(|label| label.is_empty() || !label.bytes().all(|byte| byte.is_ascii_graphic())) {
         return None;
     }
-    let (name, domain) = (name.to_ascii_lowercase(), domain.to_ascii_lowercase());
+    let name = name.to_ascii_lowercase();
+    let domain = domain.to_ascii_lowercase();
     let starts_at_label = |rest: &str| rest.is_empty() || rest.ends_with('.') || domain.starts_with('.');
     Some(domain.is_empty() || name.strip_suffix(domain.as_str()).is_some_and(starts_at_label))
 }
@@ -133,7 +134,9 @@ mod tests {
         const NETWORK: &[u8] = &[10, 1, 0, 0, 255, 255, 0, 0];
         const MAPPED: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 10, 1, 2, 3];
         // Whether it is accepted if the subtree is permitted, and if it is excluded. Odd names never are.
-        let (inside, outside, never) = ((true, false), (false, true), (false, false));
+        let inside = (true, false);
+        let outside = (false, true);
+        let never = (false, false);
         for (base, name, expected) in [
             (DNSName("b.c"), DNSName("b.c"), inside),
             (DNSName("b.c"), DNSName("A.B.C"), inside),

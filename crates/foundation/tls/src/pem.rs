@@ -18,7 +18,8 @@ struct Block {
 }
 
 fn blocks(text: &[u8]) -> Vec<Block> {
-    let (mut blocks, mut body) = (Vec::<Block>::new(), None::<String>);
+    let mut blocks = Vec::<Block>::new();
+    let mut body = None::<String>;
     for line in String::from_utf8_lossy(text).lines() {
         // Editors on Windows start a file with a byte order mark, and `cat` moves that anywhere.
         let line = line.trim_start_matches('\u{feff}').trim();

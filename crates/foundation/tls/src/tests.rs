@@ -163,13 +163,15 @@ fn the_largest_rsa_key_is_loaded() {
 #[test]
 fn a_certificate_with_any_byte_changed_is_refused() {
     for (ca, certificates) in [("ca", "v1"), ("ca", "below-middle+middle-permitting"), ("leaf", "leaf")] {
-        let (roots, intact) = (roots(ca), chain(certificates));
+        let roots = roots(ca);
+        let intact = chain(certificates);
         let verify =
             |chain: &[CertificateDer<'_>]| roots.verify(&chain[0], &chain[1..], Purpose::Client, None, UnixTime::now());
         assert_eq!(verify(&intact), Ok(()));
         for (position, certificate) in intact.iter().enumerate() {
             for (at, bit) in (0..certificate.len()).flat_map(|at| [(at, 1), (at, 0x80)]) {
-                let (mut chain, mut changed) = (intact.clone(), certificate.to_vec());
+                let mut chain = intact.clone();
+                let mut changed = certificate.to_vec();
                 changed[at] ^= bit;
                 chain[position] = changed.into();
                 assert!(verify(&chain).is_err(), "{certificates}: certificate {position}, byte {at}, bit {bit}");
@@ -191,13 +193,16 @@ fn other_signatures_are_verified_too() {
 #[test]
 fn the_search_for_a_path_is_bounded() {
     // Each of these could have signed each other, so there are 20! paths.
-    let (leaf, circle) = (&chain("leaf")[0], vec![chain("other").remove(0); 20]);
+    let leaf = &chain("leaf")[0];
+    let circle = vec![chain("other").remove(0); 20];
     assert_eq!(roots("shared").verify(leaf, &circle, Purpose::Server, None, UnixTime::now()), Err(Refusal::TooLarge));
 }
 
 #[test]
 fn pem_is_read_as_editors_and_tools_leave_it() {
-    let (ca, leaf, key) = (text("ca", "pem"), text("leaf", "pem"), text("p256", "key"));
+    let ca = text("ca", "pem");
+    let leaf = text("leaf", "pem");
+    let key = text("p256", "key");
     let damaged = ca.replacen("MII", "M!I", 1);
     for text in [
         format!("\u{feff}{leaf}\u{feff}{key}").replace('\n', "\r\n"),

@@ -103,7 +103,8 @@ fn alert_words(alert: AlertDescription) -> String {
 
 /// The name of a variant, such as `HandshakeFailure`, as words.
 fn spelled_out(variant: &impl std::fmt::Debug) -> String {
-    let (mut words, mut is_in_word) = (String::new(), false);
+    let mut words = String::new();
+    let mut is_in_word = false;
     for letter in format!("{variant:?}").chars().take_while(char::is_ascii_alphanumeric) {
         if letter.is_ascii_uppercase() && is_in_word {
             words.push(' ');

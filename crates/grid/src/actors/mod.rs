@@ -142,7 +142,8 @@ impl Actors {
     /// # Errors
     /// Each case of [`StartError`].
     pub fn start(&self, actors: &System) -> Result<(Inlet, Outlet, Monitor), StartError> {
-        let (schema, spawner) = (self.system.schema(), actors.clone());
+        let schema = self.system.schema();
+        let spawner = actors.clone();
         let mut setup = Setup::new(&self.system, &self.name, self.tops()?, self.window);
         setup.quotes_signals = self.quotes_signals;
         let (inlet, outlet, feed) = flow::boundary(&self.system, self.window, Lags::default(), move |task| {
@@ -163,7 +164,8 @@ impl Actors {
 
     /// The systems that get an actor, in the order of the schema.
     fn tops(&self) -> Result<Vec<usize>, StartError> {
-        let (schema, mut tops) = (self.system.schema(), vec![ROOT]);
+        let schema = self.system.schema();
+        let mut tops = vec![ROOT];
         for path in &self.detached {
             let system = schema.system(path).ok_or_else(|| StartError::NoSuchSystem(path.clone()))?;
             if let Some(state) = shared_state(schema, system) {

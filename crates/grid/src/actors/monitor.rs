@@ -51,7 +51,8 @@ impl Monitor {
         let schema = system.schema();
         let gauge = |top: &usize| {
             let load = Load { path: schema.systems[*top].path.clone(), ..Load::default() };
-            let (counts, (queues, watermarks)) = (vec![0; schema.contacts.len()], Default::default());
+            let counts = vec![0; schema.contacts.len()];
+            let (queues, watermarks) = Default::default();
             let report = Report { counts, mean_tick_seconds: None, load, queues, watermarks };
             (*top, Arc::new(Mutex::new(report)))
         };
@@ -78,7 +79,8 @@ impl Monitor {
         let schema = self.system.schema();
         let Queued { inputs, running, .. } = self.queued();
         // Only its caller knows all that waits for a system.
-        let (mut counters, mut queues) = (Counters::new(schema, &self.counts()), vec![(ROOT, inputs + running)]);
+        let mut counters = Counters::new(schema, &self.counts());
+        let mut queues = vec![(ROOT, inputs + running)];
         for (_, gauge) in self.gauges.iter() {
             let report = lock(gauge);
             counters.systems.entry(report.load.path.clone()).or_default().mean_tick_seconds = report.mean_tick_seconds;

@@ -85,7 +85,8 @@ impl Setup {
         // Answers finish runs, and calls only add more.
         let mailbox =
             Mailbox::bounded(capacity, Overflow::Wait).priority(|it| matches!(it, Message::Answers(..)).into());
-        let (setup, span) = (self.clone(), tracing::debug_span!("system", flow = self.name, path));
+        let setup = self.clone();
+        let span = tracing::debug_span!("system", flow = self.name, path);
         let props = Props::new(move || {
             let machine = Machine::new(&setup.system, &setup.states);
             let is_copied = machine.slots.iter().map(|it| setup.quotes_signals || it.has_small_values()).collect();
@@ -142,7 +143,9 @@ impl Actor for Worker {
     type Message = Message;
 
     async fn receive(&mut self, cx: &mut Context<Self>, message: Message) -> Result<(), Failure> {
-        let (span, own, mut start) = (self.span.clone(), cx.address(), Instant::now());
+        let span = self.span.clone();
+        let own = cx.address();
+        let mut start = Instant::now();
         match message {
             Message::Calls(caller, signals) => self.admit(caller, signals),
             Message::Answers(system, answers) => self.take_answers(system, answers),
@@ -224,7 +227,8 @@ impl Worker {
 
     /// The answers of the runs that have finished, with those to different batches apart.
     fn take_finished(&mut self) -> Vec<Answers> {
-        let (mut finished, mut open) = (Vec::new(), Answers::default());
+        let mut finished = Vec::new();
+        let mut open = Answers::default();
         let unload =
             |machine: &mut Machine, Answers { counts, outputs }| Answers { counts, outputs: machine.unload(outputs) };
         self.stage.take_finished(|machine, outputs| {

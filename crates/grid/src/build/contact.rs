@@ -229,7 +229,8 @@ impl<'b, T: Value> Contact<'b, T> {
         let Some(to) = targets.into_iter().map(|target| target.position_in(self.builder)).collect() else { return };
         let Some(state) = state.map_or(Some(None), |it| it.position_in(self.builder).map(Some)) else { return };
         let draft = &mut *self.builder.0.borrow_mut();
-        let (label, system) = (label.to_owned(), draft.current);
+        let label = label.to_owned();
+        let system = draft.current;
         draft.schema.links.push(schema::Link { label, system, kind, from: self.position, to, state });
         draft.code.links.push(code);
     }

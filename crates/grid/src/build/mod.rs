@@ -112,7 +112,8 @@ impl Builder {
 
     /// A state with its initial value. Only this system's links may use it, unless it is [shared](State::shared_with).
     pub fn state<S: Clone + Send + Sync + 'static>(&self, name: &str, initial: S) -> State<'_, S> {
-        let (path, draft) = (self.path_of(name), &mut *self.0.borrow_mut());
+        let path = self.path_of(name);
+        let draft = &mut *self.0.borrow_mut();
         let state = schema::State {
             path,
             system: draft.current,

@@ -94,7 +94,8 @@ impl Builder {
         groups: usize,
         mut wire: impl FnMut(&'b Self) -> R,
     ) -> Partitioned<R> {
-        let (whole, count) = (self.path_of(name), groups.clamp(1, GROUPS_MAX));
+        let whole = self.path_of(name);
+        let count = groups.clamp(1, GROUPS_MAX);
         if count != groups {
             self.0.borrow_mut().faults.push(Fault { path: whole.clone(), problem: Problem::GroupCount(groups) });
         }

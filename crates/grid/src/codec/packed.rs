@@ -179,7 +179,8 @@ mod tests {
     const NUMBER: u16 = 0x102;
 
     fn by_serde(values: &[i64]) -> Vec<u8> {
-        let (mut bytes, encoder) = (Vec::new(), Encoder::<i64>::new());
+        let mut bytes = Vec::new();
+        let encoder = Encoder::<i64>::new();
         assert!(write_row(NUMBER, values, &mut bytes, |value, bytes| encoder.append(value, bytes).is_ok()));
         bytes
     }

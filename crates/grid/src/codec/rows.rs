@@ -26,7 +26,8 @@ pub(super) fn header(number: u16, len: usize) -> [u8; HEADER_BYTES] {
 /// The length of an item's value, if it has one signal and that is on this contact.
 #[inline(always)]
 fn value_len(number: u16, header: &[u8; HEADER_BYTES]) -> Option<usize> {
-    let (item, value) = (u32::from_le_bytes(*header.first_chunk()?), u32::from_le_bytes(*header.last_chunk()?));
+    let item = u32::from_le_bytes(*header.first_chunk()?);
+    let value = u32::from_le_bytes(*header.last_chunk()?);
     let is_only = u64::from(item) == u64::from(value) + SIGNAL_HEADER_BYTES as u64;
     (is_only && u16::from_le_bytes([header[4], header[5]]) == number).then_some(value as usize)
 }
@@ -58,7 +59,8 @@ pub(super) fn read_row<T>(
     values: &mut Vec<T>,
     read: impl Fn(&[u8]) -> Option<T>,
 ) -> usize {
-    let (mut rest, mut made) = (bytes, std::mem::take(values));
+    let mut rest = bytes;
+    let mut made = std::mem::take(values);
     made.reserve((items_max - made.len()).min(bytes.len() / HEADER_BYTES));
     while made.len() < items_max
         && let Some((value, after)) = split_value(number, rest)

@@ -86,7 +86,8 @@ where
     V: Serialize + DeserializeOwned,
 {
     let Encoded::Patches(encoded) = encoded else { return read_whole(encoded) };
-    let (mut patches, mut unread_field) = (Vec::new(), None);
+    let mut patches = Vec::new();
+    let mut unread_field = None;
     for bytes in encoded {
         let patch = decode(bytes)?;
         unread_field = unread_field.or(patch.unread_field);

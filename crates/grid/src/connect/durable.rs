@@ -38,7 +38,8 @@ impl<S: Source> Pipeline<S> {
     pub async fn run_exactly_once(self, mut feeder: Feeder, mut deliveries: Deliveries) -> Result<(), ConnectError> {
         let lag = &feeder.lag_entry();
         deliveries.record(Milestone::Started).await?;
-        let (mut reader, writer) = (self.reader, Blocking::new(self.writer));
+        let mut reader = self.reader;
+        let writer = Blocking::new(self.writer);
         let stored = feeder.position().map(Position::<S::Position>::from_bytes).transpose().map_err(unfit)?;
         let pipeline = stored.as_ref().map_or_else(|| RandomState::new().hash_one(()), |stored| stored.pipeline);
         let encode = move |source: S::Position| Position { pipeline, source }.to_bytes().map_err(unfit);
@@ -67,7 +68,8 @@ impl<S: Source> Pipeline<S> {
 
 /// What is delivered during one commit shares the next.
 async fn write(deliveries: &mut Deliveries, writer: Blocking<Writer>, lag: &LagEntry) -> Result<(), ConnectError> {
-    let (mut waiting, mut is_open) = (Vec::new(), true);
+    let mut waiting = Vec::new();
+    let mut is_open = true;
     loop {
         if waiting.is_empty() {
             waiting.extend(deliveries.recv().await?.map(|it| (it.number, it.signals)));

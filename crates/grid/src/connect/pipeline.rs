@@ -97,7 +97,8 @@ impl<S: Source> Pipeline<S> {
     /// # Panics
     /// If a port is not one of this system.
     pub async fn run(self, inlet: Inlet, mut outlet: Outlet) -> Result<(), ConnectError> {
-        let (mut reader, writer) = (self.reader, Blocking::new(self.writer));
+        let mut reader = self.reader;
+        let writer = Blocking::new(self.writer);
         let lag = &inlet.lag_entry(reader.input);
         reader.find_others(inlet.system());
         reader.open(None).await?;

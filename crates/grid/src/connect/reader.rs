@@ -117,7 +117,8 @@ impl<S: Source> Reader<S> {
 
     fn with_progress(&mut self, batch: Batch<S::Item>, progress: Port<Progress>, now: (Instant, Time)) -> Signals {
         // The clock must wait for new partitions, and for idle ones that have a backlog, before it sees any item.
-        let (mut signals, mut current) = (Signals::new(), None);
+        let mut signals = Signals::new();
+        let mut current = None;
         self.partitions.resize(batch.caught_up.len(), Activity::New);
         let mut is_quiet = batch.caught_up;
         for (partition, _) in &batch.items {

@@ -165,7 +165,8 @@ pub(crate) fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
 
 /// The changes to a boundary that an old and a new host can't bridge.
 fn changes(before: Boundary<'_>, after: Boundary<'_>) -> Vec<String> {
-    let (mut changes, mut outputs) = (Vec::new(), [None, None]);
+    let mut changes = Vec::new();
+    let mut outputs = [None, None];
     for (side, (ours, theirs, verb)) in
         [(&before, &after, "removed"), (&after, &before, "added")].into_iter().enumerate()
     {

@@ -14,7 +14,8 @@ pub(crate) fn check_marks(layout: &Layout) -> Result<(), String> {
     if !layout.subsystems.contains(&ROOT) {
         return Err("/: its inputs and outputs must be marked with `crosses`".into());
     }
-    let (schema, mut problems) = (layout.schema(), Vec::new());
+    let schema = layout.schema();
+    let mut problems = Vec::new();
     for (position, state) in schema.states.iter().enumerate() {
         if !state.is_portable {
             problems.push(format!("{}: this state must be marked with `portable`", state.path));
@@ -31,7 +32,8 @@ pub(crate) fn check_marks(layout: &Layout) -> Result<(), String> {
 /// The error has a line for each reason why the descriptor does not fit.
 pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), String> {
     check_marks(layout)?;
-    let (build, mut problems) = (BuildId::of(layout.schema()), Vec::new());
+    let build = BuildId::of(layout.schema());
+    let mut problems = Vec::new();
     if !descriptor.builds.is_empty() && !descriptor.builds.contains(&build) {
         problems.push(format!("`builds` does not list the build {build}"));
     }

@@ -48,7 +48,8 @@ impl Overview {
     /// Reads the index and the value of the descriptor's [key](super::Keys), and the values of the statuses that a
     /// session holds. Of two statuses from one node, the later counts.
     pub fn new<'a>(descriptor: Option<(u64, &[u8])>, statuses: impl IntoIterator<Item = &'a [u8]>) -> Self {
-        let (mut by_node, mut unreadable) = (BTreeMap::new(), Vec::new());
+        let mut by_node = BTreeMap::new();
+        let mut unreadable = Vec::new();
         for status in statuses {
             match quorate_json::from_slice::<Report<Status>>(status) {
                 Ok(report) => drop(by_node.insert(report.status.node.clone(), report)),

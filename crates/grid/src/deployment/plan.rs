@@ -125,7 +125,8 @@ impl Plan {
     /// If the new descriptor does not fit the new schema, or it would replace a running one without a higher version.
     pub fn between(current: (&Schema, Option<&Descriptor>), new: (&Schema, &Descriptor)) -> Result<Self, PlanError> {
         let layouts = (Layout::new(current.0), Layout::new(new.0));
-        let (current, new) = (current.1.map(|descriptor| (&layouts.0, descriptor)), (&layouts.1, new.1));
+        let current = current.1.map(|descriptor| (&layouts.0, descriptor));
+        let new = (&layouts.1, new.1);
         check(new.0, new.1).map_err(PlanError)?;
         let (rollout, obstacles) = current.map_or(Ok((Rollout::First, Vec::new())), |current| rollout(current, new))?;
         let mut subsystems: BTreeMap<_, _> = hosts(new).map(|(path, to)| (path, SubsystemChange::New(to))).collect();
@@ -153,7 +154,8 @@ impl Plan {
 
 /// With the reasons for a restart.
 fn rollout(current: Deployment<'_>, new: Deployment<'_>) -> Result<(Rollout, Vec<String>), PlanError> {
-    let (builds, mut obstacles) = ([current.0, new.0].map(|it| BuildId::of(it.schema())), obstacles(current.0, new.0));
+    let builds = [current.0, new.0].map(|it| BuildId::of(it.schema()));
+    let mut obstacles = obstacles(current.0, new.0);
     if builds[0] != builds[1] && obstacles.is_empty() {
         if builds.iter().all(|build| new.1.builds.contains(build)) {
             // Each host has to assume that a path which it lacks is for the other build.

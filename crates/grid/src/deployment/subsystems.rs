@@ -85,7 +85,9 @@ impl Overview {
     }
 
     fn wanted(&self, schema: &Schema) -> BTreeMap<String, Subsystem> {
-        let (layout, descriptor, mut all) = (Layout::new(schema), self.current_descriptor(), BTreeMap::new());
+        let layout = Layout::new(schema);
+        let descriptor = self.current_descriptor();
+        let mut all = BTreeMap::new();
         for path in layout.paths() {
             all.insert(path.to_owned(), Subsystem::default());
             for (name, host) in descriptor.iter().flat_map(|it| it.instances_of(path)) {

@@ -55,7 +55,9 @@ pub(crate) struct Machine {
 impl Machine {
     /// Machines that are given the same `states` share them.
     pub(crate) fn new(system: &StaticSystem, states: &[AnyState]) -> Self {
-        let (owner, schema, code) = (Owner::new(), system.schema(), &system.0.code);
+        let owner = Owner::new();
+        let schema = system.schema();
+        let code = &system.0.code;
         let slots: Vec<_> = code.contacts.iter().enumerate().map(|(contact, (_, new))| new(&owner, contact)).collect();
         let links = schema.links.iter().zip(&code.links);
         let links = links.map(|(link, new)| new(&Wiring { schema, link, slots: &slots, states })).collect();

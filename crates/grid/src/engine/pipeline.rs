@@ -31,7 +31,8 @@ impl Pipeline {
         while let len @ 1.. = count.min(CHUNK_LEN) {
             count -= len;
             let end = self.pour(machine, len);
-            let (slots, made) = (&machine.slots[end.contact as usize], end.values_len());
+            let slots = &machine.slots[end.contact as usize];
+            let made = end.values_len();
             outputs.note(end.contact, made);
             // If the rest is like this chunk, the outputs need not be copied again as they grow.
             slots.reserve_batch(&mut machine.owner, made * (1 + count.div_ceil(CHUNK_LEN)));

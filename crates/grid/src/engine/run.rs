@@ -229,7 +229,8 @@ impl Run {
     /// tick after tick has one signal, and that has one link. False if the run has to pause.
     #[inline]
     fn follow(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings) -> bool {
-        let (top, limits) = (self.depth - 1, machine.system.0.limits);
+        let top = self.depth - 1;
+        let limits = machine.system.0.limits;
         let Frame { system, nested_by: None, position: 0, ref signals, .. } = self.frames[top] else { return true };
         let [mut signal] = signals[..] else { return true };
         let turn = Turn { is_last: true, signals_max: limits.signals_max };
@@ -258,7 +259,8 @@ impl Run {
     /// Takes one step with the signal whose turn it is. False if the run has to pause.
     #[inline]
     fn handle(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings, signal: Signal) -> bool {
-        let (built, frame) = (&*machine.system.0, &mut self.frames[self.depth - 1]);
+        let built = &*machine.system.0;
+        let frame = &mut self.frames[self.depth - 1];
         let junction = &built.junctions[signal.contact as usize];
         let stops = frame.nested_by.is_some() && frame.stops_at(built, signal.contact);
         match junction.reader {
@@ -291,7 +293,8 @@ impl Run {
     fn fire(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings, signal: Signal) -> bool {
         let fired = self.frames[self.depth - 1].fired;
         let links = &machine.system.0.junctions[signal.contact as usize].links;
-        let (link, is_last) = (links[fired], fired + 1 == links.len());
+        let link = links[fired];
+        let is_last = fired + 1 == links.len();
         if !surroundings.may_fire(link) {
             return false;
         }
@@ -299,9 +302,11 @@ impl Run {
             machine.counts[signal.contact as usize] += 1;
             surroundings.see(machine, self, signal);
         }
-        let (built, frame) = (&*machine.system.0, &mut self.frames[self.depth - 1]);
+        let built = &*machine.system.0;
+        let frame = &mut self.frames[self.depth - 1];
         (frame.position, frame.fired) = if is_last { (frame.position + 1, 0) } else { (frame.position, fired + 1) };
-        let (is_nested, system) = (matches!(built.schema.links[link].kind, LinkKind::Nested { .. }), frame.system);
+        let is_nested = matches!(built.schema.links[link].kind, LinkKind::Nested { .. });
+        let system = frame.system;
         // A call is no signal, and its answer may have none.
         let signals_max = built.limits.signals_max.saturating_add(if is_nested { 0 } else { frame.calls.len() });
         let next = if is_nested { &mut self.enter(system, Some(link)).signals } else { &mut frame.next };
@@ -319,7 +324,8 @@ impl Run {
     /// Begins the next tick, or ends the frame.
     #[inline]
     fn end_tick(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings) {
-        let (limits, frame) = (machine.system.0.limits, &mut self.frames[self.depth - 1]);
+        let limits = machine.system.0.limits;
+        let frame = &mut self.frames[self.depth - 1];
         frame.signals.clear();
         mem::swap(&mut frame.signals, &mut frame.next);
         (frame.tick, frame.position) = (frame.tick + 1, 0);
@@ -357,8 +363,10 @@ impl Run {
     /// Ends a frame that has exceeded a limit. The outputs that it has so far are kept, and an error follows them.
     #[cold]
     fn abandon(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings, mut message: String) {
-        let (whole, frame) = (machine.system.clone(), &mut self.frames[self.depth - 1]);
-        let (built, schema) = (&*whole.0, whole.schema());
+        let whole = machine.system.clone();
+        let frame = &mut self.frames[self.depth - 1];
+        let built = &*whole.0;
+        let schema = whole.schema();
         let system = &schema.systems[frame.system];
         // Runners differ in which signals they keep beyond the limit, but their messages must not.
         let certain = frame.signals.iter().take(built.limits.signals_max.saturating_add(1));

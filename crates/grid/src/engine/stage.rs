@@ -171,7 +171,9 @@ impl Stage {
     /// Lets each run go as far as it can. If it has stopped because it was late, it returns how many have gone on, and
     /// must be called again.
     pub(crate) fn work(&mut self, is_late: impl Fn() -> bool) -> Option<usize> {
-        let (mut blocked, mut gone_on, mut is_oldest) = (0, 0_usize, true);
+        let mut blocked = 0;
+        let mut gone_on = 0_usize;
+        let mut is_oldest = true;
         let mut position = 0;
         while position < self.runs.len() && (is_oldest || self.calls.unanswered < UNANSWERED_MAX) {
             #[cfg(feature = "hosts")]
@@ -336,7 +338,8 @@ mod tests {
     fn a_run_with_many_calls_sleeps_until_the_last_answer() {
         let system = Builder::new("wide");
         let inner = system.inner("inner", |system| {
-            let (input, output) = (system.input::<u32>("in"), system.output("out"));
+            let input = system.input::<u32>("in");
+            let output = system.output("out");
             input.to(output);
             (input, output)
         });

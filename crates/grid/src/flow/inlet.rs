@@ -96,7 +96,8 @@ impl<E: From<FlowError>> Inlet<E> {
                 failed = self.0.failure() => return Err(failed.into()),
                 next = values.next() => next,
             };
-            let (mut batch, mut bytes) = (Vec::new(), 0);
+            let mut batch = Vec::new();
+            let mut bytes = 0;
             while let Some(value) = next.take() {
                 bytes += self.0.scale.weigh_one(input, &value, &mut sampler);
                 batch.push(value);

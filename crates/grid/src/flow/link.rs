@@ -135,11 +135,13 @@ impl<T: Value, U: Value, E: From<FlowError>> AsyncLink<'_, T, U, E> {
 
     fn start(self, target: Option<usize>, port: Port<Result<U, CallError<T>>>) {
         let Self { outlet, output, options, mut call } = self;
-        let (shared, path) = (outlet.0.shared.clone(), outlet.0.shared.path_of(output));
+        let shared = outlet.0.shared.clone();
+        let path = outlet.0.shared.path_of(output);
         let lane = shared.tap(output, Taker::Link { path: path.clone(), backlog_max: options.backlog_max });
         let mut task = Task { shared: shared.clone(), path: path.clone(), failure: Some("was cancelled".into()) };
         let calls = values(shared.clone(), lane, target, output).map(move |(epoch, value)| {
-            let (path, timeout) = (path.clone(), options.timeout);
+            let path = path.clone();
+            let timeout = options.timeout;
             tokio::time::timeout(timeout, call(value.clone())).map(move |result| {
                 let result = result.unwrap_or_else(|_| Err(format!("no result within {timeout:?}")));
                 (epoch, result.map_err(|message| CallError { value, error: Error { path, message } }))

@@ -143,7 +143,8 @@ impl Queues {
     pub(super) fn new(system: &StaticSystem, window: usize) -> Self {
         let lanes = vec![Lane { queue: Queue::default(), taker: Taker::Reader, tap: None, knows_stall: false }];
         let (sent, returned, running, epoch, unfinished, inlets, has_ended, failed, stall) = Default::default();
-        let (scale, runs_to_fill) = (Scale::new(system), FIRST_RUNS_MAX);
+        let scale = Scale::new(system);
+        let runs_to_fill = FIRST_RUNS_MAX;
         Self {
             scale,
             window,
@@ -229,7 +230,8 @@ impl Queues {
     }
 
     fn put(&mut self, lane: usize, epoch: u64, signals: Signals) {
-        let (Lane { queue, taker, .. }, len) = (&mut self.lanes[lane], signals.len());
+        let Lane { queue, taker, .. } = &mut self.lanes[lane];
+        let len = signals.len();
         match taker {
             Taker::Nobody => {}
             Taker::Reader => queue.push(Batch::new(&self.scale, epoch, signals), self.window),

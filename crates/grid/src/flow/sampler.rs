@@ -39,7 +39,8 @@ impl Sampler {
     /// The estimated size of the next `len` values.
     #[inline]
     pub(super) fn weigh<'a>(&mut self, len: usize, value: impl Fn(usize) -> &'a dyn Debug) -> usize {
-        let (mut position, mut sum) = (0, 0);
+        let mut position = 0;
+        let mut sum = 0;
         while position < len {
             if self.gap == 0 {
                 self.sample(value(position));

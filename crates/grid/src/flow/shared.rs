@@ -33,7 +33,9 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn new(system: &StaticSystem, window: usize, lags: Lags, spawn: Spawn) -> Self {
-        let (queues, turn, changed) = (Mutex::new(Queues::new(system, window)), Default::default(), Notify::new());
+        let queues = Mutex::new(Queues::new(system, window));
+        let turn = Default::default();
+        let changed = Notify::new();
         let scale = Scale::new(system);
         Self { system: system.clone(), batch_max: batch_max(window), spawn, scale, turn, lags, queues, changed }
     }
@@ -83,7 +85,8 @@ impl Shared {
 
     /// The path of an output. Panics if the system has no such output.
     pub(super) fn path_of<T: Value>(&self, output: Port<T>) -> String {
-        let (built, contact) = (&self.system.0, output.contact as usize);
+        let built = &self.system.0;
+        let contact = output.contact as usize;
         let has_type = built.code.contacts.get(contact).is_some_and(|(id, _)| *id == TypeId::of::<T>());
         assert!(has_type && built.schema.reader(contact).is_none(), "the port is not an output of this system");
         built.schema.contacts[contact].path.clone()
@@ -91,7 +94,8 @@ impl Shared {
 
     /// Leads an output into a new lane.
     pub(super) fn tap<T: Value>(&self, output: Port<T>, taker: Taker) -> usize {
-        let (path, contact) = (self.path_of(output), output.contact);
+        let path = self.path_of(output);
+        let contact = output.contact;
         let take = |signals: &mut Signals, contact: u32| {
             let port = Port::<T>::new(contact as usize);
             Signals::of(port, signals.take(port))

@@ -57,8 +57,10 @@ impl Callee {
 
     /// Replaces all lanes, and gives the new ones the calls that have no answer yet.
     fn deal_again(&mut self, instances: usize) {
-        let (lineage, old) = (self.next_lineage(), mem::take(&mut self.lanes));
-        let (first, tries) = (&old[0].caller, old.iter().map(|lane| lane.caller.tries()).max().unwrap_or(0));
+        let lineage = self.next_lineage();
+        let old = mem::take(&mut self.lanes);
+        let first = &old[0].caller;
+        let tries = old.iter().map(|lane| lane.caller.tries()).max().unwrap_or(0);
         let caller = |number| first.successor(instance_name(&first.channel.theirs, number), lineage, tries);
         self.lanes = (0..instances).map(|number| Lane { caller: caller(number), waiting: VecDeque::new() }).collect();
         for Lane { mut caller, waiting } in old {
@@ -98,7 +100,8 @@ impl Callee {
 
     /// Writes a row of calls. Returns their size.
     pub(super) fn call_row(&mut self, items: &Items, machine: &mut Machine, row: Row) -> usize {
-        let (len, calls) = (row.calls.len(), List::of(machine, row.calls));
+        let len = row.calls.len();
+        let calls = List::of(machine, row.calls);
         let channel = self.deal(Waiting { number: row.number, row_len: Some(len), key: None });
         channel.write_list(items, machine, 0..len as u32, calls)
     }
@@ -109,7 +112,8 @@ impl Callee {
 
     /// Gives the stage the answers that have arrived. Returns their size.
     pub(super) fn answer(&mut self, items: &Items, stage: &mut Stage) -> usize {
-        let (mut bytes, is_spread) = (0, self.is_spread());
+        let mut bytes = 0;
+        let is_spread = self.is_spread();
         for Lane { caller: Caller { channel, .. }, waiting } in &mut self.lanes {
             while let Some(call) = waiting.pop_front_if(|_| channel.has_item()) {
                 let Some(len) = call.row_len else {

@@ -115,7 +115,8 @@ impl Caller {
             self.id = SessionId { attempt: self.id.attempt + 1, callee: route.generation, ..self.id };
             (self.needs_session, self.silent_ticks) = (false, 0);
             let Ledger { lineage, oldest, read, read_digest: digest, .. } = self.channel.ledger;
-            let (contacts, is_recovering) = (self.channel.contacts(), self.channel.is_caller_recovering);
+            let contacts = self.channel.contacts();
+            let is_recovering = self.channel.is_caller_recovering;
             let open = Open { lineage, oldest, read, contacts, digest, is_recovering, reads_pieces: true };
             outbox.push(self.channel.frame(route, self.id, Body::Open(open)));
         }

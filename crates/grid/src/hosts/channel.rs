@@ -143,7 +143,9 @@ impl Channel {
     /// An empty one to a different instance of the same subsystem. It has the same numbers of contacts.
     pub(super) fn sibling(&self, theirs: String, lineage: Lineage) -> Self {
         let ledger = Ledger { contacts: self.contacts(), ..Ledger::new(lineage) };
-        let (ours, numbers, readable) = (self.ours.clone(), self.numbers.clone(), self.readable.clone());
+        let ours = self.ours.clone();
+        let numbers = self.numbers.clone();
+        let readable = self.readable.clone();
         Self { path_hashes: hash_paths(&ledger.contacts), ledger, ours, theirs, numbers, readable, ..Self::default() }
     }
 
@@ -173,9 +175,11 @@ impl Channel {
             () => wanted,
         };
         self.seal();
-        let (paths, path_hashes) = (contacts.to_vec(), hash_paths(contacts));
+        let paths = contacts.to_vec();
+        let path_hashes = hash_paths(contacts);
         let contacts = contacts.iter().map(|path| self.readable.get(path).copied()).collect();
-        let (Route { node, generation: to }, window) = (to, WINDOW_BYTES as u64);
+        let Route { node, generation: to } = to;
+        let window = WINDOW_BYTES as u64;
         let mut session = Session {
             id,
             node,
@@ -429,7 +433,8 @@ impl Channel {
         let is_starved =
             awaited > WINDOW_BYTES / 2 && session.bytes_read + session.unread.size() as u64 == session.granted;
         session.is_due |= credit > session.granted + if is_starved { 0 } else { WINDOW_BYTES as u64 / 2 };
-        let (is_closing, is_recovering) = (self.is_closing, self.is_caller_recovering);
+        let is_closing = self.is_closing;
+        let is_recovering = self.is_caller_recovering;
         let digest_since = self.ledger.written_digest.map(|it| it.since);
         session.is_due |= mem::replace(&mut session.is_recovering, is_recovering) != is_recovering;
         session.is_due |=
@@ -455,7 +460,8 @@ impl Channel {
             });
             (session.progress, session.is_closing) = (progress, is_closing);
             (session.frames_sent, session.granted, session.released) = (session.frames_sent + 1, credit, released);
-            let (from, to) = (self.ours.clone(), (self.theirs.clone(), session.to));
+            let from = self.ours.clone();
+            let to = (self.theirs.clone(), session.to);
             outbox.push((session.node.clone(), Frame { from, to, session: session.id, body }));
         }
     }

@@ -51,7 +51,8 @@ pub async fn check_stored(
 ) -> Result<StoredStates, CheckError> {
     let layout = Layout::new(system.schema());
     check(&layout, descriptor).map_err(CheckError::Unfit)?;
-    let (name, discards) = (&layout.schema().name, descriptor.discards());
+    let name = &layout.schema().name;
+    let discards = descriptor.discards();
     let mut outcomes = BTreeMap::new();
     let mut backlogs = Vec::new();
     for &subsystem in &layout.subsystems {

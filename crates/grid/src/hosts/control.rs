@@ -63,10 +63,13 @@ struct Start {
 
 impl Control {
     pub(super) fn new(post: Arc<Post>, membership: Membership, name: String, descriptor: Option<Descriptor>) -> Self {
-        let (node, since, now) = (post.remote.node().to_string(), membership.view().epoch, Instant::now());
+        let node = post.remote.node().to_string();
+        let since = membership.view().epoch;
+        let now = Instant::now();
         let path = |subsystem| post.layout.path(subsystem).to_owned();
         let callees = post.layout.subsystems.iter().map(|it| (path(*it), post.layout.callees(*it).map(path).collect()));
-        let (build, callees) = (post.build, callees.collect());
+        let build = post.build;
+        let callees = callees.collect();
         post.guidance.send_modify(|guidance| guidance.descriptor.clone_from(&descriptor));
         let me = Registration { node, name, build, callees, since, descriptor, wire: WIRE, ..Registration::default() };
         let published = Published::new(me.clone());
@@ -92,8 +95,9 @@ impl Control {
     }
 
     pub(super) async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
-        let (mut standing, mut guidance, mut ticks) =
-            (self.membership.standing(), self.post.guidance.subscribe(), ticks());
+        let mut standing = self.membership.standing();
+        let mut guidance = self.post.guidance.subscribe();
+        let mut ticks = ticks();
         loop {
             let view = standing.borrow_and_update().view.clone();
             self.enter(&view);
@@ -168,7 +172,8 @@ impl Control {
 
     /// Ends the starts whose moves have failed. The coordinator then leaves their subsystems where they were.
     fn review_moves(&mut self) {
-        let (now, version) = (Instant::now(), self.version());
+        let now = Instant::now();
+        let version = self.version();
         self.starts.retain(|start| {
             let Some((from, problem)) = start.order.from.as_ref().zip(start.fate.failed_move.get()) else {
                 return true;
@@ -231,7 +236,8 @@ impl Control {
         };
         let Some(hosts) = self.nodes.iter().map(|node| self.current(node)).collect::<Option<Vec<_>>>() else { return };
         let is_overdue = self.started.elapsed() > START_PATIENCE;
-        let (coordinator, last_builds) = (&self.me, &self.last_builds);
+        let coordinator = &self.me;
+        let last_builds = &self.last_builds;
         self.me.orders = Situation { coordinator, hosts: &hosts, descriptor, last_builds, is_overdue }.decide();
     }
 
@@ -244,7 +250,8 @@ impl Control {
             let Some(subsystem) = self.post.layout.subsystem(subsystem_of(&path)) else { continue };
             let source = order.from.as_ref().and_then(|from| self.current(&from.node));
             let worker = Worker::new(&self.post, subsystem, &path, order.clone(), source.map_or(0, |it| it.wire));
-            let (fate, span) = (worker.fate.clone(), info_span!("subsystem", path));
+            let fate = worker.fate.clone();
+            let span = info_span!("subsystem", path);
             let task = self.post.remote.system().spawn_task(worker.run().instrument(span)).into();
             let held = Held { path: path.clone(), generation: order.to.generation, phase: Phase::Starting };
             self.me.obeyed.insert(path, held.generation);

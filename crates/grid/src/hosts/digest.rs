@@ -47,10 +47,11 @@ impl Digest {
     /// Adds items, of which the first has this number. `paths` are the [hashes](hash_paths) of the writer's contacts.
     pub(super) fn add(&mut self, paths: &[u64], first: u64, items: &[u8]) {
         for (number, item) in (first..).zip(each_item(items)).filter(|(number, _)| *number >= self.since) {
-            let (mut signals, mut position) = (&item[LENGTH_BYTES..], 0);
+            let mut signals = &item[LENGTH_BYTES..];
+            let mut position = 0;
             while let Some((contact, value, rest)) = split_signal(signals) {
-                let (seed, Hashes { unordered, lists }) =
-                    (paths.get(contact).unwrap_or(&0) ^ number, Hashes::of(value));
+                let seed = paths.get(contact).unwrap_or(&0) ^ number;
+                let Hashes { unordered, lists } = Hashes::of(value);
                 let hash = mix(seed.wrapping_add(unordered));
                 self.sum = self.sum.wrapping_add(hash);
                 self.bytes = self.bytes.map(|sum| sum.wrapping_add(hash_in_order(seed, value)));

@@ -37,7 +37,8 @@ impl Host {
     /// # }
     /// ```
     pub async fn follow_file(&self, path: impl AsRef<Path>) -> Infallible {
-        let (path, mut changes) = (path.as_ref(), Changes::default());
+        let path = path.as_ref();
+        let mut changes = Changes::default();
         loop {
             if let Some(content) = changes.see(read(path).map_err(|error| error.to_string())) {
                 match self.apply_content(content).await {

@@ -21,7 +21,8 @@ impl Protocol for Frame {
 
     fn encode(self) -> Result<Encoded, CodecError> {
         let items_bytes = if let Body::Data(data) = &self.body { data.size() } else { 0 };
-        let (type_name, mut body) = (CODEC.name().clone(), Vec::with_capacity(FIELDS_BYTES + items_bytes));
+        let type_name = CODEC.name().clone();
+        let mut body = Vec::with_capacity(FIELDS_BYTES + items_bytes);
         match rmp_serde::encode::write_named(&mut body, &self) {
             Ok(()) => Ok(Payload { type_name, format: CODEC.format(), body: body.into() }.into()),
             Err(error) => Err(CodecError::Encode(type_name, error.to_string())),

@@ -26,11 +26,13 @@ static SYSTEM: LazyLock<StaticSystem> = LazyLock::new(|| {
     let system = Builder::new("fuzzed");
     let middle = system.inner("middle", |system| {
         let leaf = system.inner("leaf", |system| {
-            let (input, output) = (system.input::<u8>("in").crosses(), system.output::<u8>("out").crosses());
+            let input = system.input::<u8>("in").crosses();
+            let output = system.output::<u8>("out").crosses();
             input.keyed_by(|it| *it).to(output);
             (input, output)
         });
-        let (input, output) = (system.input::<u8>("in").crosses(), system.output::<u8>("out").crosses());
+        let input = system.input::<u8>("in").crosses();
+        let output = system.output::<u8>("out").crosses();
         let last = system.state("last", 0).portable();
         input.flat_map(|it| 0..it % 4).through(leaf).map_with(last, std::mem::replace).to(output);
         (input, output)
@@ -49,7 +51,8 @@ pub fn check_bytes(bytes: &[u8]) {
     if let Ok(schema) = quorate_json::from_slice(bytes) {
         check_schema(&schema);
     }
-    let (mut script, mut subject) = (Script(bytes), Subject::start(None).expect("it has no image"));
+    let mut script = Script(bytes);
+    let mut subject = Subject::start(None).expect("it has no image");
     while !script.0.is_empty() {
         subject.step(&mut script);
     }
@@ -97,13 +100,18 @@ impl<'a> Script<'a> {
     }
 
     fn progress(&mut self) -> Progress {
-        let (read, flags) = (self.number(), self.byte());
+        let read = self.number();
+        let flags = self.byte();
         Progress { read, is_settled: flags & 1 > 0, is_replaying: flags & 2 > 0, is_saved: flags & 4 > 0 }
     }
 
     fn data(&mut self) -> Body {
-        let (number, released, progress, flags) = (self.number(), self.number(), self.progress(), self.byte());
-        let (credit, bytes) = (self.number(), self.bytes().to_vec().into());
+        let number = self.number();
+        let released = self.number();
+        let progress = self.progress();
+        let flags = self.byte();
+        let credit = self.number();
+        let bytes = self.bytes().to_vec().into();
         Body::Data(Data {
             number,
             bytes,
@@ -161,7 +169,8 @@ impl Subject {
 
     fn step(&mut self, script: &mut Script<'_>) {
         let step = script.byte();
-        let (instance, is_marked) = (usize::from(step >> 4 & 7) % INSTANCES, step >= 128);
+        let instance = usize::from(step >> 4 & 7) % INSTANCES;
+        let is_marked = step >= 128;
         match step % 8 {
             kind @ 0..=3 => {
                 let frame = self.frame(kind, instance, script);
@@ -192,8 +201,9 @@ impl Subject {
         let body = match kind {
             0 => {
                 self.caller.attempt += 1;
-                let (lineage, oldest, read) =
-                    ((Generation::default(), script.number()), script.number(), script.number());
+                let lineage = (Generation::default(), script.number());
+                let oldest = script.number();
+                let read = script.number();
                 Body::Open(Open {
                     lineage,
                     oldest,
@@ -254,8 +264,11 @@ mod tests {
         for name in ["hcl", "json"] {
             assert_eq!(Descriptor::parse(str::from_utf8(&seed(name)).unwrap()).err(), None);
         }
-        let (bytes, mut subject, mut most) = (seed("script"), Subject::start(None).unwrap(), 0);
-        let (mut script, output) = (Script(&bytes), SYSTEM.schema().contact("/middle/leaf/out").unwrap());
+        let bytes = seed("script");
+        let mut subject = Subject::start(None).unwrap();
+        let mut most = 0;
+        let mut script = Script(&bytes);
+        let output = SYSTEM.schema().contact("/middle/leaf/out").unwrap();
         while !script.0.is_empty() {
             subject.step(&mut script);
             most = most.max(subject.part.reading().counts[output]);
@@ -268,9 +281,11 @@ mod tests {
     fn damaged_seeds_do_no_harm() {
         let seeds = ["hcl", "json", "schema", "script", "script", "script"].map(seed);
         for number in 0..std::env::var("GRID_SEEDS").map_or(300, |seeds| seeds.parse().unwrap()) {
-            let (mut rng, mut bytes) = (fastrand::Rng::with_seed(number), seeds[number as usize % seeds.len()].clone());
+            let mut rng = fastrand::Rng::with_seed(number);
+            let mut bytes = seeds[number as usize % seeds.len()].clone();
             for _ in 0..rng.usize(1..4) {
-                let (at, other) = (rng.usize(..bytes.len()), rng.usize(..bytes.len()));
+                let at = rng.usize(..bytes.len());
+                let other = rng.usize(..bytes.len());
                 match rng.u8(..6) {
                     0 => bytes[at] = rng.u8(..),
                     1 => bytes[at] = [0, 1, 2, 0x7f, 0xfe, 0xff][rng.usize(..6)],
@@ -304,7 +319,9 @@ mod tests {
 
     #[test]
     fn a_caller_cannot_make_the_numbers_of_calls_overflow() {
-        let (met, open, data) = ([2, 0, 1], [0, 1, 0xff, 0xff], [1, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0]);
+        let met = [2, 0, 1];
+        let open = [0, 1, 0xff, 0xff];
+        let data = [1, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0];
         check_bytes(&[&met[..], &open, &data].concat());
     }
 }

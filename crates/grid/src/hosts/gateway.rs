@@ -19,14 +19,17 @@ use crate::signals::Signals;
 const WINDOW: usize = 32_768;
 
 pub(super) fn open(post: &Arc<Post>, generation: Generation) -> (Inlet, Outlet) {
-    let (layout, tasks) = (&post.layout, post.remote.system().clone());
+    let layout = &post.layout;
+    let tasks = post.remote.system().clone();
     let (inlet, outlet, feed) =
         boundary(&post.system, WINDOW, post.lags.clone(), move |task| drop(tasks.spawn_task(task)));
-    let (ledger, ends) = (Ledger::new((generation, 0)), [GATEWAY, layout.path(ROOT)]);
+    let ledger = Ledger::new((generation, 0));
+    let ends = [GATEWAY, layout.path(ROOT)];
     let channel = Channel::new(layout.schema(), ledger, ends, &layout.inputs(ROOT), &layout.outputs(ROOT));
     // It runs no link, and only holds values.
     let machine = Machine::new(&post.system, &post.system.initial_states());
-    let (items, caller) = (Items::new(&machine), Caller::new(channel, generation));
+    let items = Items::new(&machine);
+    let caller = Caller::new(channel, generation);
     let gateway = Gateway { post: post.clone(), generation, feed, machine, items, caller, batches: VecDeque::new() };
     post.remote.system().spawn_task(gateway.run(post.inbox(GATEWAY, generation)));
     (inlet, outlet)
@@ -45,8 +48,11 @@ struct Gateway {
 
 impl Gateway {
     async fn run(mut self, mut inbox: Inbox) {
-        let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
-        let (mut troubles, mut has_drained) = (self.post.troubles.all.subscribe(), false);
+        let mut guidance = self.post.guidance.subscribe();
+        let mut ticks = ticks();
+        let mut letters = Vec::new();
+        let mut troubles = self.post.troubles.all.subscribe();
+        let mut has_drained = false;
         troubles.mark_changed();
         guidance.mark_changed();
         while !self.is_closed() {
@@ -113,7 +119,8 @@ impl Gateway {
     fn deliver(&mut self) {
         let channel = &mut self.caller.channel;
         while let Some(unanswered) = self.batches.front_mut().filter(|_| channel.has_item() && self.feed.has_room()) {
-            let (mut outputs, mut runs) = (Signals::new(), 0);
+            let mut outputs = Signals::new();
+            let mut runs = 0;
             while runs < *unanswered && channel.has_item() {
                 let (answers, read) = channel.read_list(&self.items, &mut self.machine, *unanswered - runs);
                 answers.gather(&mut self.machine, &mut outputs);

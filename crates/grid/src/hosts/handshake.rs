@@ -39,7 +39,8 @@ pub(super) async fn meet_other_builds(
     membership: &Membership,
     timeout: Duration,
 ) -> Result<Option<Descriptor>, Refusal> {
-    let (began, mut heard) = (Instant::now(), Heard::default());
+    let began = Instant::now();
+    let mut heard = Heard::default();
     loop {
         let view = membership.view();
         let hosts =
@@ -90,7 +91,8 @@ impl Heard {
 
     fn verdict(&self, post: &Post, build: BuildId) -> Verdict {
         let Some(theirs) = self.layouts.get(&build) else { return Verdict::Unknown };
-        let (ours, obstacles) = (post.build, obstacles(theirs, &post.layout));
+        let ours = post.build;
+        let obstacles = obstacles(theirs, &post.layout);
         let allowing = self.descriptor.as_ref().filter(|it| it.builds.contains(&ours) && it.builds.contains(&build));
         let advice = match allowing.map(|descriptor| check(&post.layout, descriptor)) {
             _ if !obstacles.is_empty() => format!("The two can't work together:\n{}", obstacles.join("\n")),

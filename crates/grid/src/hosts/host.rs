@@ -120,7 +120,8 @@ impl HostBuilder {
 }
 
 fn serve(post: &Arc<Post>, commands: mpsc::Sender<Command>) -> Option<[Serving; 2]> {
-    let (remote, post) = (post.remote.clone(), post.clone());
+    let remote = post.remote.clone();
+    let post = post.clone();
     let messages = post.remote.serve(HOST, move |_, packet| {
         let message = remote.decode(packet).map(|envelope| Command::Message(envelope.message));
         Delivery::done(message.and_then(|message| commands.try_send(message).map_err(|_| SendError::Full)))
@@ -162,7 +163,8 @@ impl Host {
     pub fn plan(&self, descriptor: impl Into<Descriptor>) -> Result<Plan, HostError> {
         let descriptor = &descriptor.into();
         self.check(descriptor)?;
-        let (schema, current) = (self.post.layout.schema(), self.current_descriptor());
+        let schema = self.post.layout.schema();
+        let current = self.current_descriptor();
         Plan::between((schema, current.as_ref()), (schema, descriptor)).map_err(|error| HostError::Descriptor(error.0))
     }
 
@@ -235,7 +237,8 @@ impl Host {
     /// Signals need one order, so a deployment has one inlet at a time. Opening it again, on any host, fails the last.
     /// For several senders, or one that may die, use [feeders](Self::feeder) instead.
     pub fn open(&self) -> (Inlet, Outlet) {
-        let (view, me) = (self.membership.view(), self.membership.me());
+        let view = self.membership.view();
+        let me = self.membership.me();
         // Two hosts that open it at the same moment still differ by their positions.
         let position = view.members.iter().position(|member| member.id == me.id).unwrap_or(view.members.len());
         let mut generation = Generation::default();

@@ -80,7 +80,8 @@ impl Items {
         signal: Signal,
         bytes: &mut Vec<u8>,
     ) -> Result<(), String> {
-        let (number, coder) = (numbers.get(&signal.contact), self.coders[signal.contact as usize].as_ref());
+        let number = numbers.get(&signal.contact);
+        let coder = self.coders[signal.contact as usize].as_ref();
         let (number, coder) = number.zip(coder).expect("all contacts of a subsystem's boundary cross");
         bytes.extend(number.to_le_bytes());
         let start = begin_length(bytes);
@@ -136,7 +137,8 @@ pub(super) fn error_at(machine: &mut Machine, contact: u32, message: String) -> 
 
 #[cold]
 fn note_overflow(machine: &mut Machine, contact: u32, bytes_max: usize) {
-    let (path, max) = (&machine.system().schema().contacts[contact as usize].path, bytes_max >> 20);
+    let path = &machine.system().schema().contacts[contact as usize].path;
+    let max = bytes_max >> 20;
     machine.overflow = Some(format!("the results of one signal exceed {max} MiB at {path}; make them smaller"));
 }
 

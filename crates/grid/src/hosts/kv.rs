@@ -120,7 +120,10 @@ struct Link<'a> {
 
 impl Link<'_> {
     async fn follow(&self, followed: watch::Sender<Followed>) -> Infallible {
-        let (key, mut index, mut last, mut trouble) = (self.keys.descriptor(), 0, None, Trouble::default());
+        let key = self.keys.descriptor();
+        let mut index = 0;
+        let mut last = None;
+        let mut trouble = Trouble::default();
         loop {
             let query = Query { index, wait: Some(WAIT), ..Query::default() };
             let answer = within(WAIT + REQUEST_TIMEOUT, self.client.kv_get(&key, &query)).await;
@@ -163,7 +166,8 @@ impl Link<'_> {
     }
 
     async fn report(&self, followed: watch::Receiver<Followed>) -> Infallible {
-        let (mut session, mut trouble) = (None, Trouble::default());
+        let mut session = None;
+        let mut trouble = Trouble::default();
         let mut earlier = (Counters::default(), Instant::now());
         loop {
             let counters = self.host.counters().with_rates(&earlier.0, earlier.1.elapsed());
@@ -199,7 +203,8 @@ impl Link<'_> {
     async fn publish(&self, session: &mut Option<Session>, status: Status) -> Result<(), Error> {
         let session = self.renew(session).await?;
         let troubles = self.host.registration.borrow().troubles.clone();
-        let (key, value) = (self.keys.host(&status.name, &session), status.into_report(&troubles, self.host.gauges()));
+        let key = self.keys.host(&status.name, &session);
+        let value = status.into_report(&troubles, self.host.gauges());
         let stored = self.client.kv_get(&key, &Query::default()).await?.value.filter(|it| it.session == session);
         // First, so that any client that sees the host can draw it.
         if stored.is_none() {
@@ -237,7 +242,8 @@ impl Link<'_> {
     }
 
     async fn publish_schema(&self) -> Result<(), Error> {
-        let (key, schema) = (self.keys.build(self.host.post.build), self.host.post.layout.schema().json());
+        let key = self.keys.build(self.host.post.build);
+        let schema = self.host.post.layout.schema().json();
         // The commands can do with a file instead, but not without the status.
         if schema.len() > Keys::VALUE_BYTES_MAX {
             warn!("can't publish the schema: it has {} bytes, and a key takes {}", schema.len(), Keys::VALUE_BYTES_MAX);

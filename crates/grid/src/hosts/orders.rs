@@ -24,7 +24,9 @@ impl Situation<'_> {
     /// All orders of this view. The subsystems that are needed depend on the builds of their callers, so it goes from
     /// the outside in.
     pub(super) fn decide(&self) -> Orders {
-        let (mut orders, mut needed, mut paths) = (self.coordinator.orders.clone(), BTreeSet::new(), vec!["/"]);
+        let mut orders = self.coordinator.orders.clone();
+        let mut needed = BTreeSet::new();
+        let mut paths = vec!["/"];
         while let Some(path) = paths.pop() {
             let Some(place) = self.descriptor.place_of(path).filter(|_| !needed.contains(path)) else { continue };
             for (name, host) in self.descriptor.instances_of(path) {
@@ -135,9 +137,11 @@ mod tests {
     #[test]
     fn a_coordinator_with_an_outdated_view_orders_no_start_that_would_end_at_once() {
         let route = Route { generation: Generation { view: 5, serial: 0 }, node: "gone".into() };
-        let (callees, routers) = ([("/".into(), Default::default())].into(), [("/".into(), route)].into());
+        let callees = [("/".into(), Default::default())].into();
+        let routers = [("/".into(), route)].into();
         let host = Registration { name: "a".into(), callees, routers, ..Registration::default() };
-        let (descriptor, last_builds) = (&Descriptor::new(1, "a", OnDeath::Move), &BTreeMap::new());
+        let descriptor = &Descriptor::new(1, "a", OnDeath::Move);
+        let last_builds = &BTreeMap::new();
         for (view, starts) in [(4, 0), (6, 1)] {
             let coordinator = &Registration { view, ..host.clone() };
             let situation = Situation { coordinator, hosts: &[coordinator], descriptor, last_builds, is_overdue: true };

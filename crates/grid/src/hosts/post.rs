@@ -120,7 +120,8 @@ impl Post {
     }
 
     pub(super) fn inbox(self: &Arc<Self>, path: &str, generation: Generation) -> Inbox {
-        let ((sender, letters), key) = (mpsc::channel(LETTERS_MAX), (path.to_owned(), generation));
+        let (sender, letters) = mpsc::channel(LETTERS_MAX);
+        let key = (path.to_owned(), generation);
         lock(&self.inboxes).insert(key.clone(), sender);
         Inbox { post: self.clone(), key, letters }
     }

@@ -21,7 +21,8 @@ pub(super) struct Reading {
 
 /// The instances of one subsystem add up.
 pub(super) fn counters(layout: &Layout, host: &str, readings: &[Reading]) -> Counters {
-    let (schema, of) = (layout.schema(), |subsystem| readings.iter().filter(move |it| it.subsystem == subsystem));
+    let schema = layout.schema();
+    let of = |subsystem| readings.iter().filter(move |it| it.subsystem == subsystem);
     let total = |contact| readings.iter().map(|reading| reading.counts[contact]).sum();
     let mut counters = Counters::new(schema, &Vec::from_iter((0..schema.contacts.len()).map(total)));
     // Zeros for the rest would contradict the hosts that run it. A signal is counted where it is read.

@@ -89,7 +89,8 @@ pub(super) fn restore(
     let mut baseline = Baseline { chain: image.chain.clone(), stamps: BTreeMap::new() };
     let mut records = image.take_records();
     for position in layout.states(subsystem) {
-        let (path, codec) = (&layout.schema().states[position].path, &system.0.code.codecs.states[&position]);
+        let path = &layout.schema().states[position].path;
+        let codec = &system.0.code.codecs.states[&position];
         let stored = [path].into_iter().chain(&codec.earlier_paths).find_map(|path| records.remove_entry(path));
         let Some((stored_path, record)) = stored else {
             outcomes.entry(path.clone()).or_insert(Outcome::New);

@@ -123,7 +123,9 @@ impl Stream {
 
     /// The record in each range. It is fastest if one follows the other.
     async fn read(&self, records: impl IntoIterator<Item = Range<u64>>) -> Result<Vec<Vec<u8>>, PersistenceError> {
-        let (mut all, mut page, mut next) = (Vec::new(), Vec::new().into_iter(), 0);
+        let mut all = Vec::new();
+        let mut page = Vec::new().into_iter();
+        let mut next = 0;
         for events in records {
             let mut record = Vec::new();
             for event in events {

@@ -34,7 +34,8 @@ impl Problem {
 
     pub(super) fn of(&self, subsystem: &str) -> Trouble {
         let cut = |text: &String| text.chars().take(TEXT_CHARS_MAX).collect();
-        let (message, signal) = (cut(&self.message), self.signal.as_ref().map(cut));
+        let message = cut(&self.message);
+        let signal = self.signal.as_ref().map(cut);
         Trouble { subsystem: subsystem.to_owned(), kind: self.kind, message, signal, is_stuck: false }
     }
 }
@@ -68,7 +69,8 @@ impl Troubles {
     /// Notes a problem in place of the last of its kind, and logs it if it is new.
     pub(super) fn note(&self, name: &str, problem: &Problem) {
         let new = || Entry { trouble: Trouble::default(), failures: 0, stuck_from: None, last_held: Instant::now() };
-        let (mut own, trouble) = (lock(&self.own), problem.of(name));
+        let mut own = lock(&self.own);
+        let trouble = problem.of(name);
         let entry = own.entry((name.to_owned(), problem.kind)).or_insert_with(new);
         if entry.trouble != trouble {
             error!(subsystem = name, problem = ?trouble.message, signal = ?trouble.signal, "a subsystem has trouble");
@@ -103,7 +105,8 @@ impl Troubles {
 
     /// Those of this host. It forgets those of subsystems that have left.
     pub(super) fn own(&self, is_held: impl Fn(&str) -> bool) -> Vec<Trouble> {
-        let (mut own, now) = (lock(&self.own), Instant::now());
+        let mut own = lock(&self.own);
+        let now = Instant::now();
         own.iter_mut().filter(|((name, _), _)| is_held(name)).for_each(|(_, entry)| entry.last_held = now);
         own.retain(|_, entry| now - entry.last_held < LINGER);
         let report =

@@ -15,7 +15,8 @@ pub(crate) fn attempt<T: Value, U: Value, E: Display>(
 ) -> Blueprint {
     let step = Arc::new(step);
     Box::new(move |wiring| {
-        let (path, step) = (wiring.schema.contacts[wiring.link.from].path.clone(), step.clone());
+        let path = wiring.schema.contacts[wiring.link.from].path.clone();
+        let step = step.clone();
         let step = move |value| step(value).map_err(|error| Error { path: path.clone(), message: error.to_string() });
         Box::new(Attempt { from: wiring.source(), to: wiring.target(0), errors: wiring.target(1), step })
     })
@@ -50,7 +51,8 @@ fn divide<T: Value, U: Value, E: Value>(
     pick: impl Fn(T) -> Result<U, E>,
 ) {
     let [first, second] = to else { unreachable!("the link has two targets") };
-    let (mut first, mut second) = (Writer::new(first), Writer::new(second));
+    let mut first = Writer::new(first);
+    let mut second = Writer::new(second);
     for (tag, value) in from.read(quota) {
         match pick(value) {
             Ok(made) => first.push(tag, made),

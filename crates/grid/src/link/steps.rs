@@ -40,7 +40,8 @@ impl<C: Cell, T: Value, U: Value, F: Fn(&mut C::State, T) -> U + Send + Sync> Li
     }
 
     fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota<'_>) {
-        let (step, (_, made)) = (&*self.0.step, to[0].open::<U>());
+        let step = &*self.0.step;
+        let (_, made) = to[0].open::<U>();
         self.0.cell.with(|state| {
             let mut from = from.read(quota);
             while let len @ 1.. = from.tags.len() {
@@ -51,7 +52,9 @@ impl<C: Cell, T: Value, U: Value, F: Fn(&mut C::State, T) -> U + Send + Sync> Li
     }
 
     fn pour(&self, from: &mut Lane, to: &mut Lane) {
-        let (step, (_, from), (_, to)) = (&*self.0.step, from.open(), to.open::<U>());
+        let step = &*self.0.step;
+        let (_, from) = from.open();
+        let (_, to) = to.open::<U>();
         self.0.cell.with(|state| to.extend(from.drain(..).map(|value| step(state, value))));
     }
 }
@@ -84,7 +87,8 @@ where
     }
 
     fn fire_lane(&self, from: &mut Lane, to: &mut [Lane], quota: &Quota<'_>) {
-        let (step, &Quota { piece_len, signals_max, wanted_from, .. }) = (&*self.0.step, quota);
+        let step = &*self.0.step;
+        let &Quota { piece_len, signals_max, wanted_from, .. } = quota;
         self.0.cell.with(|state| {
             let mut to = Writer::new(&mut to[0]);
             for (tag, value) in from.read(quota) {
@@ -102,7 +106,9 @@ where
     }
 
     fn pour(&self, from: &mut Lane, to: &mut Lane) {
-        let (step, (_, from), (_, to)) = (&*self.0.step, from.open(), to.open::<I::Item>());
+        let step = &*self.0.step;
+        let (_, from) = from.open();
+        let (_, to) = to.open::<I::Item>();
         self.0.cell.with(|state| to.extend(from.drain(..).flat_map(|value| step(state, value))));
     }
 }

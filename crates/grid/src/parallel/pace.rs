@@ -141,7 +141,9 @@ mod tests {
 
     #[test]
     fn threads_are_used_where_they_pay_and_hardly_anywhere_else() {
-        let (quick, slow, contended) = ((20, 700, 1.1), (1_000_000, 250_000, 0.33), (100_000, 400_000, 1.15));
+        let quick = (20, 700, 1.1);
+        let slow = (1_000_000, 250_000, 0.33);
+        let contended = (100_000, 400_000, 1.15);
         for (alone_ns, together_ns, ratio_max) in [quick, slow, contended] {
             for len in [4, 100, 100_000] {
                 let ratio = ratio(&mut Pace::default(), len, alone_ns, together_ns);

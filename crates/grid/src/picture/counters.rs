@@ -98,7 +98,8 @@ impl Counters {
     /// Joins the readings of several hosts. Where two have an item, its numbers and rates add up, its tick time is
     /// the mean of theirs, and its hosts are listed with commas.
     pub fn join<'a>(readings: impl IntoIterator<Item = &'a Self>) -> Self {
-        let (mut joined, mut ticks) = (Self::default(), BTreeMap::<&str, f64>::new());
+        let mut joined = Self::default();
+        let mut ticks = BTreeMap::<&str, f64>::new();
         for reading in readings {
             for (path, its) in &reading.contacts {
                 let sum = joined.contacts.entry(path.clone()).or_default();
@@ -106,7 +107,8 @@ impl Counters {
                 sum.per_second = either_or_both(sum.per_second, its.per_second, |one, other| one + other);
             }
             for (path, its) in &reading.systems {
-                let (sum, timed) = (joined.systems.entry(path.clone()).or_default(), ticks.entry(path).or_default());
+                let sum = joined.systems.entry(path.clone()).or_default();
+                let timed = ticks.entry(path).or_default();
                 *timed += f64::from(u8::from(its.mean_tick_seconds.is_some()));
                 let mean = |mean, next| mean + (next - mean) / *timed;
                 sum.errors = sum.errors.saturating_add(its.errors);

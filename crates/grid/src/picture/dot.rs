@@ -24,7 +24,8 @@ impl Display for Dot<'_> {
 
 impl Dot<'_> {
     fn group(&self, f: &mut Formatter<'_>, position: usize, indent: &str) -> fmt::Result {
-        let (group, inner) = (&self.0.groups[position], format!("{indent}  "));
+        let group = &self.0.groups[position];
+        let inner = format!("{indent}  ");
         writeln!(f, "{indent}subgraph cluster_{position} {{")?;
         writeln!(f, "{inner}label={}", quoted(&[group.caption(&group.name)]))?;
         self.nodes(f, Some(position), &inner)?;
@@ -40,7 +41,8 @@ impl Dot<'_> {
                 NodeKind::End => "point",
                 _ => "box, style=\"filled,rounded\"",
             };
-            let (label, fill) = (quoted(&node.lines(&node.name)), node.kind.fill());
+            let label = quoted(&node.lines(&node.name));
+            let fill = node.kind.fill();
             writeln!(f, "{indent}n{position} [label={label}, fillcolor=\"{fill}\", shape={shape}]")?;
         }
         Ok(())

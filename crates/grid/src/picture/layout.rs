@@ -71,7 +71,8 @@ pub(super) fn lay_out(boxes: &[Point], arrows: &[Arrow]) -> Layout {
 
     let left = cells.iter().map(|cell| cell.x - cell.left).min().unwrap_or(0);
     cells.iter_mut().for_each(|cell| cell.x -= left);
-    let (mut spans, mut top) = (Vec::new(), 0);
+    let mut spans = Vec::new();
+    let mut top = 0;
     for row in &rows {
         let bottom = top + row.iter().map(|cell| cells[*cell].height).max().unwrap_or(0);
         spans.push((top, bottom));
@@ -92,7 +93,8 @@ pub(super) fn lay_out(boxes: &[Point], arrows: &[Arrow]) -> Layout {
 fn downwards(boxes: usize, arrows: &[Arrow]) -> Vec<(usize, usize)> {
     let mut below = vec![Vec::new(); boxes];
     let turn = |arrow: &Arrow| {
-        let (mut is_below, mut ahead) = (vec![false; boxes], vec![arrow.to]);
+        let mut is_below = vec![false; boxes];
+        let mut ahead = vec![arrow.to];
         while let Some(next) = ahead.pop() {
             if !std::mem::replace(&mut is_below[next], true) {
                 ahead.extend(&below[next]);
@@ -107,7 +109,8 @@ fn downwards(boxes: usize, arrows: &[Arrow]) -> Vec<(usize, usize)> {
 
 /// Each box is as high up as it can be. One that has nothing above it stays close to what is below it.
 fn rows_of(boxes: usize, arrows: &[(usize, usize)]) -> Vec<usize> {
-    let (mut rows, arrows) = (vec![0; boxes], arrows.iter().filter(|(upper, lower)| upper != lower));
+    let mut rows = vec![0; boxes];
+    let arrows = arrows.iter().filter(|(upper, lower)| upper != lower);
     let mut has_moved = true;
     while std::mem::take(&mut has_moved) {
         for &(upper, lower) in arrows.clone() {
@@ -121,7 +124,8 @@ fn rows_of(boxes: usize, arrows: &[(usize, usize)]) -> Vec<usize> {
 
 /// Adds the cells of an arrow. Returns them between its two ends.
 fn chain(cells: &mut Vec<Cell>, (upper, lower): (usize, usize), label: Point) -> Vec<usize> {
-    let (row, first) = (cells[upper].row + 1, cells.len());
+    let row = cells[upper].row + 1;
+    let first = cells.len();
     // A loop turns round in its cell, and needs room for the way back.
     cells.push(Cell {
         row,
@@ -171,15 +175,19 @@ impl Placed {
 
     /// The way from a box to the edge of its row, towards a cell in the row above or below.
     fn exit(&self, from: usize, towards: usize) -> [Point; 2] {
-        let (Point { x, y }, from, towards) = (self.centre(from), &self.cells[from], &self.cells[towards]);
-        let (reach, (top, bottom)) = ((from.left - GAP / 2).max(0), self.spans[from.row]);
+        let Point { x, y } = self.centre(from);
+        let from = &self.cells[from];
+        let towards = &self.cells[towards];
+        let reach = (from.left - GAP / 2).max(0);
+        let (top, bottom) = self.spans[from.row];
         let x = x + ((towards.x - x) / 3).clamp(-reach, reach);
         let heights = if towards.row > from.row { [y + from.height / 2, bottom] } else { [y - from.height / 2, top] };
         heights.map(|y| Point { x, y })
     }
 
     fn route(&self, chain: &[usize], arrow: &Arrow) -> Route {
-        let (last, label) = (chain.len() - 1, self.centre(chain[1]));
+        let last = chain.len() - 1;
+        let label = self.centre(chain[1]);
         let mut points = self.exit(chain[0], chain[1]).to_vec();
         if arrow.from == arrow.to {
             points.push(label);

@@ -12,7 +12,8 @@ impl Display for Mermaid<'_> {
         self.nodes(f, None, "  ")?;
         self.group(f, TOP, "  ")?;
         for edge in &self.0.edges {
-            let (arrow, caption) = (if edge.is_dashed() { "-.->" } else { "-->" }, edge.caption());
+            let arrow = if edge.is_dashed() { "-.->" } else { "-->" };
+            let caption = edge.caption();
             let label = if caption.is_empty() { caption } else { format!("|{}|", quoted(&[caption])) };
             writeln!(f, "  n{} {arrow}{label} n{}", edge.from, edge.to)?;
         }
@@ -23,7 +24,8 @@ impl Display for Mermaid<'_> {
 
 impl Mermaid<'_> {
     fn group(&self, f: &mut Formatter<'_>, position: usize, indent: &str) -> fmt::Result {
-        let (group, inner) = (&self.0.groups[position], format!("{indent}  "));
+        let group = &self.0.groups[position];
+        let inner = format!("{indent}  ");
         writeln!(f, "{indent}subgraph g{position} [{}]", quoted(&[group.caption(&group.name)]))?;
         self.nodes(f, Some(position), &inner)?;
         self.0.groups_in(position).try_for_each(|group| self.group(f, group, &inner))?;

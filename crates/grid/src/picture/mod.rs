@@ -106,7 +106,8 @@ impl Picture {
     /// # Errors
     /// If it has more than 1,000 boxes and arrows.
     pub fn svg(&self) -> Result<String, PictureError> {
-        let (size, size_max) = (self.0.nodes.len() + self.0.edges.len(), svg::SIZE_MAX);
+        let size = self.0.nodes.len() + self.0.edges.len();
+        let size_max = svg::SIZE_MAX;
         if size > size_max { Err(PictureError::TooLarge { size, size_max }) } else { Ok(svg::Svg(&self.0).to_string()) }
     }
 

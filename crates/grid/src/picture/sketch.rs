@@ -67,7 +67,8 @@ impl Sketch<'_> {
     /// The systems before this one have their appearances.
     fn place(&mut self, position: usize, top: usize, depth_max: usize) -> Appearance {
         let system = &self.schema.systems[position];
-        let (path, name) = (system.path.clone(), last_name(&system.path));
+        let path = system.path.clone();
+        let name = last_name(&system.path);
         let (name, parent, depth) = match system.parent.map_or(Appearance::Outside, |parent| self.appearances[parent]) {
             _ if position == top => (if top == ROOT { self.schema.name.clone() } else { path.clone() }, None, 0),
             Appearance::Outside => return Appearance::Outside,
@@ -116,14 +117,16 @@ impl Sketch<'_> {
     }
 
     fn open_link(&mut self, link: &Link, group: usize) {
-        let (from, state) = (self.end(Item::Contact(link.from)), link.state.map(|it| self.end(Item::State(it))));
+        let from = self.end(Item::Contact(link.from));
+        let state = link.state.map(|it| self.end(Item::State(it)));
         if link.to.is_empty() {
             let to = state.unwrap_or_else(|| (self.add(blank(NodeKind::End, Some(group))), None));
             self.drawing.edges.push(edge(EdgeKind::Link, from, to, &link.label));
             return;
         }
         for (side, target) in link.to.iter().enumerate() {
-            let ((kind, label), to) = (side_of(link, side), self.end(Item::Contact(*target)));
+            let (kind, label) = side_of(link, side);
+            let to = self.end(Item::Contact(*target));
             self.drawing.edges.push(edge(kind, from.clone(), to.clone(), &label));
             self.drawing.edges.extend(state.clone().map(|state| edge(EdgeKind::State, state, to, "")));
         }

@@ -43,8 +43,10 @@ impl Svg<'_> {
             groups.map(|it| it.caption(if it.parent.is_some() { self.relative(&it.path) } else { &it.name }));
         let captions = Vec::from_iter(captions);
         let heading = size_of(&captions);
-        let (x, y) = (-MARGIN, -heading.y - 2 * MARGIN);
-        let (width, height) = (heading.x.max(content.x) + 2 * MARGIN, content.y + MARGIN - y);
+        let x = -MARGIN;
+        let y = -heading.y - 2 * MARGIN;
+        let width = heading.x.max(content.x) + 2 * MARGIN;
+        let height = content.y + MARGIN - y;
         let size = format!(r#"width="{width}" height="{height}""#);
         write!(f, r#"<svg xmlns="http://www.w3.org/2000/svg" {size} viewBox="{x} {y} {width} {height}""#)?;
         writeln!(f, r#" font-family="monospace" font-size="12">"#)?;
@@ -88,7 +90,9 @@ fn rectangle(f: &mut Formatter<'_>, kind: NodeKind, centre: Point, size: Point) 
         NodeKind::System => (0, 3),
         _ => (8, 1),
     };
-    let (x, y, fill) = (centre.x - size.x / 2, centre.y - size.y / 2, kind.fill());
+    let x = centre.x - size.x / 2;
+    let y = centre.y - size.y / 2;
+    let fill = kind.fill();
     write!(f, r#"<rect x="{x}" y="{y}" width="{}" height="{}""#, size.x, size.y)?;
     writeln!(f, r##" rx="{radius}" fill="{fill}" stroke="#555" stroke-width="{stroke}"/>"##)
 }

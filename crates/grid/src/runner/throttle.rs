@@ -34,7 +34,8 @@ impl Throttle {
     /// Calls `run` with the length of the next batch, which is at most `left`, and returns that length.
     #[expect(clippy::disallowed_methods, reason = "links take real time, and no result depends on it")]
     pub(super) fn run(&mut self, left: usize, run: impl FnOnce(usize)) -> usize {
-        let (len, start) = (self.len.min(left), self.is_timed.then(Instant::now));
+        let len = self.len.min(left);
+        let start = self.is_timed.then(Instant::now);
         run(len);
         if let Some(start) = start {
             self.record(len, start.elapsed());

@@ -54,7 +54,9 @@ impl Schema {
         let mut links = vec![Vec::new(); self.contacts.len()];
         self.links.iter().for_each(|link| links[link.from].push(link));
         let walk = Walk { schema: self, links };
-        let (mut seen, mut now, mut ticks) = (BTreeSet::from([from]), vec![from], 0);
+        let mut seen = BTreeSet::from([from]);
+        let mut now = vec![from];
+        let mut ticks = 0;
         while !now.is_empty() && !now.contains(&to) {
             now = now.iter().flat_map(|contact| walk.tick(system, *contact)).filter(|it| seen.insert(*it)).collect();
             ticks += 1;
@@ -85,7 +87,8 @@ impl Walk<'_> {
 
     /// Where the signals of a run in `system` can stop or leave it.
     fn ends(&self, system: usize, starts: &[usize], stops: &[usize]) -> Vec<usize> {
-        let (mut seen, mut ends) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut ends = Vec::new();
         // A run that is nested in this one has its own stops, and passes ours.
         let mut ahead: Vec<_> = starts.iter().map(|start| (*start, None::<&[usize]>)).collect();
         while let Some((contact, deeper)) = ahead.pop() {

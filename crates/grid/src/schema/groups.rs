@@ -25,7 +25,8 @@ impl<'a> KeyGroup<'a> {
     pub fn at(path: &'a str) -> Option<Self> {
         let (whole, suffix) = path.rsplit_once('@')?;
         let (number, count) = suffix.split_once("of")?;
-        let (number, count) = (number.parse().ok()?, count.parse().ok()?);
+        let number = number.parse().ok()?;
+        let count = count.parse().ok()?;
         (number < count && count <= GROUPS_MAX).then_some(Self { whole, number, count })
     }
 
@@ -42,7 +43,8 @@ impl<'a> KeyGroup<'a> {
     pub(crate) fn host(self, hosts: usize) -> usize {
         let share = |hosts: usize, host: usize| (self.count + hosts - 1 - host) / hosts;
         // Hosts are added one by one. Each takes the last groups of those that now have more than their share.
-        let (mut host, mut rank) = (0, self.number);
+        let mut host = 0;
+        let mut rank = self.number;
         for added in 1..hosts.min(self.count) {
             if let Some(excess) = rank.checked_sub(share(added + 1, host)) {
                 let taken_before: usize = (0..host).map(|it| share(added, it) - share(added + 1, it)).sum();

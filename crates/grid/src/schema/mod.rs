@@ -209,7 +209,8 @@ pub(crate) fn type_name<T>() -> String {
 /// The first cycle that a walk from these contacts finds. Its first contact is also its last.
 pub(crate) fn find_cycle(successors: &[Vec<usize>], starts: impl IntoIterator<Item = usize>) -> Option<Vec<usize>> {
     // The successors that have been tried. A contact that has been left has tried all, and leads to no cycle.
-    let (mut tried, mut is_on_way) = (vec![0; successors.len()], vec![false; successors.len()]);
+    let mut tried = vec![0; successors.len()];
+    let mut is_on_way = vec![false; successors.len()];
     for start in starts {
         let mut way = vec![start];
         while let Some(&contact) = way.last() {

@@ -64,7 +64,9 @@ impl<K, V> StateMap<K, V> {
             let word = self.changed.get(block).copied().filter(|_| !is_swept).unwrap_or(u64::MAX);
             set_bits(word).map(move |bit| block * BLOCK_LEN + bit)
         });
-        let (mut gaps, mut keys, mut values) = (Vec::new(), Vec::new(), Vec::new());
+        let mut gaps = Vec::new();
+        let mut keys = Vec::new();
+        let mut values = Vec::new();
         let mut next = 0;
         for position in positions {
             let Some((key, value)) = self.entries.get_index(position) else { break };
@@ -119,7 +121,8 @@ mod tests {
     fn the_patches_of_the_last_sweep_give_the_map_in_its_order() {
         let mut random = fastrand::Rng::with_seed(1);
         let mut map = StateMap::from_iter((0..20_000_u32).map(|key| (key, 0)));
-        let (mut patches, mut first) = (VecDeque::new(), 0);
+        let mut patches = VecDeque::new();
+        let mut first = 0;
         for round in 0..120_u32 {
             for _ in 0..random.usize(..300) {
                 let key = random.u32(..30_000);

@@ -81,7 +81,9 @@ impl Plan {
     /// Whether runs with signals on these contacts may take their next tick together.
     #[inline]
     pub(crate) fn allows(&self, system: usize, contacts: impl IntoIterator<Item = u32> + Clone) -> bool {
-        let (mut used, mut later, mut has_effect) = (0, 0, false);
+        let mut used = 0;
+        let mut later = 0;
+        let mut has_effect = false;
         for (position, step) in contacts.clone().into_iter().filter_map(|it| self.step(system, it)).enumerate() {
             has_effect |= step.has_effect;
             if step.is_serial || step.uses & used != 0 || has_effect && position > 0 {
@@ -98,9 +100,12 @@ fn is_for_each(link: &Link) -> bool {
 }
 
 fn firing(schema: &Schema, reach: &Reach, links: &[usize]) -> Step {
-    let (mut step, mut lanes, mut makers) = (Step::default(), 0, 0);
+    let mut step = Step::default();
+    let mut lanes = 0;
+    let mut makers = 0;
     for &position in links {
-        let (link, uses) = (&schema.links[position], reach.used_by_link(position));
+        let link = &schema.links[position];
+        let uses = reach.used_by_link(position);
         step.is_serial |= matches!(link.kind, LinkKind::Nested { .. }) || uses & step.uses != 0;
         step.has_effect |= is_for_each(link);
         step.uses |= uses;

@@ -166,8 +166,9 @@ impl<'b, T: Stored> Contact<'b, Timed<T>> {
         mut wire: impl FnMut(Self) -> (Contact<'b, U>, Contact<'b, Rejected<T>>),
     ) -> (Contact<'b, U>, Contact<'b, Rejected<T>>) {
         let groups = self.builder().partitioned(name, groups, |group| {
-            let (events, results, rejected) =
-                (group.input("events"), group.output("results"), group.output("rejected"));
+            let events = group.input("events");
+            let results = group.output("results");
+            let rejected = group.output("rejected");
             #[cfg(feature = "hosts")]
             let (events, results, rejected) = (events.crosses(), results.crosses(), rejected.crosses());
             let wired = wire(events);

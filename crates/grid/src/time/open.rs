@@ -269,7 +269,8 @@ impl<K: Ord + Clone + Serialize, A: Clone> OpenWindows<K, A> {
         // In place, so that the session is still there if the event makes `merge` panic.
         let window = (key, first);
         merge(self.values.get_mut(&window).expect("it was just found"), value);
-        let (key, mut joined) = (window.0, first.union(alone));
+        let key = window.0;
+        let mut joined = first.union(alone);
         if joined == first {
             return self.reopen(key, first);
         }

@@ -62,12 +62,14 @@ impl Fixed {
     fn pane(self, time: Time) -> Option<Pane> {
         let Self { size, step, offset } = self;
         let into_last = (time.rem_euclid(step) - offset).rem_euclid(step);
-        let (last_start, shift) = (time.checked_sub(into_last)?, (size - into_last - 1) / step * step);
+        let last_start = time.checked_sub(into_last)?;
+        let shift = (size - into_last - 1) / step * step;
         last_start.checked_sub(shift)?;
         let last = last_start.checked_add(size)?;
         let first = last - shift;
         // If the size is no multiple of the step, windows end between two starts.
-        let (start, end) = (last_start.max(first.saturating_sub(step)), first.min(last_start + step));
+        let start = last_start.max(first.saturating_sub(step));
+        let end = first.min(last_start + step);
         Some(Pane { start, end, windows: Ends { first, last } })
     }
 

@@ -48,7 +48,8 @@ impl<K: Ord + Clone + Serialize, A: Clone> Sliding<K, A> {
     pub(super) fn add(&mut self, key: K, ends: Ends, value: A, merge: impl Fn(&mut A, A)) {
         let slot = self.keys.find_or_insert(key, || VecDeque::with_capacity(1));
         self.keys.wake(slot, ends.first);
-        let (step, runs) = (self.shape.step, self.keys.get(slot).1);
+        let step = self.shape.step;
+        let runs = self.keys.get(slot).1;
         let mut position = runs.partition_point(|Run(_, last, _)| *last < ends.first);
         if let Some(Run(first, ..)) = runs.get(position)
             && *first < ends.first

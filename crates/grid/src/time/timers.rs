@@ -89,7 +89,8 @@ impl<'b, T: Value, K: Stored + Ord> Timers<'b, T, K> {
             timers: BTreeSet::new(),
         };
         let outcomes = stream.flat_map_with(evolution.state(stream.builder(), &name, empty), move |all, signal| {
-            let (mut outputs, mut rejected) = (Vec::new(), None);
+            let mut outputs = Vec::new();
+            let mut rejected = None;
             match signal {
                 Timed::Event(time, event) => match all.admit(key(&event), time, open_max) {
                     Ok(key) => on_event(&mut Context { key, time, all, outputs: &mut outputs, changes: None }, event),
@@ -161,7 +162,8 @@ pub struct Context<'a, K: Ord, S, U> {
 impl<K: Ord + Clone + fmt::Debug, S: Clone, U> Context<'_, K, S, U> {
     /// Calls the handler of a timer. If that panics, all that it has done is undone, and the timer is set aside.
     fn call_guarded(mut self, on_timer: impl FnOnce(&mut Self)) {
-        let (state, outputs_len) = (self.state().cloned(), self.outputs.len());
+        let state = self.state().cloned();
+        let outputs_len = self.outputs.len();
         self.changes = Some(Vec::new());
         let Err(panic) = catch_unwind(AssertUnwindSafe(|| on_timer(&mut self))) else { return };
         self.outputs.truncate(outputs_len);

@@ -90,7 +90,8 @@ impl<'b, T: Value> Contact<'b, Timed<T>> {
         windows: Windows,
         key: impl Fn(&T) -> K + Send + Sync + 'static,
     ) -> Windowed<'b, T, K> {
-        let (name, key) = (name.to_owned(), Box::new(key));
+        let name = name.to_owned();
+        let key = Box::new(key);
         Windowed {
             stream: self,
             evolution: Evolution::NONE,

@@ -29,7 +29,8 @@ impl Authorizer {
             // The rules for intentions are for the same names as those for services.
             let mut intentions = self.rules.table(Resource::Intention).iter().filter(|_| resource == Resource::Service);
             for (scope, name, level) in self.rules.table(resource).iter() {
-                let (subject, level) = (resource.word(), word(granted(level)));
+                let subject = resource.word();
+                let level = word(granted(level));
                 if !resource.has_names() {
                     text += &format!("{subject} = \"{level}\"\n");
                     continue;

@@ -124,7 +124,8 @@ impl Parsed {
             _ => std::slice::from_ref(rule.node),
         };
         // Merged first, so that a long name is not copied for each block.
-        let (mut level, mut intentions) = (None, None);
+        let mut level = None;
+        let mut intentions = None;
         for node in blocks {
             let (its_level, its_intentions) = self.read_block(resource, Entry { node, ..rule })?;
             level = level.max(Some(its_level));
@@ -147,7 +148,8 @@ impl Parsed {
         } else {
             block.children()?
         };
-        let (mut level, mut intentions) = (None, None);
+        let mut level = None;
+        let mut intentions = None;
         for field in fields {
             match &*field.keyword() {
                 "policy" => level = field.level(resource)?,

@@ -92,7 +92,8 @@ impl Gossip {
     ///
     /// It starts without values. If this member has gossiped before, the others forget what it set then.
     pub fn start(membership: &Membership) -> Result<Self, MembershipError> {
-        let (remote, id) = (membership.remote(), membership.me().id);
+        let remote = membership.remote();
+        let id = membership.me().id;
         let state = State::new(&id, membership.next_serial());
         let shared = Arc::new(Shared {
             remote: remote.clone(),
@@ -193,7 +194,8 @@ impl Shared {
     /// The state, for the members of the newest view.
     fn local(&self) -> MutexGuard<'_, Local> {
         let mut guard = lock(&self.local);
-        let (standing, Local { state, id, view }) = (self.standing.borrow(), &mut *guard);
+        let standing = self.standing.borrow();
+        let Local { state, id, view } = &mut *guard;
         if standing.me.id != *id || !Arc::ptr_eq(&standing.view, view) {
             (*id, *view) = (standing.me.id.clone(), Arc::clone(&standing.view));
             state.set_members(id, view.natives().map(|member| member.id.as_str()));

@@ -257,7 +257,8 @@ mod tests {
 
     #[test]
     fn much_state_travels_in_bounded_deltas_and_around_a_cut() {
-        let (mut members, mut random) = (members(), numbers(1));
+        let mut members = members();
+        let mut random = numbers(1);
         for key in 0..KEYS_MAX {
             members[0].set(&key.to_string(), "x".repeat(4_000)).unwrap();
         }
@@ -279,7 +280,8 @@ mod tests {
 
     #[test]
     fn an_owner_that_starts_again_replaces_its_values() {
-        let (mut members, mut random) = (members(), numbers(1));
+        let mut members = members();
+        let mut random = numbers(1);
         for (serial, keys) in [(1, &["a", "b", "c"][..]), (2, &["b"]), (3, &[])] {
             members[0] = State::new("0", serial);
             members[0].set_members("0", IDS.into_iter());
@@ -332,7 +334,9 @@ mod tests {
 
         #[test]
         fn copies_converge_after_loss_and_fall_quiet(steps in prop::collection::vec(step(), 0..300), seed: u64) {
-            let (mut members, mut random, mut sent) = (members(), numbers(seed), Vec::<(usize, Message)>::new());
+            let mut members = members();
+            let mut random = numbers(seed);
+            let mut sent = Vec::<(usize, Message)>::new();
             for _ in 0..10 {
                 round(&mut members, &mut random, |_, _| false);
             }

@@ -34,14 +34,18 @@ impl Host {
     /// Has a new activation removed from the table when it ends.
     pub(super) fn follow(self: &Arc<Self>, name: &Name, actor: &Arc<dyn Inlet>) {
         self.watch_for_hangs(actor);
-        let (host, name, ended) = (self.clone(), name.clone(), actor.clone());
+        let host = self.clone();
+        let name = name.clone();
+        let ended = actor.clone();
         actor.pid().0.watch(Box::new(move |reason| host.handle_end(name, ended, reason)));
     }
 
     fn handle_end(self: Arc<Self>, name: Name, actor: Arc<dyn Inlet>, reason: Reason) {
-        let (remains, mut vitals) = (actor.remains(&name), actor.vitals());
+        let remains = actor.remains(&name);
+        let mut vitals = actor.vitals();
         vitals.phase = Phase::Ended;
-        let (has_failed, cancelled) = (vitals.failure.is_some() || vitals.fence.is_some(), vitals.cancelled);
+        let has_failed = vitals.failure.is_some() || vitals.fence.is_some();
+        let cancelled = vitals.cancelled;
         let lacks_journal = vitals.lacks_journal;
         drop(vitals);
         self.note_loss(remains.unencodable, format_args!("a message for {} can't be encoded", shown(&name)));
@@ -72,7 +76,9 @@ impl Host {
 
     /// It tries for as long as this member hosts actors. A backlog takes the place of an activation, so they are bounded.
     pub(super) async fn pass_on(self: Arc<Self>, mut backlog: Backlog) {
-        let (mut changed, mut pause, name) = (self.changed.subscribe(), PAUSE_MIN, backlog.name.clone());
+        let mut changed = self.changed.subscribe();
+        let mut pause = PAUSE_MIN;
+        let name = backlog.name.clone();
         while !backlog.packets.is_empty() && !lock(&self.state).kinds.is_empty() {
             changed.mark_unchanged();
             let next = {
@@ -127,7 +133,8 @@ impl Host {
         if state.kinds.is_empty() || !self.has_room(&state) {
             return Verdict::NotNow;
         }
-        let (name, last_host) = (offer.entry.0.clone(), offer.last_host.clone());
+        let name = offer.entry.0.clone();
+        let last_host = offer.last_host.clone();
         let backlog = Backlog { name, packets, last_host, paused: offer.paused };
         match state.table.accept_backlog(offer, Instant::now()) {
             Ok(Acceptance::Activate(grant)) => self.resume(state, backlog, grant),
@@ -192,7 +199,8 @@ impl Backlog {
             Note::Released(epoch) => (*epoch, None),
             Note::None => return None,
         };
-        let (entry, view) = (Entry::new(self.name.clone(), epoch), state.table.homes().view.epoch);
+        let entry = Entry::new(self.name.clone(), epoch);
+        let view = state.table.homes().view.epoch;
         Some(Offer { entry, grantee, view, last_host: self.last_host.clone(), paused: self.paused })
     }
 }

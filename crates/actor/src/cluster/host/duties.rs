@@ -48,8 +48,10 @@ impl Host {
 
     async fn follow_standing(self: &Arc<Self>, membership: &Membership) {
         let settle = || Task::from(self.remote.spawn_lasting_task(self.clone().settle()));
-        let (mut standings, mut _settling) = (membership.standing(), settle());
-        let (mut lapse, lease) = (Lapse::default(), membership.lease());
+        let mut standings = membership.standing();
+        let mut _settling = settle();
+        let mut lapse = Lapse::default();
+        let lease = membership.lease();
         loop {
             let standing = early(&standings.borrow_and_update(), membership);
             // Read first: if the lease ends in between, the loop comes round again.
@@ -76,7 +78,8 @@ impl Host {
 
     /// Returns whether the view is new.
     fn take_in(self: &Arc<Self>, standing: &Standing, lease: Duration, lapse: &mut Lapse) -> bool {
-        let (mut state, now) = (lock(&self.state), Instant::now());
+        let mut state = lock(&self.state);
+        let now = Instant::now();
         let lapsed = state.table.has_lapsed(standing, now).then(|| state.table.dismiss_all());
         let was_evicted = !state.table.is_for(&standing.me);
         let is_new = !state.table.is_current(standing);
@@ -134,7 +137,8 @@ impl Host {
     }
 
     async fn fetch_report(&self, mut request: HandoverRequest, node: String) {
-        let (directory, mut pause) = (self.remote.urgent_address(&node, DIRECTORY), RETRY_PAUSE_MIN);
+        let directory = self.remote.urgent_address(&node, DIRECTORY);
+        let mut pause = RETRY_PAUSE_MIN;
         loop {
             match directory.ask(|reply| Directory::Handover(request.clone(), reply)).timeout(REPORT_TIMEOUT).await {
                 Ok(Handover::Page(page)) => {

@@ -111,11 +111,13 @@ impl Held {
 impl Host {
     pub(super) fn hold(self: &Arc<Self>, mut state: MutexGuard<'_, State>, mut parcel: Parcel) -> Delivery {
         parcel.trail.note_delay();
-        let (held, lane) = (&mut state.held, parcel.lane.clone());
+        let held = &mut state.held;
+        let lane = parcel.lane.clone();
         let is_first = !held.has(&lane);
         held.last_ticket += 1;
         held.bytes += parcel.packet.cost();
-        let (ticket, queue) = (held.last_ticket, held.queues.entry(lane.clone()).or_default());
+        let ticket = held.last_ticket;
+        let queue = held.queues.entry(lane.clone()).or_default();
         let (sender, turn) = (queue.len() >= QUEUE_MAX || held.bytes > BYTES_MAX).then(oneshot::channel).unzip();
         queue.push_back(Waiting { ticket, parcel, arrived: Instant::now(), _sender: sender });
         drop(state);
@@ -130,7 +132,8 @@ impl Host {
 
     /// Sends on the messages for one actor, until none is left.
     async fn release(self: Arc<Self>, lane: Lane) {
-        let (mut changed, mut moved_at) = (self.changed.subscribe(), Instant::now());
+        let mut changed = self.changed.subscribe();
+        let mut moved_at = Instant::now();
         loop {
             changed.mark_unchanged();
             let Some(waiting) = lock(&self.state).held.pop(&lane) else { return };

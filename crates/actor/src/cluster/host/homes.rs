@@ -98,7 +98,8 @@ impl Homes {
 
     /// `None` if no member hosts the kind.
     pub(super) fn of(&self, name: &str) -> Option<Home<'_>> {
-        let (candidates, own) = (self.by_kind.get(kind_in(name))?, hash(name));
+        let candidates = self.by_kind.get(kind_in(name))?;
+        let own = hash(name);
         let position = (0..candidates.nodes.len()).max_by_key(|it| mix(own ^ candidates.nodes[*it].1))?;
         Some(Home { candidates, position })
     }
@@ -147,7 +148,8 @@ mod tests {
 
     #[test]
     fn a_new_member_takes_an_even_share_and_nothing_else_moves() {
-        let (before, after) = (homes_among(4), homes_among(5));
+        let before = homes_among(4);
+        let after = homes_among(5);
         assert!(before.iter().zip(&after).all(|(before, after)| before == after || after == "m4"));
         for number in 0..5 {
             let share = after.iter().filter(|id| **id == format!("m{number}")).count();

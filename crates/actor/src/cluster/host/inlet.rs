@@ -85,7 +85,8 @@ pub(in crate::cluster) fn spawn<A: Actor<Message: Protocol>>(
     hang_limit: HangLimit,
     props: Props<A>,
 ) -> Result<Arc<dyn Inlet>, SpawnError> {
-    let (vitals, has_strategy) = (Mutex::new(Vitals::new(hang_limit)), props.has_strategy());
+    let vitals = Mutex::new(Vitals::new(hang_limit));
+    let has_strategy = props.has_strategy();
     let (polls, gate, unhandled) = Default::default();
     let record = Arc::new(Record {
         cluster: cluster.clone(),
@@ -225,8 +226,9 @@ impl<A: Actor<Message: Protocol>> Inlet for Running<A> {
         if !self.inbox().fails_within(OVERFILL_MAX) {
             return self.offer(packet);
         }
-        let (remote, name, failed) =
-            (self.cluster().remote(), packet.target.clone(), |error| Ok(Delivery::done(Err(error))));
+        let remote = self.cluster().remote();
+        let name = packet.target.clone();
+        let failed = |error| Ok(Delivery::done(Err(error)));
         match remote.decode(packet).map(|message| self.inbox().refill(vec![message])) {
             Ok(Ok(())) => {
                 self.given.fetch_add(1, Relaxed);

@@ -180,7 +180,9 @@ impl Host {
     /// Starts the count. The subscriptions add what is lost outside the host: by mailboxes and connections.
     fn count_losses(self: &Arc<Self>) -> [Subscription; 2] {
         lock(&self.losses).get_or_insert_default();
-        let (events, since, host) = (self.remote.system().events(), lock(&self.state).ways.clock, self.clone());
+        let events = self.remote.system().events();
+        let since = lock(&self.state).ways.clock;
+        let host = self.clone();
         let mailboxes = events.subscribe(move |letter: &DeadLetter| {
             let is_ours = is_child(&letter.target) || (letter.is_decoded && is_users(&letter.target));
             if is_ours && letter.reason == SendError::Stopped {

@@ -159,7 +159,9 @@ impl Host {
             log,
         };
         let host = Arc::new(host);
-        let (router, relay, directory) = (host.clone(), host.clone(), host.clone());
+        let router = host.clone();
+        let relay = host.clone();
+        let directory = host.clone();
         let serving = [
             remote.serve(PREFIX, move |from, packet| router.receive(from, packet))?,
             remote
@@ -175,7 +177,8 @@ impl Host {
         }
         let trail = Trail::take(&mut packet, from);
         let hops = if trail.is_own(self.remote.node()) { 0 } else { trail.hops.saturating_add(1) };
-        let (lane, state) = (Lane { name: packet.target.clone(), hops }, lock(&self.state));
+        let lane = Lane { name: packet.target.clone(), hops };
+        let state = lock(&self.state);
         let names = state.table.is_leaving().then(|| (packet.target.clone(), packet.payload.type_name.clone()));
         let delivery = self.route(state, Parcel { packet, trail, lane });
         if let (Some((name, type_name)), Some(Err(reason))) = (names, delivery.outcome()) {
@@ -193,7 +196,8 @@ impl Host {
         if self.remote.system().refuses_caller() {
             return Delivery::done(Err(self.remote.refuse(packet, SendError::Stopped)));
         }
-        let (lane, state) = (Lane { name: packet.target.clone(), hops: 0 }, lock(&self.state));
+        let lane = Lane { name: packet.target.clone(), hops: 0 };
+        let state = lock(&self.state);
         // The last host of a kind accepts nothing new once it is leaving. Nor does a tell queue up behind requests that
         // wait for a first host, since its sender would not learn that there is none.
         let would_queue =
@@ -239,7 +243,8 @@ impl Host {
             return Ok(self.pass_marker(state, parcel));
         }
         state.dispatched += u64::from(parcel.packet.payload.type_name != ACTIVATE);
-        let (lane, had_notices) = (&parcel.lane, state.table.has_notices());
+        let lane = &parcel.lane;
+        let had_notices = state.table.has_notices();
         let decision = state.table.decide(&lane.name, &parcel.trail, Instant::now());
         if !had_notices {
             self.announce_notices(&state);
@@ -278,7 +283,8 @@ impl Host {
 
     /// Uses a grant, or gives it back. Poison activates nothing, since there is nothing to stop.
     fn activate(self: &Arc<Self>, mut state: MutexGuard<'_, State>, parcel: Parcel, grant: Grant) -> Dispatched {
-        let (name, is_wanted) = (&parcel.lane.name, parcel.packet.payload.type_name != POISON);
+        let name = &parcel.lane.name;
+        let is_wanted = parcel.packet.payload.type_name != POISON;
         let spawn = || if self.has_room(&state) { self.spawn(&mut state, name, grant) } else { Err(SendError::Full) };
         let spawned = is_wanted.then(spawn).transpose();
         if !matches!(spawned, Ok(Some(_))) {

@@ -75,7 +75,8 @@ impl Host {
 
     async fn pause(&self, Backlog { name, paused, .. }: &mut Backlog) {
         let pause = (*paused).clamp(PAUSE_MIN, PAUSE_MAX);
-        let (end, step) = (*paused + pause, pause.min(PAUSE_STEP));
+        let end = *paused + pause;
+        let step = pause.min(PAUSE_STEP);
         while *paused < end {
             sleep(step).await;
             *paused += step;

@@ -71,7 +71,8 @@ impl Host {
             actor.pid().signal(if is_backing_off { Signal::Stop } else { Signal::Finish });
             self.watch_for_hangs(actor);
         }
-        let (host, step) = (self.clone(), self.limits.handover_timeout.max(STEP_MIN));
+        let host = self.clone();
+        let step = self.limits.handover_timeout.max(STEP_MIN);
         let mut movers: Vec<_> = actors.into_iter().map(Mover::new).collect();
         // A shutdown has let them work already, and has little time left.
         let mut time = if self.remote.system().is_shutting_down() { STEP_MIN } else { step };
@@ -89,7 +90,9 @@ impl Host {
             return;
         }
         let Mover { actor, has_mailbox, own_work, .. } = mover;
-        let (pid, load, phase) = (actor.pid(), actor.load(), actor.vitals().phase);
+        let pid = actor.pid();
+        let load = actor.load();
+        let phase = actor.vitals().phase;
         let has_successor = lock(&self.state).table.homes().of(&pid.name()).is_some();
         if !*has_mailbox && phase == Phase::Running && !actor.vitals().has_handed_over {
             // It is still in its last handler. Its children get their time after that.
@@ -143,7 +146,8 @@ impl Host {
     }
 
     fn replace_if_in_the_way(&self, actor: &dyn Inlet, limit: Duration) {
-        let (name, load) = (Name::from(&*actor.pid().name()), actor.load());
+        let name = Name::from(&*actor.pid().name());
+        let load = actor.load();
         let is_going = lock(&self.state).table.hosted().get(&name).is_some_and(|it| it.is_going);
         let mut vitals = actor.vitals();
         if vitals.phase == Phase::Starting {
@@ -159,7 +163,8 @@ impl Host {
 
     /// Kills an actor, and with it the message that it is handling.
     pub(super) fn interrupt(&self, actor: &dyn Inlet, cause: &str) {
-        let (pid, phase) = (actor.pid(), actor.vitals().phase);
+        let pid = actor.pid();
+        let phase = actor.vitals().phase;
         let place = match phase {
             Phase::Running if !actor.load().is_idle => Some("in a handler"),
             Phase::Stopping => Some("while stopping"),
@@ -174,7 +179,8 @@ impl Host {
     /// Kills an activation wherever it runs. This does not take the way of messages, which a hung actor blocks.
     pub(in crate::cluster) fn kill(self: &Arc<Self>, name: &Name) {
         let Some((mut ask, mut is_last)) = self.ask_to_kill(name, self.kill_here(name)) else { return };
-        let (host, name) = (self.clone(), name.clone());
+        let host = self.clone();
+        let name = name.clone();
         self.remote.spawn_task(async move {
             for _ in 0..KILL_TRIES {
                 // After an error it is not repeated, since it could hit the successor.

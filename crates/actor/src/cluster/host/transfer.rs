@@ -108,7 +108,8 @@ impl Host {
         let Some(bytes) = encode(packets).filter(|it| it.len() <= STAGED_BYTES_MAX && homes.keeps_order(node)) else {
             return Verdict::OneByOne;
         };
-        let (directory, transfer) = (self.remote.urgent_address(node, DIRECTORY), self.remote.system().random());
+        let directory = self.remote.urgent_address(node, DIRECTORY);
+        let transfer = self.remote.system().random();
         let page_bytes = PAGE_BYTES.min(self.remote.settings().message_bytes_max / 2);
         for offset in (0..bytes.len()).step_by(page_bytes) {
             let bytes = bytes.slice(offset..bytes.len().min(offset + page_bytes));

@@ -106,8 +106,10 @@ pub(super) fn relayed_to(target: &str) -> Name {
 impl Host {
     /// Releases the lock, and sends a message to a node.
     pub(super) fn forward(&self, state: MutexGuard<'_, State>, parcel: Parcel, node: &Name, note: Note) -> Delivery {
-        let (Parcel { mut packet, trail, lane }, homes) = (parcel, state.table.homes());
-        let (view, is_relayed) = (homes.view.number, lane.hops > 0 && homes.keeps_order(node));
+        let Parcel { mut packet, trail, lane } = parcel;
+        let homes = state.table.homes();
+        let view = homes.view.number;
+        let is_relayed = lane.hops > 0 && homes.keeps_order(node);
         drop(state);
         // The receiver can tell all else about a message that comes straight from its sender.
         if lane.hops > 0 || note != Note::None || trail.is_delayed() {
@@ -153,7 +155,8 @@ impl Host {
 
     /// Sends a marker after this node's messages for an actor. The future ends when they are in its mailbox, or lost.
     pub(in crate::cluster) fn arrival(self: &Arc<Self>, name: &Name) -> impl Future<Output = ()> + use<> {
-        let (host, lane) = (self.clone(), Lane { name: name.clone(), hops: 0 });
+        let host = self.clone();
+        let lane = Lane { name: name.clone(), hops: 0 };
         async move {
             let answered = host.send_marker(&lane, |marker| host.route(lock(&host.state), marker));
             _ = timeout(FLUSH_TIMEOUT, answered).await;
@@ -161,7 +164,8 @@ impl Host {
     }
 
     async fn send_markers(&self, lane: &Lane) {
-        let (mut markers, mut interval) = (FuturesUnordered::new(), MARKER_INTERVAL_MIN);
+        let mut markers = FuturesUnordered::new();
+        let mut interval = MARKER_INTERVAL_MIN;
         loop {
             markers.push(self.send_marker(lane, |marker| self.pass_marker(lock(&self.state), marker)));
             tokio::select! {
@@ -177,7 +181,8 @@ impl Host {
     /// would have been given up.
     async fn send_marker(&self, lane: &Lane, send: impl Fn(Parcel) -> Delivery) {
         let Settings { peer_timeout, backoff_max, connect_timeout, .. } = *self.remote.settings();
-        let (mut tries, mut failing_since) = (0, None);
+        let mut tries = 0;
+        let mut failing_since = None;
         while tries < MARKER_TRIES {
             let (reply, answer) = Reply::channel();
             let Ok(packet) = self.remote.encode(&lane.name, Envelope::new(Marker::Flush(reply))) else { return };

@@ -217,7 +217,8 @@ impl Detector {
         }
         let Some(me) = view.member(&self.me) else { return false };
         let last_evicted = |member: &Member| view.evicted.iter().rposition(|eviction| eviction.node == member.node);
-        let (its_rank, my_rank) = ((last_evicted(&peer.member), &peer.member.id), (last_evicted(me), &me.id));
+        let its_rank = (last_evicted(&peer.member), &peer.member.id);
+        let my_rank = (last_evicted(me), &me.id);
         // Both counts include the odds between the two.
         let its_odds = self.witnesses(now, &peer.member.id).len();
         let my_odds = self.peers.values().filter(|peer| self.at_odds_for(now, peer).is_some()).count();

@@ -205,7 +205,8 @@ impl Shared {
 
     /// Returns the exchange with the register, if the effect begins one.
     fn perform(&self, effect: Effect) -> Option<BoxFuture<'_, Event>> {
-        let (limit, events) = (self.settings.register_timeout(), self.remote.system().events());
+        let limit = self.settings.register_timeout();
+        let events = self.remote.system().events();
         match effect {
             Effect::Read => {
                 let read = self.call("read the view", limit, self.provider.read());
@@ -252,7 +253,8 @@ impl Shared {
         let mut wanted = self.announced.subscribe();
         let mut known: Option<Member> = None;
         loop {
-            let (me, again_at) = (wanted.borrow_and_update().clone(), Instant::now() + ANNOUNCE_INTERVAL);
+            let me = wanted.borrow_and_update().clone();
+            let again_at = Instant::now() + ANNOUNCE_INTERVAL;
             if let Some(former) = known.take_if(|known| me.as_ref().is_none_or(|me| me.id != known.id)) {
                 // If this fails, the announcement runs out by itself.
                 self.call("withdraw this member", ANNOUNCE_TIMEOUT, self.provider.withdraw(&former)).await;

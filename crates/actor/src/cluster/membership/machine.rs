@@ -256,7 +256,8 @@ impl Machine {
         self.block_ends = view.blocks().map(|block| (block.id.clone(), end_of(block))).collect();
         // Heartbeats carry the epoch, so the others read the new view without delay.
         self.heartbeat_at = now;
-        let (joined, left) = (view.members_not_in(&old), old.members_not_in(&view));
+        let joined = view.members_not_in(&old);
+        let left = old.members_not_in(&view);
         if !joined.is_empty() || !left.is_empty() {
             self.effects.push_back(Effect::Changed(TopologyChanged { view, joined, left }));
         }

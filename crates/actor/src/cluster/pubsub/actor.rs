@@ -82,7 +82,8 @@ impl TopicActor {
     async fn publish(&mut self, batch: Vec<Payload>) -> Result<Published, PersistenceError> {
         let view = self.cluster.membership().view();
         self.deaf.retain(|id| view.member(id).is_some());
-        let (mut by_home, mut deliveries) = (self.virtuals_by_home()?, Vec::new());
+        let mut by_home = self.virtuals_by_home()?;
+        let mut deliveries = Vec::new();
         for member in view.members.iter().filter(|member| takes_deliveries(member)) {
             let virtuals = by_home.remove(&Some(member.id.clone())).unwrap_or_default();
             if !virtuals.is_empty() || !self.deaf.contains(&member.id) {

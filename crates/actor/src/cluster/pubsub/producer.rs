@@ -129,7 +129,8 @@ impl<T: Protocol> Topic<T> {
     pub fn producer(&self, batching: Batching) -> Producer<T> {
         let system = self.cluster().system();
         let (queue, queued) = mpsc::channel(batching.queue_capacity.clamp(1, Semaphore::MAX_PERMITS));
-        let (topic, (end, ended)) = (self.clone(), oneshot::channel());
+        let topic = self.clone();
+        let (end, ended) = oneshot::channel();
         let task = system.spawn_task(async move {
             let _ = end.send(produce(&topic, queued, batching).await);
         });
@@ -167,9 +168,11 @@ impl<T: Protocol> Producer<T> {
     }
 
     fn prepare(&self, message: T) -> Result<(Queued, Receipt), ProduceError> {
-        let (payload, (sender, outcome)) = (self.topic.encode(message)?, oneshot::channel());
+        let payload = self.topic.encode(message)?;
+        let (sender, outcome) = oneshot::channel();
         let receipt = Receipt { outcome, is_cancelled: Arc::default() };
-        let (is_cancelled, losses) = (receipt.is_cancelled.clone(), self.losses.clone());
+        let is_cancelled = receipt.is_cancelled.clone();
+        let losses = self.losses.clone();
         let queued = Queued { payload, outcome: Some(sender), is_cancelled, losses };
         if queued.payload.body.len() > PRODUCED_BYTES_MAX {
             return Err(queued.refuse(SendError::TooLarge));

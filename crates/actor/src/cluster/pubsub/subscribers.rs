@@ -49,7 +49,8 @@ impl Subscribers {
         topic: &str,
         address: Address<T>,
     ) -> TopicSubscription {
-        let (pid, remote) = (address.pid(), cluster.remote().clone());
+        let pid = address.pid();
+        let remote = cluster.remote().clone();
         let name = Name::from(&*pid.name());
         let sink = move |payload| remote.deliver_to(&address, Packet::new(&name, payload));
         let mut table = lock(&self.0);
@@ -96,7 +97,8 @@ pub(super) async fn pour_into_all(batch: &[Payload], sinks: &[Sink], patience: D
 
 /// Sends one subscriber a batch, and waits for room for `patience` in all. Returns how many messages were dropped.
 async fn pour(batch: &[Payload], sink: &Sink, patience: Duration) -> u64 {
-    let (mut rest, mut taken) = (batch.iter(), 0);
+    let mut rest = batch.iter();
+    let mut taken = 0;
     let patiently = async {
         for payload in &mut rest {
             let delivery = sink(payload.clone());

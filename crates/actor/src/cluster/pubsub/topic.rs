@@ -21,7 +21,8 @@ pub struct Topic<T> {
 impl Cluster {
     /// The topic with this name. It needs no creating.
     pub fn topic<T: Protocol>(&self, name: &str) -> Topic<T> {
-        let (address, target) = (self.address(KIND, name), format!("{KIND}/{name}").into());
+        let address = self.address(KIND, name);
+        let target = format!("{KIND}/{name}").into();
         Topic { cluster: self.clone(), name: name.into(), target, address, message_type: PhantomData }
     }
 }
@@ -55,7 +56,8 @@ impl<T: Protocol> Topic<T> {
             return Err(SubscribeError::NotEnabled);
         }
         let subscription = self.cluster.0.subscribers.add(&self.cluster, &self.name, subscriber);
-        let (member, view) = (standing.me.id, standing.view.number);
+        let member = standing.me.id;
+        let view = standing.view.number;
         self.address.ask(|reply| TopicMessage::Listen { member, view, reply }).await?;
         Ok(subscription)
     }
@@ -104,7 +106,8 @@ impl<T: Protocol> Topic<T> {
 
 impl<T> Clone for Topic<T> {
     fn clone(&self) -> Self {
-        let (name, target) = (self.name.clone(), self.target.clone());
+        let name = self.name.clone();
+        let target = self.target.clone();
         Self { cluster: self.cluster.clone(), name, target, address: self.address.clone(), message_type: PhantomData }
     }
 }

@@ -35,7 +35,9 @@ async fn await_answer(
     first: Ask<Payload>,
     ask: impl Fn() -> Ask<Payload>,
 ) -> Result<(), AskError> {
-    let (began, mut wait, mut asks) = (Instant::now(), FIRST_WAIT, FuturesUnordered::from_iter([first]));
+    let began = Instant::now();
+    let mut wait = FIRST_WAIT;
+    let mut asks = FuturesUnordered::from_iter([first]);
     loop {
         let look = async {
             sleep(wait).await;

@@ -286,7 +286,8 @@ impl RemindersOf {
         }
         let encoded = self.shard.system().encoding().in_scope(|| request(Reply::from_fn(drop)).encode())?;
         let message = encoded.is_request().then(|| encoded.into_payload()).ok_or(ReminderError::NotARequest)?;
-        let (key, period_ms) = (self.key(name), period.map(whole_ms));
+        let key = self.key(name);
+        let period_ms = period.map(whole_ms);
         let set = |reply| ShardMessage::Set { key: key.clone(), message: message.clone(), first, period_ms, reply };
         let answer = retry::ask(&self.cluster, &self.shard, set).await?;
         answer.map_err(|Full { bytes, limit }| ReminderError::Full { bytes, limit })

@@ -174,7 +174,8 @@ impl Shard {
     }
 
     async fn set(&mut self, key: Key, entry: Entry) -> Result<Result<(), Full>, PersistenceError> {
-        let (bytes, limit) = (self.table.state()?.bytes_with(&key, &entry), self.settings.shard_bytes_max);
+        let bytes = self.table.state()?.bytes_with(&key, &entry);
+        let limit = self.settings.shard_bytes_max;
         if bytes > limit {
             return Ok(Err(Full { bytes, limit }));
         }
@@ -292,7 +293,8 @@ impl Shard {
         let now = Instant::now();
         self.follow_clock(now_ms)?;
         let table = self.table.state()?;
-        let (mut due, mut sleep) = (Vec::new(), SLEEP_MAX);
+        let mut due = Vec::new();
+        let mut sleep = SLEEP_MAX;
         for (key, entry) in table.0.iter().filter(|(_, entry)| !self.under_way.contains_key(&entry.version)) {
             let retry = self.retries.get(key).map_or(Duration::ZERO, |(_, at)| *at - now);
             let held = self.inherited.get(&entry.version).map_or(Duration::ZERO, |it| it.held_until - now);

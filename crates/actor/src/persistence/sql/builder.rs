@@ -104,7 +104,8 @@ impl SqlJournalBuilder {
     }
 
     fn check(&self) -> Result<(), String> {
-        let (prefix, Limits { connections, call }) = (&self.table_prefix, self.settings.limits);
+        let prefix = &self.table_prefix;
+        let Limits { connections, call } = self.settings.limits;
         let is_name = prefix.starts_with(|first: char| first.is_ascii_lowercase())
             && prefix.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
         if !is_name || prefix.len() > PREFIX_BYTES_MAX {

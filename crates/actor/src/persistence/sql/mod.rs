@@ -268,7 +268,8 @@ impl Journal for SqlJournal {
             self.check_writable(stream)?;
             // Its keys come from the operating system, so the ids of different processes differ.
             let id = RandomState::new().hash_one(stream);
-            let (mut write, mut retries) = (Write { id, epoch, expected, change, in_doubt: None }, self.pool.retries());
+            let mut write = Write { id, epoch, expected, change, in_doubt: None };
+            let mut retries = self.pool.retries();
             loop {
                 match self.try_write(stream, &mut write).await {
                     Ok(answer) => return answer,

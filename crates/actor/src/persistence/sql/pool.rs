@@ -32,7 +32,8 @@ pub(super) struct Pool {
 
 impl Pool {
     pub(super) fn new(driver: Box<dyn Driver>, limits: Limits, durability: Durability) -> Self {
-        let (dialect, permits) = (driver.dialect(), Semaphore::new(limits.connections));
+        let dialect = driver.dialect();
+        let permits = Semaphore::new(limits.connections);
         Self { driver, dialect, limits, durability, permits, idle: Mutex::default() }
     }
 

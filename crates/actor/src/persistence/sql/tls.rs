@@ -166,7 +166,8 @@ fn check_host(certificate: &[u8], host: &str, is_constrained: bool) -> Result<()
     let certificate = parse(certificate).ok_or(Refusal::Malformed)?;
     let alternatives = certificate.subject_alternative_name().map_err(|_| Refusal::Malformed)?;
     let address = host.parse::<IpAddr>().ok();
-    let (mut names, mut has_its_kind) = (Vec::new(), false);
+    let mut names = Vec::new();
+    let mut has_its_kind = false;
     for name in alternatives.iter().flat_map(|extension| &extension.value.general_names) {
         match name {
             GeneralName::DNSName(name) if address.is_none() || !is_constrained => {

@@ -317,7 +317,8 @@ impl Connection {
             *sent += 1;
             framed.put(&Frame::Urgent(packet.clone()));
         });
-        let (mut ordinary, mut has_rest) = (Vec::new(), false);
+        let mut ordinary = Vec::new();
+        let mut has_rest = false;
         for (packet, cost) in &batch.ordinary.items {
             if *cost <= *cost_max {
                 *sent += 1;
@@ -363,7 +364,8 @@ impl Connection {
         self.credit += credit;
         self.is_status_due = false;
         let signals = lock(&self.peer.shared).outbox.signals.received();
-        let (messages, tells) = (self.received, Some(self.tells.received));
+        let messages = self.received;
+        let tells = Some(self.tells.received);
         self.framed.put(&Frame::Status { credit: credit as u64, signals, messages, tells });
     }
 

@@ -57,10 +57,13 @@ pub(super) struct Driver {
 impl Driver {
     /// The task. If it is dropped, even before it has run, it cleans up.
     pub(super) fn start(remote: Remote, peer: Arc<Peer>) -> impl Future<Output = ()> {
-        let (settings, seed) = (remote.settings().clone(), remote.system().random());
+        let settings = remote.settings().clone();
+        let seed = remote.system().random();
         let machine = Machine::new(Instant::now(), remote.node(), &peer.node, settings, seed);
         let (stream, offered, welcome, incarnation, tells) = Default::default();
-        let (link, is_leaving, is_retired) = (Link::None, false, false);
+        let link = Link::None;
+        let is_leaving = false;
+        let is_retired = false;
         Self { remote, peer, machine, link, stream, offered, welcome, incarnation, tells, is_leaving, is_retired }.run()
     }
 
@@ -175,7 +178,8 @@ impl Driver {
     }
 
     async fn apply(&mut self, effect: Effect) {
-        let (remote, node) = (self.remote.clone(), self.peer.node.clone());
+        let remote = self.remote.clone();
+        let node = self.peer.node.clone();
         match effect {
             Effect::Dial => self.link = Link::Dialling(Box::pin(async move { handshake::dial(&remote, &node).await })),
             Effect::Greet { session } => {
@@ -229,7 +233,8 @@ impl Driver {
 
     fn open(&mut self, hello: &Hello) {
         let Some(stream) = self.stream.take() else { return };
-        let (welcome, tells) = (self.welcome.take(), take(&mut self.tells));
+        let welcome = self.welcome.take();
+        let tells = take(&mut self.tells);
         let connection = Connection::new(self.remote.clone(), self.peer.clone(), stream, hello, welcome, tells);
         self.link = Link::Open(Box::new(connection));
         self.incarnation = Some(hello.incarnation);
@@ -279,7 +284,8 @@ impl Driver {
 
     fn give_up_tells(&mut self) {
         if let in_doubt @ 1.. = self.tells.shrink_to(0) {
-            let (me, node) = (self.remote.node(), &self.peer.node);
+            let me = self.remote.node();
+            let node = &self.peer.node;
             tracing::warn!(%me, %node, in_doubt, "the peer is gone; messages that it has not confirmed may be lost");
             self.count_in_doubt(in_doubt);
         }
@@ -312,7 +318,8 @@ impl Driver {
     fn end_session(&mut self, dropped: Vec<Signal>, reason: String) {
         self.give_up_tells();
         self.tells = Tells::default();
-        let (remote, node) = (&self.remote, &self.peer.node);
+        let remote = &self.remote;
+        let node = &self.peer.node;
         let unsent = lock(&self.peer.shared).outbox.signals.watches().collect();
         remote.end_watches_except(node, &unsent);
         dropped.into_iter().for_each(|signal| remote.refuse_signal(node, signal));

@@ -32,7 +32,8 @@ pub(super) struct Framed {
 
 impl Framed {
     pub(super) fn new(stream: Box<dyn Stream>, frame_bytes_max: usize) -> Self {
-        let (decoder, encoder) = (Decoder::new(frame_bytes_max), Encoder::default());
+        let decoder = Decoder::new(frame_bytes_max);
+        let encoder = Encoder::default();
         Self {
             stream,
             decoder,

@@ -63,7 +63,8 @@ pub(super) fn welcome(remote: &Remote, theirs: &Hello, session: u64) -> Hello {
 
 /// Why this node can't talk to the sender of the hello, if it can't.
 fn objection(remote: &Remote, hello: &Hello) -> Option<String> {
-    let (me, Hello { from, to, versions, .. }) = (remote.node(), hello);
+    let me = remote.node();
+    let Hello { from, to, versions, .. } = hello;
     if common_version(hello).is_none() {
         Some(format!("{me} speaks the versions {VERSIONS:?} of the wire, and {from} speaks {versions:?}"))
     } else if to != me {

@@ -405,7 +405,8 @@ impl Peer {
     }
 
     fn receive_urgent(self: &Arc<Self>, remote: &Remote, packet: Packet, streak: &mut Option<Streak>) {
-        let (cost, has_room) = (packet.cost(), lock(&self.inbox).has_room_for_urgent());
+        let cost = packet.cost();
+        let has_room = lock(&self.inbox).has_room_for_urgent();
         if has_room {
             if !self.continue_streak(remote, &packet, cost, streak) {
                 self.receive(remote, packet, cost, streak);

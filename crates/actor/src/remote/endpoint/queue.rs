@@ -70,7 +70,9 @@ mod tests {
 
     #[test]
     fn shares_are_bounded_and_keep_the_order() {
-        let (mut queue, mut share, mut shares) = (Queue::default(), Queue::default(), Vec::new());
+        let mut queue = Queue::default();
+        let mut share = Queue::default();
+        let mut shares = Vec::new();
         (0..8).for_each(|item| queue.push(item, SHARE_BYTES / 3 + 1));
         while queue.bytes > 0 {
             queue.share(&mut share);

@@ -207,7 +207,9 @@ fn check_length(mut batch: &[u8]) -> Result<(), BatchError> {
 
 /// Writes letters for the node at `address` as one batch.
 pub(super) fn write(dialect: Dialect, address: &str, letters: impl IntoIterator<Item = Letter>) -> Bytes {
-    let (mut type_names, mut targets, mut senders) = (Table::new(), Table::new(), Table::new());
+    let mut type_names = Table::new();
+    let mut targets = Table::new();
+    let mut senders = Table::new();
     let envelopes = letters.into_iter().map(|letter| {
         let entries = letter.headers.iter().map(|(key, value)| (key.to_string(), value.to_string()));
         MessageEnvelope {

@@ -147,7 +147,8 @@ impl ProtoActor {
         let (mut writer, mut reader, _connection) = match opened.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(opened) => opened,
             Err(error) => {
-                let (node, reason) = (link.node.clone(), error.to_string());
+                let node = link.node.clone();
+                let reason = error.to_string();
                 self.remote.report(PeerEvent::Unreachable { node, kind: error.kind(), reason });
                 sleep(REDIAL_PAUSE).await;
                 return Err(Status::unavailable(error));
@@ -176,7 +177,8 @@ impl ProtoActor {
             return Err(denied("it is blocked"));
         }
         let (client, connection) = self.connect(&link.node).await?;
-        let (member_id, address) = (self.member_id(), self.remote.node().to_string());
+        let member_id = self.member_id();
+        let address = self.remote.node().to_string();
         let us = Connection::Server(ServerConnection { member_id, address, block_list: self.block_list() });
         let greeting = RemoteMessage { content: Some(Content::Connect(ConnectRequest { connection: Some(us) })) };
         let called = grpc::call(client, &self.origin(&link.node), grpc::RECEIVE, &greeting).await;
@@ -244,7 +246,8 @@ impl ProtoActor {
         }
         let learned = timeout(self.remote.settings().peer_timeout, self.wait_for(|| self.dialect_of(&link.node)));
         learned.await.map_err(|_| {
-            let (me, address) = (self.remote.node(), address_of(&link.node));
+            let me = self.remote.node();
+            let address = address_of(&link.node);
             let why = format!("it has not called back. Can it reach {me}, and does it advertise itself as {address}?");
             self.remote.warn(format_args!("the dialect of {} is unknown: {why}", link.node));
             Status::unavailable(why)

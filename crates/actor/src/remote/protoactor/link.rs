@@ -131,7 +131,9 @@ impl Link {
     fn take_batch(&self) -> (Vec<Outgoing>, bool) {
         let mut queue = lock(&self.queue);
         let was_congested = queue.reserve_taken >= CONGESTED_BYTES;
-        let (mut batch, mut bytes, mut room) = (Vec::new(), 0, 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        let mut room = 0;
         while let Some((outgoing, share)) =
             queue.entries.pop_front_if(|(next, _)| batch.is_empty() || bytes + next.cost() <= BATCH_BYTES)
         {

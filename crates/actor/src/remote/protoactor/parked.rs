@@ -50,13 +50,16 @@ impl Parked {
 
     /// Starts a delivery. Returns the target if it has to wait. Whoever fails a delivery reports the dead letter.
     fn begin(&mut self, packet: Packet) -> Option<Name> {
-        let (target, type_name, cost) = (packet.target.clone(), packet.payload.type_name.clone(), packet.cost());
+        let target = packet.target.clone();
+        let type_name = packet.payload.type_name.clone();
+        let cost = packet.cost();
         let mut delivery = self.remote.deliver(&self.from, packet);
         if delivery.outcome().is_some() {
             return None;
         }
         self.bytes += cost;
-        let (remote, own_target) = (self.remote.clone(), target.clone());
+        let remote = self.remote.clone();
+        let own_target = target.clone();
         self.deliveries.push(Box::pin(async move {
             // A delivery can be a user's code. If it panics, that harms only this packet.
             poll_fn(|task| {

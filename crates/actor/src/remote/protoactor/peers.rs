@@ -68,7 +68,8 @@ impl ProtoActor {
     /// The dialect that is written to a node: the one that was set, or the one that it has sent on a connection that
     /// is still open.
     pub fn dialect_of(&self, node: &str) -> Option<Dialect> {
-        let (options, address) = (&self.shared.options, address_of(node));
+        let options = &self.shared.options;
+        let address = address_of(node);
         let learned = || {
             let peers = lock(&self.shared.peers);
             peers.callers(&super::node(address)).iter().find_map(|caller| caller.dialect.get().copied())

@@ -140,7 +140,8 @@ impl ProtoActor {
         unread: &mut Batch,
         parked: &mut Parked,
     ) -> Result<(), Status> {
-        let (mut is_broken, mut is_new_batch) = (false, false);
+        let mut is_broken = false;
+        let mut is_new_batch = false;
         loop {
             while (is_broken || parked.has_room())
                 && let Some(letter) = unread.next()

@@ -54,7 +54,9 @@ impl ProtoActor {
         watches.insert(key.clone(), None);
         watchers.count += 1;
         drop(watchers);
-        let (wire, own_caller, own_key) = (self.clone(), caller.clone(), key.clone());
+        let wire = self.clone();
+        let own_caller = caller.clone();
+        let own_key = key.clone();
         let mut watch = Some(pid.watch(move |_| {
             let entry = lock(&wire.shared.watchers).remove(&own_caller, &own_key);
             if entry.is_some() {

@@ -203,7 +203,8 @@ mod tests {
     fn numbers_of_all_lengths_have_seven_bits_in_each_byte() {
         let mut random = fastrand::Rng::with_seed(1);
         for number in (0..64).flat_map(|shift| [1 << shift, u64::MAX >> shift, random.u64(..) >> shift]) {
-            let (mut bytes, mut expected) = (Vec::new(), Vec::new());
+            let mut bytes = Vec::new();
+            let mut expected = Vec::new();
             put_number(&mut bytes, number);
             prost::encoding::encode_varint(number, &mut expected);
             assert_eq!(bytes, expected);

@@ -74,13 +74,17 @@ impl Fields<'_> {
     }
 
     fn status(&mut self) -> Result<Frame, WireError> {
-        let (credit, signals, messages) = (self.number()?, self.number()?, self.number()?);
+        let credit = self.number()?;
+        let signals = self.number()?;
+        let messages = self.number()?;
         let tells = if self.rest.split_off_first() == Some(&has::TELLS) { Some(self.number()?) } else { None };
         Ok(Frame::Status { credit, signals, messages, tells })
     }
 
     fn goodbye(&mut self) -> Result<Goodbye, WireError> {
-        let (code, remaining, reason) = (self.number()?, Duration::from_millis(self.number()?), self.reason()?);
+        let code = self.number()?;
+        let remaining = Duration::from_millis(self.number()?);
+        let reason = self.reason()?;
         Ok(match code {
             1 => Goodbye::Crossed,
             2 => Goodbye::Blocked { reason, remaining },
@@ -110,7 +114,9 @@ impl Fields<'_> {
     /// The body is copied. A slice would keep the whole read buffer alive for as long as the message waits.
     #[inline(always)]
     fn payload(&mut self) -> Result<Payload, WireError> {
-        let (type_name, format, body) = (self.name()?, self.format()?, self.bytes()?);
+        let type_name = self.name()?;
+        let format = self.format()?;
+        let body = self.bytes()?;
         Ok(Payload { type_name, format, body: self.bodies.copy(body) })
     }
 

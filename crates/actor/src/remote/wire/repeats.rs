@@ -38,7 +38,8 @@ impl Decoder {
     pub(crate) fn read_answer_over(&mut self, bytes: &[u8], payload: &mut Payload) -> Option<(Ask, usize)> {
         let body_max = self.bytes_max.checked_sub(payload.cost() - payload.body.len())?;
         let (mut fields, length) = self.open(bytes, kind::ANSWER)?;
-        let (ask, body) = (fields.ask().ok()?, fields.body_like(payload, body_max)?);
+        let ask = fields.ask().ok()?;
+        let body = fields.body_like(payload, body_max)?;
         payload.body = fields.bodies.copy(body);
         Some((ask, length))
     }
@@ -85,10 +86,14 @@ mod tests {
 
     /// Each part is rarely different, so that many frames repeat the one before.
     fn frame(random: &mut fastrand::Rng) -> Frame {
-        let (request, body) = (random.u64(..), vec![random.u8(..); random.usize(..100)]);
+        let request = random.u64(..);
+        let body = vec![random.u8(..); random.usize(..100)];
         let mut is_rare = || random.u8(..24) == 0;
         let mut name = || if is_rare() { "rare" } else { "usual" };
-        let (target, type_name, nodes, names) = (name(), name(), [name(), name()], [name(), name()]);
+        let target = name();
+        let type_name = name();
+        let nodes = [name(), name()];
+        let names = [name(), name()];
         let [sender, asker] = [0, 1].map(|it| {
             let actor = ActorId { incarnation: 1 + u64::from(is_rare()), ..ActorId::new(nodes[it], names[it]) };
             (!is_rare()).then_some(actor)
@@ -112,9 +117,11 @@ mod tests {
 
     #[test]
     fn reading_over_a_frame_gives_what_reading_anew_does_or_changes_nothing() {
-        let (mut random, mut encoder, mut decoder) =
-            (fastrand::Rng::with_seed(1), Encoder::default(), Decoder::new(BYTES_MAX));
-        let (mut last, mut repeats) = (None, [0, 0]);
+        let mut random = fastrand::Rng::with_seed(1);
+        let mut encoder = Encoder::default();
+        let mut decoder = Decoder::new(BYTES_MAX);
+        let mut last = None;
+        let mut repeats = [0, 0];
         for _ in 0..5_000 {
             let mut bytes = Vec::new();
             encoder.put(&mut bytes, &frame(&mut random));

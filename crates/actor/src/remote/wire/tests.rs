@@ -14,7 +14,8 @@ fn payload(type_name: &str, format: Format, body: &'static [u8]) -> Payload {
 
 /// The frames of one connection in order, each with its bytes after the length.
 fn golden() -> Vec<(Frame, &'static [u8])> {
-    let (from, to) = ("a:1".into(), "b:1".into());
+    let from = "a:1".into();
+    let to = "b:1".into();
     let hello = Hello { versions: 1..=1, from, to, incarnation: 300, serial: 2, session: 0, message_bytes_max: 4096 };
     let add = Packet::new("counter", payload("Add", Format::MessagePack, b"\x02"));
     let actor = |name: &str| ActorId { node: "a:1".into(), incarnation: 300, name: name.into() };
@@ -27,7 +28,8 @@ fn golden() -> Vec<(Frame, &'static [u8])> {
     };
     let ask = Ask { incarnation: 9, request: 7 };
     let signal = |signal| Frame::Signal { number: 1, signal };
-    let (target, failed) = (|| Name::from("counter"), Reason::Failed(Failure::new("oh")));
+    let target = || Name::from("counter");
+    let failed = Reason::Failed(Failure::new("oh"));
     let blocked = Goodbye::Blocked { reason: "no".into(), remaining: Duration::from_secs(1) };
     vec![
         (Frame::Hello(hello), b"\x01\x01\x01\xac\x02\x02\x00\x80\x20\x03a:1\x03b:1"),
@@ -70,7 +72,8 @@ fn framed(fields: &[u8]) -> Vec<u8> {
 
 #[test]
 fn frames_have_the_documented_bytes() {
-    let (mut encoder, mut decoder) = (Encoder::default(), Decoder::new(4096));
+    let mut encoder = Encoder::default();
+    let mut decoder = Decoder::new(4096);
     for (frame, fields) in golden() {
         let mut bytes = Vec::new();
         encoder.put(&mut bytes, &frame);
@@ -102,7 +105,8 @@ fn a_damaged_frame_is_an_error_or_a_frame_that_can_be_written() {
     for (at, damage) in (0..stream.len()).flat_map(|at| [0x01, 0x10, 0x80, 0xff].map(|damage| (at, damage))) {
         let mut bytes = stream.clone();
         bytes[at] ^= damage;
-        let (mut rest, mut decoder) = (&bytes[..], Decoder::new(4096));
+        let mut rest = &bytes[..];
+        let mut decoder = Decoder::new(4096);
         while let Ok(Some((frame, length))) = decoder.read(rest) {
             let mut again = Vec::new();
             Encoder::default().put(&mut again, &frame);
@@ -114,7 +118,8 @@ fn a_damaged_frame_is_an_error_or_a_frame_that_can_be_written() {
 
 #[test]
 fn both_ends_agree_on_names_when_the_table_fills_up() {
-    let (mut encoder, mut decoder) = (Encoder::default(), Decoder::new(4096));
+    let mut encoder = Encoder::default();
+    let mut decoder = Decoder::new(4096);
     let names = (0..10_000).flat_map(|number| [number.to_string(), (number / 2).to_string(), "x".repeat(number % 300)]);
     // No frame in between has a second name, so the encoder still knows the place that the type once had.
     let message = Frame::Message(Packet::new("echo", payload("Add", Format::Json, b"2")));

@@ -23,7 +23,8 @@ fn head(magic: &[u8], fields: &[u8]) -> Vec<u8> {
 }
 
 fn log_file(new: &[u8]) -> Vec<u8> {
-    let (fields, salt) = (&new[20..44], &new[36..44]);
+    let fields = &new[20..44];
+    let salt = &new[36..44];
     let mut old = [&head(&new[..8], &[fields, &[0; 24]].concat())[..], &new[64..]].concat();
     let mut at = 64;
     while let Some(body) = u32::from_le_bytes(old[at..at + 4].try_into().unwrap()).checked_sub(24) {
@@ -190,7 +191,8 @@ fn the_mark_vouches_for_the_log() {
 #[test]
 fn a_full_disk_is_named_and_room_for_one_file_is_enough() {
     let disk = old_disk();
-    let (before, used) = (all_files(&disk), disk.used_bytes());
+    let before = all_files(&disk);
+    let used = disk.used_bytes();
     disk.set_capacity(used + SEGMENT_BYTES - 1);
     assert!(matches!(start(&disk), Err(StartError::Convert { bytes: SEGMENT_BYTES, .. })));
     assert!(all_files(&disk) == before);

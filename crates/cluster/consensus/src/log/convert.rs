@@ -31,7 +31,8 @@ pub(crate) fn convert(disk: &dyn Disk, directory: &Path, old: &Segment) -> io::R
 
 fn copy_records(old: &Segment, new: &Segment) -> io::Result<()> {
     let mut window = Window::new(old);
-    let (mut written, mut buffer) = (HEADER_BYTES, Vec::new());
+    let mut written = HEADER_BYTES;
+    let mut buffer = Vec::new();
     let mut offset = written;
     while let Ok(decoded) = window.record(offset)? {
         record::encode(&decoded.record, new.place(offset), decoded.batch_start, &mut buffer);

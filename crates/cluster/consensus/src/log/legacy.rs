@@ -17,7 +17,9 @@ const MARK_BYTES: usize = 40;
 /// The fields of a head with this magic, if it is intact. Its checksum covers all of it, with zeroes in its own place.
 pub(crate) fn head_fields(head: &[u8], magic: [u8; 8]) -> Option<&[u8]> {
     let mut reader = Reader::new(head);
-    let (found, version, checksum) = (reader.take(magic.len())?, reader.u32()?, reader.u32()?);
+    let found = reader.take(magic.len())?;
+    let version = reader.u32()?;
+    let checksum = reader.u32()?;
     let computed = crc32c::crc32c_append(crc32c::crc32c_append(crc32c::crc32c(&head[..12]), &[0; 4]), reader.rest());
     (found == magic && version == VERSION && checksum == computed).then_some(reader.rest())
 }
@@ -49,7 +51,8 @@ pub fn decode(bytes: &[u8], place: RecordPosition) -> Result<Decoded, Invalid> {
     }
     let whole = bytes.get(..length_of(header)? as usize).ok_or(Invalid::Short)?;
     let [a, b, c, d, e, f, g, h, ..] = *header;
-    let (length, rest) = ([a, b, c, d], &whole[8..]);
+    let length = [a, b, c, d];
+    let rest = &whole[8..];
     let covered = [&place.salt.to_le_bytes()[..], &place.offset.to_le_bytes(), &length, rest];
     if covered.into_iter().fold(0, crc32c::crc32c_append) != u32::from_le_bytes([e, f, g, h]) {
         return Err(Invalid::Checksum);

@@ -409,7 +409,8 @@ impl Shared {
         };
         let queued = jobs.iter().map(Job::bytes).sum();
         let entries = jobs.iter().map(Job::entries).sum();
-        let (before, started) = (writer.stream, Instant::now());
+        let before = writer.stream;
+        let started = Instant::now();
         match writer.write(&jobs, committed) {
             Ok(changes) => {
                 self.config.metrics.wrote(entries, writer.stream - before, started.elapsed());

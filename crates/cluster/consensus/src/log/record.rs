@@ -221,7 +221,10 @@ pub fn decode(bytes: &[u8], place: RecordPosition) -> Result<Decoded, Invalid> {
 pub(crate) fn decode_payload(payload: &[u8], length: usize) -> Result<Decoded, Invalid> {
     let mut reader = Reader::new(payload);
     let mut fields = || {
-        let (kind, flags, mark, batch) = (reader.u8()?, reader.u8()?, reader.u16()?, reader.u32()?);
+        let kind = reader.u8()?;
+        let flags = reader.u8()?;
+        let mark = reader.u16()?;
+        let batch = reader.u32()?;
         Some((kind, flags, mark, batch, LogId { term: reader.u64()?, index: reader.u64()? }))
     };
     let (kind, flags, mark, batch, id) = fields().ok_or(Invalid::Checksum)?;

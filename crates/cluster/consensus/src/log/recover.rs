@@ -101,7 +101,8 @@ fn converted(disk: &dyn Disk, config: &LogConfig, replay: Replay) -> Result<Repl
     // An old file takes space for as long as it is open.
     drop(replay);
     for segment in old {
-        let (file, bytes) = (segment.path.display().to_string(), segment.capacity);
+        let file = segment.path.display().to_string();
+        let bytes = segment.capacity;
         match convert(disk, &config.directory, &segment) {
             Ok(()) => tracing::info!(file, "converted a log file of an earlier release"),
             Err(source) => return Err(StartError::Convert { file, bytes, source }),

@@ -102,7 +102,9 @@ impl Header {
     /// Reads the fields of a head; `None` if no file can have them.
     pub(crate) fn from_fields(fields: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(fields);
-        let (sequence, capacity, salt) = (reader.u64()?, reader.u64()?, reader.u64()?);
+        let sequence = reader.u64()?;
+        let capacity = reader.u64()?;
+        let salt = reader.u64()?;
         let fits =
             (HEADER_BYTES..=u64::from(u32::MAX)).contains(&capacity) && capacity.is_multiple_of(ALIGNMENT as u64);
         fits.then_some(Self { sequence, capacity, salt })

@@ -14,7 +14,8 @@ const READ_BYTES: usize = 64 << 10;
 /// The end of the last non-zero byte from `start` on; `start` if there is none.
 pub(super) fn written_end(segment: &Segment, start: u64) -> io::Result<u64> {
     let mut buffer = vec![0; READ_BYTES];
-    let (mut at, mut written) = (start, start);
+    let mut at = start;
+    let mut written = start;
     while at < segment.capacity {
         let length = buffer.len().min((segment.capacity - at) as usize);
         let read = read_available(&*segment.file, &mut buffer[..length], at)?;

@@ -168,7 +168,8 @@ pub(crate) async fn report_status(
 ) {
     let mut server = raft.server_metrics();
     let mut data = raft.data_metrics();
-    let (mut ended, mut confirmed) = (false, None);
+    let mut ended = false;
+    let mut confirmed = None;
     loop {
         let mut status = status(&raft, view());
         if ended && status.role != Role::Stopped {

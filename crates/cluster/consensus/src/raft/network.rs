@@ -107,7 +107,8 @@ type CallError = RPCError<TypeConfig>;
 
 impl Network {
     async fn call(&self, rpc: Rpc) -> Result<RpcReply, CallError> {
-        let (times, started) = (self.metrics.send(&rpc), Instant::now());
+        let times = self.metrics.send(&rpc);
+        let started = Instant::now();
         let has_data = match &rpc {
             Rpc::AppendEntries(request) => !request.entries.is_empty(),
             other => matches!(other, Rpc::InstallSnapshot(_)),
@@ -192,7 +193,9 @@ impl Network {
 
     /// Sends a snapshot chunk by chunk, each from where the receiver wants to continue.
     async fn send_snapshot(&self, vote: Vote, snapshot: &SnapshotFile) -> Result<Vote, StreamingError<TypeConfig>> {
-        let (mut offset, mut failures, mut restarts) = (0, 0, 0);
+        let mut offset = 0;
+        let mut failures = 0;
+        let mut restarts = 0;
         loop {
             match self.send_chunk(vote, snapshot, offset).await {
                 Ok(SnapshotReply::Done { vote }) => return Ok(vote),
@@ -240,7 +243,8 @@ impl RaftNetworkV2<TypeConfig> for Network {
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, CallError> {
         let mut request = convert::append(rpc);
-        let (previous, last) = (request.previous, request.entries.last().map(|entry| entry.id).or(request.previous));
+        let previous = request.previous;
+        let last = request.entries.last().map(|entry| entry.id).or(request.previous);
         request.committed = self.committed_to_tell(&request).await;
         let rpc = if self.heartbeats { Rpc::Heartbeat(request) } else { Rpc::AppendEntries(request) };
         let reply = match self.call(rpc).await? {

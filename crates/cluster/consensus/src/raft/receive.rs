@@ -167,7 +167,8 @@ impl SnapshotReceiver {
         let Some(Partial { identity, file: part, .. }) = self.current.take() else {
             return Ok(Received::Continue(0));
         };
-        let (there, file) = (machine.clone(), part.file.clone());
+        let there = machine.clone();
+        let file = part.file.clone();
         let path = part.path.clone().unwrap_or_default();
         let checked = machine.blocking(move || there.store().check_received(file, path).map_err(io::Error::other));
         match checked.await {

@@ -80,7 +80,8 @@ fn read_ahead(
     committed: u64,
 ) -> oneshot::Receiver<io::Result<Chunk>> {
     let (sender, receiver) = oneshot::channel();
-    let (log, machine) = (log.clone(), machine.clone());
+    let log = log.clone();
+    let machine = machine.clone();
     host.tasks.spawn_blocking(Box::new(move || {
         // The waiting task may have ended with its host.
         let _ = sender.send(Chunk::read(&log, &machine, from, committed));

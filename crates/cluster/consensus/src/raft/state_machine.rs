@@ -159,7 +159,9 @@ impl Machine {
     ) -> Self {
         let Restored { store, application, covers } = restored;
         let building = AtomicBool::new(false);
-        let (snapshot_due, snapshot_taken, shorten_due) = (Notify::new(), Notify::new(), Notify::new());
+        let snapshot_due = Notify::new();
+        let snapshot_taken = Notify::new();
+        let shorten_due = Notify::new();
         let snapshot_bytes = store.current().map_or(0, |snapshot| snapshot.identity.length);
         metrics.snapshot_bytes.set(snapshot_bytes as f64);
         log.set_snapshot_bytes(snapshot_bytes);
@@ -280,7 +282,8 @@ impl Machine {
         if batch.commands.is_empty() || !self.application().is_long(&*batch.commands) {
             return self.apply_here(batch);
         }
-        let (machine, mut long) = (self.clone(), std::mem::replace(batch, self.batch()));
+        let machine = self.clone();
+        let mut long = std::mem::replace(batch, self.batch());
         *batch = blocking(&self.host, move || machine.apply_here(&mut long).map(|()| long)).await?;
         Ok(())
     }

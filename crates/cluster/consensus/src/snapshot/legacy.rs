@@ -122,7 +122,8 @@ impl LegacyReader {
 fn decode_header(header: &[u8]) -> Option<SnapshotMeta> {
     let mut fields = Reader::new(head_fields(header, KIND.file.magic)?);
     let _membership_length = fields.u32()?;
-    let (last, membership_at) = (codec::log_id(&mut fields)??, codec::log_id(&mut fields)?);
+    let last = codec::log_id(&mut fields)??;
+    let membership_at = codec::log_id(&mut fields)?;
     let mut rest = Reader::new(header.get(HEADER_BYTES..)?);
     let membership = codec::membership(&mut rest)?;
     rest.end()?;

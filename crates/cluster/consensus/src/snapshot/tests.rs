@@ -120,7 +120,8 @@ fn a_full_disk_leaves_the_old_snapshot_and_nothing_else() {
 
 #[test]
 fn a_snapshot_from_a_different_directory_is_copied() {
-    let (from, to) = (MemoryDisk::simulated(0), MemoryDisk::simulated(0));
+    let from = MemoryDisk::simulated(0);
+    let to = MemoryDisk::simulated(0);
     let (store, _) = SnapshotStore::open(from.host(), Path::new("/elsewhere")).unwrap();
     let theirs = write(&store, 5).unwrap();
     let (store, _) = SnapshotStore::open(to.host(), directory()).unwrap();

@@ -204,7 +204,8 @@ impl Driver {
             let _place = place;
             let left = asked.until.saturating_sub(shared.now());
             let Ok(Some(payload)) = timeout(left, answer).await else { return };
-            let (name, from) = (asked.name.clone(), asked.from.clone());
+            let name = asked.name.clone();
+            let from = asked.from.clone();
             if let Err(error) = shared.with_pool(|pool, now| pool.answer(now, asked, payload)) {
                 tracing::warn!("the answer to query {name} of {from} was not sent: {error}");
             }

@@ -67,7 +67,8 @@ impl Keys {
         change(&mut keyring).map_err(|error| error.to_string())?;
         let keyring = Arc::new(keyring);
         if let Some(directory) = self.directory.clone() {
-            let (disk, saved) = (host.disk.clone(), keyring.clone());
+            let disk = host.disk.clone();
+            let saved = keyring.clone();
             let saving = host.offload(move || saved.save(&*disk, &directory)).await;
             let ending = || Err(io::Error::other("this member is stopping"));
             saving.unwrap_or_else(ending).map_err(|error| format!("the keys can't be saved: {error}"))?;

@@ -71,7 +71,9 @@ async fn first_member(shared: &Shared) {
 }
 
 async fn save(host: &Host, directory: &Path, state: &SavedState) {
-    let (disk, text, target) = (host.disk.clone(), state.to_text(), directory.to_owned());
+    let disk = host.disk.clone();
+    let text = state.to_text();
+    let target = directory.to_owned();
     if let Some(Err(error)) = host.offload(move || text_file::replace(&*disk, &target, FILE, &text)).await {
         let path = directory.join(FILE);
         tracing::warn!("{} can't be written, so a restarted member may not find its pool: {error}", path.display());

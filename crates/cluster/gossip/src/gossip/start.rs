@@ -37,7 +37,8 @@ pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> R
     let address = advertised(bound, settings.advertise)?;
     let name = settings.name.clone().into();
     let me = Identity { name, address, tags: settings.tags.clone() };
-    let (judge, started) = (owner.clone(), Instant::now());
+    let judge = owner.clone();
+    let started = Instant::now();
     let admit = Box::new(move |candidate: Candidate<'_>| judge.admit(candidate));
     let pool = Pool::new(settings.config.clone(), me, admit, saved, host.random.number(), started.elapsed())?;
 

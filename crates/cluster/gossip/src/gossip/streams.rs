@@ -92,7 +92,8 @@ impl Shared {
 
     async fn serve(&self, stream: &mut dyn Stream, from: SocketAddr) -> Result<(), RequestError> {
         let mut charge = self.capacity.account.open(Some(from.ip()));
-        let (keyring, options) = (self.keys.current(), &self.options);
+        let keyring = self.keys.current();
+        let options = &self.options;
         let request = match stream::receive(stream, Turn::Request, &keyring, options, &mut charge).await {
             Ok(sealed) => self.open(sealed).await,
             Err(error) => Err(error.into()),
@@ -142,7 +143,8 @@ impl Shared {
         self.warnings.write(self.now(), Warning::Dropped, write);
         self.send(stream, Frame::Error(format!("the request was dropped: {reason}")), Turn::Answer).await?;
         stream.shutdown().await.map_err(RequestError::Broken)?;
-        let (mut rest, mut nowhere) = (stream.take(DRAIN.1), tokio::io::sink());
+        let mut rest = stream.take(DRAIN.1);
+        let mut nowhere = tokio::io::sink();
         // It does not matter how that ends.
         let _ = timeout(DRAIN.0, tokio::io::copy(&mut rest, &mut nowhere)).await;
         Ok(())
@@ -156,7 +158,8 @@ impl Shared {
             self.send(&mut *stream, request, Turn::Request).await?;
             // This member made the request, so the peer is not charged.
             let mut charge = self.capacity.account.open(None);
-            let (keyring, options) = (self.keys.current(), &self.options);
+            let keyring = self.keys.current();
+            let options = &self.options;
             let sealed = stream::receive(&mut *stream, Turn::Answer, &keyring, options, &mut charge).await?;
             self.open(sealed).await
         };
@@ -171,7 +174,9 @@ impl Shared {
     }
 
     async fn seal(&self, frame: Frame, turn: Turn) -> Result<Vec<u8>, RequestError> {
-        let (nonce, keyring, options) = (self.nonce(), self.keys.current(), self.options.clone());
+        let nonce = self.nonce();
+        let keyring = self.keys.current();
+        let options = self.options.clone();
         let bytes = if let Frame::Exchange(exchange) = &frame {
             exchange.nodes.len() * MEMBER_BYTES + exchange.user_state.len()
         } else {
@@ -181,7 +186,8 @@ impl Shared {
     }
 
     async fn open(&self, sealed: Sealed) -> Result<Frame, RequestError> {
-        let (keyring, options) = (self.keys.current(), self.options.clone());
+        let keyring = self.keys.current();
+        let options = self.options.clone();
         let opened = self.work(sealed.opened_bytes_max(), move || sealed.open(&keyring, &options)).await?;
         Ok(opened?)
     }

@@ -34,7 +34,8 @@ pub(super) fn publish(registry: &Registry, shared: Weak<Shared>) {
     registry.before_reading(move || {
         let Some(shared) = shared.upgrade() else { return };
         let pool = locked(&shared.pool);
-        let (swim, own) = (pool.swim().counters(), pool.counters());
+        let swim = pool.swim().counters();
+        let own = pool.counters();
         let totals = [
             swim.degraded_probes,
             swim.degraded_timeouts,

@@ -72,7 +72,8 @@ impl Pool {
             return Ok(());
         }
         for member in self.members().filter(|member| member.status == Status::Alive) {
-            let (name, address) = (member.name(), member.address());
+            let name = member.name();
+            let address = member.address();
             if let Some((id, clone)) = id(&member.profile.meta).and_then(|id| newcomers.get_key_value(&id))
                 && clone.address != address
                 // It may be this server's second port, in a pool of a different kind. That is the better reason.

@@ -97,7 +97,9 @@ impl Pool {
     }
 
     fn respond(&mut self, asked: &Asked, is_ack: bool, payload: Bytes) -> Result<(), TooLong> {
-        let (time, id, from) = (asked.time, asked.id, self.name.clone());
+        let time = asked.time;
+        let id = asked.id;
+        let from = self.name.clone();
         let response = Response { time, id, from, is_ack, payload };
         if asked.address == self.address {
             self.hear_response(response);

@@ -94,7 +94,9 @@ impl Pool {
         };
         let message = Message::Query(query.clone()).encode();
         self.swim.broadcast(now, Class::Query, None, message.clone())?;
-        let (time, acknowledged, answered) = (query.time, BTreeSet::new(), BTreeSet::new());
+        let time = query.time;
+        let acknowledged = BTreeSet::new();
+        let answered = BTreeSet::new();
         self.asking.insert(id, Running { time, until: now + timeout, message, purpose, acknowledged, answered });
         self.hear_query(now, query);
         Ok(id)

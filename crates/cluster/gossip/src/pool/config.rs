@@ -51,7 +51,8 @@ impl Default for Config {
 impl Config {
     /// Checks that each setting is in its range.
     pub fn check(&self) -> Result<(), InvalidConfig> {
-        let (least, most) = (Duration::from_mins(1), Duration::from_hours(365 * 24));
+        let least = Duration::from_mins(1);
+        let most = Duration::from_hours(365 * 24);
         within("reconnect_timeout", self.reconnect_timeout, least, most)?;
         within("tombstone_timeout", self.tombstone_timeout, least, most)?;
         self.swim.check()

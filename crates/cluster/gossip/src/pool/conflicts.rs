@@ -29,7 +29,8 @@ impl Pool {
             return;
         }
         let votes = Votes { address: self.address, for_me: 0, against_me: 0 };
-        let (name, payload) = (Question::Conflict.name().to_owned(), self.name.as_bytes().to_vec().into());
+        let name = Question::Conflict.name().to_owned();
+        let payload = self.name.as_bytes().to_vec().into();
         // If there are too many queries, the conflict will still be there later.
         let _ = self.begin_query(now, Ask { name, payload, ..Ask::default() }, Purpose::Name(votes));
     }

@@ -61,7 +61,9 @@ mod tests {
 
     #[test]
     fn the_last_intent_counts_for_a_while() {
-        let (mut intents, node, second) = (Intents::default(), Name::from("a"), Duration::from_secs(1));
+        let mut intents = Intents::default();
+        let node = Name::from("a");
+        let second = Duration::from_secs(1);
         assert!(intents.add(second, &node, 5, Intent::Join));
         assert!(!intents.add(second, &node, 5, Intent::Leave { prune: false }));
         assert!(intents.add(second, &node, 6, Intent::Leave { prune: false }));

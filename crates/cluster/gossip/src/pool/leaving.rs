@@ -83,7 +83,8 @@ impl Pool {
         if !self.members.contains_key(node) {
             return Err(UnknownMember);
         }
-        let (node, time) = (Name::from(node), self.clock.next());
+        let node = Name::from(node);
+        let time = self.clock.next();
         let message = Message::Leave { time, node: node.clone(), prune }.encode();
         self.pass_on_intent(now, &node, (time, Intent::Leave { prune }), message);
         self.settle(now);

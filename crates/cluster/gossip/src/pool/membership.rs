@@ -74,7 +74,8 @@ impl Pool {
     pub(super) fn hear_left(&mut self, now: Duration, node: &Name) {
         let Some(entry) = self.members.get_mut(node) else { return };
         entry.set_status(Status::Left, now);
-        let (member, is_pruned) = (entry.member.clone(), entry.is_pruned);
+        let member = entry.member.clone();
+        let is_pruned = entry.is_pruned;
         self.counters.left += 1;
         self.plan_reaping(now);
         self.report(Report::Left(member));

@@ -78,7 +78,8 @@ impl Pool {
                 failed.truncate(LATEST_FAILURES);
             }
             let member = failed[self.random.below(failed.len())];
-            let (with, node) = (member.address(), member.name().clone());
+            let with = member.address();
+            let node = member.name().clone();
             self.effects.push_back(Effect::Exchange { with, node });
         }
         self.plan_reconnect(now);

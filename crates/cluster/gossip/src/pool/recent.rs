@@ -70,7 +70,8 @@ mod tests {
     proptest! {
         #[test]
         fn nothing_is_new_twice_and_memory_is_bounded(items in prop::collection::vec((0_u64..60, 0_u8..30), 0..3_000)) {
-            let (mut recent, mut seen) = (Recent::new(3), std::collections::BTreeSet::new());
+            let mut recent = Recent::new(3);
+            let mut seen = std::collections::BTreeSet::new();
             for (time, item) in items {
                 if recent.add(time, item) {
                     prop_assert!(time >= 3 && seen.insert((time, item)));

@@ -152,9 +152,11 @@ mod tests {
         let mut all: Vec<Vivaldi> = (0..members).map(|_| Vivaldi::new()).collect();
         let mut latencies = vec![Latencies::default(); members * members];
         for _ in 0..rounds * members {
-            let (one, other) = (random.below(members), random.below(members));
+            let one = random.below(members);
+            let other = random.below(members);
             if one != other {
-                let (there, time) = (all[other].here(), Duration::from_millis(time_ms(one, other)));
+                let there = all[other].here();
+                let time = Duration::from_millis(time_ms(one, other));
                 assert!(all[one].learn(&there, time, &mut latencies[one * members + other], &mut random));
             }
         }
@@ -169,7 +171,8 @@ mod tests {
     fn distances_become_round_trip_times() {
         // Two sites, 50 ms apart, with 2 ms between the members of each.
         let all = learned(10, 200, |one, other| if one % 2 == other % 2 { 2 } else { 50 });
-        let (near, far) = (distance_ms(&all[0], &all[2]), distance_ms(&all[0], &all[1]));
+        let near = distance_ms(&all[0], &all[2]);
+        let far = distance_ms(&all[0], &all[1]);
         assert!((near - 2.0).abs() < 1.0 && (far - 50.0).abs() < 2.5, "{near} and {far}");
         assert!(all.iter().all(|member| member.here().error < 0.3));
     }
@@ -183,7 +186,8 @@ mod tests {
 
     #[test]
     fn impossible_values_change_nothing() {
-        let (mut vivaldi, mut random) = (Vivaldi::new(), Random::new(1));
+        let mut vivaldi = Vivaldi::new();
+        let mut random = Random::new(1);
         let mut learn = |other: Coordinate, seconds: u64| {
             vivaldi.learn(&other, Duration::from_secs(seconds), &mut Latencies::default(), &mut random)
         };
@@ -199,7 +203,8 @@ mod tests {
 
     #[test]
     fn a_coordinate_that_became_invalid_starts_again() {
-        let (mut vivaldi, mut random) = (Vivaldi::new(), Random::new(1));
+        let mut vivaldi = Vivaldi::new();
+        let mut random = Random::new(1);
         vivaldi.here.height = f64::NAN;
         vivaldi.adjustments[3] = f64::NAN;
         let learn = |vivaldi: &mut Vivaldi, random: &mut Random| {

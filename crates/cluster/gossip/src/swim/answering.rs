@@ -30,7 +30,8 @@ impl Swim {
     /// The claim to send to an active member that we don't consider alive, so that it can refute it.
     fn claim_about(&self, node: &str) -> Option<Message> {
         let entry = self.table.get(self.table.find(node)?);
-        let (node, from) = (entry.profile.node.clone(), self.me.node.clone());
+        let node = entry.profile.node.clone();
+        let from = self.me.node.clone();
         let claim = Claim { incarnation: entry.incarnation, node, from };
         match entry.condition {
             Condition::Alive => None,

@@ -103,7 +103,9 @@ impl Config {
 
     /// Checks that each setting is in its range.
     pub fn check(&self) -> Result<(), InvalidConfig> {
-        let (ms, second, hour) = (Duration::from_millis, Duration::from_secs(1), Duration::from_hours(1));
+        let ms = Duration::from_millis;
+        let second = Duration::from_secs(1);
+        let hour = Duration::from_hours(1);
         within("gossip_interval", self.gossip_interval, ms(10), 10 * second)?;
         within("gossip_nodes", self.gossip_nodes, 1, 32)?;
         within("probe_interval", self.probe_interval, ms(100), 60 * second)?;

@@ -94,7 +94,8 @@ mod tests {
     fn table(count: usize) -> Table {
         let mut table = Table::new(1);
         for number in 0..count {
-            let (node, address) = (format!("node-{number}").into(), "10.0.0.1:8301".parse().unwrap());
+            let node = format!("node-{number}").into();
+            let address = "10.0.0.1:8301".parse().unwrap();
             table.add(Arc::new(Profile { node, address, meta: Bytes::new(), versions: [0; 6] }), 1, 0);
         }
         table

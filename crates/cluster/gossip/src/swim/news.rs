@@ -88,7 +88,8 @@ impl Swim {
 
     fn accept(&mut self, mut place: usize, alive: &Alive, changes: bool, audience: Audience) {
         self.counters.heard_alive += 1;
-        let (condition, since) = (self.table.get(place).condition, self.table.get(place).since);
+        let condition = self.table.get(place).condition;
+        let since = self.table.get(place).since;
         self.table.get_mut(place).incarnation = alive.incarnation;
         if changes {
             self.table.get_mut(place).profile = self.keep(alive);
@@ -131,7 +132,9 @@ impl Swim {
         let entry = self.table.get(place);
         let gone = moment(self.clock.now()).saturating_sub(entry.since);
         if !entry.is_present() && gone > moment(self.config.gossip_to_the_dead_time) {
-            let (to, node, from) = (entry.profile.address, entry.profile.node.clone(), self.me.node.clone());
+            let to = entry.profile.address;
+            let node = entry.profile.node.clone();
+            let from = self.me.node.clone();
             let claim = Claim { incarnation: entry.incarnation, node, from };
             self.send(to, vec![Message::Dead(claim)]);
         }
@@ -232,7 +235,8 @@ impl Swim {
         let Some(place) = self.table.find(node).filter(|&place| !self.table.get(place).is_present()) else {
             return false;
         };
-        let (member, since) = (self.table.get(place).member(), self.table.get(place).since);
+        let member = self.table.get(place).member();
+        let since = self.table.get(place).since;
         self.graves.remove(member.condition, since, &member.profile.node);
         self.table.remove(place);
         self.report(Event::Reaped(member));
@@ -242,7 +246,8 @@ impl Swim {
     /// A failed member won't come back: from now on it counts as one that left. Returns whether there was one.
     pub(super) fn move_to_left(&mut self, node: &str) -> bool {
         let Some(place) = self.table.find(node) else { return false };
-        let (member, since) = (self.table.get(place).member(), self.table.get(place).since);
+        let member = self.table.get(place).member();
+        let since = self.table.get(place).since;
         if member.condition != Condition::Dead {
             return false;
         }
@@ -305,7 +310,8 @@ impl Swim {
     /// Asks the owner whether to admit a node, and checks the versions of the protocols.
     pub(crate) fn admit(&self, alive: &Alive) -> Result<(), String> {
         if !understand_each_other(&self.me.versions, &alive.versions) {
-            let (theirs, ours) = (alive.versions, self.me.versions);
+            let theirs = alive.versions;
+            let ours = self.me.versions;
             return Err(format!("its protocol versions are {theirs:?}, which do not fit {ours:?}"));
         }
         let living = self.table.iter().filter(|entry| entry.condition == Condition::Alive);

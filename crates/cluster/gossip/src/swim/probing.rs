@@ -123,7 +123,9 @@ impl Swim {
 
     pub(super) fn probe(&mut self, place: usize, stage: Stage) {
         let entry = self.table.get(place);
-        let (target, incarnation, condition) = (entry.profile.clone(), entry.incarnation, entry.condition);
+        let target = entry.profile.clone();
+        let incarnation = entry.incarnation;
+        let condition = entry.condition;
         if self.probes.running.iter().any(|probe| probe.target.node == target.node) {
             return;
         }
@@ -131,11 +133,13 @@ impl Swim {
             self.counters.probes_dropped += 1;
             return;
         }
-        let (now, sequence) = (self.clock.now(), self.probes.next_sequence());
+        let now = self.clock.now();
+        let sequence = self.probes.next_sequence();
         let mut messages = vec![self.ping(sequence, &target)];
         if condition == Condition::Suspect {
             // It should be the first to know, so that it can refute the suspicion.
-            let (node, from) = (target.node.clone(), self.me.node.clone());
+            let node = target.node.clone();
+            let from = self.me.node.clone();
             messages.push(Message::Suspect(Claim { incarnation, node, from }));
         }
         self.send(target.address, messages);
@@ -165,7 +169,8 @@ impl Swim {
     }
 
     fn ping_by_stream(&mut self, target: &Profile, sequence: u32, timeout: Duration) {
-        let (to, node) = (target.address, target.node.clone());
+        let to = target.address;
+        let node = target.node.clone();
         self.effects.push_back(Effect::PingByStream { to, node, sequence, timeout });
     }
 
@@ -201,7 +206,9 @@ impl Swim {
         for helper in helpers {
             let wants_nack = helper.sends_nacks();
             probe.silent_helpers += u32::from(wants_nack);
-            let (sequence, target, node) = (probe.sequence, probe.target.address, node.clone());
+            let sequence = probe.sequence;
+            let target = probe.target.address;
+            let node = node.clone();
             let ping = IndirectPing { sequence, target, node, wants_nack, source: Some(self.source()) };
             self.send(helper.address, vec![Message::IndirectPing(ping)]);
         }

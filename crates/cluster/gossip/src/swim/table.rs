@@ -112,7 +112,8 @@ impl Table {
             return None;
         }
         self.reserve(1);
-        let (hash, place) = (self.hash(&profile.node), self.len());
+        let hash = self.hash(&profile.node);
+        let place = self.len();
         self.entries.push(Entry { profile, incarnation, since, hash, condition: Condition::Alive });
         self.index.insert(hash, place);
         self.swap(place, self.present);

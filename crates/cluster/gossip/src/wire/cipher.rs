@@ -37,7 +37,8 @@ pub(super) fn encrypt(
     out.extend_from_slice(&nonce);
     let start = out.len();
     out.extend_from_slice(content);
-    let (nonce, buffer) = (nonce.into(), InOutBuf::from(&mut out[start..]));
+    let nonce = nonce.into();
+    let buffer = InOutBuf::from(&mut out[start..]);
     let tag = match key {
         Key::Short(key) => Aes128Gcm::new(key.into()).encrypt_inout_detached(&nonce, associated, buffer),
         Key::Medium(key) => Aes192Gcm::new(key.into()).encrypt_inout_detached(&nonce, associated, buffer),
@@ -76,7 +77,8 @@ fn unpadded_length(content: &[u8]) -> Option<usize> {
 }
 
 fn decrypt_in_place(key: &Key, nonce: Nonce, content: &mut [u8], associated: &[u8], tag: Tag) -> Result<(), Error> {
-    let (nonce, buffer) = (nonce.into(), InOutBuf::from(content));
+    let nonce = nonce.into();
+    let buffer = InOutBuf::from(content);
     match key {
         Key::Short(key) => Aes128Gcm::new(key.into()).decrypt_inout_detached(&nonce, associated, buffer, &tag),
         Key::Medium(key) => Aes192Gcm::new(key.into()).decrypt_inout_detached(&nonce, associated, buffer, &tag),

@@ -34,7 +34,8 @@ pub(super) fn expand(bytes: &[u8], bytes_max: usize) -> Result<Vec<u8>, Malforme
     }
     let mut compressed = fields.bytes("Buf")?;
     let mut decoder = decode::Decoder::new(BitOrder::Lsb, WIDTH);
-    let (mut out, mut length) = (Vec::new(), 0);
+    let mut out = Vec::new();
+    let mut length = 0;
     loop {
         if length > bytes_max {
             return Err(Malformed::Compressed);
@@ -86,7 +87,8 @@ mod tests {
 
     #[test]
     fn the_decompressed_size_is_limited() {
-        let (content, length) = (vec![0; 1 << 20], 1 << 20);
+        let content = vec![0; 1 << 20];
+        let length = 1 << 20;
         let compressed = shorten(content.clone());
         assert!(compressed.len() < 3_000);
         assert!(expand(&compressed[1..], length).unwrap() == content);

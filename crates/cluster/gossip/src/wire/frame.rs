@@ -99,7 +99,8 @@ impl Announced {
         if kind == kind::USER {
             return Ok(Self { is_join: false, nodes: 0, bytes: fields.number("UserMsgLen")? });
         }
-        let (is_join, nodes) = (fields.is_true("Join")?, fields.number("Nodes")?);
+        let is_join = fields.is_true("Join")?;
+        let nodes = fields.number("Nodes")?;
         Ok(Self { is_join, nodes, bytes: fields.number("UserStateLen")? })
     }
 }

@@ -45,7 +45,8 @@ impl Actor<'_> {
         let are_commits_held = sessions(&list).any(|it| it.waits_for_replica() && it.age_s() > 0);
         let write = |session: Session| {
             let own = transactions.iter().find(|it| it.number("id") == Some(session.id()));
-            let (id, name) = (session.id(), session.name());
+            let id = session.id();
+            let name = session.name();
             match own.and_then(|it| it.number::<u64>("changed")).filter(|rows| *rows >= BATCH_ROWS) {
                 Some(rows) => Some(Write {
                     id,
@@ -69,7 +70,9 @@ impl Actor<'_> {
         if seen.channel.applier == Thread::Stopped || seen.answers.channels()?.len() > 1 {
             return Ok(());
         }
-        let (connector, key, mut has_killed) = (self.connector, self.key, false);
+        let connector = self.connector;
+        let key = self.key;
+        let mut has_killed = false;
         let killing = async {
             sleep(APPLIER_GRACE).await;
             kill_busy_appliers(&mut connector.connect(key).await?, &mut has_killed).await
@@ -102,7 +105,8 @@ impl Write {
 /// Kills the appliers whose work can be undone: a transaction of InnoDB, or a change of a table. Only a failure ends this.
 async fn kill_busy_appliers(connection: &mut Connection, has_killed: &mut bool) -> Outcome<Infallible> {
     loop {
-        let (open, list) = (connection.query(TRANSACTIONS).await?, connection.query(SESSIONS).await?);
+        let open = connection.query(TRANSACTIONS).await?;
+        let list = connection.query(SESSIONS).await?;
         let can_be_undone =
             |it: &Session| it.changes_schema() || open.iter().any(|row| row.number("id") == Some(it.id()));
         for applier in sessions(&list).filter(|it| it.is_internal()).filter(can_be_undone) {

@@ -59,7 +59,8 @@ impl Actor<'_> {
 
     pub(super) async fn kill_clients_where(&mut self, is_chosen: fn(Session) -> bool) -> Outcome {
         let list = self.sessions_after_logins().await?;
-        let (mut ids, mut refusal) = (BTreeSet::new(), None);
+        let mut ids = BTreeSet::new();
+        let mut refusal = None;
         for session in in_order_of_killing(&list).filter(|it| it.is_client(self.settings) && is_chosen(*it)) {
             match kill(&mut self.connection, session.id()).await {
                 Ok(()) => ids.extend([session.id()]),
@@ -142,7 +143,8 @@ impl Actor<'_> {
 
     /// The process list, once those who were logging in have a name.
     async fn sessions_after_logins(&mut self) -> Outcome<Rows> {
-        let (mut list, deadline) = (self.connection.query(SESSIONS).await?, Instant::now() + LOGIN_TIMEOUT);
+        let mut list = self.connection.query(SESSIONS).await?;
+        let deadline = Instant::now() + LOGIN_TIMEOUT;
         let last = sessions(&list).map(Session::id).max();
         while sessions(&list).any(|it| it.is_logging_in() && Some(it.id()) <= last) && Instant::now() < deadline {
             sleep(POLL / 4).await;
@@ -207,10 +209,12 @@ async fn kill_writers(
     settings: &Settings,
     notes: &mut Vec<String>,
 ) -> Outcome {
-    let (since, mut killed) = (Instant::now(), BTreeSet::new());
+    let since = Instant::now();
+    let mut killed = BTreeSet::new();
     let mut guard: Option<Connection> = None;
     loop {
-        let (is_late, list) = (since.elapsed() > IDLE_HOLDER_TIMEOUT, connection.query(SESSIONS).await?);
+        let is_late = since.elapsed() > IDLE_HOLDER_TIMEOUT;
+        let list = connection.query(SESSIONS).await?;
         for session in in_order_of_killing(&list).filter(|it| it.is_client(settings) || it.is_heartbeat()) {
             if (session.may_be_writing() || is_late) && killed.insert(session.id()) {
                 notes.push(format!("killed {}", session.name()));

@@ -32,11 +32,14 @@ impl Actor<'_> {
     pub(super) async fn clone_from(&mut self, donor: &InstanceKey) -> Outcome {
         /// The data is copied, and the server shuts down, but nothing is known to start it again.
         const NO_SUPERVISOR: u16 = 3707;
-        let (account, host, port) = (&self.settings.account, donor.host(), donor.port());
+        let account = &self.settings.account;
+        let host = donor.host();
+        let port = donor.port();
         let tls =
             if matches!(self.settings.tls.mode, TlsMode::Required | TlsMode::Verified) { " REQUIRE SSL" } else { "" };
-        let (allowed, user, password) =
-            (literal(&format!("{host}:{port}")), literal(&account.user), literal(&account.password));
+        let allowed = literal(&format!("{host}:{port}"));
+        let user = literal(&account.user);
+        let password = literal(&account.password);
         let statements = format!(
             "SET GLOBAL super_read_only = OFF; SET GLOBAL clone_valid_donor_list = {allowed}; \
              CLONE INSTANCE FROM {user}@{}:{port} IDENTIFIED BY {password}{tls}",

@@ -27,7 +27,9 @@ impl Actor<'_> {
         let file = Arc::new(self.on_disk(path, move || create(own_path, bytes)).await?);
         self.connection.run(CAPABILITIES).await?;
         self.connection.link.command(BINLOG_DUMP, &dump_request(&first)).await?;
-        let (mut dump, mut chunk, mut written) = (Dump::default(), MAGIC.to_vec(), 0);
+        let mut dump = Dump::default();
+        let mut chunk = MAGIC.to_vec();
+        let mut written = 0;
         loop {
             let events = dump.feed(self.connection.link.receive().await?)?;
             let is_last = events.map(|events| chunk.extend_from_slice(events)).is_none();
@@ -38,7 +40,8 @@ impl Actor<'_> {
             if written > bytes.saturating_add(CHUNK_BYTES as u64) {
                 return Err("the server sends more than its binary logs have".to_owned().into());
             }
-            let (file, chunk) = (file.clone(), std::mem::take(&mut chunk));
+            let file = file.clone();
+            let chunk = std::mem::take(&mut chunk);
             self.on_disk(path, move || (&*file).write_all(&chunk).and_then(|()| file.sync_data())).await?;
             if is_last {
                 self.notes.push(format!("{written} bytes, from {first} on"));

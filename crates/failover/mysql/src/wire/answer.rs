@@ -51,7 +51,9 @@ impl Reader {
         let mut fields = Fields(packet);
         self.next = match std::mem::take(&mut self.next) {
             Next::Answer if packet.first() == Some(&OK) => {
-                let (_mark, _changed_rows, _last_id) = (fields.number(1)?, fields.length()?, fields.length()?);
+                let _mark = fields.number(1)?;
+                let _changed_rows = fields.length()?;
+                let _last_id = fields.length()?;
                 return Some(fields.number(2)? & MORE_RESULTS == 0);
             }
             // No columns would be a request for a file of ours.
@@ -92,7 +94,9 @@ mod tests {
 
     #[test]
     fn several_answers_are_read_up_to_an_error() {
-        let (done, column, end) = (b"\0\0\0\x0a\0\0\0", b"\x03def\0\0\0\x02Id\0", b"\xfe\0\0\x02\0");
+        let done = b"\0\0\0\x0a\0\0\0";
+        let column = b"\x03def\0\0\0\x02Id\0";
+        let end = b"\xfe\0\0\x02\0";
         let answers = read(&[done, b"\x01", column, end, b"\x017", b"\xfb", end]).unwrap().unwrap();
         assert_eq!(answers[0].iter().map(|row| row.get("id")).collect::<Vec<_>>(), ["7", ""]);
         assert_eq!(read(&[done, b"\xff\x46\x04#HY000No such"]).unwrap_err().message, "error 1094: No such");

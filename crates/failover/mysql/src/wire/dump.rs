@@ -47,7 +47,8 @@ mod tests {
 
     #[test]
     fn the_rest_of_a_long_event_is_not_taken_for_an_end() {
-        let (mut dump, mut long) = (Dump::default(), vec![7; ANSWER_BYTES_MAX]);
+        let mut dump = Dump::default();
+        let mut long = vec![7; ANSWER_BYTES_MAX];
         long[0] = OK;
         assert_eq!(dump.feed(&long).unwrap().unwrap().len(), ANSWER_BYTES_MAX - 1);
         assert_eq!(dump.feed(&[END, 1]).unwrap(), Some(&[END, 1][..]));

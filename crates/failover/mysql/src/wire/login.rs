@@ -47,10 +47,14 @@ impl Greeting {
     fn from_fields(mut fields: Fields) -> Option<Self> {
         const PROTOCOL: u64 = 10;
         (fields.number(1)? == PROTOCOL).then_some(())?;
-        let (_version, _session, start, _zero) =
-            (fields.terminated(), fields.bytes(4)?, fields.bytes(8)?, fields.bytes(1)?);
-        let (capabilities, _more_about_the_server) = (fields.number(2)?, fields.bytes(16)?);
-        let (rest, _zero) = (fields.bytes(NONCE_BYTES - start.len())?, fields.bytes(1)?);
+        let _version = fields.terminated();
+        let _session = fields.bytes(4)?;
+        let start = fields.bytes(8)?;
+        let _zero = fields.bytes(1)?;
+        let capabilities = fields.number(2)?;
+        let _more_about_the_server = fields.bytes(16)?;
+        let rest = fields.bytes(NONCE_BYTES - start.len())?;
+        let _zero = fields.bytes(1)?;
         // If the account has a different method, the server will say so.
         let method = if fields.terminated() == CACHING_SHA2 { CACHING_SHA2 } else { NATIVE };
         Some(Self { offers_tls: capabilities & u64::from(TLS) != 0, nonce: [start, rest].concat(), method })

@@ -131,7 +131,9 @@ impl<'a> Subject<'a> {
         });
         let warnings =
             instance.map_or_else(Vec::new, |instance| warnings::of(self.key, instance, self.picture, self.policy));
-        let (role, counts, remedy) = (self.role, self.counts, code.and_then(|code| self.remedy(code)));
+        let role = self.role;
+        let counts = self.counts;
+        let remedy = code.and_then(|code| self.remedy(code));
         Finding { key: self.key.clone(), cluster, role, code, remedy, warnings, counts }
     }
 
@@ -194,7 +196,8 @@ impl<'a> Subject<'a> {
     fn when_silent(&self) -> Option<Code> {
         use Code::*;
         let Counts { replicas, answering, connected, lost, lagging, delayed, .. } = self.counts;
-        let (is_down, is_all) = (self.is_down(), answering == replicas);
+        let is_down = self.is_down();
+        let is_all = answering == replicas;
         let is_dead = is_down && lost > 0 && connected == 0;
         let all_lag = connected > 0 && lagging == replicas && delayed < replicas;
         if let Verdict::Suspected(Symptom::TooManyConnections, _) = self.picture.verdict(self.key) {

@@ -13,7 +13,8 @@ pub(super) fn of(key: &InstanceKey, instance: &Instance, picture: &Picture, poli
     let logging = || replicas.iter().filter(|replica| replica.relays());
     let has_format = |format| logging().any(|it| it.binlog.as_ref().is_some_and(|binlog| binlog.format == format));
     let releases: BTreeSet<_> = logging().map(|replica| replica.version.series()).collect();
-    let (is_primary, semi_sync) = (picture.is_primary(key), &instance.semi_sync);
+    let is_primary = picture.is_primary(key);
+    let semi_sync = &instance.semi_sync;
     let lacks_acknowledgements =
         semi_sync.is_source_enabled && !semi_sync.is_source_active && semi_sync.clients < semi_sync.wait_count;
     let cluster = picture.registry.cluster_of(key).filter(|_| is_primary && instance.group.is_none());

@@ -51,7 +51,8 @@ impl Replica<'_> {
     pub(super) fn doubt(&self, duty: Duty) -> Option<Doubt> {
         let Self { key, member, instance, picture } = self;
         let has_filters = instance.channel_named(&member.channel).is_some_and(|channel| channel.has_filters);
-        let (is_filtered, is_errant) = (Some(has_filters && !member.shares_filters), Some(!member.errant.is_empty()));
+        let is_filtered = Some(has_filters && !member.shares_filters);
+        let is_errant = Some(!member.errant.is_empty());
         picture.doubt_by(&Evidence { key, instance, is_filtered, is_errant }, duty)
     }
 

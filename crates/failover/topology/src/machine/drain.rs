@@ -163,7 +163,8 @@ impl Recovery {
         others.retain(|it| is_in_hand(it.key, it.member, round));
         let is_needless = |key: &InstanceKey, member: &Member| {
             let sighting = round.picture.sightings.get(key).filter(|it| it.seen_ms > self.started_ms)?;
-            let (instance, mut member) = (sighting.current()?, member.clone());
+            let instance = sighting.current()?;
+            let mut member = member.clone();
             member.learn(instance, instance.channel_named(&member.channel)?);
             let it = Replica { key, member: &member, instance, picture: round.picture };
             Some(others.iter().any(|other| !it.is_ahead_of(other)))
@@ -202,7 +203,8 @@ impl Recovery {
         {
             let undrained = [&candidate, donor].into_iter().filter(|it| !it.is_drained());
             let awaited: Vec<InstanceKey> = undrained.map(|it| it.key.clone()).collect();
-            let (is_lending, candidate) = (candidate.member.donor.as_ref() == Some(donor.key), candidate.key.clone());
+            let is_lending = candidate.member.donor.as_ref() == Some(donor.key);
+            let candidate = candidate.key.clone();
             return Ok(match awaited.is_empty() {
                 false => Next::Wait(awaited),
                 true if is_lending => Next::Wait(vec![candidate]),

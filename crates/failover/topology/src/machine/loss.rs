@@ -53,7 +53,8 @@ impl Recovery {
         let lacked = if candidate.has_gtids { known.beyond(&candidate.executed) } else { 0 };
         let reused = self.reused_gtids(candidate, round).unwrap_or(0);
         let count = lacked.max(reused);
-        let (position, end) = (&self.members[key].position, old.and_then(|old| Some(&old.binlog.as_ref()?.position)));
+        let position = &self.members[key].position;
+        let end = old.and_then(|old| Some(&old.binlog.as_ref()?.position));
         let loss = match end {
             _ if reused > 0 => Some(format!("{count} transactions")),
             _ if count > 0 => Some(format!("{count} transactions, up to {}", known.without(&candidate.executed))),

@@ -16,7 +16,8 @@ impl Recovery {
         let results = Round::last_answers(self.members.keys().chain([&self.failed]), picture);
         let round = Round { results: &results, picture, policy, now_ms: picture.now_ms };
         self.prepare(&round)?;
-        let (old, new) = (&self.failed, self.successor.as_ref().ok_or("no successor was chosen")?);
+        let old = &self.failed;
+        let new = self.successor.as_ref().ok_or("no successor was chosen")?;
         let hooks = |kind: HookKind| has_hooks(kind).then(|| format!("Run the {} hooks", kind.name()));
 
         let mut steps = Vec::from_iter(hooks(HookKind::PreTakeover));

@@ -154,7 +154,8 @@ impl Recovery {
 
     /// Decides the fate of a member that was pointed at the successor, if that can be told yet.
     fn confirm(&mut self, key: &InstanceKey, from: &Resume, round: &Round) {
-        let (is_by_gtids, is_restart) = (*from == Resume::Gtids, self.step == Step::Restart);
+        let is_by_gtids = *from == Resume::Gtids;
+        let is_restart = self.step == Step::Restart;
         if !is_by_gtids && !is_restart {
             return;
         }

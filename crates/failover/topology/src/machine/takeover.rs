@@ -143,8 +143,8 @@ impl Recovery {
         let by_position =
             self.successor_position.clone().map(Resume::At).filter(|_| !(primary.has_gtids && candidate.has_gtids));
         let is_from_successor = round.picture.channel(&self.failed, &successor);
-        let (failed, channel) =
-            (self.failed.clone(), is_from_successor.map_or(&self.members[&successor].channel, |it| &it.name).clone());
+        let failed = self.failed.clone();
+        let channel = is_from_successor.map_or(&self.members[&successor].channel, |it| &it.name).clone();
         let obstacle = primary.obstacle_to_following(candidate).filter(|_| is_from_successor.is_none());
         if let Some(obstacle) = obstacle {
             self.say(round.now_ms, format!("{failed} can't follow {successor}, and stays read-only: {obstacle}"));

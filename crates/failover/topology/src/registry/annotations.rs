@@ -69,7 +69,9 @@ impl Registry {
     /// A hold with a fresh id.
     pub fn new_hold(&mut self, owner: &str, reason: &str, now_ms: u64, duration_ms: u64) -> Result<Hold, Refused> {
         [owner, reason].into_iter().try_for_each(check_text)?;
-        let (owner, reason, until_ms) = (owner.to_owned(), reason.to_owned(), now_ms.saturating_add(duration_ms));
+        let owner = owner.to_owned();
+        let reason = reason.to_owned();
+        let until_ms = now_ms.saturating_add(duration_ms);
         Ok(Hold { id: self.next_id(), owner, reason, since_ms: now_ms, until_ms })
     }
 

@@ -141,7 +141,8 @@ impl Registry {
     pub(super) fn name_cluster(&mut self, id: ClusterId, answering: &Answering, policy: &Policy) {
         let Some(cluster) = self.cluster(id) else { return };
         let Some(primary) = answering.get(&cluster.primary) else { return };
-        let (alias, labels) = (declared_alias(&cluster.primary, primary, policy), &primary.labels);
+        let alias = declared_alias(&cluster.primary, primary, policy);
+        let labels = &primary.labels;
         let alias = alias.filter(|alias| !cluster.is_alias_fixed && **alias != cluster.alias);
         let alias = alias.filter(|alias| self.check_alias(id, alias).is_ok());
         self.edit_cluster(id, |cluster| {

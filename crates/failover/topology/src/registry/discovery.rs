@@ -151,7 +151,8 @@ impl Registry {
                 last.identity == instance.identity && last.addresses.iter().any(|it| instance.addresses.contains(it))
             };
             if !instance.addresses.is_empty() && !server.address.as_ref().is_some_and(is_valid) {
-                let (addresses, identity) = (instance.addresses.clone(), instance.identity.clone());
+                let addresses = instance.addresses.clone();
+                let identity = instance.identity.clone();
                 server.address = Some(LastAddress { addresses, identity });
             }
         });

@@ -67,8 +67,10 @@ impl Registry {
     /// can't be told.
     pub(crate) fn lacks_own_transactions(&self, key: &InstanceKey, sightings: &Sightings) -> Option<bool> {
         let cluster = self.cluster_of(key).filter(|cluster| cluster.primary != *key)?;
-        let (own, theirs) = (sightings.get(key)?, sightings.get(&cluster.primary)?);
-        let (instance, primary) = (own.current().filter(|it| it.has_gtids)?, theirs.instance.as_ref()?);
+        let own = sightings.get(key)?;
+        let theirs = sightings.get(&cluster.primary)?;
+        let instance = own.current().filter(|it| it.has_gtids)?;
+        let primary = theirs.instance.as_ref()?;
         let may_be_writing = !instance.is_read_only && (own.seen_ms < theirs.seen_ms || !primary.channels.is_empty());
         if may_be_writing || instance.semi_sync.waiting > 0 {
             return None;

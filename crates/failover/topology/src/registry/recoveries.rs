@@ -196,7 +196,8 @@ impl Registry {
     }
 
     fn leave_behind(&mut self, key: &InstanceKey, now_ms: u64) {
-        let (owner, reason) = ("quorate".to_owned(), LOST_IN_RECOVERY.to_owned());
+        let owner = "quorate".to_owned();
+        let reason = LOST_IN_RECOVERY.to_owned();
         let hold = Hold { id: self.next_id(), owner, reason, since_ms: now_ms, until_ms: now_ms + LOST_DOWNTIME_MS };
         self.edit_if_known(key, |server| server.downtime = server.downtime.take().or(Some(hold)));
     }

@@ -31,7 +31,8 @@ pub(super) fn close(
     let is_open = |it: &Instance| writes_events(it) || if is_spared { !it.is_read_only } else { !it.is_fenced() };
 
     let is_wanted = |it: &Instance| picture.is_successor(key, it) && picture.before_rewind(key).is_none();
-    let (last, error) = (picture.instance(key), picture.sightings.get(key)?.error.as_ref());
+    let last = picture.instance(key);
+    let error = picture.sightings.get(key)?.error.as_ref();
     let lets_in = picture.current(key).is_some()
         || error.is_some_and(|it| matches!(it.symptom, Symptom::Hung | Symptom::DiskFull));
     if !lets_in || last.is_some_and(|it| !is_open(it) || is_wanted(it)) {

@@ -137,7 +137,8 @@ fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chor
 
 /// Whether a read-only primary is known to be the only server that would take writes, and to have lost nothing.
 fn may_reopen(cluster: &Cluster, picture: &Picture) -> bool {
-    let (key, registry) = (&cluster.primary, &picture.registry);
+    let key = &cluster.primary;
+    let registry = &picture.registry;
     // If another server takes writes or has become its source, somebody is moving the primary by hand.
     let is_writable = |key| picture.current(key).is_some_and(|instance| !instance.is_read_only);
     let is_top = |other: &InstanceKey| {

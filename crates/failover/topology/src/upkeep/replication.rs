@@ -63,7 +63,8 @@ fn is_writable_replica(key: &InstanceKey, server: &Server, instance: &Instance, 
 /// A channel that waits for its next try although its source answers, if we have caused that or writes depend on it.
 fn waiting_channel(instance: &Instance, picture: &Picture) -> Option<String> {
     instance.channels.iter().filter(|it| it.receiver == Thread::Connecting).find_map(|channel| {
-        let (code, key) = (channel.receiver_error.as_ref()?.code, picture.registry.canonical(channel.source.as_ref()?));
+        let code = channel.receiver_error.as_ref()?.code;
+        let key = picture.registry.canonical(channel.source.as_ref()?);
         let sighting = picture.sightings.get(key).filter(|it| it.verdict == Verdict::Fine)?;
         let is_ours = instance.version.flavor == Flavor::Mysql && code == CONNECTION_LOST;
         let is_needed =

@@ -265,7 +265,8 @@ impl StreamReader {
             Err(Broken::Torn) => return Ok(None),
             Err(broken) => return Err(self.damaged(broken)),
         };
-        let (bytes, checksum) = (frame.bytes, frame.checksum);
+        let bytes = frame.bytes;
+        let checksum = frame.checksum;
         let taken = match frame.payload.split_first() {
             Some((&KIND_RECORD, record)) => {
                 self.record = self.consumed + bytes - record.len()..self.consumed + bytes;
@@ -317,7 +318,8 @@ mod tests {
     /// Reads a file that arrives in pieces; returns its records and its checksum.
     fn read(bytes: &[u8], piece: usize) -> Result<(Vec<Vec<u8>>, u32), Unreadable> {
         let mut reader = StreamReader::new(KIND);
-        let (mut records, mut checksum) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut checksum = 0;
         for piece in bytes.chunks(piece) {
             reader.feed(piece);
             loop {
@@ -366,7 +368,8 @@ mod tests {
     fn missing_repeated_and_moved_records_are_noticed() {
         let (bytes, _) = file(&[b"one", b"two"]);
         let head = FileKind::head_bytes(6);
-        let (first, second) = (&bytes[head..head + 12], &bytes[head + 12..head + 24]);
+        let first = &bytes[head..head + 12];
+        let second = &bytes[head + 12..head + 24];
         let end = &bytes[head + 24..];
         for records in [&[second][..], &[first], &[second, first], &[first, first, second]] {
             let changed = [&bytes[..head], &records.concat(), end].concat();

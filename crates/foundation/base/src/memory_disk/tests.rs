@@ -159,8 +159,10 @@ fn what_a_failed_sync_loses_the_next_one_does_not_report() {
 #[test]
 fn a_hook_can_count_fail_and_delay_operations() {
     let (disk, file) = simulated(1);
-    let (gate, synced) = (Arc::new(Gate::default()), Arc::new(AtomicU64::new(0)));
-    let (held, counted) = (gate.clone(), synced.clone());
+    let gate = Arc::new(Gate::default());
+    let synced = Arc::new(AtomicU64::new(0));
+    let held = gate.clone();
+    let counted = synced.clone();
     disk.set_hook(move |operation, path| match operation {
         Operation::Sync => {
             held.pass();

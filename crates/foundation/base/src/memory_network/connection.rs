@@ -56,7 +56,8 @@ struct Wire {
 
 /// Connects two machines.
 pub(super) fn open(network: &MemoryNetwork, one: &Life, other: &Life) -> (MemoryStream, MemoryStream) {
-    let ((one, one_wire), (other, other_wire)) = (end(one), end(other));
+    let (one, one_wire) = end(one);
+    let (other, other_wire) = end(other);
     #[allow(clippy::disallowed_methods, reason = "bytes in flight outlive the task that sent them")]
     tokio::spawn(carry(network.clone(), one_wire, other_wire));
     (one, other)

@@ -36,7 +36,8 @@ impl MemoryDatagrams {
         let datagram: Datagram = (bytes.into(), self.address);
         for delay in self.network.datagram_delays(self.address.ip(), to.ip()) {
             let Ok(permit) = self.in_flight.clone().try_acquire_owned() else { break };
-            let (network, datagram) = (self.network.clone(), datagram.clone());
+            let network = self.network.clone();
+            let datagram = datagram.clone();
             #[allow(clippy::disallowed_methods, reason = "a datagram in flight outlives the crash of its sender")]
             tokio::spawn(async move {
                 sleep(delay).await;

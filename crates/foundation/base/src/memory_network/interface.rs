@@ -52,7 +52,8 @@ impl Interface {
     /// Sends connection requests until one is answered.
     async fn request(&self, to: SocketAddr) -> io::Result<Box<dyn Stream>> {
         self.life.check()?;
-        let (here, there) = (self.life.address, to.ip());
+        let here = self.life.address;
+        let there = to.ip();
         loop {
             self.network.transmit(here, there).await;
             if let Some(answer) = self.answer_of(to) {
@@ -95,7 +96,9 @@ impl Network for Interface {
 
     fn bind(&self, at: SocketAddr) -> io::Result<Box<dyn Datagrams>> {
         let (address, waiting) = self.open(at, Machine::bind)?;
-        let (network, life, in_flight) = (self.network.clone(), self.life.clone(), self.in_flight.clone());
+        let network = self.network.clone();
+        let life = self.life.clone();
+        let in_flight = self.in_flight.clone();
         Ok(Box::new(MemoryDatagrams { network, life, in_flight, address, waiting: waiting.into() }))
     }
 }

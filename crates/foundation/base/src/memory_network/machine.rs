@@ -38,7 +38,8 @@ pub(super) struct Machine {
 impl Machine {
     pub(super) fn new(address: IpAddr, powered: Arc<AtomicBool>) -> (Self, Life) {
         let (life, end) = Life::new(address, powered);
-        let (listeners, datagrams) = (Ports::new(), Ports::new());
+        let listeners = Ports::new();
+        let datagrams = Ports::new();
         let machine = Self { life: life.clone(), _end: end, listeners, datagrams, next_source: *FREE_PORTS.start() };
         (machine, life)
     }

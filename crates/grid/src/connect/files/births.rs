@@ -44,7 +44,8 @@ impl Births {
             }
             !logs.is_empty()
         });
-        let (watch, count) = (watched.directories.add(directory_of(log))?, Arc::default());
+        let watch = watched.directories.add(directory_of(log))?;
+        let count = Arc::default();
         watched.logs.entry(watch).or_default().push((name_of(log).into_owned(), Arc::downgrade(&count)));
         Some(Counter { log: log.to_owned(), count })
     }

@@ -84,7 +84,8 @@ impl Cursor {
     }
 
     fn sample_tail(&mut self, fetched: &[u8]) {
-        let (before, start) = (self.tail.start(), self.offset.saturating_sub(SAMPLE_BYTES));
+        let before = self.tail.start();
+        let start = self.offset.saturating_sub(SAMPLE_BYTES);
         self.tail = Sample::new(start, &fetched[(start - before) as usize..(self.offset - before) as usize]);
     }
 

@@ -68,7 +68,8 @@ impl Entry {
 
     /// Notes how much a plain file has grown. Returns false if it has been truncated or overwritten.
     pub(super) fn update(&mut self) -> io::Result<bool> {
-        let (file, mark) = (self.open()?, &mut self.mark);
+        let file = self.open()?;
+        let mark = &mut self.mark;
         let metadata = file.metadata()?;
         let len = text_len(&file, mark.len, metadata.len())?;
         let head = read_at(&file, 0, len.min(SAMPLE_BYTES))?;

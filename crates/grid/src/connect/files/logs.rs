@@ -63,8 +63,11 @@ impl Logs {
         skips_lost: bool,
         position: Option<FilePosition>,
     ) -> io::Result<Self> {
-        let (is_first_start, stored) = (position.is_none(), position.unwrap_or_default());
-        let (scope, partitions, watch) = (Arc::new(scope), stored.partitions, Watch::default());
+        let is_first_start = position.is_none();
+        let stored = position.unwrap_or_default();
+        let scope = Arc::new(scope);
+        let partitions = stored.partitions;
+        let watch = Watch::default();
         let is_same_glob = stored.pattern.as_deref() == scope.pattern.as_ref().map(|it| it.as_str());
         // The clock of files lags by up to a tick.
         let discovered = stored.discovered.unwrap_or_else(|| clock::now() - TICK);
@@ -126,7 +129,8 @@ impl Logs {
 
     pub(super) fn read(&mut self) -> io::Result<Batch<Line>> {
         let is_complete = self.discover()?;
-        let (mut items, mut bytes) = (Vec::new(), 0);
+        let mut items = Vec::new();
+        let mut bytes = 0;
         let mut caught_up = vec![is_complete; self.partitions.into()];
         self.logs.iter().for_each(|it| caught_up[usize::from(it.partition)] = false);
         for _ in 0..self.logs.len() {

@@ -264,7 +264,8 @@ impl Places {
 
     /// Files that are named like a learned example with other words, as in `app-Jan-31.log` and `app-Feb-01.log`.
     pub(super) fn lookalikes(&self) -> io::Result<Vec<Found>> {
-        let (log, mut found) = (name_of(&self.target), Vec::new());
+        let log = name_of(&self.target);
+        let mut found = Vec::new();
         let letters = |name: &str| name.chars().filter(|it| it.is_alphabetic()).count();
         let punctuation = |name: &str| name.replace(char::is_alphanumeric, "");
         for Learned(_, example) in &self.learned {
@@ -341,8 +342,10 @@ fn generalize(example: &Path, log: &Path) -> Option<String> {
         let varies = names::is_stamp(text) && !log.iter().any(|it| it == part);
         glob.extend(["/", &if varies { any_numbers(text) } else { glob::Pattern::escape(text) }]);
     }
-    let (name, log) = (unpacked(example.file_name()?.to_str()?), name_of(log));
-    let (name, log) = (Vec::from_iter(pieces(name)), Vec::from_iter(pieces(&log)));
+    let name = unpacked(example.file_name()?.to_str()?);
+    let log = name_of(log);
+    let name = Vec::from_iter(pieces(name));
+    let log = Vec::from_iter(pieces(&log));
     let start = name.iter().zip(&log).take_while(|(a, b)| a == b).count();
     let end = name.len() - name[start..].iter().rev().zip(log.iter().rev()).take_while(|(a, b)| a == b).count();
     let [before, after] = [&name[..start], &name[end..]].map(|it| glob::Pattern::escape(&it.concat()));

@@ -62,7 +62,8 @@ impl<T> FileSink<T> {
         let Header { checkpoint, offset, inode } = quorate_json::from_slice(header)
             .map_err(|error| io::Error::other(format!("its checkpoint is damaged: {error}")))?;
         if !lines.is_empty() {
-            let (len, written) = (file.metadata()?.len(), read_at(&file, offset, lines.len() as u64)?);
+            let len = file.metadata()?.len();
+            let written = read_at(&file, offset, lines.len() as u64)?;
             // Only its inode tells an empty file from one that has replaced it.
             let is_same = len >= offset && (len > 0 || inode == Some(file.metadata()?.ino()));
             let missing = lines.strip_prefix(&written[..]).filter(|_| is_same).ok_or_else(|| {

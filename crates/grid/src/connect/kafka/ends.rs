@@ -30,8 +30,10 @@ pub(super) struct Ends {
 impl Ends {
     pub(super) fn watch(kafka: &Kafka, topic: &str) -> Outcome<Self> {
         let consumer: Consumer = kafka.client(&[("isolation.level", "read_uncommitted")])?;
-        let (latest, (stop, stopped)) = (Arc::new(Mutex::new((Vec::new(), Instant::now()))), mpsc::sync_channel(1));
-        let (shared, topic) = (latest.clone(), topic.to_owned());
+        let latest = Arc::new(Mutex::new((Vec::new(), Instant::now())));
+        let (stop, stopped) = mpsc::sync_channel(1);
+        let shared = latest.clone();
+        let topic = topic.to_owned();
         let thread = thread::Builder::new().name("kafka-ends".into()).spawn(move || {
             while stopped.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
                 let asked = Instant::now();

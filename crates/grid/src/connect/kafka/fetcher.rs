@@ -94,7 +94,8 @@ impl Fetcher {
         &self,
         call: impl FnOnce(*mut sys::rd_kafka_t, *mut sys::rd_kafka_topic_t) -> KafkaResult<T>,
     ) -> KafkaResult<T> {
-        let (client, name) = (self.consumer.client().native_ptr(), CString::new(&*self.topic)?);
+        let client = self.consumer.client().native_ptr();
+        let name = CString::new(&*self.topic)?;
         // SAFETY: The client and the name are alive.
         let topic = unsafe { sys::rd_kafka_topic_new(client, name.as_ptr(), std::ptr::null_mut()) };
         if topic.is_null() {

@@ -19,7 +19,9 @@ pub(super) fn headers(message: &BorrowedMessage<'_>) -> Vec<(String, Option<Byte
         return Vec::new();
     }
     let header = |index| {
-        let (mut name, mut value, mut len) = (ptr::null(), ptr::null(), 0);
+        let mut name = ptr::null();
+        let mut value = ptr::null();
+        let mut len = 0;
         // SAFETY: The call checks the index. If it succeeds, the name ends with a zero, and the value is null or has
         // `len` bytes. Both live as long as the message.
         unsafe {

@@ -141,7 +141,8 @@ impl Shared {
 
     fn set(&self, token: OAuthToken) -> Result<(), Failure> {
         let text = |text: String| CString::new(text).map_err(|_| "the token contains a zero byte");
-        let (value, principal) = (text(token.value)?, text(token.principal)?);
+        let value = text(token.value)?;
+        let principal = text(token.principal)?;
         let extensions = token.extensions.into_iter().flatten().map(text).collect::<Result<Vec<_>, _>>()?;
         let mut pointers = Vec::from_iter(extensions.iter().map(|it| it.as_ptr()));
         // librdkafka multiplies it by 1,000.

@@ -82,7 +82,8 @@ impl Partitions {
 
     /// Adds the records that the client has fetched.
     pub(super) fn poll(&mut self, items: &mut Vec<(u16, Message)>) -> KafkaResult<()> {
-        let (mut size, mut outcome) = (0, Ok(()));
+        let mut size = 0;
+        let mut outcome = Ok(());
         while size < BATCH_BYTES {
             match self.fetcher.consumer.poll(Duration::ZERO).map(|polled| polled.map(|it| owned(&it))) {
                 None => break,

@@ -62,7 +62,8 @@ pub struct KafkaPosition {
 impl KafkaSource {
     /// Reads at least what the topic has when it is opened, and ends.
     pub fn new(kafka: &Kafka, topic: &str) -> Self {
-        let (kafka, topic) = (kafka.clone(), topic.to_owned());
+        let kafka = kafka.clone();
+        let topic = topic.to_owned();
         Self {
             kafka,
             topic,
@@ -123,7 +124,8 @@ impl KafkaSource {
         next.resize(count);
         let ends = retry(|| offsets(&consumer, &self.topic, count, Offset::End, TIMEOUT))?;
         if let Some(partition) = next.offsets.iter().zip(&ends).position(|(next, end)| next > end) {
-            let (next, end) = (next.offsets[partition], ends[partition]);
+            let next = next.offsets[partition];
+            let end = ends[partition];
             return Err(format!("partition {partition} was read to offset {next}, but ends at {end}: {REWOUND}").into());
         }
         if last.map_or(Ok(false), |last| last.is_replaced(&self.kafka, &self.topic))? {
@@ -135,7 +137,8 @@ impl KafkaSource {
         self.pass_deleted(&consumer, &mut next)?;
         let Next { offsets, epochs } = next.clone();
         let position = KafkaPosition { topic: self.topic.clone(), id: identity.id.or(id), next: offsets, epochs, last };
-        let (fetcher, watched) = (Fetcher::new(consumer, &self.topic), Ends::watch(&self.kafka, &self.topic)?);
+        let fetcher = Fetcher::new(consumer, &self.topic);
+        let watched = Ends::watch(&self.kafka, &self.topic)?;
         let partitions = Partitions::new(fetcher, next, &ends, watched, Refusals::new(self.retry_for))?;
         Ok(Open { partitions, identity, position, unconfirmed: None })
     }

@@ -19,9 +19,11 @@ pub(super) type TopicId = [i64; 2];
 
 /// `None` if the brokers have no IDs, as before Kafka 2.8.
 pub(super) fn topic_id(consumer: &Consumer, topic: &str, timeout: Duration) -> KafkaResult<Option<TopicId>> {
-    let (client, name, timeout_ms) =
-        (consumer.client().native_ptr(), CString::new(topic)?, timeout.as_millis() as c_int);
-    let (mut names, mut problem) = ([name.as_ptr()], [0; 128]);
+    let client = consumer.client().native_ptr();
+    let name = CString::new(topic)?;
+    let timeout_ms = timeout.as_millis() as c_int;
+    let mut names = [name.as_ptr()];
+    let mut problem = [0; 128];
     // SAFETY: The client and both arrays outlive the block. The request copies the topics and the options, and holds its
     // own reference to the queue. Each object is destroyed once, after its last use. Only the result enters the queue.
     let id = unsafe {
@@ -33,7 +35,8 @@ pub(super) fn topic_id(consumer: &Consumer, topic: &str, timeout: Duration) -> K
         sys::rd_kafka_AdminOptions_destroy(options);
         sys::rd_kafka_TopicCollection_destroy(topics);
         // The request reports its own timeout first.
-        let (event, mut id) = (sys::rd_kafka_queue_poll(queue, 2 * timeout_ms), Err(Code::OperationTimedOut));
+        let event = sys::rd_kafka_queue_poll(queue, 2 * timeout_ms);
+        let mut id = Err(Code::OperationTimedOut);
         if !event.is_null() {
             id = read(event);
             sys::rd_kafka_event_destroy(event);
@@ -49,7 +52,8 @@ pub(super) fn topic_id(consumer: &Consumer, topic: &str, timeout: Duration) -> K
 unsafe fn read(event: *mut sys::rd_kafka_event_t) -> Result<TopicId, Code> {
     // SAFETY: The event owns all that is read. The list is only read if it has an entry.
     unsafe {
-        let (code, mut count) = (sys::rd_kafka_event_error(event), 0);
+        let code = sys::rd_kafka_event_error(event);
+        let mut count = 0;
         if code != OK {
             return Err(code.into());
         }

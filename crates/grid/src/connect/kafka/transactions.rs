@@ -93,7 +93,8 @@ impl Transactions {
     ) -> Outcome<()> {
         let mut started = Instant::now();
         let records = records.into_iter().map(Some).collect();
-        let (mut plan, mut attempts) = (Plan { records, cuts: BTreeSet::new(), replaced: BTreeSet::new() }, 1);
+        let mut plan = Plan { records, cuts: BTreeSet::new(), replaced: BTreeSet::new() };
+        let mut attempts = 1;
         while let Err(failure) = self.attempt(&plan, checkpoint) {
             // Also before giving up, because an open transaction holds up the topic's consumers. The client refuses to
             // abort one that may have been committed.
@@ -198,7 +199,9 @@ impl Transactions {
 impl Plan {
     /// There is at least one. Only a group of one record can be larger than `bytes_max`.
     fn groups(&self, bytes_max: usize) -> Vec<Range<usize>> {
-        let (mut groups, mut start, mut bytes) = (Vec::new(), 0, 0);
+        let mut groups = Vec::new();
+        let mut start = 0;
+        let mut bytes = 0;
         for (index, record) in self.records.iter().enumerate() {
             let size = record.as_ref().map_or(0, Record::size);
             if index > start && (bytes + size > bytes_max || self.cuts.contains(&index)) {

@@ -35,7 +35,8 @@ impl List {
         if lane.is_empty() {
             return machine.recycle(lane);
         }
-        let (count, position) = (lane.len() as u32, self.store(machine, lane));
+        let count = lane.len() as u32;
+        let position = self.store(machine, lane);
         self.note(position, count);
     }
 
@@ -85,7 +86,8 @@ impl List {
     fn visit(&mut self, mut visit: impl FnMut(&mut [u32])) {
         let mut starts = vec![0; self.lanes.len()];
         for &(lane, count) in &self.order {
-            let (start, count) = (&mut starts[lane as usize], count as usize);
+            let start = &mut starts[lane as usize];
+            let count = count as usize;
             visit(&mut self.lanes[lane as usize].tags[*start..][..count]);
             *start += count;
         }
@@ -125,7 +127,9 @@ impl List {
     /// Takes out the signals with this tag or a higher one.
     pub(super) fn split_off(&mut self, machine: &mut Machine, tag: u32) -> Self {
         self.sort();
-        let (whole, mut later, mut places) = (mem::take(self), Self::default(), Vec::new());
+        let whole = mem::take(self);
+        let mut later = Self::default();
+        let mut places = Vec::new();
         for mut lane in whole.lanes {
             let rest = machine.split_lane(&mut lane, tag);
             places.push([(&mut *self, lane), (&mut later, rest)].map(|(list, lane)| {
@@ -138,7 +142,8 @@ impl List {
         }
         let mut missing = self.len as u32;
         for (lane, count) in whole.order {
-            let ([first, second], kept) = (places[lane as usize], count.min(missing));
+            let [first, second] = places[lane as usize];
+            let kept = count.min(missing);
             missing -= kept;
             for (list, place, count) in [(&mut *self, first, kept), (&mut later, second, count - kept)] {
                 if let (Some(place), 1..) = (place, count) {

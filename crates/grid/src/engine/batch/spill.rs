@@ -49,8 +49,8 @@ impl Spill {
 
     /// Finishes runs until they have made a piece, and leaves that and the rest to its batch.
     pub(super) fn advance(mut self, machine: &mut Machine, batch: &mut Batch) {
-        let (mut run, mut outputs) =
-            (mem::take(&mut machine.spare_run), Vec::with_capacity(self.runs.len().min(PIECE_LEN)));
+        let mut run = mem::take(&mut machine.spare_run);
+        let mut outputs = Vec::with_capacity(self.runs.len().min(PIECE_LEN));
         let mut finished = self.runs.start..self.runs.start;
         let outcome = panic::catch_unwind(AssertUnwindSafe(|| {
             while outputs.len() < PIECE_LEN

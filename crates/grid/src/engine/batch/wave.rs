@@ -196,7 +196,8 @@ impl Wave {
 
     /// Takes out this run and the later ones.
     fn split_off(&mut self, machine: &mut Machine, run: u32) -> Self {
-        let (tag, runs) = (self.origins.first_tag(run), run..self.runs.end);
+        let tag = self.origins.first_tag(run);
+        let runs = run..self.runs.end;
         self.runs.end = run;
         Self {
             runs,

@@ -69,8 +69,8 @@ impl Guard {
         if let Some(state) = state {
             self.prepare(state, owner);
         }
-        let (kept, before) =
-            (self.system.0.code.codecs.signal_cloners[from](&self.slots[from], owner, slot), next.len());
+        let kept = self.system.0.code.codecs.signal_cloners[from](&self.slots[from], owner, slot);
+        let before = next.len();
         match parts::guarded(|| self.links[link].fire(owner, slot, turn, next)) {
             Ok(parts) => {
                 next.extend(parts.iter().map(|it| self.set_aside(owner, from, &it.name, panic_text(&*it.panic))));
@@ -92,7 +92,8 @@ impl Guard {
 
     /// Makes sure that the copy and the log lead to the state as it is now.
     fn prepare(&mut self, state: usize, owner: &mut Owner) {
-        let (undo, code) = (&mut self.undos[state], &self.system.0.code);
+        let undo = &mut self.undos[state];
+        let code = &self.system.0.code;
         if !(1..undo.log_len_max).contains(&undo.log.len()) {
             discard(&self.slots, owner, undo.log.drain(..).map(|(_, signal)| signal));
             let start = Instant::now();
@@ -103,7 +104,9 @@ impl Guard {
     }
 
     fn undo(&mut self, state: usize, owner: &mut Owner) {
-        let (undo, built, mut made) = (&mut self.undos[state], &self.system.0, Vec::new());
+        let undo = &mut self.undos[state];
+        let built = &self.system.0;
+        let mut made = Vec::new();
         built.code.codecs.state_copiers[state](undo.copy.as_ref().expect("it was prepared"), &undo.state);
         for (link, signal) in undo.log.drain(..) {
             // What it makes can't borrow the state, so that need not be taken.
@@ -136,8 +139,11 @@ impl Stage {
         if self.guard.is_none() && self.is_between_ticks() {
             let Machine { system, slots, links, .. } = &mut self.machine;
             let undo = |state| Undo { state, copy: None, log: Vec::new(), log_len_max: 0 };
-            let (undos, len) = (states.iter().cloned().map(undo).collect(), links.len());
-            let (system, slots, plain) = (system.clone(), slots.clone(), std::mem::take(links));
+            let undos = states.iter().cloned().map(undo).collect();
+            let len = links.len();
+            let system = system.clone();
+            let slots = slots.clone();
+            let plain = std::mem::take(links);
             let guard = Arc::new(Mutex::new(Guard { system, slots, links: plain, undos, count: 0, last: None }));
             links.extend((0..len).map(|link| Box::new(Guarded(guard.clone(), link)) as Box<dyn Link>));
             self.guard = Some(guard);

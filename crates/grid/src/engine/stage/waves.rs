@@ -97,7 +97,8 @@ impl Stage {
 
     /// Like [`take_calls`](Self::take_calls), for an owner that admits waves.
     pub(crate) fn take_outgoing(&mut self, mut take: impl FnMut(&mut Machine, Outgoing)) {
-        let (calls, mut start) = (self.take_calls(), 0);
+        let calls = self.take_calls();
+        let mut start = 0;
         for (end, row) in self.waves.calls_before.drain(..).zip(self.waves.rows.new.drain(..)) {
             let before = &calls[mem::replace(&mut start, end)..end];
             before.iter().for_each(|call| take(&mut self.machine, Outgoing::Call(*call)));

@@ -75,7 +75,9 @@ impl Channel {
         let contacts = Vec::from_iter(self.ledger.contacts.iter().map(contact));
         let bytes: usize = kept.iter().map(Bytes::len).sum();
         let probes = PROBED_BYTES_MAX.div_ceil(bytes.max(1)).min(PROBES_MAX);
-        let (mut signals, mut again, mut fixed) = (Vec::new(), Vec::new(), orders.to_vec());
+        let mut signals = Vec::new();
+        let mut again = Vec::new();
+        let mut fixed = orders.to_vec();
         (0..probes).flat_map(|_| &kept).flat_map(|bytes| each_item(bytes)).all(|item| {
             again.clear();
             items.read(machine, &contacts, &item[LENGTH_BYTES..], &mut signals);

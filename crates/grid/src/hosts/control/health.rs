@@ -66,7 +66,8 @@ impl Control {
     }
 
     fn review_own(&mut self) {
-        let (Registration { held, authors, troubles, .. }, post) = (&mut self.me, &self.post);
+        let Registration { held, authors, troubles, .. } = &mut self.me;
+        let post = &self.post;
         authors.clear();
         for held in &*held {
             let (silence, author) = post.last_heard(held).unwrap_or_default();

@@ -35,7 +35,8 @@ impl Published {
 
 impl Control {
     pub(super) fn publish(&mut self) {
-        let (me, mut is_due) = (&mut self.me, self.published.sent.elapsed() >= REGISTER_EVERY);
+        let me = &mut self.me;
+        let mut is_due = self.published.sent.elapsed() >= REGISTER_EVERY;
         if *self.published.registration.borrow() != *me {
             me.serial += 1;
             self.published.encoded = None;

@@ -10,7 +10,8 @@ const DEPTH_MAX: u32 = 512;
 const EXTENDED: [u8; 2] = [0xc1, 1];
 
 static BYTE_HASHES: [u64; 256] = {
-    let (mut hashes, mut byte) = ([0; 256], 0);
+    let mut hashes = [0; 256];
+    let mut byte = 0;
     while byte < hashes.len() {
         hashes[byte] = mix(mix(byte as u64 + 1));
         byte += 1;
@@ -65,7 +66,8 @@ impl Hashes {
     }
 
     fn list(seed: u64, len: usize, rest: &mut &[u8], depth: u32) -> Option<Self> {
-        let (mut unordered, mut lists) = (seed, seed);
+        let mut unordered = seed;
+        let mut lists = seed;
         for _ in 0..len {
             let element = Self::next(rest, depth + 1)?;
             (unordered, lists) = (unordered.wrapping_add(element.unordered), mix(lists ^ element.lists));
@@ -75,9 +77,11 @@ impl Hashes {
 
     fn map(seed: u64, len: usize, rest: &mut &[u8], depth: u32) -> Option<Self> {
         let entry = |key: u64, value: u64| mix(key.rotate_left(1) ^ value);
-        let (mut unordered, mut lists) = (seed, seed);
+        let mut unordered = seed;
+        let mut lists = seed;
         for _ in 0..len {
-            let (key, value) = (Self::next(rest, depth + 1)?, Self::next(rest, depth + 1)?);
+            let key = Self::next(rest, depth + 1)?;
+            let value = Self::next(rest, depth + 1)?;
             unordered = unordered.wrapping_add(entry(key.unordered, value.unordered));
             lists = lists.wrapping_add(entry(key.lists, value.lists));
         }

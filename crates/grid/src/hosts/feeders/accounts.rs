@@ -98,7 +98,8 @@ impl Accounts {
                 account.holder = holder;
             }
             Event::Sent { name, calls, position } => {
-                let (account, first) = (self.feeders.get_mut(&name)?, self.calls);
+                let account = self.feeders.get_mut(&name)?;
+                let first = self.calls;
                 (account.batches, account.position) = (account.batches + 1, Some(position));
                 self.calls += each_item(&calls.bytes).count() as u64;
                 if self.calls > first {

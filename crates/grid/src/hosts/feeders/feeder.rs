@@ -140,7 +140,9 @@ impl<E: From<FlowError>> Feeder<E> {
     /// # Panics
     /// If a port is not an input of this system.
     pub async fn send(&mut self, signals: Signals, position: impl Into<Vec<u8>>) -> Result<(), E> {
-        let (calls, position, session) = (self.end.encode(signals), Bytes::from(position.into()), &self.end.session);
+        let calls = self.end.encode(signals);
+        let position = Bytes::from(position.into());
+        let session = &self.end.session;
         if self.is_in_doubt {
             return Err(session
                 .error(ErrorKind::InDoubt, "its last batch may or may not be stored; open it again")
@@ -157,7 +159,8 @@ impl<E: From<FlowError>> Feeder<E> {
         }
         self.end.check_encoded(&calls)?;
         self.is_in_doubt = true;
-        let (number, mut offset) = (*self.batches.borrow() + 1, 0);
+        let number = *self.batches.borrow() + 1;
+        let mut offset = 0;
         loop {
             let piece = calls.piece(number, offset);
             offset += piece.part.bytes.len();
@@ -245,7 +248,8 @@ impl End {
 
     fn encode(&mut self, signals: Signals) -> Parcel {
         assert!(self.machine.system().takes(&signals), "{FOREIGN_PORT}");
-        let (layout, mut bytes) = (&self.session.post.layout, Vec::new());
+        let layout = &self.session.post.layout;
+        let mut bytes = Vec::new();
         let inputs = layout.inputs(ROOT);
         let numbers = BTreeMap::from_iter(inputs.iter().map(|input| *input as u32).zip(0..));
         for (contact, count) in self.machine.load(signals) {
@@ -289,7 +293,9 @@ impl End {
     }
 
     fn decode(&mut self, paths: &[String], bytes: &[u8]) -> Signals {
-        let (schema, mut made, mut outputs) = (self.session.post.layout.schema(), Vec::new(), Signals::new());
+        let schema = self.session.post.layout.schema();
+        let mut made = Vec::new();
+        let mut outputs = Signals::new();
         let contacts = Vec::from_iter(paths.iter().map(|path| schema.contact(path).map(|it| it as u32)));
         self.items.read(&mut self.machine, &contacts, bytes, &mut made);
         made.into_iter().for_each(|signal| self.machine.gather(signal, &mut outputs));

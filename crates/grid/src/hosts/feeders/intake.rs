@@ -82,8 +82,11 @@ impl<'a> Intake<'a> {
             tokio::time::sleep(FAILURE_PAUSE).await;
         }
         post.troubles.clear(FEEDERS, TroubleKind::State);
-        let (mut intake, mut inbox) = (Self::new(post, generation, accounts), post.inbox(FEEDERS, generation));
-        let (mut ticks, mut letters, mut asked) = (ticks(), Vec::new(), Vec::new());
+        let mut intake = Self::new(post, generation, accounts);
+        let mut inbox = post.inbox(FEEDERS, generation);
+        let mut ticks = ticks();
+        let mut letters = Vec::new();
+        let mut asked = Vec::new();
         loop {
             tokio::select! {
                 biased;
@@ -101,7 +104,8 @@ impl<'a> Intake<'a> {
                 }
             }
             post.send(intake.flush()).await;
-            let (responses, events) = (intake.round(asked.drain(..)), mem::take(&mut intake.events));
+            let responses = intake.round(asked.drain(..));
+            let events = mem::take(&mut intake.events);
             #[cfg(feature = "sabotage")]
             let events = Vec::from_iter(
                 events.into_iter().filter(|it| !Sabotage::SkipsLog.is_on() || matches!(it, Event::Joined { .. })),
@@ -126,10 +130,12 @@ impl<'a> Intake<'a> {
         let mut ledger = Ledger::new(accounts.lineage.unwrap_or((generation, FEEDERS_SERIES)));
         ledger.oldest = accounts.batches.front().map_or(accounts.calls, |batch| batch.first);
         (ledger.written, ledger.read, ledger.read_digest) = (ledger.oldest, accounts.answers, accounts.digest);
-        let (layout, ends) = (&post.layout, [FEEDERS, post.layout.path(ROOT)]);
+        let layout = &post.layout;
+        let ends = [FEEDERS, post.layout.path(ROOT)];
         let mut channel = Channel::new(layout.schema(), ledger, ends, &layout.inputs(ROOT), &layout.outputs(ROOT));
         accounts.batches.iter().for_each(|batch| write_calls(&mut channel, &batch.calls));
-        let (caller, (events, waiting, partial, catching_up)) = (Caller::new(channel, generation), Default::default());
+        let caller = Caller::new(channel, generation);
+        let (events, waiting, partial, catching_up) = Default::default();
         Self { post, generation, accounts, caller, events, waiting, partial, has_room: false, catching_up }
     }
 
@@ -151,7 +157,8 @@ impl<'a> Intake<'a> {
         self.accounts.release(self.caller.channel.ledger.oldest);
         self.take_answers();
         self.has_room = self.caller.channel.has_room();
-        let (mut responses, asked) = (Vec::new(), asked.map(|ToIntake::Ask(request, reply)| (request, reply)));
+        let mut responses = Vec::new();
+        let asked = asked.map(|ToIntake::Ask(request, reply)| (request, reply));
         let requests = Vec::from_iter(self.waiting.drain(..).chain(asked));
         requests.iter().for_each(|(request, _)| self.note_backlog(request));
         for (request, reply) in requests {
@@ -191,7 +198,9 @@ impl<'a> Intake<'a> {
         }
         self.post.troubles.clear(FEEDERS, TroubleKind::Hung);
         while let Some(awaited) = self.accounts.awaited().filter(|_| self.caller.channel.has_item()) {
-            let (channel, mut bytes, mut count) = (&mut self.caller.channel, Vec::new(), 0);
+            let channel = &mut self.caller.channel;
+            let mut bytes = Vec::new();
+            let mut count = 0;
             while count < awaited && channel.has_item() {
                 let append = |answer: &[u8], _: &[Option<u32>]| bytes.extend(&answer[LENGTH_BYTES..]);
                 count += channel.read_with((awaited - count) as usize, append).items as u64;
@@ -302,7 +311,8 @@ fn check_inputs(post: &Post, batch: &Parcel) -> Result<(), String> {
 
 /// Writes them with the channel's numbers of contacts. One for an input that this build lacks is answered by an error.
 fn write_calls(channel: &mut Channel, calls: &Parcel) {
-    let (ours, mut item) = (channel.contacts(), Vec::new());
+    let ours = channel.contacts();
+    let mut item = Vec::new();
     let numbers = Vec::from_iter(calls.paths.iter().map(|path| ours.iter().position(|it| it == path)));
     for call in each_item(&calls.bytes) {
         call.clone_into(&mut item);

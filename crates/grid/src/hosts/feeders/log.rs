@@ -56,7 +56,8 @@ impl<'a> Log<'a> {
     async fn read(&mut self, opened: Opened) -> Result<Accounts, Problem> {
         let start = opened.snapshot.map_or(Ok([0; 8]), <[u8; 8]>::try_from);
         self.last = u64::from_le_bytes(start.map_err(|_| self.damaged("its start is not a number"))?);
-        let (mut accounts, mut record) = (Accounts::default(), Vec::new());
+        let mut accounts = Accounts::default();
+        let mut record = Vec::new();
         while self.last < opened.head.last {
             let pieces = self.retry.call(|| self.journal.read(&self.stream, self.last)).await?;
             if pieces.is_empty() {

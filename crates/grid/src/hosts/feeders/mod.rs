@@ -34,7 +34,8 @@ const REQUESTS_MAX: usize = 256;
 
 /// Runs the intake whenever this host runs the outermost system. `None` if the node has one already.
 pub(super) fn serve(post: &Arc<Post>) -> Option<(Task, Serving)> {
-    let ((sender, requests), remote) = (mpsc::channel(REQUESTS_MAX), post.remote.clone());
+    let (sender, requests) = mpsc::channel(REQUESTS_MAX);
+    let remote = post.remote.clone();
     let serving = post.remote.serve(INTAKE, move |_, packet| {
         let request = remote.decode::<ToIntake>(packet);
         quorate_actor::Delivery::done(request.and_then(|it| sender.try_send(it.message).map_err(|_| SendError::Full)))

@@ -88,7 +88,8 @@ impl Items {
         let number = u16::from_le_bytes(*bytes.get(LENGTH_BYTES..).filter(|_| items_max >= len_min)?.first_chunk()?);
         (0..len_min).try_fold(bytes, |rest, _| Some(split_value(number, rest)?.1))?;
         let contact = (*contacts.get(usize::from(number))?)?;
-        let (coder, mut lane) = (self.coders[contact as usize].as_ref()?, machine.lane(contact));
+        let coder = self.coders[contact as usize].as_ref()?;
+        let mut lane = machine.lane(contact);
         let bytes = coder.read_row(number, bytes, items_max, &mut lane);
         let items = lane.len();
         (items > 0).then_some((lane, Extent { items, bytes }))
@@ -105,7 +106,9 @@ impl Items {
         if let Some((lane, extent)) = self.read_row(machine, contacts, bytes, items_max) {
             return (List::of(machine, lane), extent);
         }
-        let (mut extent, mut made, mut signals) = (Extent::default(), Vec::new(), Vec::new());
+        let mut extent = Extent::default();
+        let mut made = Vec::new();
+        let mut signals = Vec::new();
         for item in each_item(bytes).take(items_max.min(BATCH_LEN)) {
             self.read(machine, contacts, &item[LENGTH_BYTES..], &mut made);
             signals.extend(made.drain(..).map(|signal| (extent.items as u32, signal)));

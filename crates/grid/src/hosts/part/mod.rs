@@ -94,7 +94,8 @@ impl Part {
         image: Option<Image>,
         discards: &Discards,
     ) -> Result<Self, String> {
-        let (schema, own_shape) = (layout.schema(), shape(&layout, subsystem));
+        let schema = layout.schema();
+        let own_shape = shape(&layout, subsystem);
         let mut image = image.unwrap_or_else(|| Image::new(generation, own_shape));
         let (states, baseline, outcomes) = restore(&mut image, (system, &layout), subsystem, discards);
         accept(&outcomes)?;
@@ -159,7 +160,8 @@ impl Part {
     }
 
     pub(super) fn reading(&self) -> Reading {
-        let (counts, mean_tick_seconds) = (self.stage.machine.counts().to_vec(), self.stage.mean_tick_seconds());
+        let counts = self.stage.machine.counts().to_vec();
+        let mean_tick_seconds = self.stage.mean_tick_seconds();
         Reading {
             subsystem: self.subsystem,
             counts,

@@ -74,7 +74,8 @@ impl Part {
     fn show_call(&mut self, position: usize) -> Option<String> {
         let calls = Vec::from_iter(self.poison.calls.iter().map(|(_, piece)| piece.items()));
         let call = calls.iter().flat_map(|items| each_item(items)).nth(self.poison.finished + position)?;
-        let (machine, mut made) = (&mut self.stage.machine, Vec::new());
+        let machine = &mut self.stage.machine;
+        let mut made = Vec::new();
         self.items.read(machine, self.upstream.their_contacts(), &call[LENGTH_BYTES..], &mut made);
         let signal = made.pop()?;
         Some(format!("{} = {}", self.layout.schema().contacts[signal.contact as usize].path, machine.show(signal)))

@@ -14,7 +14,8 @@ impl Part {
         if let Some(caller) = self.callees.iter_mut().flat_map(Callee::callers_mut).find(is_sender) {
             return caller.receive(frame);
         }
-        let (caller, session) = (Route { generation: frame.session.caller, node }, frame.session);
+        let caller = Route { generation: frame.session.caller, node };
+        let session = frame.session;
         // There is no way back: a gateway would cut off the calls that the intake has promised to make.
         if frame.from == FEEDERS && self.upstream.theirs == GATEWAY {
             self.upstream.end_session();
@@ -72,7 +73,8 @@ impl Part {
         }
         let is_ready = self.has_met_all() && (!self.saves.is_required || self.saves.every_ticks.is_none());
         let Some((caller, open)) = self.opening.take_if(|_| is_ready) else { return };
-        let (contacts, digest) = (self.upstream.contacts(), self.upstream.ledger.read_digest);
+        let contacts = self.upstream.contacts();
+        let digest = self.upstream.ledger.read_digest;
         let opened = Body::Opened { progress: self.progress(), contacts, digest, reads_pieces: true };
         self.outbox.push(self.upstream.frame(&caller, self.newest_session, opened));
         self.upstream.begin_session(self.newest_session, caller, open.read, &open.contacts, open.reads_pieces);

@@ -9,10 +9,12 @@ const NEW: Generation = Generation { view: 5, serial: 0 };
 
 fn start(image: Option<Vec<u8>>) -> Part {
     let system = Builder::new("sum");
-    let (input, sum) = (system.input::<u8>("in").crosses(), system.state("sum", 0).portable());
+    let input = system.input::<u8>("in").crosses();
+    let sum = system.state("sum", 0).portable();
     input.update(sum, |sum, it| *sum += it);
     let system = system.build().unwrap();
-    let (layout, image) = (Arc::new(Layout::new(system.schema())), image.map(|it| Image::decode(&it).unwrap()));
+    let layout = Arc::new(Layout::new(system.schema()));
+    let image = image.map(|it| Image::decode(&it).unwrap());
     Part::new((&system, layout), (0, "/"), OLD, image, &Discards::default()).unwrap()
 }
 

@@ -89,7 +89,9 @@ impl Part {
     fn admit_items(&mut self, room: usize, wave_len_max: usize) -> (usize, items::Piece) {
         let calls = self.upstream.unread(room);
         let contacts = self.upstream.their_contacts();
-        let (mut count, mut rest, mut signals) = (0, &*calls, Vec::new());
+        let mut count = 0;
+        let mut rest = &*calls;
+        let mut signals = Vec::new();
         while let Some(call) = each_item(rest).next().filter(|_| count < room) {
             let machine = &mut self.stage.machine;
             if let Some((inputs, row)) = self.items.read_row(machine, contacts, rest, wave_len_max.min(room - count)) {

@@ -155,7 +155,8 @@ impl Worker {
     }
 
     fn pack_image(&mut self, part: &mut Part, want: Want) -> Result<Parcel, String> {
-        let (image, handover) = (guarded(|| part.capture())?, &mut self.handover);
+        let image = guarded(|| part.capture())?;
+        let handover = &mut self.handover;
         let is_large = image.states_bytes() >= COPIED_BYTES_MIN;
         handover.has_stopped |= !(is_large && want == Want::Copy(self.post.build) && part.can_be_replayed());
         handover.recorded_bytes = None;

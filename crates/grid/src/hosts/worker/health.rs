@@ -22,7 +22,9 @@ impl Worker {
     /// Reports how the part is. Call it at each tick. The error ends this start.
     pub(super) fn check_health(&mut self, part: &Part) -> Result<(), Problem> {
         self.inbox.report(part.reading());
-        let (troubles, name, problem) = (&self.post.troubles, &self.name, part.problem());
+        let troubles = &self.post.troubles;
+        let name = &self.name;
+        let problem = part.problem();
         problem.iter().chain(&part.take_set_aside()).for_each(|problem| troubles.note(name, problem));
         match problem.map(|it| it.kind) {
             Some(Poison) if part.can_start_again() => {}
@@ -42,7 +44,8 @@ impl Worker {
 
     /// Reports why this start has ended. Calls to the journal report their own failures.
     pub(super) fn report_failure(&self, problem: &Problem) {
-        let (troubles, name) = (&self.post.troubles, &self.name);
+        let troubles = &self.post.troubles;
+        let name = &self.name;
         if problem.kind != Journal && troubles.note_failure(name, problem) >= FAILURES_MAX {
             troubles.escalate(name, problem.kind, Duration::ZERO);
         }

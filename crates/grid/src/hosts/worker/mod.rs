@@ -59,7 +59,8 @@ pub(super) struct Fate {
 
 impl Worker {
     pub(super) fn new(post: &Arc<Post>, subsystem: usize, name: &str, order: Order, source_wire: u32) -> Self {
-        let (system, generation) = (&post.layout.schema().name, order.to.generation);
+        let system = &post.layout.schema().name;
+        let generation = order.to.generation;
         let snapshots = post.journal.as_ref().map(|journal| Snapshots::new(journal, system, name, generation));
         Self {
             post: post.clone(),
@@ -111,7 +112,9 @@ impl Worker {
     }
 
     async fn serve(&mut self, mut part: Part) -> Result<(), Problem> {
-        let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
+        let mut guidance = self.post.guidance.subscribe();
+        let mut ticks = ticks();
+        let mut letters = Vec::new();
         let mut saving = None::<Saving>;
         guidance.mark_changed();
         while !self.handover.has_stopped {

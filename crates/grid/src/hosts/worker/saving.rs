@@ -23,7 +23,9 @@ pub(super) type Saving = BoxFuture<'static, Result<Chain, Problem>>;
 impl Worker {
     /// A problem of the kind `State` leaves the last snapshot as it is, and the subsystem can go on.
     pub(super) fn store(&self, mut snapshot: Snapshot) -> Saving {
-        let (snapshots, post, name) = (self.snapshots(), self.post.clone(), self.name.clone());
+        let snapshots = self.snapshots();
+        let post = self.post.clone();
+        let name = self.name.clone();
         Box::pin(async move {
             let retry = Retry { troubles: &post.troubles, name: &name, tries_max: usize::MAX, holds_up: false };
             let snapshots = snapshots?;

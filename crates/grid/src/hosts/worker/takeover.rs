@@ -31,13 +31,15 @@ const SILENCE_MAX: Duration = Duration::from_secs(15);
 impl Worker {
     /// Makes its part from the start before it or from a snapshot, whichever is newer.
     pub(super) async fn start(&self) -> Result<Part, Problem> {
-        let (mut moved, mut stored) = (None, None);
+        let mut moved = None;
+        let mut stored = None;
         if let Some(from) = &self.order.from {
             self.check_journal(from).await?;
             moved = self.take_over(from).await?;
         }
         if self.has_snapshots() {
-            let (snapshots, known) = (self.snapshots()?, moved.as_ref().map(|image| image.generation));
+            let snapshots = self.snapshots()?;
+            let known = moved.as_ref().map(|image| image.generation);
             stored = self.retry().call(|| snapshots.load_after(known)).await?;
         }
         if let (None, Some(Stored { image: Ok(image), .. })) = (&moved, &stored) {
@@ -81,8 +83,10 @@ impl Worker {
         &self,
         image: impl FnOnce() -> Result<Option<Image>, String> + Send + 'static,
     ) -> Result<Part, String> {
-        let (post, name) = (self.post.clone(), self.name.clone());
-        let (subsystem, generation) = (self.subsystem, self.order.to.generation);
+        let post = self.post.clone();
+        let name = self.name.clone();
+        let subsystem = self.subsystem;
+        let generation = self.order.to.generation;
         let discards = post.guidance.borrow().descriptor.as_ref().map(Descriptor::discards).unwrap_or_default();
         unblock(move || {
             Part::new((&post.system, post.layout.clone()), (subsystem, &name), generation, image()?, &discards)
@@ -95,7 +99,9 @@ impl Worker {
         if let Some(image) = self.inherit(from).await {
             return Ok(Some(image));
         }
-        let (mut id, mut want, mut copy) = ((self.order.to.generation, 0), Want::Copy(self.post.build), None);
+        let mut id = (self.order.to.generation, 0);
+        let mut want = Want::Copy(self.post.build);
+        let mut copy = None;
         while let Some((content, bytes)) = self.fetch(from, Request { id, want, offset: 0 }).await? {
             match content {
                 Content::Image => return Image::decode(&bytes).map(Some),
@@ -123,7 +129,9 @@ impl Worker {
 
     /// Fetches all pages of a parcel.
     async fn fetch(&self, from: &Route, request: Request) -> Result<Option<(Content, Vec<u8>)>, String> {
-        let (mut parcel, mut expected, mut heard) = (Vec::new(), None, Instant::now());
+        let mut parcel = Vec::new();
+        let mut expected = None;
+        let mut heard = Instant::now();
         loop {
             match self.ask(from, Request { offset: parcel.len(), ..request }).await {
                 Ok(Response::Page(content, Page { bytes, is_last })) => {
@@ -152,7 +160,9 @@ impl Worker {
     }
 
     async fn ask(&self, from: &Route, request: Request) -> Result<Response, AskError> {
-        let (host, path, generation) = (self.post.host_at(&from.node), self.name.clone(), from.generation);
+        let host = self.post.host_at(&from.node);
+        let path = self.name.clone();
+        let generation = from.generation;
         if self.source_wire > 0 {
             return host.ask(|reply| ToHost::Transfer { path, generation, request, reply }).await;
         }

@@ -79,7 +79,9 @@ impl<A: Clone> Table<A> {
         offer: &Offer,
         now: Instant,
     ) -> Result<Acceptance, Verdict> {
-        let (name, epoch, homes) = (&offer.entry.0, offer.entry.epoch(), self.homes.clone());
+        let name = &offer.entry.0;
+        let epoch = offer.entry.epoch();
+        let homes = self.homes.clone();
         let is_ready = offer.view == homes.view.epoch && now < self.lease_until;
         let home = homes.of(name).filter(|_| is_ready).ok_or(Verdict::NotNow)?.member();
         if self.backlogs.contains_key(name) {

@@ -220,7 +220,8 @@ impl<A: Clone> Table<A> {
         let Some(placement) = self.placements.get(kind_in(name)) else {
             return Decision::Activate(Grant { epoch, is_pinned: false });
         };
-        let (identity, candidates) = (&*identity_in(name), &home.candidates.members);
+        let identity = &*identity_in(name);
+        let candidates = &home.candidates.members;
         let placing = Placing { identity, candidates, home: home.position, caller: &trail.origin };
         match caught(|| placement.choose(&placing)).ok().and_then(|position| candidates.get(position)) {
             Some(host) if host.id != self.me.id => {

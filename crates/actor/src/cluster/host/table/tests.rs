@@ -34,7 +34,8 @@ fn name(kind: &str, homes: &[(&View, &str)]) -> Name {
 
 impl Host {
     fn new(id: &'static str, view: &View) -> Self {
-        let (now, near) = (Instant::now(), Arc::new(LocalAffinity) as Arc<dyn Placement>);
+        let now = Instant::now();
+        let near = Arc::new(LocalAffinity) as Arc<dyn Placement>;
         let mut host = Self { table: Table::new(now, [("near".to_owned(), near)].into()), id, now };
         host.enter(view);
         host
@@ -49,7 +50,8 @@ impl Host {
 
     /// Returns the number of pages.
     fn fetch_from(&mut self, other: &Self) -> usize {
-        let (mut request, mut pages) = (self.table.handover_request(&member(other.id)), 0);
+        let mut request = self.table.handover_request(&member(other.id));
+        let mut pages = 0;
         while let Handover::Page(page) = other.table.report(&request, other.now) {
             let next = page.next;
             self.table.learn(&request, page, self.now);
@@ -85,7 +87,8 @@ impl Host {
 }
 
 fn settled_pair(view: &View) -> (Host, Host) {
-    let (mut a, mut b) = (Host::new("a", view), Host::new("b", view));
+    let mut a = Host::new("a", view);
+    let mut b = Host::new("b", view);
     a.fetch_from(&b);
     b.fetch_from(&a);
     (a, b)
@@ -100,7 +103,8 @@ fn note_of(decision: Decision<Epoch>, to: &str) -> Note {
 
 #[test]
 fn a_new_home_activates_only_after_the_old_activation_has_ended() {
-    let (one, two) = (view(1, &["a"]), view(2, &["a", "b"]));
+    let one = view(1, &["a"]);
+    let two = view(2, &["a", "b"]);
     let (mut a, mut b, moving) = (Host::new("a", &one), Host::new("b", &two), name("plain", &[(&two, "b")]));
     assert!(a.activates(&moving));
     assert_eq!(b.fetch_from(&a), 0, "a has not seen the view, and could go on activating");
@@ -117,7 +121,8 @@ fn a_new_home_activates_only_after_the_old_activation_has_ended() {
 
 #[test]
 fn after_an_eviction_only_the_identities_of_the_evicted_wait() {
-    let (one, two) = (view(1, &["a", "b"]), View { last_eviction: 2, ..view(2, &["a"]) });
+    let one = view(1, &["a", "b"]);
+    let two = View { last_eviction: 2, ..view(2, &["a"]) };
     let (mut a, _) = settled_pair(&one);
     a.enter(&two);
     assert!(a.activates(&name("plain", &[(&one, "a")])));
@@ -130,7 +135,8 @@ fn after_an_eviction_only_the_identities_of_the_evicted_wait() {
 
 #[test]
 fn after_a_missed_view_all_identities_wait() {
-    let (one, three) = (view(1, &["a", "b"]), view(3, &["a", "b"]));
+    let one = view(1, &["a", "b"]);
+    let three = view(3, &["a", "b"]);
     let (mut a, _) = settled_pair(&one);
     a.enter(&three);
     assert!(!a.activates(&name("plain", &[(&one, "a")])));
@@ -138,8 +144,10 @@ fn after_a_missed_view_all_identities_wait() {
 
 #[test]
 fn a_newcomer_does_not_wait_for_an_eviction_of_long_ago() {
-    let (one, two) = (View { last_eviction: 1, ..view(1, &["a"]) }, View { last_eviction: 1, ..view(2, &["a", "b"]) });
-    let (mut a, mut b) = (Host::new("a", &one), Host::new("b", &two));
+    let one = View { last_eviction: 1, ..view(1, &["a"]) };
+    let two = View { last_eviction: 1, ..view(2, &["a", "b"]) };
+    let mut a = Host::new("a", &one);
+    let mut b = Host::new("b", &two);
     a.now += 2 * LEASE;
     a.enter(&two);
     b.fetch_from(&a);
@@ -148,7 +156,8 @@ fn a_newcomer_does_not_wait_for_an_eviction_of_long_ago() {
 
 #[test]
 fn a_grant_is_good_once_and_only_in_its_view() {
-    let (one, two) = (view(1, &["a", "b"]), view(2, &["a", "b"]));
+    let one = view(1, &["a", "b"]);
+    let two = view(2, &["a", "b"]);
     let ((mut a, mut b), near) = (settled_pair(&one), name("near", &[(&one, "a")]));
     let grant = note_of(a.decide(&near, "b", Note::None), "b");
     assert!(matches!(b.decide(&near, "b", grant.clone()), Decision::Activate(_)));
@@ -163,7 +172,8 @@ fn a_grant_is_good_once_and_only_in_its_view() {
 
 #[test]
 fn nothing_is_activated_or_delivered_without_a_lease() {
-    let (mut a, [running, other]) = (Host::new("a", &view(1, &["a"])), ["x", "y"].map(|it| name_of("plain", it)));
+    let mut a = Host::new("a", &view(1, &["a"]));
+    let [running, other] = ["x", "y"].map(|it| name_of("plain", it));
     assert!(a.activates(&running));
     a.now += 9 * LEASE;
     assert_eq!(
@@ -176,7 +186,8 @@ fn nothing_is_activated_or_delivered_without_a_lease() {
 fn a_report_lists_each_moving_activation_once_in_bounded_pages() {
     let (mut a, two) = (Host::new("a", &view(1, &["a"])), view(2, &["a", "b"]));
     assert!((0..20_000).all(|number| a.activates(&name_of("plain", &number.to_string()))));
-    let (moving, mut b) = (a.enter(&two).len(), Host::new("b", &two));
+    let moving = a.enter(&two).len();
+    let mut b = Host::new("b", &two);
     assert_eq!(b.fetch_from(&a), 6);
     assert_eq!(b.table.placed.len(), moving);
 
@@ -187,7 +198,8 @@ fn a_report_lists_each_moving_activation_once_in_bounded_pages() {
 
 #[test]
 fn a_report_makes_the_home_forget_what_has_ended_without_notice() {
-    let (one, two) = (view(1, &["a", "b"]), view(2, &["a", "b"]));
+    let one = view(1, &["a", "b"]);
+    let two = view(2, &["a", "b"]);
     let (mut a, mut b) = settled_pair(&one);
     note_of(a.decide(&name("near", &[(&one, "a")]), "b", Note::None), "b");
     a.enter(&two);
@@ -244,7 +256,8 @@ fn cost_of_a_join(activations: usize) -> [(&'static str, u64); 3] {
     let (mut a, two) = (Host::new("a", &view(1, &["a"])), view(2, &["a", "b"]));
     let mut names = Vec::from_iter((0..activations).map(|number| name_of("plain", &format!("{number:06}"))));
     assert!(names.iter().all(|name| a.activates(name)));
-    let (mut b, mut messages) = (Host::new("b", &two), 0);
+    let mut b = Host::new("b", &two);
+    let mut messages = 0;
     names.retain(|name| b.table.homes.is_home(name, "b"));
     let memory = allocation_counter::measure(|| {
         assert_eq!(a.enter(&two).len(), names.len());

@@ -78,7 +78,8 @@ impl<A: Clone> Table<A> {
 
     /// Takes in a new view. Returns the activations that have to stop and move.
     pub(in crate::cluster::host) fn enter(&mut self, standing: &Standing, lease: Duration, now: Instant) -> Vec<A> {
-        let (view, was_settled) = (&standing.view, self.settling.is_over(now));
+        let view = &standing.view;
+        let was_settled = self.settling.is_over(now);
         let old = std::mem::replace(&mut self.homes, Arc::new(Homes::new(view.clone())));
         let settling = &mut self.settling;
         if view.last_eviction != old.view.last_eviction {
@@ -103,7 +104,8 @@ impl<A: Clone> Table<A> {
     }
 
     fn sort_out(&mut self) -> Vec<A> {
-        let (mut reports, mut moving) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        let mut reports = BTreeMap::<_, Vec<_>>::new();
+        let mut moving = Vec::new();
         for (name, hosted) in &mut self.hosted {
             match self.homes.of(name).map(|home| &home.member().id) {
                 Some(home) if *home == self.me.id => continue,
@@ -181,7 +183,8 @@ impl<A: Clone> Table<A> {
         if request.view != self.view_name() || request.asker != self.me.id {
             return;
         }
-        let (host, known_in) = (Name::from(&request.asked), request.view.1);
+        let host = Name::from(&request.asked);
+        let known_in = request.view.1;
         for entry in page.activations {
             let epoch = entry.epoch();
             self.supersede_rivals(&entry, &request.asked);

@@ -40,7 +40,8 @@ struct World {
 
 impl World {
     fn new(size: usize, outage: Outage) -> Self {
-        let (now, register) = (Instant::now(), View::default());
+        let now = Instant::now();
+        let register = View::default();
         let mut world = Self { now, outage, nodes: vec![], register, cuts: [].into(), foreigners: vec![], started: 0 };
         world.nodes = (0..size).map(|index| world.start(index)).collect();
         world.run(3_000);
@@ -275,7 +276,8 @@ fn leaving_is_no_eviction() {
 #[test]
 fn a_lease_starts_when_its_read_began() {
     let mut world = World::new(1, Outage::Stop);
-    let (began, machine) = (world.now + STEP, &mut world.nodes[0].machine);
+    let began = world.now + STEP;
+    let machine = &mut world.nodes[0].machine;
     machine.handle_event(began, Event::Refresh);
     machine.handle_event(began + 10 * STEP, Event::Read(Stored { version: 1, view: world.register }));
     assert_eq!(machine.standing.lease_until, began + Settings::default().lease);

@@ -144,7 +144,8 @@ mod tests {
 
     #[test]
     fn a_quorum_does_without_a_holder_that_is_not_running() {
-        let (now, mut tally) = (Instant::now(), Tally::new(2));
+        let now = Instant::now();
+        let mut tally = Tally::new(2);
         tally.grant(Holder::new(now, 0).vote(now, Motion::Read));
         assert!(!tally.has_quorum());
         tally.excuse();
@@ -160,7 +161,8 @@ mod tests {
             let start = Instant::now();
             let now = start + FOUNDING_DELAY;
             let mut holders = [(); 3].map(|()| Holder::new(start, 0));
-            let (mut drafts, mut written) = ([const { None }; 3], View::default());
+            let mut drafts = [const { None }; 3];
+            let mut written = View::default();
             for (round, (writer, reached)) in (1..).zip(steps) {
                 let motion = drafts[writer].take().unwrap_or(Motion::Promise(Ballot { round, writer: 0 }));
                 let mut tally = Tally::new(3);

@@ -39,7 +39,8 @@ pub(super) struct Quorum {
 impl Quorum {
     pub(super) fn new(remote: &Remote, nodes: BTreeSet<String>) -> Self {
         let refusing = Arc::<Mutex<BTreeSet<String>>>::default();
-        let (noted, wanted) = (Arc::clone(&refusing), nodes.clone());
+        let noted = Arc::clone(&refusing);
+        let wanted = nodes.clone();
         let _dials = remote.system().events().subscribe(move |event: &PeerEvent| match event {
             PeerEvent::Unreachable { node, kind: ErrorKind::ConnectionRefused, .. } => {
                 lock(&noted).extend(wanted.get(node.as_str()).cloned());
@@ -99,7 +100,8 @@ impl Quorum {
         // They are asked all the same, so that we notice when they are back.
         let excused = lock(&self.refusing).clone();
         let mut answers = self.ask_all(|reply| Request::Vote(motion.clone(), reply));
-        let (mut tally, mut waiting) = (Tally::new(self.nodes.len() - excused.len()), self.nodes.len() - excused.len());
+        let mut tally = Tally::new(self.nodes.len() - excused.len());
+        let mut waiting = self.nodes.len() - excused.len();
         while waiting > 0 && (!tally.has_quorum() || tally.is_blank()) {
             let patience = if tally.has_quorum() { BLANK_PATIENCE } else { Duration::MAX };
             let Ok(next) = timeout(patience, answers.next()).await else { break };
@@ -123,7 +125,8 @@ impl Quorum {
 
     /// Asks all, and returns the first answer.
     async fn ask_any<T>(&self, request: impl Fn(Reply<T>) -> Request) -> Result<T, ProviderError> {
-        let (mut answers, mut problems) = (self.ask_all(request), Vec::new());
+        let mut answers = self.ask_all(request);
+        let mut problems = Vec::new();
         while let Some((node, answer)) = answers.next().await {
             match answer {
                 Ok(answer) => return Ok(answer),

@@ -29,7 +29,8 @@ pub(super) async fn connect(options: &Options) -> Result<Wire, SqlError> {
     let mut wire = Wire::new(socket(options).await?, options.packet_bytes_max);
     let packet = wire.read().await?;
     let greeting: HandshakePacket<'_> = ParseBuf(&packet).parse(())?;
-    let (flags, packet_bytes_max) = (flags(options) & greeting.capabilities(), options.packet_bytes_max as u32);
+    let flags = flags(options) & greeting.capabilities();
+    let packet_bytes_max = options.packet_bytes_max as u32;
     if let Some(tls) = &options.tls {
         if !flags.contains(Flags::CLIENT_SSL) {
             return Err(SqlError::transient("the server does not support TLS"));

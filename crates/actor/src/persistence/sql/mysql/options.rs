@@ -42,7 +42,10 @@ impl Options {
         let url = url.split_once('#').map_or(url, |(url, _)| url);
         let (url, query) = url.split_once('?').unwrap_or((url, ""));
         let mut options = Self::without_parameters(url, settings.limits.step())?;
-        let (mut requires_tls, mut verifies_ca, mut verifies_host, mut has_public_roots) = (false, true, true, true);
+        let mut requires_tls = false;
+        let mut verifies_ca = true;
+        let mut verifies_host = true;
+        let mut has_public_roots = true;
         for (name, value) in form_urlencoded::parse(query.as_bytes()) {
             match &*name {
                 "socket" => options.socket = Some(value.into_owned()),

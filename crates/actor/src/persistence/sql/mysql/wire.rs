@@ -213,7 +213,8 @@ fn server_error(code: u16, rest: &[u8]) -> SqlError {
     const OVER_LIMIT: [u16; 2] = [1203, 1226];
     // After the greeting, `#` and five characters of SQLSTATE come first.
     let (state, message) = rest.strip_prefix(b"#").and_then(|rest| rest.split_at_checked(5)).unwrap_or((b"", rest));
-    let (state, message) = (String::from_utf8_lossy(state), String::from_utf8_lossy(message));
+    let state = String::from_utf8_lossy(state);
+    let message = String::from_utf8_lossy(message);
     SqlError::of_server(
         format!("ERROR {state} ({code}): {message}"),
         if OVER_LIMIT.contains(&code) { "" } else { &state },

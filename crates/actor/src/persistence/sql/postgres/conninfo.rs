@@ -160,7 +160,8 @@ fn parse_url(url: &str) -> Result<Conninfo, SqlError> {
         return Err(malformed("it has a second `@`; write one in a password as %40"));
     }
     let (hosts, ports): (Vec<_>, Vec<_>) = servers.split(',').map(host_and_port).collect::<Result<_, _>>()?;
-    let (hosts, ports) = (hosts.join(","), ports.join(","));
+    let hosts = hosts.join(",");
+    let ports = ports.join(",");
 
     let mut conninfo = Conninfo::default();
     let parts = [("user", user), ("password", password), ("host", &hosts), ("port", &ports), ("dbname", database)];
@@ -187,13 +188,15 @@ fn decode(text: &str) -> Result<String, SqlError> {
 
 /// `KEYWORD = VALUE KEYWORD='QUOTED VALUE' ...`, where a backslash escapes the next character.
 fn parse_pairs(text: &str) -> Result<Conninfo, SqlError> {
-    let (mut conninfo, mut rest) = (Conninfo::default(), text.trim_ascii_start());
+    let mut conninfo = Conninfo::default();
+    let mut rest = text.trim_ascii_start();
     while !rest.is_empty() {
         let pair = rest.split_once('=').map(|(keyword, after)| (keyword.trim_ascii_end(), after.trim_ascii_start()));
         let pair = pair.filter(|(keyword, _)| keyword.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_'));
         let (keyword, after) = pair.ok_or_else(|| malformed("a word has no `=`; quote values that have spaces"))?;
         let quoted = after.strip_prefix('\'');
-        let (mut characters, mut value) = (quoted.unwrap_or(after).chars(), String::new());
+        let mut characters = quoted.unwrap_or(after).chars();
+        let mut value = String::new();
         loop {
             match (characters.next(), quoted.is_some()) {
                 (None, true) => return Err(malformed("a quote is not closed")),

@@ -66,7 +66,8 @@ impl Dialer {
     }
 
     pub(super) async fn connect(&self) -> Result<Connected, SqlError> {
-        let (primary, limit) = (lock(&self.primary).clone(), self.options.timeout);
+        let primary = lock(&self.primary).clone();
+        let limit = self.options.timeout;
         let (primary_index, primary_address) = primary.unzip();
         let mut failures = Vec::new();
         for index in self.in_order((0..self.options.hosts.len()).collect(), primary_index.as_ref()) {

@@ -105,7 +105,8 @@ impl Connected {
         T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let has_warning = Arc::new(AtomicBool::new(false));
-        let (flag, mut task) = (has_warning.clone(), JoinSet::new());
+        let flag = has_warning.clone();
+        let mut task = JoinSet::new();
         task.spawn(async move {
             // If it fails, so does the client's next statement.
             while let Some(Ok(message)) = poll_fn(|task| socket.poll_message(task)).await {

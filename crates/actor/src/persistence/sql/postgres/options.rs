@@ -103,7 +103,8 @@ impl Options {
         let mut login = self.login.clone();
         if let (None, Some(path)) = (login.get_password(), &self.passfile) {
             let name = if host.name == defaults::socket_directory() { "localhost".to_owned() } else { host.label() };
-            let (database, user) = (login.get_dbname().unwrap_or_default(), login.get_user().unwrap_or_default());
+            let database = login.get_dbname().unwrap_or_default();
+            let user = login.get_user().unwrap_or_default();
             if let Some(password) = passfile::password(path, [&name, &host.port.to_string(), database, user]) {
                 login.password(password);
             }
@@ -122,7 +123,9 @@ fn target(conninfo: &Conninfo, settings: &Settings) -> Result<Target, SqlError> 
 
 fn hosts(conninfo: &Conninfo) -> Result<Vec<Host>, SqlError> {
     let list = |keyword| Vec::from_iter(conninfo.get(keyword).into_iter().flat_map(|value| value.split(',')));
-    let (names, addresses, ports) = (list("host"), list("hostaddr"), list("port"));
+    let names = list("host");
+    let addresses = list("hostaddr");
+    let ports = list("port");
     let count = names.len().max(addresses.len()).max(1);
     if !names.is_empty() && !addresses.is_empty() && names.len() != addresses.len() {
         return Err(conninfo.refuse("hostaddr", "must have one address for each host"));

@@ -24,7 +24,8 @@ pub(super) fn password(path: &Path, wanted: [&str; 4]) -> Option<String> {
 
 /// The text up to a colon, and what follows that. A backslash escapes the next character.
 fn field(line: &str) -> (String, Option<&str>) {
-    let (mut characters, mut value) = (line.chars(), String::new());
+    let mut characters = line.chars();
+    let mut value = String::new();
     loop {
         match characters.next() {
             None => return (value, None),

@@ -15,7 +15,8 @@ struct Run {
 
 impl Run {
     fn new(me: &str, peer: &str) -> Self {
-        let (start, settings) = (Instant::now(), Settings::default());
+        let start = Instant::now();
+        let settings = Settings::default();
         let machine = Machine::new(start, &me.into(), &peer.into(), settings, 1);
         Self { machine, start, now: start, output: String::new() }
     }

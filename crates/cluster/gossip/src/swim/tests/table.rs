@@ -187,7 +187,8 @@ fn parse(from: &str, text: &str) -> Message {
         "ping" => Message::Ping(Ping { sequence: 1, node: words[1].into(), source }),
         "ask" => {
             // `ask b at c` has the address of c for b.
-            let (node, target) = (words[1].into(), address(words.get(3).unwrap_or(&words[1])));
+            let node = words[1].into();
+            let target = address(words.get(3).unwrap_or(&words[1]));
             Message::IndirectPing(IndirectPing { sequence: 1, target, node, wants_nack: true, source })
         }
         "suspect" => Message::Suspect(claim()),

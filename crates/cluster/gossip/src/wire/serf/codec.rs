@@ -85,7 +85,8 @@ impl Message {
             },
             JOIN => Self::Join { time: fields.number("LTime")?, node: fields.subject("Node")? },
             EVENT => {
-                let (time, coalesce) = (fields.number("LTime")?, fields.is_true("CC")?);
+                let time = fields.number("LTime")?;
+                let coalesce = fields.is_true("CC")?;
                 Self::Event { time, event: event(&fields)?, coalesce }
             }
             QUERY => Self::Query(query(&mut fields)?),

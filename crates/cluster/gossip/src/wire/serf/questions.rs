@@ -90,7 +90,8 @@ pub struct KeyAnswer {
 impl KeyAnswer {
     /// The answer to [`Question::ListKeys`].
     pub fn listing(keyring: &Keyring) -> Self {
-        let (keys, primary) = (keyring.keys().to_vec(), keyring.primary().cloned());
+        let keys = keyring.keys().to_vec();
+        let primary = keyring.primary().cloned();
         Self { is_done: true, message: String::new(), keys, primary }
     }
 
@@ -217,7 +218,8 @@ impl NamedMember {
             _ => return Err(Malformed::Field("Status")),
         };
         let tags = super::tags::of(fields.value("Tags")).ok_or(Malformed::Field("Tags"))?;
-        let (node, address) = (fields.subject("Name")?, fields.address("Addr", "Port")?);
+        let node = fields.subject("Name")?;
+        let address = fields.address("Addr", "Port")?;
         Ok(Some(Self { node, address, tags, status, versions }))
     }
 }

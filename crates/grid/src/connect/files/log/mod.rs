@@ -136,7 +136,9 @@ impl Log {
     }
 
     pub(super) fn position(&self) -> LogPosition {
-        let (mut files, mut unbegun, mut omitted_at) = (Vec::new(), 0, self.omitted_at);
+        let mut files = Vec::new();
+        let mut unbegun = 0;
+        let mut omitted_at = self.omitted_at;
         for Entry { mark, .. } in &self.entries {
             let is_unbegun = mark.cursor.offset == 0 && !mark.is_finished();
             unbegun += usize::from(is_unbegun);
@@ -234,7 +236,8 @@ impl Log {
     /// `None` if the file has been moved, truncated or overwritten.
     fn read_file(&mut self, index: usize, growth: Growth, rules: Rules<'_>) -> io::Result<Option<Vec<Line>>> {
         let entry = &mut self.entries[index];
-        let (id, len) = (entry.mark.id, entry.mark.len);
+        let id = entry.mark.id;
+        let len = entry.mark.len;
         let fetched = if entry.is_compressed() {
             let mut archive = match self.archive.take().filter(|(open, _)| *open == id) {
                 Some((_, archive)) => archive,

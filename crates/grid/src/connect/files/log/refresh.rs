@@ -73,7 +73,8 @@ impl Log {
 
     /// Returns false if a rotation is under way.
     fn scan(&mut self, rules: Rules<'_>) -> io::Result<bool> {
-        let (mut places, started) = (self.places.clone(), clock::now());
+        let mut places = self.places.clone();
+        let started = clock::now();
         let births = self.count_births(rules);
         let born = births.zip(self.births_seen).map_or(0, |(now, before)| now.saturating_sub(before));
         let familiar = places.list(&mut Watch::start())?;
@@ -84,7 +85,8 @@ impl Log {
         // A file can have had a temporary name on its way.
         for _ in 0..2 {
             let Some(missing) = outcome.missing.take() else { break };
-            let (contents, target) = (&mut self.contents, places.target.clone());
+            let contents = &mut self.contents;
+            let target = places.target.clone();
             let is_copy =
                 |file: &Found| Ok(!outcome.is_continued && is_copy_elsewhere(&missing.mark, &target, file, contents)?);
             if places.search(&missing, earlier_target.as_deref(), is_copy)? {

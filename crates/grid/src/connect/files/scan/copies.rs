@@ -38,7 +38,8 @@ impl Successor {
 
     /// Hands the cursor over. An original that is still open stays known, because its writer may not have noticed.
     pub(super) fn replace(self, mut original: Entry, outcome: &mut Outcome) -> io::Result<()> {
-        let (Mark { cursor, len: seen, .. }, file) = (original.mark, &self.file);
+        let Mark { cursor, len: seen, .. } = original.mark;
+        let file = &self.file;
         let Some(summary) = self.summary else {
             let is_open = original.file.is_some();
             let mut entry = Entry::new(file, 0, Cursor { head: cursor.head, ..Cursor::default() });
@@ -312,7 +313,8 @@ pub(in crate::connect::files) fn is_copy_elsewhere(
     let is_new = file.id.created().is_none_or(|it| it >= mark.modified);
     if mark.len == 0 {
         // Nothing is known of the contents, so only the names of logrotate's `olddir` and `extension` count.
-        let (name, log_name) = (name_of(&file.path), name_of(log));
+        let name = name_of(&file.path);
+        let log_name = name_of(log);
         let is_first =
             name.contains(".1.") && names::without_count(names::unpacked(&name)).is_some_and(|it| it == log_name);
         let is_moved = directory_of(&file.path) != directory_of(log) && names::is_rotation(&log_name, &name);

@@ -283,7 +283,8 @@ impl Scan<'_> {
         let is_history = (self.is_history)(file);
         for original in known.filter(|it| !it.is_compressed()) {
             let Some(path) = &original.path else { continue };
-            let (name, original_name) = (name_of(&file.path), name_of(path));
+            let name = name_of(&file.path);
+            let original_name = name_of(path);
             // The next file of a series can start like the last one, but is named like it and written after it.
             let is_aside = original.mark.id.created().zip(file.id.created()).is_some_and(|(first, second)| {
                 first < second && (first..original.mark.modified).contains(&file.modified)
@@ -440,7 +441,8 @@ fn locate(entry: &mut Entry, free: &mut Vec<Found>) -> io::Result<Fate> {
         }
         return Ok(Fate::Gone);
     };
-    let (file, mut moved) = (&free[index], entry.clone());
+    let file = &free[index];
+    let mut moved = entry.clone();
     moved.moved_to(file);
     let has_changed =
         file.is_live() || !file.is_compressed() && (file.size, file.modified) != (mark.len, mark.modified);

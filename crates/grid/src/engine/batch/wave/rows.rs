@@ -45,7 +45,8 @@ impl Rows {
             self.open.len() as u32 - 1
         });
         let positions = (0..calls.len() as u32).collect();
-        let (input, tags) = (calls.contact, mem::replace(&mut calls.tags, positions));
+        let input = calls.contact;
+        let tags = mem::replace(&mut calls.tags, positions);
         self.open[number as usize] = Answers { input, tags, origins: origins.clone(), ..Answers::default() };
         self.new.push(Row { number, system, calls });
         number

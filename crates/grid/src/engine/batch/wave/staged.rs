@@ -124,7 +124,8 @@ impl StagedWave {
     }
 
     fn finish_tick(mut self: Box<Self>, machine: &mut Machine, rows: &mut Rows) -> Vec<Fragment> {
-        let (mut later, mut fragments) = (Batch::default(), Vec::new());
+        let mut later = Batch::default();
+        let mut fragments = Vec::new();
         self.wave.finish_tick(machine, &mut later);
         for part in later.parts {
             fragments.push(match part {
@@ -159,7 +160,8 @@ impl StagedWave {
 
     /// Lets the runs before the first missing answer go on. The others keep the rows.
     fn take_answers(mut self: Box<Self>, machine: &mut Machine, rows: &mut Rows) -> Vec<Fragment> {
-        let (run, awaited) = (self.first_unanswered(rows), mem::take(&mut self.awaited));
+        let run = self.first_unanswered(rows);
+        let awaited = mem::take(&mut self.awaited);
         let mut rest = (run < self.wave.runs.end).then(|| Self::around(self.wave.split_off(machine, run)));
         for &row in &awaited {
             self.wave.has_ties |= rows.has_ties(row);
@@ -176,7 +178,8 @@ impl StagedWave {
     }
 
     fn end(self, machine: &mut Machine, spare: &mut Vec<Run>) -> Vec<Fragment> {
-        let (ticks, mut ended) = (self.wave.next_tick, Batch::default());
+        let ticks = self.wave.next_tick;
+        let mut ended = Batch::default();
         self.wave.end(machine, &mut ended);
         match ended.parts.pop() {
             Some(Part::Finished(piece)) => vec![Fragment::Finished(piece, ticks)],
