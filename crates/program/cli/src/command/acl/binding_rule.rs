@@ -1,7 +1,7 @@
 //! `acl binding-rule`.
 
 use quorate_api::acl::BindingRule;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::grants::template_variables;
 use super::routes::{BINDING_RULE, Routes};
@@ -62,7 +62,7 @@ async fn list(flags: BindingRuleListFlags) -> Result<(), Failure> {
     let printer = Printer::new(&flags.show)?;
     let routes = Routes::of(&flags.agent).await?;
     let method = (!flags.method.is_empty()).then_some(("authmethod", &*flags.method));
-    let rules = routes.get::<Vec<Listed>>(BINDING_RULE.list, method.as_slice()).await;
+    let rules = routes.get::<Vec<BindingRule>>(BINDING_RULE.list, method.as_slice()).await;
     printer.list(&rules.map_err(Failure::of("Failed to retrieve the binding rule list"))?)
 }
 
@@ -90,40 +90,25 @@ fn merged(mut rule: BindingRule, flags: &BindingRuleFlags) -> Result<BindingRule
     Ok(rule)
 }
 
-/// A binding rule in a list.
-#[derive(Deserialize)]
-struct Listed(BindingRule);
-
 impl Show for BindingRule {
     fn pretty(&self, page: &mut Page) {
-        page.field("ID", &self.id);
-        details(self, page);
+        if page.is_listed {
+            page.heading(&self.id);
+        } else {
+            page.field("ID", &self.id);
+        }
+        page.field("AuthMethod", &self.auth_method);
+        page.field("Description", &self.description);
+        page.field("BindType", &self.bind_type);
+        page.field("BindName", &self.bind_name);
+        if let Some(variables) = &self.bind_vars {
+            page.field("BindVars", format_args!("name={}", variables.name));
+        }
+        page.field("Selector", &self.selector);
+        page.indexes(self.create_index, self.modify_index);
     }
 
     fn json(&self) -> impl Serialize {
         self
     }
-}
-
-impl Show for Listed {
-    fn pretty(&self, page: &mut Page) {
-        page.heading(&self.0.id);
-        details(&self.0, page);
-    }
-
-    fn json(&self) -> impl Serialize {
-        &self.0
-    }
-}
-
-fn details(rule: &BindingRule, page: &mut Page) {
-    page.field("AuthMethod", &rule.auth_method);
-    page.field("Description", &rule.description);
-    page.field("BindType", &rule.bind_type);
-    page.field("BindName", &rule.bind_name);
-    if let Some(variables) = &rule.bind_vars {
-        page.field("BindVars", format_args!("name={}", variables.name));
-    }
-    page.field("Selector", &rule.selector);
-    page.indexes(rule.create_index, rule.modify_index);
 }

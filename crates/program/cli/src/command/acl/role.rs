@@ -1,7 +1,7 @@
 //! `acl role`.
 
 use quorate_api::acl::Role;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::grants::{self, Grants, merge};
 use super::routes::{ROLE, Routes};
@@ -18,7 +18,7 @@ pub(super) async fn run(command: RoleCommand) -> Result<(), Failure> {
         RoleCommand::Read(flags) => read(flags).await,
         RoleCommand::Update(flags) => update(*flags).await,
         RoleCommand::Delete(flags) => delete(flags).await,
-        RoleCommand::List(flags) => super::list::<Listed>(flags, ROLE.list, "role").await,
+        RoleCommand::List(flags) => super::list::<Role>(flags, ROLE.list, "role").await,
     }
 }
 
@@ -92,38 +92,23 @@ async fn delete(flags: NamedFlags) -> Result<(), Failure> {
     routes.delete("Role", "acl/role", &id).await
 }
 
-/// A role in a list.
-#[derive(Deserialize)]
-struct Listed(Role);
-
 impl Show for Role {
     fn pretty(&self, page: &mut Page) {
-        page.field("ID", &self.id);
-        page.field("Name", &self.name);
-        details(self, page);
+        if page.is_listed {
+            page.heading(&self.name);
+            page.field("ID", &self.id);
+        } else {
+            page.field("ID", &self.id);
+            page.field("Name", &self.name);
+        }
+        page.field("Description", &self.description);
+        page.hash(&self.hash);
+        page.indexes(self.create_index, self.modify_index);
+        page.links("Policies", &self.policies);
+        page.identities(&self.service_identities, &self.node_identities, &self.templated_policies);
     }
 
     fn json(&self) -> impl Serialize {
         self
     }
-}
-
-impl Show for Listed {
-    fn pretty(&self, page: &mut Page) {
-        page.heading(&self.0.name);
-        page.field("ID", &self.0.id);
-        details(&self.0, page);
-    }
-
-    fn json(&self) -> impl Serialize {
-        &self.0
-    }
-}
-
-fn details(role: &Role, page: &mut Page) {
-    page.field("Description", &role.description);
-    page.hash(&role.hash);
-    page.indexes(role.create_index, role.modify_index);
-    page.links("Policies", &role.policies);
-    page.identities(&role.service_identities, &role.node_identities, &role.templated_policies);
 }

@@ -40,23 +40,27 @@ impl Printer {
     }
 
     pub(super) fn one<T: Show>(&self, entry: &T) -> Result<(), Failure> {
-        if self.is_json { print_json(&entry.json()) } else { print_block(self.pretty(entry)) }
+        if self.is_json { print_json(&entry.json()) } else { print_block(pretty(entry, self.page())) }
     }
 
     pub(super) fn list<T: Show>(&self, entries: &[T]) -> Result<(), Failure> {
         if self.is_json {
             return print_json(&entries.iter().map(Show::json).collect::<Vec<_>>());
         }
-        let pages: Vec<String> = entries.iter().map(|entry| self.pretty(entry)).collect();
+        let pages: Vec<String> =
+            entries.iter().map(|entry| pretty(entry, Page { is_listed: true, ..self.page() })).collect();
         if pages.is_empty() { Ok(()) } else { print_block(pages.join(T::SEPARATOR)) }
     }
 
-    fn pretty(&self, entry: &impl Show) -> String {
-        let mut page =
-            Page { text: String::new(), indent: "", label_width: "Create Index: ".len(), has_meta: self.has_meta };
-        entry.pretty(&mut page);
-        page.text
+    fn page(&self) -> Page {
+        let label_width = "Create Index: ".len();
+        Page { text: String::new(), indent: "", label_width, has_meta: self.has_meta, is_listed: false }
     }
+}
+
+fn pretty(entry: &impl Show, mut page: Page) -> String {
+    entry.pretty(&mut page);
+    page.text
 }
 
 fn print_json(value: &impl Serialize) -> Result<(), Failure> {
@@ -71,6 +75,8 @@ pub(super) struct Page {
     pub(super) label_width: usize,
     /// Whether to show hashes and indexes.
     pub(super) has_meta: bool,
+    /// Whether the entry is part of a list.
+    pub(super) is_listed: bool,
 }
 
 impl Page {
