@@ -14,12 +14,12 @@ use std::time::Duration;
 use quorate_base::host::{RealSpawn, Spawn as _};
 use quorate_config::snapshot_agent::{self, Settings};
 use quorate_scripts::child::Shutdown;
+use quorate_state::CheckStatus;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 use self::connection::{Connection, Connector};
 use self::election::Ended;
-use self::health::Status;
 use self::registration::Registration;
 use self::schedule::Schedule;
 use super::output::{Failure, no_arguments};
@@ -64,7 +64,7 @@ async fn once(connector: &Connector<'_>, settings: &Settings, shutdown: &mut Shu
     };
     connection.close().await;
     match health {
-        Some(health) if health.status == Status::Passing => Ok(()),
+        Some(health) if health.status == CheckStatus::Passing => Ok(()),
         Some(health) => Err(Failure::new(health.output).multiline()),
         None => Err(Failure::new("Interrupted")),
     }

@@ -7,10 +7,11 @@ use quorate_api::SessionCreate;
 use quorate_api::session::LockDelay;
 use quorate_base::duration::GoDuration;
 use quorate_scripts::child::Shutdown;
+use quorate_state::CheckStatus;
 use tokio::sync::watch;
 
 use super::connection::Connection;
-use super::health::{Health, Status};
+use super::health::Health;
 use super::schedule::Schedule;
 use crate::command::lock::Holding;
 use crate::command::session::{renew, ttl, while_it_lives};
@@ -80,7 +81,7 @@ async fn lead(
         while failures < schedule.settings.failures_max {
             health.send_replace(schedule.health());
             schedule.save_when_due(connection).await;
-            let has_failed = schedule.health().is_some_and(|health| health.status == Status::Critical);
+            let has_failed = schedule.health().is_some_and(|health| health.status == CheckStatus::Critical);
             failures = if has_failed { failures + 1 } else { 0 };
         }
     };

@@ -1,20 +1,12 @@
 //! How saving snapshots is going, in the terms of a health check.
 
 use quorate_api::CheckUpdate;
-
-/// From best to worst.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Status {
-    Passing,
-    /// The snapshot is saved, but old ones were not deleted.
-    Warning,
-    /// The snapshot is not saved.
-    Critical,
-}
+use quorate_state::CheckStatus;
 
 #[derive(Clone)]
 pub(super) struct Health {
-    pub(super) status: Status,
+    /// Critical if the snapshot is not saved. A warning if it is saved, but old ones were not deleted.
+    pub(super) status: CheckStatus,
     pub(super) output: String,
 }
 
@@ -25,11 +17,6 @@ impl Health {
     }
 
     pub(super) fn update(&self) -> CheckUpdate {
-        let status = match self.status {
-            Status::Passing => "passing",
-            Status::Warning => "warning",
-            Status::Critical => "critical",
-        };
-        CheckUpdate { status: status.to_owned(), output: self.output.clone() }
+        CheckUpdate { status: self.status.as_str().to_owned(), output: self.output.clone() }
     }
 }

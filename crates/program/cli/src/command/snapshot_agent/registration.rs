@@ -6,10 +6,11 @@ use quorate_api::client::{Client, Error};
 use quorate_base::Host;
 use quorate_config::definitions::SNAPSHOT_CHECK;
 use quorate_config::snapshot_agent::Settings;
+use quorate_state::CheckStatus;
 use serde_json::json;
 use tokio::sync::watch;
 
-use super::health::{Health, Status};
+use super::health::Health;
 use crate::command::session::while_it_lives;
 
 /// How often the checks are renewed. Their TTL lets two renewals fail.
@@ -66,7 +67,7 @@ impl<'a> Registration<'a> {
         if self.settings.deregister_after.0 > 0 {
             checks[0]["DeregisterCriticalServiceAfter"] = self.settings.deregister_after.to_string().into();
         }
-        checks.extend(saving.map(|it| check("saving", SNAPSHOT_CHECK, &it.update().status)));
+        checks.extend(saving.map(|it| check("saving", SNAPSHOT_CHECK, it.status.as_str())));
         let service = json!({ "ID": self.id, "Name": self.settings.service, "Checks": checks }).to_string();
         let parameters = [("replace-existing-checks", "true")];
         client.raw_put("/v1/agent/service/register", &parameters, service.into()).await?.success().map(drop)
@@ -76,7 +77,7 @@ impl<'a> Registration<'a> {
         if let Some(saving) = saving {
             client.agent_check_update(&self.check_id("saving"), &saving.update()).await?;
         }
-        let alive = Health { status: Status::Passing, output: String::new() };
+        let alive = Health { status: CheckStatus::Passing, output: String::new() };
         client.agent_check_update(&self.check_id("alive"), &alive.update()).await
     }
 

@@ -8,10 +8,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_backup::{Destination, Snapshot};
 use quorate_config::snapshot_agent::Settings;
+use quorate_state::CheckStatus;
 use tokio::time::Instant;
 
 use super::connection::Connection;
-use super::health::{Health, Status};
+use super::health::Health;
 
 /// The time until a failed snapshot is tried again, unless the interval is shorter.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
@@ -54,7 +55,7 @@ impl<'a> Schedule<'a> {
                 Ok(snapshot) => save(snapshot, entry.destination, settings).await,
                 Err(error) => failure(entry.destination, error),
             };
-            let has_failed = health.status == Status::Critical;
+            let has_failed = health.status == CheckStatus::Critical;
             entry.due = started + if has_failed { settings.interval.min(RETRY_PAUSE) } else { settings.interval };
             entry.health = Some(health);
         });
@@ -73,13 +74,13 @@ async fn save(snapshot: &Snapshot, destination: &Destination, settings: &Setting
     {
         let output = format!("{saved}, but can't delete old ones: {error:#}");
         tracing::warn!("{output}");
-        return Health { status: Status::Warning, output };
+        return Health { status: CheckStatus::Warning, output };
     }
-    Health { status: Status::Passing, output: saved }
+    Health { status: CheckStatus::Passing, output: saved }
 }
 
 fn failure(destination: &Destination, error: &anyhow::Error) -> Health {
     let output = format!("Can't save a snapshot to {destination}: {error:#}");
     tracing::error!("{output}");
-    Health { status: Status::Critical, output }
+    Health { status: CheckStatus::Critical, output }
 }
