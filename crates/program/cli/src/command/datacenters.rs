@@ -2,8 +2,8 @@
 
 use quorate_api::federation::{Datacenter, Federation, Replication};
 
-use super::connect::{client, get, query};
-use super::output::{Failure, at_most_one, columns, no_arguments, print, print_block, text};
+use super::connect::{self, client, get, query};
+use super::output::{Failure, at_most_one, columns, no_arguments, print, print_block, table, text};
 use crate::flags::{AcceptFlags, BareFlags, DatacentersCommand, PromoteFlags, ReplicateFlags};
 
 const ROUTE: &str = "/v1/operator/datacenters";
@@ -43,8 +43,8 @@ fn argument(flags: &BareFlags, name: &str) -> Result<String, Failure> {
 }
 
 async fn put(flags: &BareFlags, path: &str, parameters: &[(&str, &str)]) -> Result<(), Failure> {
-    let answer = client(&flags.http, None).await?.raw_put(&format!("{ROUTE}/{path}"), parameters, Vec::new()).await;
-    answer.and_then(|answer| answer.success()).map(drop).map_err(Failure::of(FAILED))
+    let client = client(&flags.http, None).await?;
+    connect::put(&client, &format!("{ROUTE}/{path}"), parameters, Vec::new(), FAILED).await.map(drop)
 }
 
 async fn accept(AcceptFlags { acls, config_entries, prefix, rest }: AcceptFlags) -> Result<(), Failure> {
@@ -80,9 +80,8 @@ async fn list(flags: &BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
     let client = client(&flags.http, None).await?;
     let federation: Federation = get(&client, ROUTE, &[], &query(&flags.http), "Error listing datacenters").await?;
-    let heading = |names: &[&str]| vec![names.iter().map(ToString::to_string).collect::<Vec<_>>()];
-    let mut links = heading(&["Datacenter", "Link", "Servers", "RoundTrip"]);
-    let mut copies = heading(&["Datacenter", "Copies", "From", "Index", "Lag"]);
+    let mut links = Vec::new();
+    let mut copies = Vec::new();
     let mut problems = Vec::new();
     for Datacenter { name, link, error, servers, round_trip_ms, replication } in federation.datacenters.iter().cloned()
     {
@@ -102,8 +101,10 @@ async fn list(flags: &BareFlags) -> Result<(), Failure> {
             copies.push(vec![name.clone(), what, source, index.to_string(), format!("{lag_seconds:.1}s")]);
         }
     }
-    let tables = [links, copies].into_iter().filter(|rows| rows.len() > 1).map(|rows| columns(&rows, "", 2));
-    let parts: Vec<String> = [summary(&federation)].into_iter().chain(tables).chain([problems.join("\n")]).collect();
+    let mut parts = vec![summary(&federation)];
+    parts.extend((!links.is_empty()).then(|| table(&["Datacenter", "Link", "Servers", "RoundTrip"], links)));
+    parts.extend((!copies.is_empty()).then(|| table(&["Datacenter", "Copies", "From", "Index", "Lag"], copies)));
+    parts.push(problems.join("\n"));
     print_block(parts.join("\n\n").trim_end())
 }
 

@@ -100,7 +100,7 @@ impl Exec {
     }
 
     async fn run(&self, job: &Job) -> Result<(), Failure> {
-        self.upload(job).await.map_err(|problem| Failure::new(format!("Failed to create job file: {problem}")))?;
+        self.upload(job).await.map_err(Failure::of("Failed to create job file"))?;
         self.say("Uploaded remote execution spec".to_owned());
         // Then each agent finds the job at the nearest server.
         sleep(self.flags.wait_repl.to_std()).await;

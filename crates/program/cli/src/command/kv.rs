@@ -68,7 +68,7 @@ pub(super) async fn put(flags: KvPutFlags) -> Result<(), Failure> {
     if flags.cas.unwrap_or(false) {
         let failed = format!("Error! Did not write to {key}");
         let index = flags.modify_index;
-        return match put(PutCondition::Cas(index)).await.map_err(|error| Failure::new(format!("{failed}: {error}")))? {
+        return match put(PutCondition::Cas(index)).await.map_err(Failure::of(&failed))? {
             true => print(format!("Success! Data written to: {key}")),
             false if index == 0 => {
                 Err(Failure::new(format!("{failed}: CAS performed with index=0 and key already exists.")))
@@ -118,7 +118,7 @@ pub(super) async fn delete(flags: KvDeleteFlags) -> Result<(), Failure> {
     } else {
         (Delete::Key, format!("Error deleting key {key}"), format!("Deleted key: {key}"))
     };
-    match client.kv_delete(&key, delete).await.map_err(|error| Failure::new(format!("{failed}: {error}")))? {
+    match client.kv_delete(&key, delete).await.map_err(Failure::of(&failed))? {
         false if cas => Err(Failure::new(format!("{failed}: CAS failed"))),
         _ => print(format!("Success! {success}")),
     }
