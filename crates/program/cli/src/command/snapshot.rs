@@ -36,14 +36,16 @@ pub(super) async fn save(flags: SnapshotFlags) -> Result<(), Failure> {
     print(format!("Saved and verified snapshot to index {index}"))
 }
 
-async fn save_as(snapshot: SnapshotStream, unverified: &Path, path: &Path) -> Result<(), Failure> {
+async fn save_as(mut snapshot: SnapshotStream, unverified: &Path, path: &Path) -> Result<(), Failure> {
     let written = "Error writing unverified snapshot file";
     // Only the owner may read it, because it contains all data. The mode applies to new files only, so a file that an
     // earlier attempt left is removed; if that fails, so does the next line.
     let _ = std::fs::remove_file(unverified);
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(unverified);
-    let file = file.map_err(|error| Failure::new(format!("{written}: open {}: {error}", unverified.display())))?;
-    write_chunks(snapshot, &file).await?;
+    let mut file = file.map_err(|error| Failure::new(format!("{written}: open {}: {error}", unverified.display())))?;
+    while let Some(chunk) = snapshot.chunk().await.map_err(Failure::of("Error saving snapshot"))? {
+        file.write_all(&chunk).map_err(Failure::of(written))?;
+    }
     file.sync_all().map_err(Failure::of(written))?;
     read_archive(&mut File::open(unverified).map_err(Failure::of(written))?, |_, _| {})
         .map_err(Failure::of("Error verifying snapshot file"))?;
@@ -51,13 +53,6 @@ async fn save_as(snapshot: SnapshotStream, unverified: &Path, path: &Path) -> Re
     std::fs::rename(unverified, path).map_err(Failure::of(&renamed))?;
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     File::open(directory).and_then(|directory| directory.sync_all()).map_err(Failure::of(&renamed))
-}
-
-async fn write_chunks(mut snapshot: SnapshotStream, mut file: &File) -> Result<(), Failure> {
-    while let Some(chunk) = snapshot.chunk().await.map_err(Failure::of("Error saving snapshot"))? {
-        file.write_all(&chunk).map_err(Failure::of("Error writing unverified snapshot file"))?;
-    }
-    Ok(())
 }
 
 /// Replaces the state with that of a file. The whole file is checked before it is sent, so a damaged one never reaches
