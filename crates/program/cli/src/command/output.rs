@@ -181,14 +181,19 @@ pub(super) fn go_json(value: &impl Serialize, indent: &str) -> Result<String, se
     let mut json = Vec::new();
     let formatter = serde_json::ser::PrettyFormatter::with_indent(indent.as_bytes());
     value.serialize(&mut serde_json::Serializer::with_formatter(&mut json, formatter))?;
-    let mut json = String::from_utf8_lossy(&json).into_owned();
+    Ok(escape_like_go(&json))
+}
+
+/// This is separate from [`go_json`] so that it compiles once, not for each type.
+fn escape_like_go(json: &[u8]) -> String {
+    let mut json = String::from_utf8_lossy(json).into_owned();
     // Go escapes these in strings, and they occur only in strings.
     for (character, escape) in
         [('<', "\\u003c"), ('>', "\\u003e"), ('&', "\\u0026"), ('\u{2028}', "\\u2028"), ('\u{2029}', "\\u2029")]
     {
         json = json.replace(character, escape);
     }
-    Ok(json)
+    json
 }
 
 /// How far a column is padded. One very long cell would otherwise widen every row, and the formatter panics beyond 65,535.
