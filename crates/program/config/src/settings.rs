@@ -356,7 +356,7 @@ impl Resolver<'_> {
     }
 
     fn checks(&self, addresses: &Addresses, acl: &AclSettings) -> CheckSettings {
-        let enable_scripts = self.flag("enable_script_checks").unwrap_or(false);
+        let enable_scripts = self.is_on("enable_script_checks");
         let is_closed =
             acl.enforced.as_ref().is_some_and(|acl| acl.default_policy == quorate_protocol::DefaultPolicy::Deny);
         if enable_scripts && !is_closed && addresses.http.iter().any(|address| !address.ip().is_loopback()) {
@@ -366,10 +366,10 @@ impl Resolver<'_> {
         }
         CheckSettings {
             enable_scripts,
-            enable_local_scripts: self.flag("enable_local_script_checks").unwrap_or(false),
+            enable_local_scripts: self.is_on("enable_local_script_checks"),
             update_interval: self.duration("check_update_interval", GoDuration(300 * GoDuration::SECOND.0)).to_std(),
             output_bytes_max: self.number("check_output_max_size", 4096, 1..=SIZE_LIMIT_MAX) as usize,
-            discard_output: self.flag("discard_check_output").unwrap_or(false),
+            discard_output: self.is_on("discard_check_output"),
         }
     }
 }

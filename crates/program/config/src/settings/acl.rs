@@ -32,7 +32,7 @@ impl Resolver<'_> {
                 .map(|path| self.duration(path, seconds(30)).to_std())
                 .min()
                 .unwrap_or(AclConfig::default().ttl),
-            has_key_list_policy: self.flag("acl.enable_key_list_policy").unwrap_or(false),
+            has_key_list_policy: self.is_on("acl.enable_key_list_policy"),
             // As in Consul, the token's old name implies it.
             replicates_tokens: self.flag("acl.enable_token_replication").unwrap_or_else(|| {
                 self.entry("acl.tokens.replication").is_some_and(|entry| entry.old_name().is_some())
@@ -44,7 +44,7 @@ impl Resolver<'_> {
         AclSettings {
             enforced: self.are_acls_enabled(&config).then_some(config),
             tokens: AgentToken::ALL.into_iter().filter_map(token).collect(),
-            keeps_tokens: self.flag("acl.enable_token_persistence").unwrap_or(false),
+            keeps_tokens: self.is_on("acl.enable_token_persistence"),
         }
     }
 

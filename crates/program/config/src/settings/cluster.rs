@@ -98,7 +98,7 @@ impl Resolver<'_> {
             clouds: if is_alone { Vec::new() } else { self.clouds("retry_join") },
             retry_interval: self.retry_interval("retry_interval"),
             retries_max: self.retries_max("retry_max"),
-            rejoin_after_leave: self.flag("rejoin_after_leave").unwrap_or(false),
+            rejoin_after_leave: self.is_on("rejoin_after_leave"),
             allows_remote_exec: !self.flag("disable_remote_exec").unwrap_or(true),
             autopilot: self.autopilot(),
         };

@@ -41,7 +41,7 @@ impl Resolver<'_> {
         let count = |path, default| self.number(path, default, 1..=WRITES_LIMIT_MAX) as usize;
         let rate = self.entry(RATE).and_then(|entry| entry.value.as_f64()).unwrap_or(64.0);
         CoordinateSettings {
-            is_enabled: !self.flag("disable_coordinates").unwrap_or(false),
+            is_enabled: !self.is_on("disable_coordinates"),
             reports_per_second: self.nearest(RATE, rate, 0.1..=100_000.0),
             report_interval_min: interval("sync_coordinate_interval_min", seconds(15)),
             write_interval: interval("consul.coordinate.update_period", seconds(5)),

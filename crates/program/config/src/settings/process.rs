@@ -123,7 +123,7 @@ impl Resolver<'_> {
         }
         LogSettings {
             level: level.unwrap_or(default),
-            is_json: self.flag("log_json").unwrap_or(false),
+            is_json: self.is_on("log_json"),
             file: self.log_file(),
             syslog: self.syslog(),
             audit: self.audit_files(),
@@ -152,7 +152,7 @@ impl Resolver<'_> {
         if facility.is_none() {
             self.report("syslog_facility", format_args!("there is no facility {name:?}"));
         }
-        facility.filter(|_| self.flag("enable_syslog").unwrap_or(false))
+        facility.filter(|_| self.is_on("enable_syslog"))
     }
 
     fn telemetry(&self) -> TelemetrySettings {
@@ -179,7 +179,7 @@ impl Resolver<'_> {
             dogstatsd,
             dogstatsd_tags: self.texts("telemetry.dogstatsd_tags"),
             prefix: self.text("telemetry.metrics_prefix").unwrap_or("consul").to_owned(),
-            has_hostname: !self.flag("telemetry.disable_hostname").unwrap_or(false),
+            has_hostname: !self.is_on("telemetry.disable_hostname"),
             sends_by_default: self.flag("telemetry.filter_default").unwrap_or(true),
             rules,
         }

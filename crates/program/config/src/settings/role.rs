@@ -17,7 +17,7 @@ impl Resolver<'_> {
 
     /// Whether it is a server, as with `-dev` it always is.
     pub(super) fn is_server(&self) -> bool {
-        self.is_dev || self.flag("server").unwrap_or(false)
+        self.is_dev || self.is_on("server")
     }
 
     /// Whether it is a server that may be a cluster of its own: it starts one alone, or may have done so earlier.
@@ -37,7 +37,7 @@ impl Resolver<'_> {
 
     /// How many new servers form a cluster together.
     pub(super) fn servers_expected(&self) -> usize {
-        let is_bootstrap = self.flag("bootstrap").unwrap_or(false);
+        let is_bootstrap = self.is_on("bootstrap");
         let expected = self.number("bootstrap_expect", 0, 0..=i64::from(u32::MAX)) as usize;
         if self.is_dev {
             if expected > 1 {
