@@ -105,20 +105,11 @@ impl Select for InstanceFields<'_> {
             // spelling since.
             "Node" => FieldValue::Text(&self.service.service.node),
             "NodeMeta" => self.node.field("Meta"),
-            "ServiceKind" => self.service.field("Kind"),
-            "ServiceID" => self.service.field("ID"),
             "ServiceName" => self.service.field("Service"),
-            "ServiceTags" => self.service.field("Tags"),
-            "ServiceAddress" => self.service.field("Address"),
-            "ServiceTaggedAddresses" => self.service.field("TaggedAddresses"),
-            "ServiceWeights" => self.service.field("Weights"),
-            "ServiceMeta" => self.service.field("Meta"),
-            "ServicePort" => self.service.field("Port"),
-            "ServiceSocketPath" => self.service.field("SocketPath"),
-            "ServiceEnableTagOverride" => self.service.field("EnableTagOverride"),
-            "ServiceProxy" => self.service.field("Proxy"),
-            "ServiceConnect" => self.service.field("Connect"),
-            of_node => self.node.field(of_node),
+            _ => match name.strip_prefix("Service") {
+                Some(of_service) => self.service.field(of_service),
+                None => self.node.field(name),
+            },
         }
     }
 }
