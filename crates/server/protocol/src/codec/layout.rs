@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_base::Coordinate;
 use quorate_state::*;
 
-use super::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct};
+use super::wire::{Malformed, Reader, Wire, Writer, put_bytes, tagged, wire_enum, wire_field, wire_struct};
 
 wire_struct!(Command { now_ms, operation });
 wire_enum!(Operation {
@@ -335,9 +335,4 @@ impl Wire for Record {
             tag => return Err(Malformed::Tag(tag)),
         })
     }
-}
-
-fn tagged(tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
-    out.push(tag);
-    value.put(out);
 }

@@ -57,6 +57,11 @@ pub fn encode_operation(now_ms: u64, operation: &Operation, active: Format) -> R
 
 /// Decodes a command from the log.
 pub fn decode_command(bytes: &[u8]) -> Result<Command, Malformed> {
+    decode_with_format(bytes)
+}
+
+/// Decodes a value whose first byte names its format.
+pub(crate) fn decode_with_format<T: Wire>(bytes: &[u8]) -> Result<T, Malformed> {
     let (format, rest) = bytes.split_first().ok_or(Malformed::Short)?;
     Reader::new(rest, known(*format)?).last()
 }

@@ -193,6 +193,12 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Writes a variant of an enum that has one part.
+pub(crate) fn tagged(tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
+    out.push(tag);
+    value.put(out);
+}
+
 impl Wire for u64 {
     fn put(&self, out: &mut Writer<'_>) {
         let mut left = *self;

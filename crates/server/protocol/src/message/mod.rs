@@ -16,8 +16,7 @@ mod request;
 
 use bytes::Bytes;
 
-use self::plain::tagged;
-use crate::codec::wire::{Malformed, NeedsNewerFormat, Reader, Wire, Writer};
+use crate::codec::wire::{Malformed, NeedsNewerFormat, Reader, Wire, Writer, tagged};
 use crate::codec::{FORMAT_NEWEST, Format, known};
 use crate::error::Refusal;
 use crate::query::Query;

@@ -4,15 +4,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::codec::Format;
-use crate::codec::wire::{Malformed, Reader, Wire, Writer};
+use crate::codec::wire::{Malformed, Reader, Wire, Writer, tagged};
 
 /// A placeholder tag for values that never leave the agent. It is never decoded.
 pub(super) const NEVER_SENT: u8 = 255;
-
-pub(super) fn tagged(tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
-    out.push(tag);
-    value.put(out);
-}
 
 pub(super) fn tagged_since(format: Format, tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
     out.need(format);
@@ -54,11 +49,7 @@ impl Wire for IpAddr {
 }
 
 fn octets<const COUNT: usize>(from: &mut Reader<'_>) -> Result<[u8; COUNT], Malformed> {
-    let mut octets = [0; COUNT];
-    for octet in &mut octets {
-        *octet = from.byte()?;
-    }
-    Ok(octets)
+    from.bytes(COUNT)?.try_into().map_err(|_| Malformed::Short)
 }
 
 impl Wire for Duration {

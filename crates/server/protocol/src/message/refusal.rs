@@ -6,8 +6,8 @@
 use quorate_base::account::NoRoom;
 use quorate_consensus::{Outcome, ProposeError};
 
-use super::plain::{tagged, tagged_since};
-use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
+use super::plain::tagged_since;
+use crate::codec::wire::{Malformed, Reader, Wire, Writer, tagged, wire_enum, wire_field, wire_struct};
 use crate::error::{Busy, Denial, RateLimited, ReadError, Refusal, TooManyWatches};
 use crate::permissions::UNCONFIRMED;
 

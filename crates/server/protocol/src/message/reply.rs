@@ -4,9 +4,9 @@ use quorate_consensus::{LogId, Member, Progress, Role};
 use quorate_state::{Response, TxnError, TxnResult, ValueShown};
 use tokio::sync::mpsc;
 
-use super::plain::{NEVER_SENT, put_hint, tagged, tagged_since, take_hint};
+use super::plain::{NEVER_SENT, put_hint, tagged_since, take_hint};
 use crate::certificates::Grant;
-use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
+use crate::codec::wire::{Malformed, Reader, Wire, Writer, tagged, wire_enum, wire_field, wire_struct};
 use crate::events::EventList;
 use crate::freshness::Freshness;
 use crate::permissions::Holder;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_state::{FORMAT_OF_MIGRATION, Format, MigrationStatus};
 
 use super::operator::Report;
-use crate::codec::known;
+use crate::codec::decode_with_format;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 
 /// The first format in which a migration can be finished.
@@ -50,7 +50,7 @@ impl MigrationRequest {
 
     /// Reads those.
     pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
-        decode(bytes)
+        decode_with_format(bytes)
     }
 }
 
@@ -62,7 +62,7 @@ impl MigrationReply {
 
     /// Reads those.
     pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
-        decode(bytes)
+        decode_with_format(bytes)
     }
 }
 
@@ -70,9 +70,4 @@ fn encode(message: &impl Wire, format: Format) -> Bytes {
     let mut bytes = vec![format];
     message.put(&mut Writer::new(&mut bytes, format));
     bytes.into()
-}
-
-fn decode<T: Wire>(bytes: &[u8]) -> Result<T, Malformed> {
-    let (format, rest) = bytes.split_first().ok_or(Malformed::Short)?;
-    Reader::new(rest, known(*format)?).last()
 }
