@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 
 use super::part::{connect, definition, is_unset, kept, read_connect, read_part, read_proxy};
 use super::stamp::read_stamp;
-use crate::json::text_map;
+use crate::json::{field, text_map};
 
 /// The fields of a node, as in a registration.
 pub fn node_fields(node: &Node, datacenter: &str) -> Json {
@@ -128,27 +128,12 @@ pub fn read_service_fields(fields: &mut dyn Iterator<Item = (&[u8], &Value<'_>)>
 }
 
 fn read_address((purpose, value): (&[u8], &Value<'_>)) -> (String, ServiceAddress) {
-    let mut address = ServiceAddress::default();
-    for (name, value) in value.fields() {
-        match name {
-            b"Address" => address.address = value.text(),
-            b"Port" => address.port = value.signed(),
-            _ => {}
-        }
-    }
+    let address = ServiceAddress { address: field(value, "Address").text(), port: field(value, "Port").signed() };
     (String::from_utf8_lossy(purpose).into_owned(), address)
 }
 
 fn read_weights(value: &Value<'_>) -> Weights {
-    let mut weights = Weights { passing: 0, warning: 0 };
-    for (name, value) in value.fields() {
-        match name {
-            b"Passing" => weights.passing = value.signed(),
-            b"Warning" => weights.warning = value.signed(),
-            _ => {}
-        }
-    }
-    weights
+    Weights { passing: field(value, "Passing").signed(), warning: field(value, "Warning").signed() }
 }
 
 /// Reads a check.

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
 use super::stamp::read_stamp;
+use crate::json::field;
 
 /// The fields of a session.
 pub fn session_fields(session: &Session) -> Json {
@@ -71,13 +72,5 @@ pub fn read_session(entry: &Value<'_>) -> Option<Session> {
 }
 
 fn read_service_check(value: &Value<'_>) -> ServiceCheckReference {
-    let mut check = ServiceCheckReference { id: String::new(), namespace: String::new() };
-    for (name, value) in value.fields() {
-        match name {
-            b"ID" => check.id = value.text(),
-            b"Namespace" => check.namespace = value.text(),
-            _ => {}
-        }
-    }
-    check
+    ServiceCheckReference { id: field(value, "ID").text(), namespace: field(value, "Namespace").text() }
 }
