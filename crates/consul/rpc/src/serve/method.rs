@@ -58,6 +58,12 @@ pub(crate) fn only_fields(of: &Value<'_>, known: &[&str]) -> Result<(), Refusal>
     refuse_others(of, &[known])
 }
 
+/// A copy of a struct in which one field has this value.
+pub(crate) fn with_field<'a>(of: &Value<'a>, name: &'static str, value: Value<'a>) -> Value<'a> {
+    let others = of.fields().filter(|(key, _)| *key != name.as_bytes()).map(|(key, value)| (key, value.clone()));
+    Value::Map(others.chain([(name.as_bytes(), value)]).map(|(key, value)| (Value::Bytes(key), value)).collect())
+}
+
 fn refuse_others(of: &Value<'_>, known: &[&[&str]]) -> Result<(), Refusal> {
     let is_known = |name: &[u8]| known.iter().copied().flatten().any(|known| known.as_bytes() == name);
     let Some((name, _)) = of.fields().find(|(name, value)| is_set(value) && !is_known(name)) else { return Ok(()) };

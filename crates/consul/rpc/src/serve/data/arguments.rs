@@ -44,9 +44,3 @@ pub(super) fn refuse_many(what: &str, count: usize, most: usize) -> Result<(), R
     }
     Ok(())
 }
-
-/// A struct with a different `ID`. Agents leave it to the servers to choose one.
-pub(super) fn with_id<'a>(entry: &Value<'a>, id: &'a str) -> Value<'a> {
-    let others = entry.fields().filter(|(name, _)| *name != b"ID").map(|(name, it)| (Value::Bytes(name), it.clone()));
-    Value::Map(others.chain([(Value::Bytes(b"ID"), Value::Bytes(id.as_bytes()))]).collect())
-}

@@ -6,11 +6,10 @@ use quorate_protocol::{Answer, Body, Caller, Execute, Proposal, Query, Refusal, 
 use quorate_state::{Operation, PreparedQuery, Refusal as StateRefusal, parse_id, quote, validate_query};
 use uuid::Uuid;
 
-use super::arguments::with_id;
 use super::results::{self, done, no_such_query};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::only_fields;
+use crate::serve::method::{only_fields, with_field};
 
 const FIELDS: &[&str] = &["ID", "Name", "Session", "Token", "Template", "Service", "DNS", "CreateIndex", "ModifyIndex"];
 
@@ -100,7 +99,8 @@ fn read(sent: &Value<'_>, id: Uuid) -> Result<Box<PreparedQuery>, Refusal> {
     only_fields(field(sent, "Service"), SELECTOR_FIELDS)?;
     only_fields(field(field(sent, "Service"), "Failover"), &["NearestN", "Datacenters", "Targets"])?;
     let session = field(sent, "Session").text();
-    let query = read_query(&with_id(sent, &id.to_string())).filter(|it| it.session.is_some() || session.is_empty());
+    let query = read_query(&with_field(sent, "ID", Value::Bytes(id.to_string().as_bytes())));
+    let query = query.filter(|it| it.session.is_some() || session.is_empty());
     let query =
         query.ok_or_else(|| Refusal::Other(format!("raft apply failed: {}", StateRefusal::InvalidSession(session))))?;
     validate_query(&query).map_err(Refusal::Other)?;

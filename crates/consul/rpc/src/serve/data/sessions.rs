@@ -5,11 +5,11 @@ use quorate_base::msgpack::Value;
 use quorate_protocol::{Query, Refusal, calls, unexpected, validate};
 use quorate_state::{Operation, Response, SessionId, SessionReference, quote};
 
-use super::arguments::{required, with_id};
+use super::arguments::required;
 use super::results::{self, done, list};
 use crate::fields::Fields;
 use crate::serve::context::{Context, Outcome, Output};
-use crate::serve::method::only_fields;
+use crate::serve::method::{only_fields, with_field};
 
 #[rustfmt::skip]
 const FIELDS: &[&str] = &[
@@ -57,7 +57,9 @@ async fn create(context: &Context, wanted: &Value<'_>) -> Outcome {
     // Consul's servers enforce their own bounds.
     let bounds = (!context.node().is_served_by_consul(context.datacenter())).then(|| context.settings().session_ttls);
     validate::session_ttl(&field(wanted, "TTL").text(), bounds).map_err(Refusal::Other)?;
-    let session = read_session(&with_id(wanted, &context.node().host().random.uuid().to_string()));
+    // Agents leave it to the servers to choose an id.
+    let id = context.node().host().random.uuid().to_string();
+    let session = read_session(&with_field(wanted, "ID", Value::Bytes(id.as_bytes())));
     let session = session.ok_or_else(|| Refusal::Other("the session can't be read".to_owned()))?;
     match context.propose(Operation::SessionCreate(session)).await? {
         Response::Session(id) => Ok(Output::of(id.get())),

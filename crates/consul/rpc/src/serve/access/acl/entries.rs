@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use crate::access::AclKind as Kind;
 use crate::fields::{Binary, Fields};
-use crate::serve::method::only_fields;
+use crate::serve::method::{only_fields, with_field};
 
 /// The id of a new entry, and of a link by name.
 const NIL: &[u8] = b"00000000-0000-0000-0000-000000000000";
@@ -62,7 +62,7 @@ pub(super) fn sent(kind: Kind, entry: &Value<'_>, invalid: &str) -> Result<AclEn
     for (name, word) in [("Policies", "policy"), ("Roles", "role")] {
         let unknown = |link| Refusal::Other(format!("No such ACL {word} with ID {:?}", field(link, "ID").text()));
         let links = field(&entry, name).items().iter().map(|link| with_id(link, "ID").ok_or_else(|| unknown(link)));
-        entry = with(&entry, name, Value::List(links.collect::<Result<_, _>>()?));
+        entry = with_field(&entry, name, Value::List(links.collect::<Result<_, _>>()?));
     }
     kind.read(&entry).map_err(|_| Refusal::Other("the entry has an invalid time".to_owned()))
 }
@@ -70,14 +70,9 @@ pub(super) fn sent(kind: Kind, entry: &Value<'_>, invalid: &str) -> Result<AclEn
 /// A struct with the nil id in place of an empty one; `None` if its id is invalid.
 fn with_id<'a>(of: &Value<'a>, name: &'static str) -> Option<Value<'a>> {
     match &*field(of, name).text() {
-        "" => Some(with(of, name, Value::Bytes(NIL))),
+        "" => Some(with_field(of, name, Value::Bytes(NIL))),
         text => parse_id(text).filter(|id| !id.is_nil()).map(|_| of.clone()),
     }
-}
-
-fn with<'a>(of: &Value<'a>, name: &'static str, value: Value<'a>) -> Value<'a> {
-    let others = of.fields().filter(|(key, _)| *key != name.as_bytes()).map(|(key, value)| (key, value.clone()));
-    Value::Map(others.chain([(name.as_bytes(), value)]).map(|(key, value)| (Value::Bytes(key), value)).collect())
 }
 
 /// The id in a field, by which an entry of this kind is looked up.
