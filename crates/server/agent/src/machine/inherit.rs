@@ -84,10 +84,7 @@ impl Machine {
         if let Some(entry) = self.checks.get_mut(id) {
             entry.successes = entry.definition.thresholds.success_before_passing;
         }
-        let timer = Timer::Run(id.clone());
-        if self.timers.at(&timer).is_some() {
-            self.timers.set(timer, now);
-        }
+        self.timers.reschedule(Timer::Run(id.clone()), now);
     }
 
     /// A check has a status of its own.

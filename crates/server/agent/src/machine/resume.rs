@@ -52,10 +52,7 @@ impl Machine {
         }
         entry.is_resumed = true;
         self.restore_status(now, id, state.status, state.output);
-        let timer = Timer::Run(id.clone());
-        if self.timers.at(&timer).is_some() {
-            self.timers.set(timer, now);
-        }
+        self.timers.reschedule(Timer::Run(id.clone()), now);
     }
 
     /// Whether a failed lookup of an alias's target may only mean that this agent has not found its servers again.

@@ -43,6 +43,13 @@ impl Timers {
         self.in_order.insert((at, timer));
     }
 
+    /// Moves the deadline of a timer, if it is set.
+    pub(super) fn reschedule(&mut self, timer: Timer, at: u64) {
+        if self.by_timer.contains_key(&timer) {
+            self.set(timer, at);
+        }
+    }
+
     /// Stops a timer, if it is set.
     pub(super) fn clear(&mut self, timer: &Timer) {
         if let Some(at) = self.by_timer.remove(timer) {
