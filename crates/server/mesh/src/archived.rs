@@ -127,14 +127,13 @@ pub(crate) fn pack_tree(kind: Option<Kind>, mut tree: Value) -> Vec<u8> {
         let peer = consumer["Peer"].clone();
         consumer.fill("PeerName", peer);
     }
-    let mut packed = Vec::new();
-    let mut out = Vec::new();
-    pack(&mut packed, &tree, kind.map_or(Shape::Any, |kind| Shape::Record(kind.fields())));
-    match kind {
-        Some(Kind::ProxyDefaults) => msgpack::put_text(&mut out, &packed),
-        _ => out.extend(packed),
+    let bytes = packed(&tree, kind.map_or(Shape::Any, |kind| Shape::Record(kind.fields())));
+    if kind != Some(Kind::ProxyDefaults) {
+        return bytes;
     }
-    out
+    let mut wrapped = Vec::new();
+    msgpack::put_text(&mut wrapped, &bytes);
+    wrapped
 }
 
 /// The first value, and what follows it.
@@ -203,7 +202,14 @@ fn pack_time(text: &str) -> Vec<u8> {
     [&[1][..], &seconds.to_be_bytes(), &fraction.to_be_bytes(), &(-1_i16).to_be_bytes()].concat()
 }
 
-pub(crate) fn pack(out: &mut Vec<u8>, value: &Value, shape: Shape) {
+/// A value of this shape as MessagePack.
+pub(crate) fn packed(value: &Value, shape: Shape) -> Vec<u8> {
+    let mut out = Vec::new();
+    pack(&mut out, value, shape);
+    out
+}
+
+fn pack(out: &mut Vec<u8>, value: &Value, shape: Shape) {
     let inner = |key: &str| match shape {
         Shape::List(of) | Shape::Map(of) => *of,
         Shape::Record(fields) => fields.iter().find(|field| field.name == key).map_or(Shape::Any, |field| field.shape),

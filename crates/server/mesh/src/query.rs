@@ -296,19 +296,24 @@ impl Reader<'_> {
     }
 
     fn intentions(&mut self, filter: &str) -> Result<String, String> {
-        let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
-        let mut budget = Budget::default();
-        let mut shown = Vec::new();
-        for intention in intentions::all(self.state) {
-            if self.shows_intention(&intention) && passes(&filter, &intention, &mut budget)? {
-                shown.push(intention);
-            }
-        }
-        Ok(encode(&Value::Array(shown), INTENTION_LIST))
+        filtered_intentions(intentions::all(self.state).into_iter().filter(|it| self.shows_intention(it)), filter)
     }
 }
 
-pub(crate) fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Result<bool, String> {
+/// The intentions that pass a filter, as the API shows them.
+pub(crate) fn filtered_intentions(intentions: impl Iterator<Item = Value>, filter: &str) -> Result<String, String> {
+    let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
+    let mut budget = Budget::default();
+    let mut shown = Vec::new();
+    for intention in intentions {
+        if passes(&filter, &intention, &mut budget)? {
+            shown.push(intention);
+        }
+    }
+    Ok(encode(&Value::Array(shown), INTENTION_LIST))
+}
+
+fn passes(filter: &Filter, value: &Value, budget: &mut Budget) -> Result<bool, String> {
     filter.matches(value, budget).map_err(|error| error.to_string())
 }
 

@@ -10,8 +10,8 @@ use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
 use super::releases::{Release, unknown_in_entry, unknown_in_intention};
-use super::served::{INTENTIONS, one_or_many, packed};
-use crate::archived::pack_tree;
+use super::served::{INTENTIONS, one_or_many};
+use crate::archived::{pack_tree, packed};
 use crate::entry::{Entry, normalize_sources};
 use crate::intentions::Intention;
 use crate::kinds::Kind;

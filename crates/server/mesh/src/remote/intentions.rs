@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 
 use quorate_base::msgpack::Value as Packed;
-use quorate_filter::{Budget, Filter, INTENTIONS};
 use quorate_state::{ConfigEntry, Stamp};
 use serde_json::{Value, json};
 
-use crate::archived::{field, pack, unpack};
+use crate::archived::{field, packed, unpack};
 use crate::encode::encode;
 use crate::intentions::{Intention, OTHER_FIELDS, SOURCE_FIELDS};
 use crate::kinds::Kind;
 use crate::kinds::access::INTENTION;
-use crate::query::{INTENTION_LIST, passes};
+use crate::query::{INTENTION_LIST, filtered_intentions};
 use crate::shape::{Field, Shape, if_set};
 use crate::tree::{DEFAULT, Tree, WILDCARD};
 
@@ -23,7 +22,6 @@ pub(super) const BINARY_FIELDS: [Field; 3] =
 /// An intention for a write. An `id` replaces its own.
 pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {
     let mut tree = intention.0.clone();
-    let mut out = Vec::new();
     for Field { name, .. } in BINARY_FIELDS {
         tree.unset(name);
     }
@@ -32,8 +30,7 @@ pub fn pack_intention(intention: &Intention, id: Option<&str>) -> Vec<u8> {
     }
     tree.fill("SourceNS", DEFAULT.into());
     tree.fill("DestinationNS", DEFAULT.into());
-    pack(&mut out, &tree, Shape::Record(INTENTION));
-    out
+    packed(&tree, Shape::Record(INTENTION))
 }
 
 fn read(packed: &Packed<'_>) -> Value {
@@ -51,15 +48,7 @@ pub fn intention(packed: &Packed<'_>) -> String {
 
 /// The intentions that pass a filter, as the API shows them.
 pub fn intention_list(packed: &[Packed<'_>], filter: &str) -> Result<String, String> {
-    let filter = Filter::parse(filter, &INTENTIONS).map_err(|error| error.to_string())?;
-    let mut budget = Budget::default();
-    let mut shown = Vec::new();
-    for intention in packed.iter().map(read) {
-        if passes(&filter, &intention, &mut budget)? {
-            shown.push(intention);
-        }
-    }
-    Ok(encode(&Value::Array(shown), INTENTION_LIST))
+    filtered_intentions(packed.iter().map(read), filter)
 }
 
 /// A list of intentions for each name, as the API shows them.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::intentions::BINARY_FIELDS;
 use super::releases::{Release, unknown_in_intention};
-use crate::archived::{pack, pack_tree, unpack};
+use crate::archived::{pack_tree, packed, unpack};
 use crate::chain::ANSWER;
 use crate::entry::Entry;
 use crate::intentions::Intention;
@@ -142,10 +142,4 @@ pub(super) fn one_or_many(json: &str) -> Vec<Value> {
         Value::Null => Vec::new(),
         one => vec![one],
     }
-}
-
-pub(super) fn packed(value: &Value, shape: Shape) -> Vec<u8> {
-    let mut out = Vec::new();
-    pack(&mut out, value, shape);
-    out
 }
