@@ -9,15 +9,11 @@ use serde_json::json;
 
 use super::agent_stats::{Texts, go_text, stats};
 use super::pool::{member_named, statistics, view};
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 use crate::settings::Terms;
 
-pub(super) const SELF: Action = Action::Do(|call| Box::pin(agent_self(call)) as HandlerFuture);
-pub(super) const VERSION: Action = Action::Do(|call| Box::pin(version(call)) as HandlerFuture);
-
-async fn agent_self(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn agent_self(call: Call) -> Result<Outcome, Refused> {
     let settings = &call.server.settings;
     let in_force = call.server.in_force();
     let datacenter = call.server.node.datacenter();
@@ -85,7 +81,7 @@ fn debug_config(
     terms.debug_config.clone().into_iter().chain(entries).map(|(name, value)| (name.into(), value)).collect()
 }
 
-async fn version(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn version(call: Call) -> Result<Outcome, Refused> {
     let settings = &call.server.settings;
     let version = api::AgentVersion {
         sha: (&*settings.revision).into(),

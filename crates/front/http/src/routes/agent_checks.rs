@@ -8,20 +8,16 @@ use quorate_api as api;
 use quorate_filter::HEALTH_CHECKS;
 use quorate_state::CheckStatus;
 
+use super::Action;
 use super::agent_services::{agent, deregistered, done};
 use super::filtering::{Filtering, is_long, own_answer};
-use super::{Action, HandlerFuture};
 use crate::call::{Call, DECODE_FAILED};
 use crate::encode;
 use crate::reply::{Outcome, Refused};
 
-pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
-pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as HandlerFuture);
-pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as HandlerFuture);
-pub(super) const PASS: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Passing)) as HandlerFuture);
-pub(super) const WARN: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Warning)) as HandlerFuture);
-pub(super) const FAIL: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Critical)) as HandlerFuture);
-pub(super) const UPDATE: Action = Action::Do(|call| Box::pin(update(call)) as HandlerFuture);
+pub(super) const PASS: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Passing)));
+pub(super) const WARN: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Warning)));
+pub(super) const FAIL: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Critical)));
 
 /// A check as the agent lists it.
 fn view<'a>(services: &'a Services, entry: &'a CheckEntry, node: &'a str) -> api::AgentCheck<'a> {
@@ -44,7 +40,7 @@ fn view<'a>(services: &'a Services, entry: &'a CheckEntry, node: &'a str) -> api
     }
 }
 
-async fn list(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut filtering = Filtering::of(&call, &HEALTH_CHECKS, |error| {
         // Consul leaves the introduction out if the filter parses but does not fit the fields.
@@ -73,14 +69,14 @@ pub(super) fn text_bytes(entry: &CheckEntry) -> usize {
     entry.output.len() + entry.definition.notes.len()
 }
 
-async fn register(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let body: api::AgentCheckDefinition = call.take_decoded(DECODE_FAILED).await?;
     agent(&call).await?.register_check(body).await?;
     Ok(done())
 }
 
-async fn deregister(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     deregistered(&call, agent(&call).await?.deregister_check(&call.rest_text()).await)
 }
@@ -92,7 +88,7 @@ async fn set_status(call: Call, status: CheckStatus) -> Result<Outcome, Refused>
     Ok(done())
 }
 
-async fn update(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     let body: api::CheckUpdate = call.take_decoded(DECODE_FAILED).await?;
     let Some(status) = CheckStatus::from_word(&body.status) else {
         return Err(Refused::bad_request(format!("Invalid check status: '{}'", body.status)));

@@ -6,16 +6,11 @@ use tokio::sync::mpsc;
 use tracing::Level;
 
 use super::agent_services::done;
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::local::Hooks;
 use crate::reply::{self, Body, Outcome, Refused, Reply};
 use crate::shared::stopping;
 use crate::stream::ClientAddress;
-
-pub(super) const RELOAD: Action = Action::Do(|call| Box::pin(reload(call)) as HandlerFuture);
-pub(super) const LEAVE: Action = Action::Do(|call| Box::pin(leave(call)) as HandlerFuture);
-pub(super) const MONITOR: Action = Action::Do(|call| Box::pin(monitor(call)) as HandlerFuture);
 
 /// How many log lines wait here for a slow reader, besides those in the source itself.
 const LINES_WAITING: usize = 64;
@@ -24,7 +19,7 @@ fn hooks(call: &Call) -> Hooks {
     call.server.local.as_ref().map(|local| local.hooks.clone()).unwrap_or_default()
 }
 
-async fn reload(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn reload(call: Call) -> Result<Outcome, Refused> {
     let Some(reload) = hooks(&call).reload else {
         return Err(Refused::internal("this server can't reload its configuration; restart it"));
     };
@@ -35,7 +30,7 @@ async fn reload(call: Call) -> Result<Outcome, Refused> {
 }
 
 /// Answers once the other members know that this agent has left. The caller may then turn the machine off.
-async fn leave(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn leave(call: Call) -> Result<Outcome, Refused> {
     let Some(leave) = hooks(&call).leave else {
         return Err(Refused::internal("this server can't be stopped over HTTP"));
     };
@@ -56,7 +51,7 @@ fn level_of(word: &str) -> Option<Level> {
     }
 }
 
-async fn monitor(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn monitor(call: Call) -> Result<Outcome, Refused> {
     let parameters = &call.parameters;
     let word = parameters.first("loglevel");
     let level = level_of(&word).ok_or_else(|| Refused::bad_request(format!("Unknown log level: {word}")))?;

@@ -15,14 +15,10 @@ use quorate_state::CheckStatus;
 use super::agent_checks::text_bytes;
 use super::agent_services::{self, agent};
 use super::filtering::{is_long, produce};
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::encode;
 use crate::reply::{self, Outcome, Refused};
 use crate::shared::Shared;
-
-pub(super) const BY_ID: Action = Action::Do(|call| Box::pin(by_id(call)) as HandlerFuture);
-pub(super) const BY_NAME: Action = Action::Do(|call| Box::pin(by_name(call)) as HandlerFuture);
 
 /// The health of an instance, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -127,7 +123,7 @@ async fn answer(
     Ok(Outcome::Ready(reply))
 }
 
-async fn by_id(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn by_id(call: Call) -> Result<Outcome, Refused> {
     let id = call.rest_text().into_owned();
     if id.is_empty() {
         return Err(Refused::internal("Missing serviceID"));
@@ -161,7 +157,7 @@ fn named<'a>(entries: &'a Entries, name: &str) -> impl Iterator<Item = &'a Servi
 /// With more services than this, it takes about a millisecond to find those with a name.
 const LONG_SERVICES: usize = 10_000;
 
-async fn by_name(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn by_name(call: Call) -> Result<Outcome, Refused> {
     let name = call.rest_text().into_owned();
     if name.is_empty() {
         return Err(Refused::internal("Missing service Name"));

@@ -7,13 +7,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 
-pub(super) const GET: Action = Action::Do(|call| Box::pin(host(call)) as HandlerFuture);
-
-async fn host(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn host(call: Call) -> Result<Outcome, Refused> {
     let directory = match &*call.server.settings.data_directory {
         "" => "/".to_owned(),
         path => path.to_owned(),

@@ -14,7 +14,6 @@ use quorate_prometheus::Page;
 use quorate_protocol::Resource;
 use serde::Serialize;
 
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::date;
 use crate::encode;
@@ -22,11 +21,8 @@ use crate::measure::original_name;
 use crate::reply::{self, Body, Outcome, Refused, Reply};
 use crate::shared::{Shared, stopping};
 
-pub(super) const GET: Action = Action::Do(|call| Box::pin(metrics(call)) as HandlerFuture);
-pub(super) const STREAM: Action = Action::Do(|call| Box::pin(stream(call)) as HandlerFuture);
-
 /// `GET /v1/agent/metrics/stream`: the JSON of each interval as it ends, until the client or the server stops.
-async fn stream(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn stream(call: Call) -> Result<Outcome, Refused> {
     let (sender, receiver) = tokio::sync::mpsc::channel::<Bytes>(1);
     let server = call.server.clone();
     let mut lost = call.read_permission_lost(Resource::Agent, &server.settings.node_name);
@@ -51,7 +47,7 @@ async fn stream(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(Reply::new(Body::Endless(receiver))))
 }
 
-async fn metrics(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn metrics(call: Call) -> Result<Outcome, Refused> {
     call.server.refresh_gauges().await;
     let readings = call.server.metrics.read();
     if !wants_prometheus(&call) {

@@ -16,7 +16,6 @@ use quorate_state::Service;
 use tokio::time::Instant;
 
 use super::filtering::{Filtering, is_long, own_answer, produce};
-use super::{Action, HandlerFuture};
 use crate::call::{Call, DECODE_FAILED};
 use crate::content_hash;
 use crate::encode;
@@ -25,13 +24,6 @@ use crate::options::Options;
 use crate::reply::{self, Outcome, Refused, Reply};
 use crate::shared::{Shared, stopping};
 use crate::views;
-
-pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
-pub(super) const ONE: Action = Action::Do(|call| Box::pin(one(call)) as HandlerFuture);
-pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as HandlerFuture);
-pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as HandlerFuture);
-pub(super) const MAINTENANCE: Action = Action::Do(|call| Box::pin(maintenance(call)) as HandlerFuture);
-pub(super) const NODE_MAINTENANCE: Action = Action::Do(|call| Box::pin(node_maintenance(call)) as HandlerFuture);
 
 /// The agent that this server speaks for, on behalf of the caller.
 pub(super) async fn agent(call: &Call) -> Result<Agent, Refused> {
@@ -108,7 +100,7 @@ pub(super) fn view<'a>(service: &'a Service, datacenter: &'a str) -> api::AgentS
     }
 }
 
-async fn list(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut filtering = Filtering::of(&call, &CATALOG_NODE, Refused::from).await?;
     let agent = agent(&call).await?;
@@ -153,7 +145,7 @@ async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Re
     Ok((hash, reply))
 }
 
-async fn one(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn one(call: Call) -> Result<Outcome, Refused> {
     let options = Options::of_waiting(&call.parameters)?;
     call.refuse_namespace()?;
     let agent = agent(&call).await?;
@@ -194,7 +186,7 @@ async fn one(call: Call) -> Result<Outcome, Refused> {
     })))
 }
 
-async fn register(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let body: api::ServiceDefinition = call.take_decoded(DECODE_FAILED).await?;
     parts::check_registration(&body).map_err(|problem| Refused::bad_request(format!("{DECODE_FAILED}: {problem}")))?;
@@ -207,7 +199,7 @@ async fn register(mut call: Call) -> Result<Outcome, Refused> {
     Ok(done())
 }
 
-async fn deregister(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     deregistered(&call, agent(&call).await?.deregister_service(&call.rest_text()).await)
 }
@@ -237,7 +229,7 @@ fn enabled(call: &Call) -> Result<bool, Refused> {
         .ok_or_else(|| Refused::bad_request(format!("Invalid value for enable: {}", go::go_quoted(&value))))
 }
 
-async fn maintenance(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn maintenance(call: Call) -> Result<Outcome, Refused> {
     let id = call.named("Missing service ID")?;
     let enable = enabled(&call)?;
     call.refuse_namespace()?;
@@ -246,7 +238,7 @@ async fn maintenance(call: Call) -> Result<Outcome, Refused> {
     Ok(done())
 }
 
-async fn node_maintenance(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn node_maintenance(call: Call) -> Result<Outcome, Refused> {
     let enable = enabled(&call)?;
     let reason = call.parameters.first("reason").into_owned();
     agent(&call).await?.node_maintenance(enable.then_some(&reason)).await?;

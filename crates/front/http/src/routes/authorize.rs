@@ -6,11 +6,8 @@ use quorate_protocol::{Access, Resource};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::Action;
 use crate::call::{Call, DECODE_FAILED};
 use crate::reply::{Outcome, Refused, X_CACHE};
-
-pub(super) const AUTHORIZE: Action = Action::Do(|call| Box::pin(authorize(call)));
 
 /// No intention has a longer destination, and the name stays in a cache.
 const TARGET_BYTES_MAX: usize = 512;
@@ -27,7 +24,7 @@ struct Connection {
     _serial: String,
 }
 
-async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let Connection { target, uri, .. } = call.take_decoded(DECODE_FAILED).await?;
     if target.is_empty() {

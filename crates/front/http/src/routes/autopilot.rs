@@ -11,25 +11,19 @@ use serde::Serialize;
 
 use super::autopilot_zones::{Zone, optimistic_failure_tolerance, read_replicas, zones};
 use super::pool::member_named;
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::date;
 use crate::go;
 use crate::reply::{Outcome, Refused};
 use crate::views;
 
-pub(super) const GET: Action = Action::Do(|call| Box::pin(get(call)) as HandlerFuture);
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as HandlerFuture);
-pub(super) const HEALTH: Action = Action::Do(|call| Box::pin(health(call)) as HandlerFuture);
-pub(super) const STATE: Action = Action::Do(|call| Box::pin(state(call)) as HandlerFuture);
-
-async fn get(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
     let answered = call.read(Query::Autopilot).await?;
     let set = answered.content().autopilot()?.clone().unwrap_or_default();
     Ok(Outcome::Ready(call.json(&views::autopilot(&set))))
 }
 
-async fn put(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body: api::AutopilotConfiguration<'static> = call.take_decoded("Error parsing autopilot config").await?;
     let at = match call.parameters.has("cas") {
         true => Some(
@@ -102,7 +96,7 @@ fn last_contact(server: &ServerHealth) -> GoDuration {
     GoDuration::from_ms(server.last_contact_ms.unwrap_or(0))
 }
 
-async fn health(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn health(call: Call) -> Result<Outcome, Refused> {
     let (ClusterHealth { healthy, failure_tolerance }, servers) = servers(&call).await?;
     let view = |(server, member): &Known| api::ServerHealth {
         id: server.id.to_string().into(),
@@ -151,7 +145,7 @@ struct ServerView<'a> {
     zone: Option<&'a str>,
 }
 
-async fn state(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn state(call: Call) -> Result<Outcome, Refused> {
     let (ClusterHealth { healthy, failure_tolerance }, known) = servers(&call).await?;
     let all: Vec<&ServerHealth> = known.iter().map(|(server, _)| server).collect();
     let mut servers = BTreeMap::new();

@@ -4,13 +4,13 @@ use quorate_api::CaRoot;
 use quorate_protocol::{self as protocol, calls};
 use quorate_state::Root;
 
-use super::{Action, HandlerFuture};
+use super::Action;
 use crate::call::Call;
 use crate::date;
 use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
 
-pub(super) const ROOTS: Action = Action::Do(|call| Box::pin(roots(call, calls::agent_roots())) as HandlerFuture);
+pub(super) const ROOTS: Action = Action::Do(|call| Box::pin(roots(call, calls::agent_roots())));
 pub(super) const ROTATE: Action = Action::Do(|call| {
     tracing::info!(client = %ClientAddress(call.peer), "rotation of the certificate authority requested over HTTP");
     Box::pin(roots(call, calls::rotate_agent_root()))

@@ -5,7 +5,7 @@ use quorate_api as api;
 use quorate_protocol::{Query, calls};
 use quorate_state::{Operation, Reach};
 
-use super::{Action, HandlerFuture, narrowing, registration};
+use super::{Action, narrowing, registration};
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::catalog_log::Line;
@@ -14,24 +14,17 @@ use crate::options::Options;
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
 
-pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as HandlerFuture);
-pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as HandlerFuture);
-pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as HandlerFuture);
-pub(super) const NODES: Action = Action::Ask(ask_nodes);
-pub(super) const SERVICES: Action = Action::Ask(ask_services);
 pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Reach::Direct));
 pub(super) const CONNECT: Action = Action::Ask(|call| ask_service(call, Reach::Mesh));
-pub(super) const NODE: Action = Action::Ask(ask_node);
-pub(super) const NODE_SERVICES: Action = Action::Ask(ask_node_services);
 
-fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     call.refuse_partition()?;
     let options = call.discovery_options()?;
     let query = Query::Nodes { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { query, options, form: Form::Nodes })
 }
 
-fn ask_services(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_services(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let query = Query::Services { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
@@ -52,11 +45,11 @@ fn ask_service(call: &Call, reach: Reach) -> Result<Ask, Refused> {
     Ok(Ask { query, options, form: Form::Instances })
 }
 
-fn ask_node(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     ask_services_of_node(call, Form::NodeServices)
 }
 
-fn ask_node_services(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_node_services(call: &Call) -> Result<Ask, Refused> {
     ask_services_of_node(call, Form::NodeServiceList)
 }
 
@@ -67,7 +60,7 @@ fn ask_services_of_node(call: &Call, form: Form) -> Result<Ask, Refused> {
     Ok(Ask { query: Query::NodeServices { node, filter: narrowing::filter(call) }, options, form })
 }
 
-async fn register(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let read = |body: api::Registration| {
         if !body.peer_name.is_empty() {
@@ -85,7 +78,7 @@ async fn register(mut call: Call) -> Result<Outcome, Refused> {
     Ok(outcome)
 }
 
-async fn deregister(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn deregister(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let body: api::Deregistration = registration::decode(&mut call, Ok).await?;
     let api::Deregistration { datacenter, node, service_id, check_id, .. } = body;
@@ -107,7 +100,7 @@ async fn propose(
     Ok(Outcome::Ready(call.json(&true)))
 }
 
-async fn datacenters(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn datacenters(call: Call) -> Result<Outcome, Refused> {
     let options = Options::of_freshness(&call.parameters, &call.head.headers)?;
     let mut reply = call.json(&call.datacenters().await?);
     if options.cached {

@@ -5,18 +5,12 @@ use quorate_mesh::{ConfigQuery, ConfigRequest, Entry, Kind, chain_options};
 use quorate_protocol::{Configured, calls};
 use serde_json::{Value, json};
 
-use super::Action;
 use crate::ask::{self, Ask};
 use crate::call::Call;
 use crate::config_form::{ConfigForm, show_warnings};
 use crate::go;
 use crate::render::Form;
 use crate::reply::{Outcome, Refused};
-
-pub(super) const GET: Action = Action::Ask(get);
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)));
-pub(super) const DELETE: Action = Action::Do(|call| Box::pin(delete(call)));
-pub(super) const CHAIN: Action = Action::Do(|call| Box::pin(chain(call)));
 
 /// The overrides of a chain are three short fields.
 const OVERRIDES_BYTES_MAX: usize = 4 << 10;
@@ -48,7 +42,7 @@ pub(super) fn is_done(done: &Configured) -> Value {
     done.is_done.into()
 }
 
-fn get(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn get(call: &Call) -> Result<Ask, Refused> {
     let rest = call.rest_text();
     if let Some((kind, name)) = rest.split_once('/') {
         return query(call, ConfigQuery::Entry { kind: kind.into(), name: name.into() }, ConfigForm::Entry);
@@ -60,7 +54,7 @@ fn get(call: &Call) -> Result<Ask, Refused> {
     )
 }
 
-async fn put(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body = call.take_json_body().await?;
     let decode = |body: &[u8]| match Entry::from_json(body) {
         Ok(entry) => Ok(entry.to_json()),
@@ -70,7 +64,7 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
     write(&call, ConfigRequest::Put { entry, cas: cas(&call)? }, is_done).await
 }
 
-async fn delete(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
     let rest = call.rest_text();
     let (kind, name) = rest.split_once('/').ok_or(Refused::not_found("Must provide both a kind and name to delete"))?;
     Kind::parse(kind).map_err(Refused::bad_request)?;
@@ -86,7 +80,7 @@ fn cas(call: &Call) -> Result<Option<u64>, Refused> {
     }
 }
 
-async fn chain(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn chain(mut call: Call) -> Result<Outcome, Refused> {
     let service = call.named("Missing chain name")?;
     let too_large = |_| Refused::too_large(format!("Request body too large, max size: {OVERRIDES_BYTES_MAX} bytes"));
     let overrides = if call.head.method == Method::POST {

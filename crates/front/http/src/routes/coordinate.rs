@@ -6,28 +6,22 @@ use quorate_protocol::{Consistency, Query, Refusal, calls};
 use quorate_state::{NodeCoordinate, Operation};
 
 use super::status::servers_status;
-use super::{Action, HandlerFuture};
 use crate::ask::Ask;
 use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
 use crate::views;
 
-pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as HandlerFuture);
-pub(super) const NODES: Action = Action::Ask(ask_nodes);
-pub(super) const NODE: Action = Action::Ask(ask_node);
-pub(super) const UPDATE: Action = Action::Do(|call| Box::pin(update(call)) as HandlerFuture);
-
 /// The area in which the servers of all datacenters are compared.
 const WIDE_AREA: &str = "wan";
 
-fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_partition()?;
     Ok(Ask { query: Query::Coordinates(segment(call)), options, form: Form::Coordinates })
 }
 
-fn ask_node(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_partition()?;
     let query = Query::NodeCoordinate { node: call.rest_text().into(), segment: segment(call) };
@@ -39,7 +33,7 @@ fn segment(call: &Call) -> Option<Box<str>> {
     call.parameters.has("segment").then(|| call.parameters.first("segment").into())
 }
 
-async fn datacenters(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn datacenters(call: Call) -> Result<Outcome, Refused> {
     let all = match call.ask_federation("", calls::wan_coordinates()).await {
         Err(Refusal::NoPath) => return own_servers(call).await,
         reply => reply?,
@@ -77,7 +71,7 @@ async fn coordinate_of(call: &Call, node: &str) -> Result<Option<api::Coordinate
     }
 }
 
-async fn update(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     let body: api::CoordinateUpdate = call.take_decoded(DECODE_FAILED).await?;
     call.refuse_namespace()?;
     let datacenter = match call.parameters.first("dc") {

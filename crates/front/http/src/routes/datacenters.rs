@@ -15,9 +15,6 @@ use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
 use crate::{encode, go, reply};
 
-pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
-pub(super) const PROMOTE: Action = Action::Do(|call| Box::pin(promote(call)) as HandlerFuture);
-pub(super) const ACCEPT: Action = Action::Do(|call| Box::pin(accept(call)) as HandlerFuture);
 pub(super) const REMOVE: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Remove)));
 pub(super) const READMIT: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Readmit)));
 pub(super) const MERGE: Action = Action::Do(|call| amend(call, merge));
@@ -28,7 +25,7 @@ pub(super) const STOP_REPLICATING: Action =
 /// How long each leader may take to report its copies. The list must work during an outage.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-async fn list(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let (federation, links) = call.ask(calls::federation_overview()).await?;
     let datacenters = join_all(links.into_iter().map(|link| datacenter(&call, link))).await;
     let id = federation.as_ref().map(|it| it.id.to_string()).unwrap_or_default();
@@ -93,12 +90,12 @@ fn text(prefix: &Key) -> String {
     encode::text_of(prefix.as_bytes()).into_owned()
 }
 
-async fn promote(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn promote(call: Call) -> Result<Outcome, Refused> {
     let request = if switch(&call, "force")? { calls::force_promote() } else { calls::promote() };
     change(&call, &name(&call)?, request).await
 }
 
-async fn accept(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn accept(call: Call) -> Result<Outcome, Refused> {
     let feed = match (switch(&call, "acls")?, switch(&call, "config-entries")?, call.parameters.first_bytes("prefix")) {
         (true, false, []) => Feed::Acls,
         (false, true, []) => Feed::Config,

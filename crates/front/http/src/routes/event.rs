@@ -8,18 +8,14 @@ use hyper::header::HeaderValue;
 use quorate_api as api;
 use quorate_protocol::{AskEvents, Event, EventList, Refusal, Served, Wait, calls};
 
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused, Reply};
 use crate::stream::ClientAddress;
 
-pub(super) const FIRE: Action = Action::Do(|call| Box::pin(fire(call)) as HandlerFuture);
-pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
-
 /// The version of the format that clients see.
 const FORM_VERSION: u64 = 1;
 
-async fn fire(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn fire(mut call: Call) -> Result<Outcome, Refused> {
     let name = call.named("Missing name")?;
     let payload = match call.has_sized_body() {
         true => call.take_json_body().await?,
@@ -56,7 +52,7 @@ fn view(event: &Event) -> api::UserEvent<'_> {
     }
 }
 
-async fn list(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
     let is_waiting = options.index > 0 && !call.server.is_draining();
     let wait = is_waiting.then(|| Wait { seen: options.index, at_most: call.server.longest_wait(options.wait) });

@@ -5,13 +5,10 @@ use quorate_node::AgentToken;
 use quorate_protocol::{HealthQuery, Query, Refusal};
 use serde_json::{Value, json};
 
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 
-pub(super) const GET: Action = Action::Do(|call| Box::pin(explain(call)) as HandlerFuture);
-
-async fn explain(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn explain(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let service = call.named("Missing service name")?;
     let (tags, meta, filter) = Default::default();

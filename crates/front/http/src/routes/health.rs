@@ -11,21 +11,18 @@ use crate::go;
 use crate::render::Form;
 use crate::reply::Refused;
 
-pub(super) const NODE: Action = Action::Ask(ask_node);
-pub(super) const CHECKS: Action = Action::Ask(ask_checks);
-pub(super) const STATE: Action = Action::Ask(ask_state);
 pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Reach::Direct, narrowing::instances(call)));
 pub(super) const IN_MESH: Action = Action::Ask(|call| ask_service(call, Reach::Mesh, narrowing::instances(call)));
 pub(super) const INGRESS: Action = Action::Ask(|call| ask_service(call, Reach::Direct, Instances::Unserved));
 
-fn ask_node(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { query: Query::NodeChecks { node, filter: narrowing::filter(call) }, options, form: Form::Checks })
 }
 
-fn ask_checks(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_checks(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
@@ -33,7 +30,7 @@ fn ask_checks(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { query, options, form: Form::Checks })
 }
 
-fn ask_state(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_state(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let status = Wanted::from_word(&call.named("Missing check state")?);

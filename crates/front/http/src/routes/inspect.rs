@@ -5,21 +5,18 @@ use quorate_protocol::{Access, AclQuery, Query, Resource, calls};
 use quorate_state::{AclEntry, AclId};
 use serde_json::{Value, json};
 
-use super::{Action, HandlerFuture};
+use super::Action;
 use crate::call::Call;
 use crate::encode::text_of;
 use crate::reply::{Outcome, Refused};
 
-pub(super) const KEYS: Action = Action::Do(|call| Box::pin(keys(call)) as HandlerFuture);
-pub(super) const LOCKS: Action = Action::Do(|call| Box::pin(answer(call, Inspect::Locks)) as HandlerFuture);
-pub(super) const ACCESS: Action = Action::Do(|call| Box::pin(access(call)) as HandlerFuture);
-pub(super) const LOGIN_METHODS: Action =
-    Action::Do(|call| Box::pin(answer(call, Inspect::LoginMethods)) as HandlerFuture);
+pub(super) const LOCKS: Action = Action::Do(|call| Box::pin(answer(call, Inspect::Locks)));
+pub(super) const LOGIN_METHODS: Action = Action::Do(|call| Box::pin(answer(call, Inspect::LoginMethods)));
 
 /// How many matches a search returns by default: a few screens.
 const LIMIT_DEFAULT: usize = 100;
 
-async fn keys(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn keys(call: Call) -> Result<Outcome, Refused> {
     let search = KeySearch {
         text: call.parameters.first("q").into_owned(),
         prefix: call.parameters.first_bytes("prefix").into(),
@@ -28,7 +25,7 @@ async fn keys(call: Call) -> Result<Outcome, Refused> {
     answer(call, Inspect::Keys(search)).await
 }
 
-async fn access(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn access(call: Call) -> Result<Outcome, Refused> {
     // Permissions for intentions also follow from the rules for services, which an explanation can't show.
     let Some(resource) = Resource::ALL.into_iter().find(|it| it.word() == call.parameters.first("resource")) else {
         let words = Resource::ALL.map(Resource::word).join(", ");

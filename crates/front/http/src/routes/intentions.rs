@@ -12,21 +12,15 @@ use crate::config_form::ConfigForm;
 use crate::go::go_quoted;
 use crate::reply::{self, Outcome, Refused};
 
-pub(super) const LIST: Action = Action::Ask(list);
-pub(super) const MATCH: Action = Action::Ask(matching);
-pub(super) const CHECK: Action = Action::Do(|call| Box::pin(check(call)));
-pub(super) const CREATE: Action = Action::Do(|call| Box::pin(create(call)));
 pub(super) const GET: Action = Action::Ask(|call| get(call, by_id(call)?));
-pub(super) const UPDATE: Action = Action::Do(|call| Box::pin(update(call)));
 pub(super) const DELETE: Action = Action::Do(|call| Box::pin(delete(call, by_id)));
 pub(super) const GET_EXACT: Action = Action::Ask(|call| get(call, by_ends(call)?));
-pub(super) const PUT_EXACT: Action = Action::Do(|call| Box::pin(upsert(call)));
 pub(super) const DELETE_EXACT: Action = Action::Do(|call| Box::pin(delete(call, by_ends)));
 
 /// What precedes the name of a peer.
 const PEER: &str = "peer:";
 
-fn list(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn list(call: &Call) -> Result<Ask, Refused> {
     query(call, ConfigQuery::Intentions { filter: call.parameters.first("filter").into() }, ConfigForm::Intentions)
 }
 
@@ -34,7 +28,7 @@ fn get(call: &Call, id: IntentionId) -> Result<Ask, Refused> {
     query(call, ConfigQuery::Intention(id), ConfigForm::Intention)
 }
 
-fn matching(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn matching(call: &Call) -> Result<Ask, Refused> {
     let by_source = match &*required(call, "by")? {
         "source" => true,
         "destination" => false,
@@ -50,7 +44,7 @@ fn matching(call: &Call) -> Result<Ask, Refused> {
     query(call, ConfigQuery::Match { by_source, names }, ConfigForm::Derived)
 }
 
-async fn check(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn check(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let query = ConfigQuery::Check { source: end(&call, "source")?, destination: end(&call, "destination")? };
     if let Some(other) = call.parameters.all("source-type").find(|it| it != "consul") {
@@ -61,17 +55,17 @@ async fn check(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(reply::json(ConfigForm::Derived.render(json, &[], call.pretty())?)))
 }
 
-async fn create(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
     let intention = take_intention(&mut call).await?;
     write(&call, ConfigRequest::CreateIntention(intention.to_json()), id_of).await
 }
 
-async fn update(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     let intention = take_intention(&mut call).await?.to_json();
     write(&call, ConfigRequest::UpdateIntention { id: id(&call)?, intention }, id_of).await
 }
 
-async fn upsert(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn upsert(mut call: Call) -> Result<Outcome, Refused> {
     let source = end(&call, "source")?;
     let destination = end(&call, "destination")?;
     let intention = take_intention(&mut call).await?.between(&source, &destination);

@@ -7,23 +7,22 @@ use futures_util::future::join_all;
 use quorate_api as api;
 use quorate_protocol::{KeyReport, KeyRequest, PoolKeys, Refusal, calls};
 
+use super::Action;
 use super::agent_services::done;
 use super::pool::ask_pool;
-use super::{Action, HandlerFuture};
 use crate::call::{Call, DECODE_FAILED};
 use crate::go;
 use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
 
-pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
-pub(super) const INSTALL: Action = Action::Do(|call| Box::pin(change(call, KeyRequest::Install)) as HandlerFuture);
-pub(super) const USE: Action = Action::Do(|call| Box::pin(change(call, KeyRequest::Use)) as HandlerFuture);
-pub(super) const REMOVE: Action = Action::Do(|call| Box::pin(change(call, KeyRequest::Remove)) as HandlerFuture);
+pub(super) const INSTALL: Action = Action::Do(|call| Box::pin(change(call, KeyRequest::Install)));
+pub(super) const USE: Action = Action::Do(|call| Box::pin(change(call, KeyRequest::Use)));
+pub(super) const REMOVE: Action = Action::Do(|call| Box::pin(change(call, KeyRequest::Remove)));
 
 /// The most other members that may take each answer to this one; Consul's limit.
 const RELAY_FACTOR_MAX: i64 = 5;
 
-async fn list(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let relay_factor = relay_factor(&call)?;
     let reports = ask(&call, KeyRequest::List, relay_factor, is_local_only(&call, true)?).await?;
     let counts = |(key, members): (String, usize)| (key.into(), members);

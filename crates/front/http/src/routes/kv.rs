@@ -4,18 +4,13 @@ use bytes::Bytes;
 use quorate_protocol::Query;
 use quorate_state::{Key, KeyOperation, KeyValue, KeyVerb, Operation, Refusal, Response, SessionReference};
 
-use super::{Action, HandlerFuture};
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::go;
 use crate::render::Form;
 use crate::reply::{Outcome, Refused, Reply};
 
-pub(super) const GET: Action = Action::Ask(ask);
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as HandlerFuture);
-pub(super) const DELETE: Action = Action::Do(|call| Box::pin(delete(call)) as HandlerFuture);
-
-fn ask(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     let parameters = &call.parameters;
     let key = Key::from(&*call.rest());
@@ -57,7 +52,7 @@ fn number(call: &Call, name: &str) -> Result<Option<u64>, Refused> {
     }
 }
 
-async fn put(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     call.options()?;
     call.refuse_namespace()?;
     let key = Key::from(&*call.rest());
@@ -94,7 +89,7 @@ pub(super) async fn take_value(call: &mut Call) -> Result<Bytes, Refused> {
     call.take_body(bytes_max, too_large).await
 }
 
-async fn delete(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
     call.refuse_namespace()?;
     refuse_conflict(&call, &["recurse", "cas"])?;

@@ -14,11 +14,9 @@ use crate::options::Options;
 use crate::render::Form;
 use crate::reply::{Outcome, Refused};
 
-pub(super) const VIRTUAL_IP: Action = Action::Do(|call| Box::pin(virtual_ip(call)) as HandlerFuture);
 /// A route that needs peering.
 pub(super) const NO_PEERING: Action =
     Action::Do(|_| refuse("Quorate does not serve cluster peering: peering must be enabled to use this endpoint"));
-pub(super) const GATEWAY_SERVICES: Action = Action::Ask(ask_gateway_services);
 /// The services that are exported to peers, or imported from them.
 pub(super) const SHARED_SERVICES: Action = Action::Ask(|call| ask_for_nothing(call, call.options()?, Form::MeshList));
 
@@ -27,7 +25,7 @@ pub(super) async fn is_enabled(call: &Call) -> bool {
     call.ask(calls::read(Query::ServiceRoots, Consistency::STALE)).await.is_ok()
 }
 
-async fn virtual_ip(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn virtual_ip(call: Call) -> Result<Outcome, Refused> {
     Err(Refused::internal(match is_enabled(&call).await {
         true => "Quorate does not serve virtual IPs: they need Envoy",
         false => "Quorate does not serve the service mesh: Connect must be enabled in order to use this endpoint",
@@ -38,7 +36,7 @@ fn refuse(text: &'static str) -> HandlerFuture {
     Box::pin(async move { Err(Refused::internal(text)) })
 }
 
-fn ask_gateway_services(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_gateway_services(call: &Call) -> Result<Ask, Refused> {
     let ask = ask_for_nothing(call, call.discovery_options()?, Form::GatewayServices)?;
     call.named("Missing gateway name")?;
     Ok(ask)

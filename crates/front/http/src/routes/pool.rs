@@ -8,15 +8,10 @@ use quorate_protocol::{self as protocol, PoolMember, PoolStatistics, Presence, R
 
 use super::agent_services::done;
 use super::filtering::{Filtering, own_answer};
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::encode;
 use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
-
-pub(super) const MEMBERS: Action = Action::Do(|call| Box::pin(members(call)) as HandlerFuture);
-pub(super) const JOIN: Action = Action::Do(|call| Box::pin(join(call)) as HandlerFuture);
-pub(super) const FORCE_LEAVE: Action = Action::Do(|call| Box::pin(force_leave(call)) as HandlerFuture);
 
 /// More members than this take long to encode.
 const MANY: usize = 500;
@@ -68,7 +63,7 @@ pub(super) fn view(member: &PoolMember) -> api::Member<'_> {
     }
 }
 
-async fn members(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn members(call: Call) -> Result<Outcome, Refused> {
     call.refuse_partition()?;
     let segment = call.parameters.first("segment");
     let is_one_segment = !segment.is_empty() && segment != "_all";
@@ -112,7 +107,7 @@ async fn change<R>(call: &Call, is_wan: bool, request: protocol::Call<R>, action
     })
 }
 
-async fn join(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn join(call: Call) -> Result<Outcome, Refused> {
     call.refuse_partition()?;
 
     let address = call.rest_text().into_owned();
@@ -121,7 +116,7 @@ async fn join(call: Call) -> Result<Outcome, Refused> {
     Ok(done())
 }
 
-async fn force_leave(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn force_leave(call: Call) -> Result<Outcome, Refused> {
     call.refuse_partition()?;
 
     let node = call.rest_text().into_owned();

@@ -8,31 +8,22 @@ use quorate_protocol::{self as protocol, Body, Execute, Query, Reply, calls};
 use quorate_state::{Operation, PreparedQuery, Refusal, SessionId, parse_id, validate_query};
 use uuid::Uuid;
 
-use super::{Action, HandlerFuture};
 use crate::ask::{self, Ask};
 use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
 use crate::{go, prepared};
 
-pub(super) const LIST: Action = Action::Ask(ask_list);
-pub(super) const CREATE: Action = Action::Do(|call| Box::pin(create(call)) as HandlerFuture);
-pub(super) const GET: Action = Action::Ask(ask_one);
-pub(super) const UPDATE: Action = Action::Do(|call| Box::pin(update(call)) as HandlerFuture);
-pub(super) const DELETE: Action = Action::Do(|call| Box::pin(delete(call)) as HandlerFuture);
-pub(super) const EXECUTE: Action = Action::Do(|call| Box::pin(execute(call)) as HandlerFuture);
-pub(super) const EXPLAIN: Action = Action::Do(|call| Box::pin(explain(call)) as HandlerFuture);
-
-fn ask_list(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_list(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { query: Query::AllPrepared, options: call.options()?, form: Form::Queries })
 }
 
-fn ask_one(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_one(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     Ok(Ask { query: Query::Prepared(id(call)?), options, form: Form::Query })
 }
 
-async fn create(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
     let sent: api::PreparedQuery = call.take_decoded(DECODE_FAILED).await?;
     if !sent.id.is_empty() {
         return Err(Refused::internal("ID must be empty when creating a new prepared query"));
@@ -52,13 +43,13 @@ async fn create(mut call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(call.json(&api::Created { id: id.to_string() })))
 }
 
-async fn update(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     let sent = if call.has_sized_body() { call.take_decoded(DECODE_FAILED).await? } else { Default::default() };
     write(&call, Operation::QueryUpdate(checked(&call, sent, id(&call)?).await?)).await?;
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }
 
-async fn delete(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
     write(&call, Operation::QueryDelete(id(&call)?)).await?;
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }
@@ -84,14 +75,14 @@ async fn checked(call: &Call, sent: api::PreparedQuery, id: Uuid) -> Result<Box<
     tried.map_err(|reason| Refused::internal(format!("raft apply failed: failed compiling template: {reason}")))
 }
 
-async fn explain(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn explain(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
     limit(&call)?;
     let body = Body::Explain(name(&call), options.consistency);
     Ok(ask::answer_now(call, body, options, Form::Explained).await)
 }
 
-async fn execute(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn execute(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
     let execute = Execute {
         name: name(&call),

@@ -8,15 +8,10 @@ use serde::Serialize;
 
 use super::agent_services::done;
 use super::status::cluster_status;
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::go;
 use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
-
-pub(super) const CONFIGURATION: Action = Action::Do(|call| Box::pin(configuration(call)) as HandlerFuture);
-pub(super) const REMOVE: Action = Action::Do(|call| Box::pin(remove(call)) as HandlerFuture);
-pub(super) const TRANSFER: Action = Action::Do(|call| Box::pin(transfer(call)) as HandlerFuture);
 
 /// The version of Consul's Raft protocol that this corresponds to: servers are identified by id.
 const PROTOCOL_VERSION: &str = "3";
@@ -52,7 +47,7 @@ async fn health(call: &Call, consistency: Consistency) -> Vec<ServerHealth> {
     }
 }
 
-async fn configuration(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn configuration(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
     match call.remote_permissions().await? {
         Some(permissions) => permissions.require(Resource::Operator, Access::Read, "")?,
@@ -91,7 +86,7 @@ async fn server(call: &Call, name: &str, wanted: &str) -> Result<Server, Refused
     })
 }
 
-async fn remove(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn remove(call: Call) -> Result<Outcome, Refused> {
     let name = match ["id", "address"].map(|name| call.parameters.has(name)) {
         [true, true] => return Err(Refused::bad_request("Must specify only one of ?id or ?address")),
         [true, false] => "id",
@@ -109,7 +104,7 @@ async fn remove(call: Call) -> Result<Outcome, Refused> {
     Ok(done())
 }
 
-async fn transfer(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn transfer(call: Call) -> Result<Outcome, Refused> {
     let to = match &*call.parameters.first("id") {
         "" => None,
         id => Some(server(&call, "id", id).await?.id),

@@ -21,8 +21,6 @@ pub(super) const ROOTS: Action = Action::Do(|call| Box::pin(read(call, |call, wa
 pub(super) const AGENT_ROOTS: Action =
     Action::Do(|call| Box::pin(read(call, |call, wait| Box::pin(agent_roots(call, wait)))));
 pub(super) const LEAF: Action = Action::Do(|call| Box::pin(read(call, |call, wait| Box::pin(leaf(call, wait)))));
-pub(super) const CONFIGURATION: Action = Action::Do(|call| Box::pin(configuration(call)));
-pub(super) const CONFIGURE: Action = Action::Do(|call| Box::pin(configure(call)));
 
 type Reader = fn(Call, Option<Wait>) -> BoxFuture<'static, Result<Reply, Refused>>;
 
@@ -92,7 +90,7 @@ fn identity_request(call: &Call, wait: Option<Wait>) -> IdentityRequest {
     IdentityRequest { datacenter: call.remote_datacenter().unwrap_or_default(), client: call.peer, wait }
 }
 
-async fn configuration(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn configuration(call: Call) -> Result<Outcome, Refused> {
     let config = call.ask(calls::ca_configuration(call.options()?.consistency)).await?;
     Ok(Outcome::Ready(call.json(&json!({
         "Provider": config.provider,
@@ -116,7 +114,7 @@ struct Configuration {
     modify_index: u64,
 }
 
-async fn configure(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn configure(mut call: Call) -> Result<Outcome, Refused> {
     let Configuration { provider, config, state, force_without_cross_signing, create_index, modify_index } =
         call.take_decoded(DECODE_FAILED).await?;
     if !state.is_empty() {

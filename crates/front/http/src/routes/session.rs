@@ -8,7 +8,6 @@ use quorate_state::{
     MEMBERSHIP_CHECK, Operation, Response, ServiceCheckReference, Session, SessionId, SessionReference, Stamp,
 };
 
-use super::{Action, HandlerFuture};
 use crate::ask::Ask;
 use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
@@ -16,39 +15,32 @@ use crate::reply::{Outcome, Refused};
 use crate::settings::Settings;
 use crate::views;
 
-pub(super) const CREATE: Action = Action::Do(|call| Box::pin(create(call)) as HandlerFuture);
-pub(super) const DESTROY: Action = Action::Do(|call| Box::pin(destroy(call)) as HandlerFuture);
-pub(super) const RENEW: Action = Action::Do(|call| Box::pin(renew(call)) as HandlerFuture);
-pub(super) const INFO: Action = Action::Ask(ask_info);
-pub(super) const NODE: Action = Action::Ask(ask_node);
-pub(super) const LIST: Action = Action::Ask(ask_list);
-
 /// How long the keys of an ended session can't be acquired, by default.
 const DEFAULT_LOCK_DELAY: GoDuration = GoDuration(15 * GoDuration::SECOND.0);
 
 const MISSING_SESSION: &str = "Missing session";
 
-fn ask_info(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_info(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_namespace()?;
     let id = SessionReference(call.named(MISSING_SESSION)?).id();
     Ok(Ask { query: Query::Session(id), options, form: Form::Sessions })
 }
 
-fn ask_node(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_namespace()?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { query: Query::NodeSessions(node), options, form: Form::Sessions })
 }
 
-fn ask_list(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_list(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_namespace()?;
     Ok(Ask { query: Query::Sessions, options, form: Form::Sessions })
 }
 
-async fn create(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut wanted = SessionCreate::default();
     // Consul reads a body only if its length was announced. Clients that send none rely on the defaults.
@@ -126,7 +118,7 @@ fn node_checks(
     (node_checks, if is_none || is_default { Vec::new() } else { checks })
 }
 
-async fn destroy(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn destroy(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let name = call.named(MISSING_SESSION)?;
     // A session that can't exist is not there, and that is no error.
@@ -137,7 +129,7 @@ async fn destroy(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(call.json(&true)))
 }
 
-async fn renew(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn renew(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
     call.refuse_namespace()?;
     let name = call.named(MISSING_SESSION)?;

@@ -10,16 +10,12 @@ use quorate_node::Restore;
 use quorate_protocol::{Archive, Consistency, RestoreError, calls};
 use tokio::sync::mpsc;
 
-use super::{Action, HandlerFuture};
 use crate::body::Pace;
 use crate::call::Call;
 use crate::reply::{self, CutShort, Outcome, Refused};
 use crate::stream::ClientAddress;
 
-pub(super) const GET: Action = Action::Do(|call| Box::pin(save(call)) as HandlerFuture);
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(restore(call)) as HandlerFuture);
-
-async fn save(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn save(call: Call) -> Result<Outcome, Refused> {
     let consistency = if call.parameters.has("stale") { Consistency::STALE } else { Consistency::Default };
     let archive = call.ask(calls::save(consistency)).await?;
     Ok(send(&call, archive))
@@ -74,7 +70,7 @@ async fn pass_on(
     Err("its source failed before the end")
 }
 
-async fn restore(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn restore(call: Call) -> Result<Outcome, Refused> {
     let restore = Restore::begin(&call.server.node, &call.parameters.first("dc"), call.caller(), call.peer)?;
     receive(call, restore, Refused::from).await
 }

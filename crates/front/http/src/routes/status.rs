@@ -5,14 +5,8 @@
 use hyper::StatusCode;
 use quorate_protocol::{Consistency, Status, StatusFreshness, calls};
 
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused};
-
-pub(super) const LEADER: Action = Action::Do(|call| Box::pin(leader(call)) as HandlerFuture);
-pub(super) const PEERS: Action = Action::Do(|call| Box::pin(peers(call)) as HandlerFuture);
-pub(super) const LEADER_CHECK: Action = Action::Do(|call| Box::pin(leader_check(call)) as HandlerFuture);
-pub(super) const RAFT_HEALTH: Action = Action::Do(|call| Box::pin(raft_health(call)) as HandlerFuture);
 
 /// What this node knows about its own cluster, whatever datacenter the query names. A client agent knows nothing.
 pub(super) async fn own_status(call: &Call) -> Result<Status, Refused> {
@@ -29,14 +23,14 @@ pub(super) async fn cluster_status(call: &Call, consistency: Consistency) -> Res
     call.ask(calls::status(StatusFreshness::After(consistency))).await
 }
 
-async fn leader(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn leader(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
     let status = cluster_status(&call, Consistency::STALE).await?;
     let address = status.leader().map_or("", |leader| &*leader.address);
     Ok(Outcome::Ready(call.json(address)))
 }
 
-async fn peers(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn peers(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
     let status = cluster_status(&call, Consistency::STALE).await?;
     let addresses: Vec<&str> = status.servers.iter().map(|server| &*server.address).collect();
@@ -44,7 +38,7 @@ async fn peers(call: Call) -> Result<Outcome, Refused> {
 }
 
 /// 200 on the leader; otherwise the status that the path names, or 404.
-async fn leader_check(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn leader_check(call: Call) -> Result<Outcome, Refused> {
     let otherwise =
         match &*call.rest_text() {
             "" => StatusCode::NOT_FOUND,
@@ -62,7 +56,7 @@ fn error_status(code: u16) -> Option<StatusCode> {
     StatusCode::from_u16(code).ok().filter(|status| status.is_client_error() || status.is_server_error())
 }
 
-async fn raft_health(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn raft_health(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(match call.server.node.readiness() {
         Ok(()) => reply::text(StatusCode::OK, "this server leads a majority, or hears from the leader"),
         Err(unready) => reply::text(StatusCode::INTERNAL_SERVER_ERROR, unready.to_string()),

@@ -13,15 +13,8 @@ use crate::options::Options;
 use crate::render::{Form, SummaryForm};
 use crate::reply::{Outcome, Refused};
 
-pub(super) const NODES: Action = Action::Ask(ask_nodes);
-pub(super) const NODE: Action = Action::Ask(ask_node);
-pub(super) const SERVICES: Action = Action::Ask(ask_services);
 pub(super) const OVERVIEW: Action =
     Action::Ask(|call| Ok(ask(SummaryQuery::Overview, call.options()?, SummaryForm::Overview)));
-/// The services behind a gateway, or their intentions.
-pub(super) const OF_GATEWAY: Action = Action::Ask(ask_of_gateway);
-pub(super) const TOPOLOGY: Action = Action::Do(|call| Box::pin(topology(call)) as HandlerFuture);
-pub(super) const EXPORTED_SERVICES: Action = Action::Ask(ask_exported_services);
 /// Only Consul's view of the mesh uses this proxy.
 pub(super) const METRICS_PROXY: Action = Action::Do(|call| {
     let text = if call.server.settings.ui.is_some() { "Metrics proxy is not enabled" } else { "UI is not enabled" };
@@ -29,10 +22,8 @@ pub(super) const METRICS_PROXY: Action = Action::Do(|call| {
 });
 pub(super) const FEDERATION_STATES: Action =
     Action::Ask(|call| Ok(ask(SummaryQuery::Federation, call.options()?, SummaryForm::FederationStates)));
-pub(super) const FEDERATION_STATE: Action = Action::Ask(ask_federation_state);
 pub(super) const MESH_GATEWAYS: Action =
     Action::Ask(|call| Ok(ask_for_nothing(call.options()?, SummaryForm::EmptyMap)));
-pub(super) const USAGE: Action = Action::Ask(ask_usage);
 
 fn ask(query: SummaryQuery, options: Options, form: SummaryForm) -> Ask {
     Ask { query: Query::Summary(query), options, form: Form::Summary(form) }
@@ -49,11 +40,11 @@ fn options(call: &Call) -> Result<Options, Refused> {
     Ok(options)
 }
 
-fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     Ok(ask(SummaryQuery::Nodes(narrowing::filter(call)), options(call)?, SummaryForm::List))
 }
 
-fn ask_node(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = options(call)?;
     let name = call.named("Missing node name")?;
     match narrowing::instances(call) {
@@ -62,7 +53,7 @@ fn ask_node(call: &Call) -> Result<Ask, Refused> {
     }
 }
 
-fn ask_services(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_services(call: &Call) -> Result<Ask, Refused> {
     let options = options(call)?;
     let filter = narrowing::filter(call);
     let query = match narrowing::instances(call) {
@@ -72,13 +63,14 @@ fn ask_services(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { query, options, form: Form::Summary(SummaryForm::List) })
 }
 
-fn ask_of_gateway(call: &Call) -> Result<Ask, Refused> {
+/// The services behind a gateway, or their intentions.
+pub(super) fn ask_of_gateway(call: &Call) -> Result<Ask, Refused> {
     let options = options(call)?;
     Ok(ask(SummaryQuery::Links(call.named("Missing gateway name")?.into()), options, SummaryForm::List))
 }
 
 /// Empty without a mesh. With one that would be wrong, so it is refused.
-async fn topology(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn topology(call: Call) -> Result<Outcome, Refused> {
     let query = ask_topology(&call)?.query;
     if !mesh::is_enabled(&call).await {
         return Ok(answer(call, ask_topology, false).await);
@@ -100,7 +92,7 @@ fn ask_topology(call: &Call) -> Result<Ask, Refused> {
     }
 }
 
-fn ask_exported_services(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_exported_services(call: &Call) -> Result<Ask, Refused> {
     let options = options(call)?;
     match narrowing::instances(call) {
         Instances::Own => Err(Refused::internal("must provide PeerName")),
@@ -108,7 +100,7 @@ fn ask_exported_services(call: &Call) -> Result<Ask, Refused> {
     }
 }
 
-fn ask_federation_state(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_federation_state(call: &Call) -> Result<Ask, Refused> {
     let node = &call.server.node;
     let name = call.named("Missing datacenter name")?.to_lowercase();
     let form = if node.is_remote(&name) && node.lacks_datacenter(&name) {
@@ -119,6 +111,6 @@ fn ask_federation_state(call: &Call) -> Result<Ask, Refused> {
     Ok(ask(SummaryQuery::Federation, call.options()?, form))
 }
 
-fn ask_usage(call: &Call) -> Result<Ask, Refused> {
+pub(super) fn ask_usage(call: &Call) -> Result<Ask, Refused> {
     Ok(ask(SummaryQuery::Usage, options(call)?, SummaryForm::Usage))
 }

@@ -11,7 +11,7 @@ use quorate_protocol::{Freshness, InvalidStep, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
 use serde::{Serialize, Serializer};
 
-use super::{Action, HandlerFuture, registration};
+use super::registration;
 use crate::call::Call;
 use crate::encode;
 use crate::go::go_quoted;
@@ -19,9 +19,7 @@ use crate::reply::{self, Outcome, Refused, Reply};
 use crate::settings::Terms;
 use crate::views;
 
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as HandlerFuture);
-
-async fn put(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body = take_body(&mut call).await?;
     let terms = call.server.in_force().terms.clone();
     let mut txn = call.server.decode(body, move |body| decode(body, &terms)).await?;

@@ -6,13 +6,9 @@ use quorate_state::{Format, Operation, Response};
 use serde::Serialize;
 
 use super::status::cluster_status;
-use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused};
 use crate::stream::ClientAddress;
-
-pub(super) const STATUS: Action = Action::Do(|call| Box::pin(status(call)) as HandlerFuture);
-pub(super) const FINALIZE: Action = Action::Do(|call| Box::pin(finalize(call)) as HandlerFuture);
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -63,13 +59,13 @@ async fn upgrade(call: &Call, consistency: Consistency) -> Result<Upgrade, Refus
     Ok(call.server.node.upgrade(&cluster_status(call, consistency).await?.servers))
 }
 
-async fn status(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn status(call: Call) -> Result<Outcome, Refused> {
     let consistency = call.options()?.consistency;
     call.server.node.require_operator_read(&call.caller(), consistency).await?;
     Ok(Outcome::Ready(call.json(&view(&upgrade(&call, consistency).await?))))
 }
 
-async fn finalize(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn finalize(call: Call) -> Result<Outcome, Refused> {
     let mut upgrade = upgrade(&call, Consistency::Default).await?;
     let format = upgrade.newest();
     match upgrade.stage() {

@@ -8,33 +8,27 @@ use serde::de::DeserializeOwned;
 use crate::acl;
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
-use crate::routes::{Action, HandlerFuture};
 
-pub(crate) const LOGIN: Action = Action::Do(|call| Box::pin(login(call)) as HandlerFuture);
-pub(crate) const OIDC_AUTH_URL: Action = Action::Do(|call| Box::pin(oidc_auth_url(call)) as HandlerFuture);
-pub(crate) const OIDC_CALLBACK: Action = Action::Do(|call| Box::pin(oidc_callback(call)) as HandlerFuture);
-pub(crate) const LOGOUT: Action = Action::Do(|call| Box::pin(logout(call)) as HandlerFuture);
-
-async fn login(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn login(mut call: Call) -> Result<Outcome, Refused> {
     let api::Login { auth_method, bearer_token, meta } = take(&mut call).await?;
     let step = LoginStep::Bearer((&*bearer_token).into());
     serve(&call, Login { method: auth_method, meta, step }).await
 }
 
-async fn oidc_auth_url(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn oidc_auth_url(mut call: Call) -> Result<Outcome, Refused> {
     let api::OidcAuthUrlRequest { auth_method, redirect_uri, client_nonce, meta } = take(&mut call).await?;
     let step = LoginStep::StartOidc { redirect_uri, client_nonce: (&*client_nonce).into() };
     serve(&call, Login { method: auth_method, meta, step }).await
 }
 
-async fn oidc_callback(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn oidc_callback(mut call: Call) -> Result<Outcome, Refused> {
     let api::OidcCallback { auth_method, state, code, client_nonce, meta } = take(&mut call).await?;
     let [state, code, client_nonce] = [state, code, client_nonce].map(|secret| (&*secret).into());
     let step = LoginStep::FinishOidc { state, code, client_nonce };
     serve(&call, Login { method: auth_method, meta, step }).await
 }
 
-async fn logout(call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn logout(call: Call) -> Result<Outcome, Refused> {
     call.server.requests.increment();
     call.ask(calls::log_out()).await?;
     Ok(Outcome::Ready(call.json(&true)))

@@ -17,12 +17,6 @@ use crate::reply::{self, Outcome, Refused};
 use crate::routes::{Action, HandlerFuture};
 use crate::stream::ClientAddress;
 
-pub(crate) const AUTHORIZE: Action = Action::Do(|call| Box::pin(authorize(call)) as HandlerFuture);
-pub(crate) const REPLICATION: Action = Action::Do(|call| Box::pin(replication(call)) as HandlerFuture);
-pub(crate) const TEMPLATES: Action = Action::Do(|call| Box::pin(templates(call)) as HandlerFuture);
-pub(crate) const TEMPLATE: Action = Action::Do(|call| Box::pin(template(call)) as HandlerFuture);
-pub(crate) const PREVIEW: Action = Action::Do(|call| Box::pin(preview(call)) as HandlerFuture);
-pub(crate) const AGENT_TOKEN: Action = Action::Do(|call| Box::pin(agent_token(call)) as HandlerFuture);
 /// A route of the ACL system before Consul 1.4.
 pub(crate) const LEGACY: Action = Action::Do(|_| {
     const TEXT: &str = "This endpoint belongs to the legacy ACL system, which was removed in Consul 1.11.";
@@ -35,7 +29,7 @@ const AUTHORIZATIONS_MAX: usize = 64;
 /// The JSON schema of the variables of a template that takes a name.
 const SCHEMA: &str = r#"{"type":"object","properties":{"name":{"type":"string","minLength":1}},"required":["name"]}"#;
 
-async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
     let requests: Vec<api::AuthorizationRequest> = call.take_decoded("Failed to decode request body").await?;
     if requests.len() > AUTHORIZATIONS_MAX {
         return Err(Refused::bad_request(format!(
@@ -67,7 +61,7 @@ fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Res
         .ok_or_else(|| format!("Invalid access level for {word} resource: {access}"))
 }
 
-async fn replication(call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn replication(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
     let copies = match call.ask_federation(&call.parameters.first("dc"), calls::replication()).await {
         Ok(copies) => copies,
@@ -103,7 +97,7 @@ fn shown(template: Template) -> api::Template {
     }
 }
 
-async fn templates(call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn templates(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     Ok(Outcome::Ready(call.json(&BTreeMap::from(Template::ALL.map(|template| (template.name, shown(template)))))))
 }
@@ -114,11 +108,11 @@ fn named_template(call: &Call) -> Result<Template, Refused> {
     Template::named(&name).ok_or_else(|| Refused::bad_request(format!("Invalid templated policy Name: {name}")))
 }
 
-async fn template(call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn template(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(call.json(&shown(named_template(&call)?))))
 }
 
-async fn preview(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn preview(mut call: Call) -> Result<Outcome, Refused> {
     let template = named_template(&call)?;
     let variables: api::TemplateVariables = match call.has_sized_body() {
         true => call.take_decoded("Failed to decode request body").await?,
@@ -141,7 +135,7 @@ fn purpose(word: &str) -> Option<AgentToken> {
     }
 }
 
-async fn agent_token(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn agent_token(mut call: Call) -> Result<Outcome, Refused> {
     let sent: api::AgentToken = call.take_decoded(DECODE_FAILED).await?;
     let word = call.rest_text();
     let purpose =

@@ -1,4 +1,6 @@
 //! Creates, changes and deletes tokens, policies, roles, auth methods and binding rules.
+//!
+//! The handlers that change an entry also create one. The path of a new entry ends before the id.
 
 use quorate_api::acl as api;
 use quorate_protocol::{Access, AclRequest, Refusal, Resource, calls};
@@ -10,14 +12,6 @@ use crate::call::{Call, DECODE_FAILED};
 use crate::labelled::{Named, Naming};
 use crate::reply::{Outcome, Refused};
 use crate::routes::{Action, HandlerFuture};
-
-pub(crate) const BOOTSTRAP: Action = Action::Do(|call| Box::pin(bootstrap(call)) as HandlerFuture);
-/// These also create. The path of a new entry ends before the id.
-pub(crate) const TOKEN: Action = Action::Do(|call| Box::pin(token(call)) as HandlerFuture);
-pub(crate) const POLICY: Action = Action::Do(|call| Box::pin(policy(call)) as HandlerFuture);
-pub(crate) const ROLE: Action = Action::Do(|call| Box::pin(role(call)) as HandlerFuture);
-pub(crate) const AUTH_METHOD: Action = Action::Do(|call| Box::pin(auth_method(call)) as HandlerFuture);
-pub(crate) const BINDING_RULE: Action = Action::Do(|call| Box::pin(binding_rule(call)) as HandlerFuture);
 
 pub(crate) const DELETE_TOKEN: Action = Action::Do(|call| {
     let invalid = || Refused::internal("Accessor ID is missing or an invalid UUID");
@@ -59,7 +53,7 @@ fn delete(
     })
 }
 
-async fn bootstrap(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn bootstrap(mut call: Call) -> Result<Outcome, Refused> {
     let sent: api::BootstrapRequest = match call.has_sized_body() {
         true => call.take_decoded(DECODE_FAILED).await?,
         false => api::BootstrapRequest::default(),
@@ -88,7 +82,7 @@ fn take_id(call: &Call, in_body: &mut String, what: &str) -> Result<(), Refused>
     Ok(())
 }
 
-async fn token(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn token(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let Named::<api::Token> { name, token: mut sent } = call.take_without_namespace("Token decoding failed").await?;
     if let Some(original) = call.rest_text().strip_suffix("/clone") {
@@ -114,7 +108,7 @@ async fn token(mut call: Call) -> Result<Outcome, Refused> {
     write(&call, request).await
 }
 
-async fn policy(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn policy(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut sent: api::Policy = call.take_without_namespace("Policy decoding failed").await?;
     if creates(&call) && !sent.id.is_empty() {
@@ -124,14 +118,14 @@ async fn policy(mut call: Call) -> Result<Outcome, Refused> {
     write(&call, acl::stored_policy(sent).map(AclRequest::Write)).await
 }
 
-async fn role(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn role(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut sent: api::Role = call.take_without_namespace("Role decoding failed").await?;
     take_id(&call, &mut sent.id, "Role ID")?;
     write(&call, acl::stored_role(sent).map(AclRequest::Write)).await
 }
 
-async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let Naming { method: mut sent, format } = call.take_without_namespace("AuthMethod decoding failed").await?;
     if !call.rest().is_empty() {
@@ -140,7 +134,7 @@ async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
     write(&call, acl::stored_auth_method(sent, format).map(AclRequest::Write)).await
 }
 
-async fn binding_rule(mut call: Call) -> Result<Outcome, Refused> {
+pub(crate) async fn binding_rule(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut sent: api::BindingRule = call.take_without_namespace("BindingRule decoding failed").await?;
     take_id(&call, &mut sent.id, "BindingRule ID")?;

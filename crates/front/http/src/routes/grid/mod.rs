@@ -14,19 +14,15 @@ use serde_json::{Value, json};
 
 use self::bounds::TOO_LARGE;
 use self::store::{RunningSchemas, Stored};
-use super::{Action, HandlerFuture, kv};
+use super::kv;
 use crate::call::Call;
 use crate::encode;
 use crate::reply::{self, Outcome, Refused, show_filtered};
 
-pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
-pub(super) const GET: Action = Action::Do(|call| Box::pin(get(call)) as HandlerFuture);
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as HandlerFuture);
-
 /// How many grids of a list are read concurrently. Each takes three round trips, which add up over a WAN.
 const READS_MAX: usize = 16;
 
-async fn list(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let (names, answered) = store::names(&call).await?;
     let mut rows = Vec::new();
@@ -54,7 +50,7 @@ async fn row(call: &Call, name: String) -> Result<Value, Refused> {
     }
 }
 
-async fn get(call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn get(call: Call) -> Result<Outcome, Refused> {
     let name = name(&call)?;
     let stored = store::read(&call, &name).await?;
     let freshness = stored.freshness;
@@ -72,7 +68,7 @@ async fn get(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Ready(reply))
 }
 
-async fn put(mut call: Call) -> Result<Outcome, Refused> {
+pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let name = name(&call)?;
     let cas = call.number::<u64>("cas")?;
     let writes = !call.parameters.has("dry-run");
