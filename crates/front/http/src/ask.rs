@@ -252,12 +252,7 @@ impl Asker {
             reply.headers_mut().insert(reply::EFFECTIVE_CONSISTENCY, word);
         }
         if self.options.cached && extra_headers.shows_cache {
-            let word = if answered.is_cached { "HIT" } else { "MISS" };
-            reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static(word));
-            if answered.is_cached {
-                let age_seconds = answered.freshness.last_contact_ms / 1_000;
-                reply.headers_mut().insert(hyper::header::AGE, HeaderValue::from(age_seconds));
-            }
+            reply::show_cache(&mut reply, answered.is_cached.then_some(answered.freshness.last_contact_ms / 1_000));
         }
         reply
     }

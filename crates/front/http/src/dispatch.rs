@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper::header::{
-    ALLOW, CONNECTION, CONTENT_ENCODING, CONTENT_TYPE, EXPECT, HOST, HeaderValue, LOCATION, TRANSFER_ENCODING, VARY,
+    CONNECTION, CONTENT_ENCODING, CONTENT_TYPE, EXPECT, HOST, HeaderValue, LOCATION, TRANSFER_ENCODING, VARY,
     X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::http::request::Parts;
@@ -164,7 +164,8 @@ fn admit(server: &Shared, peer: Peer, head: &Parts) -> Result<Admitted, Box<Repl
     }
     let parameters = Parameters::parse(head.uri.query().unwrap_or(""))
         .map_err(|_| refused(reply::empty(StatusCode::INTERNAL_SERVER_ERROR)))?;
-    let (place, action) = find_action(route, head).map_err(|reply| refused(*reply))?;
+    let (place, action) =
+        route.action(&head.method).ok_or_else(|| refused(reply::allowed_methods(&head.method, &route.allow())))?;
     let refusal = in_force.rules.refuse_write(&head.method, peer).or_else(|| in_force.rules.refuse_page(head));
     match refusal {
         Some(refusal) => Err(refused(refusal)),
@@ -306,21 +307,6 @@ fn last(status: StatusCode, text: &'static str) -> Reply {
     let mut reply = reply::text(status, text);
     reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     reply
-}
-
-/// What to do for the method, or the answer if the route does not have it.
-fn find_action(route: &'static Route, head: &Parts) -> Result<(usize, Action), Box<Reply>> {
-    if let Some(found) = route.action(&head.method) {
-        return Ok(found);
-    }
-    let mut refusal = match head.method {
-        Method::OPTIONS => reply::empty(StatusCode::OK),
-        _ => reply::text(StatusCode::METHOD_NOT_ALLOWED, format!("method {} not allowed", head.method)),
-    };
-    if let Ok(allow) = HeaderValue::from_str(&route.allow()) {
-        refusal.headers_mut().insert(ALLOW, allow);
-    }
-    Err(Box::new(refusal))
 }
 
 fn no_route(server: &Shared, path: &str) -> Reply {

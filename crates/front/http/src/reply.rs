@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 use hyper::header::{self, HeaderName, HeaderValue};
-use hyper::{HeaderMap, Response, StatusCode};
+use hyper::{HeaderMap, Method, Response, StatusCode};
 use quorate_protocol::Freshness;
 use tokio::sync::mpsc;
 
@@ -20,6 +20,13 @@ pub(crate) enum Outcome {
     Ready(Reply),
     /// The request is parked; the answer may take minutes.
     Parked(Pin<Box<dyn Future<Output = Reply> + Send>>),
+}
+
+impl Outcome {
+    /// Success, without a body.
+    pub(crate) fn empty() -> Self {
+        Self::Ready(empty(StatusCode::OK))
+    }
 }
 
 /// `Content-Type` of JSON.
@@ -44,7 +51,16 @@ pub(crate) const CONTENT_HASH: HeaderName = HeaderName::from_static("x-consul-co
 /// Why a service has this health.
 pub(crate) const REASON: HeaderName = HeaderName::from_static("x-consul-reason");
 /// Whether `?cached` was answered from the cache.
-pub(crate) const X_CACHE: HeaderName = HeaderName::from_static("x-cache");
+const X_CACHE: HeaderName = HeaderName::from_static("x-cache");
+
+/// Says whether an answer came from a cache, and its age if it did.
+pub(crate) fn show_cache(reply: &mut Reply, age_seconds: Option<u64>) {
+    let word = if age_seconds.is_some() { "HIT" } else { "MISS" };
+    reply.headers_mut().insert(X_CACHE, HeaderValue::from_static(word));
+    if let Some(age_seconds) = age_seconds {
+        reply.headers_mut().insert(header::AGE, age_seconds.into());
+    }
+}
 
 /// Reports it if entries were left out of an answer because the caller may not read them.
 pub(crate) fn show_filtered(reply: &mut Reply, is_filtered: bool) {
@@ -108,6 +124,18 @@ pub(crate) fn empty(status: StatusCode) -> Reply {
 pub(crate) fn text(status: StatusCode, text: impl Into<Bytes>) -> Reply {
     let mut reply = whole(status, text.into());
     reply.headers_mut().insert(header::CONTENT_TYPE, TEXT);
+    reply
+}
+
+/// The answer to `OPTIONS`, or to a method that a path does not have. `allow` lists those that it has.
+pub(crate) fn allowed_methods(method: &Method, allow: &str) -> Reply {
+    let mut reply = match *method {
+        Method::OPTIONS => empty(StatusCode::OK),
+        _ => text(StatusCode::METHOD_NOT_ALLOWED, format!("method {method} not allowed")),
+    };
+    if let Ok(allow) = HeaderValue::from_str(allow) {
+        reply.headers_mut().insert(header::ALLOW, allow);
+    }
     reply
 }
 

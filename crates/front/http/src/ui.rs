@@ -36,22 +36,13 @@ pub(crate) async fn answer(server: &Shared, ui: &Ui, peer: Peer, head: &Parts) -
             let found = find(server, ui, rest).await;
             found.and_then(|found| send(server, peer, head, found)).unwrap_or_else(Refused::into_reply)
         }
-        (method, _) => allowed_methods(method),
+        (method, _) => reply::allowed_methods(method, "OPTIONS,GET,HEAD"),
     };
     let headers = reply.headers_mut();
     // Files keep their names across releases, so a browser has to ask whether they have changed.
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    reply
-}
-
-fn allowed_methods(method: &Method) -> Reply {
-    let mut reply = match *method {
-        Method::OPTIONS => reply::empty(StatusCode::OK),
-        _ => reply::text(StatusCode::METHOD_NOT_ALLOWED, format!("method {method} not allowed")),
-    };
-    reply.headers_mut().insert(header::ALLOW, HeaderValue::from_static("OPTIONS,GET,HEAD"));
     reply
 }
 

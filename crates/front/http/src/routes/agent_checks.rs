@@ -9,7 +9,7 @@ use quorate_filter::HEALTH_CHECKS;
 use quorate_state::CheckStatus;
 
 use super::Action;
-use super::agent_services::{agent, deregistered, done};
+use super::agent_services::{agent, deregistered};
 use super::filtering::{Filtering, is_long, own_answer};
 use crate::call::{Call, DECODE_FAILED};
 use crate::encode;
@@ -73,7 +73,7 @@ pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let body: api::AgentCheckDefinition = call.take_decoded(DECODE_FAILED).await?;
     agent(&call).await?.register_check(body).await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
@@ -85,7 +85,7 @@ async fn set_status(call: Call, status: CheckStatus) -> Result<Outcome, Refused>
     call.refuse_namespace()?;
     let note = call.parameters.first("note").into_owned();
     agent(&call).await?.update_ttl(&call.rest_text(), status, note).await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
@@ -95,5 +95,5 @@ pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     };
     call.refuse_namespace()?;
     agent(&call).await?.update_ttl(&call.rest_text(), status, body.output).await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }

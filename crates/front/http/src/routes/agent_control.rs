@@ -5,7 +5,6 @@ use quorate_protocol::Resource;
 use tokio::sync::mpsc;
 use tracing::Level;
 
-use super::agent_services::done;
 use crate::call::Call;
 use crate::local::Hooks;
 use crate::reply::{self, Body, Outcome, Refused, Reply};
@@ -26,7 +25,11 @@ pub(super) async fn reload(call: Call) -> Result<Outcome, Refused> {
     tracing::info!(client = %ClientAddress(call.peer), "reload requested over HTTP");
     let needs_restart = reload().await.map_err(Refused::internal)?;
     // Consul's answer has no body, and nor has this one if there is nothing to say.
-    Ok(if needs_restart.is_empty() { done() } else { Outcome::Ready(reply::text(StatusCode::OK, needs_restart)) })
+    Ok(if needs_restart.is_empty() {
+        Outcome::empty()
+    } else {
+        Outcome::Ready(reply::text(StatusCode::OK, needs_restart))
+    })
 }
 
 /// Answers once the other members know that this agent has left. The caller may then turn the machine off.
@@ -36,7 +39,7 @@ pub(super) async fn leave(call: Call) -> Result<Outcome, Refused> {
     };
     tracing::info!(client = %ClientAddress(call.peer), "leave requested over HTTP");
     leave().await;
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 /// The level that a word stands for.

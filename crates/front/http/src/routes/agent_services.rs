@@ -3,8 +3,6 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use quorate_agent::machine::Services;
 use quorate_agent::{Agent, AgentError};
@@ -60,11 +58,6 @@ impl From<AgentError> for Refused {
             | AgentError::NotKept(_) => Self::internal(text),
         }
     }
-}
-
-/// The empty answer of success.
-pub(super) fn done() -> Outcome {
-    Outcome::Ready(reply::whole(StatusCode::OK, Bytes::new()))
 }
 
 /// The kinds of service that are shown with a `Proxy` part even if it is empty.
@@ -196,7 +189,7 @@ pub(super) async fn register(mut call: Call) -> Result<Outcome, Refused> {
         parameters.has("replace-existing-checks") && (value.is_empty() || value == "true")
     };
     agent(&call).await?.register_service(body, replace).await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 pub(super) async fn deregister(call: Call) -> Result<Outcome, Refused> {
@@ -215,7 +208,7 @@ pub(super) fn deregistered(call: &Call, outcome: Result<(), AgentError>) -> Resu
         }
         outcome => outcome?,
     }
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 /// Whether to enable maintenance mode.
@@ -235,12 +228,12 @@ pub(super) async fn maintenance(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let reason = call.parameters.first("reason").into_owned();
     agent(&call).await?.service_maintenance(&id, enable.then_some(&reason)).await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 pub(super) async fn node_maintenance(call: Call) -> Result<Outcome, Refused> {
     let enable = enabled(&call)?;
     let reason = call.parameters.first("reason").into_owned();
     agent(&call).await?.node_maintenance(enable.then_some(&reason)).await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }

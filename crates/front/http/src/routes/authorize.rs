@@ -1,13 +1,12 @@
 //! `agent/connect/authorize`, which a service asks for each connection after it has verified the client's certificate.
 
-use hyper::header::{AGE, HeaderValue};
 use quorate_mesh::Identity;
 use quorate_protocol::{Access, Resource};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::call::{Call, DECODE_FAILED};
-use crate::reply::{Outcome, Refused, X_CACHE};
+use crate::reply::{Outcome, Refused, show_cache};
 
 /// No intention has a longer destination, and the name stays in a cache.
 const TARGET_BYTES_MAX: usize = 512;
@@ -38,9 +37,6 @@ pub(super) async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
     let (rules, age) = call.server.intentions.get(&call.server.node, call.caller(), target).await?;
     let decision = rules.decide(&client);
     let mut reply = call.json(&json!({"Authorized": decision.is_allowed, "Reason": decision.reason}));
-    reply.headers_mut().insert(X_CACHE, HeaderValue::from_static(if age.is_some() { "HIT" } else { "MISS" }));
-    if let Some(age) = age {
-        reply.headers_mut().insert(AGE, age.as_secs().into());
-    }
+    show_cache(&mut reply, age.map(|age| age.as_secs()));
     Ok(Outcome::Ready(reply))
 }

@@ -1,6 +1,5 @@
 //! Nodes and services: `/v1/catalog/`.
 
-use hyper::header::{AGE, HeaderValue};
 use quorate_api as api;
 use quorate_protocol::{Query, calls};
 use quorate_state::{Operation, Reach};
@@ -104,8 +103,7 @@ pub(super) async fn datacenters(call: Call) -> Result<Outcome, Refused> {
     let options = Options::of_freshness(&call.parameters, &call.head.headers)?;
     let mut reply = call.json(&call.datacenters().await?);
     if options.cached {
-        reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static("HIT"));
-        reply.headers_mut().insert(AGE, HeaderValue::from_static("0"));
+        reply::show_cache(&mut reply, Some(0));
     }
     Ok(Outcome::Ready(reply))
 }

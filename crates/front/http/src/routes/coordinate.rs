@@ -9,7 +9,7 @@ use super::status::servers_status;
 use crate::ask::Ask;
 use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
-use crate::reply::{self, Outcome, Refused};
+use crate::reply::{Outcome, Refused};
 use crate::views;
 
 /// The area in which the servers of all datacenters are compared.
@@ -84,5 +84,5 @@ pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     });
     let operation = Operation::UpdateCoordinates(vec![update.map_err(Refused::internal)?]);
     super::done(call.ask_in(&datacenter, calls::commit(operation)).await?)?;
-    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+    Ok(Outcome::empty())
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use hyper::StatusCode;
 use quorate_api::federation as api;
 use quorate_protocol::{self as protocol, Amendment, LinkState, LinkStatus, ReplicationStatus, calls};
 use quorate_state::{Feed, Key, OwnedPrefix, parse_id};
@@ -13,7 +12,7 @@ use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
-use crate::{encode, go, reply};
+use crate::{encode, go};
 
 pub(super) const REMOVE: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Remove)));
 pub(super) const READMIT: Action = Action::Do(|call| amend(call, |call| name(call).map(Amendment::Readmit)));
@@ -115,7 +114,7 @@ async fn change(call: &Call, datacenter: &str, request: protocol::Call<()>) -> R
     let path = call.head.uri.path();
     let client = ClientAddress(call.peer);
     tracing::info!(%method, path, %client, "federation changed over HTTP");
-    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+    Ok(Outcome::empty())
 }
 
 fn merge(call: &Call) -> Result<Amendment, Refused> {

@@ -8,7 +8,6 @@ use quorate_api as api;
 use quorate_protocol::{KeyReport, KeyRequest, PoolKeys, Refusal, calls};
 
 use super::Action;
-use super::agent_services::done;
 use super::pool::ask_pool;
 use crate::call::{Call, DECODE_FAILED};
 use crate::go;
@@ -45,7 +44,7 @@ async fn change(mut call: Call, request: fn(String) -> KeyRequest) -> Result<Out
     let method = &call.head.method;
     tracing::info!(%method, client = %ClientAddress(call.peer), "change of the gossip keys requested over HTTP");
     ask(&call, request(key), relay_factor, is_local_only).await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 fn relay_factor(call: &Call) -> Result<u8, Refused> {

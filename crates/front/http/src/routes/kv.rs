@@ -8,7 +8,7 @@ use crate::ask::Ask;
 use crate::call::Call;
 use crate::go;
 use crate::render::Form;
-use crate::reply::{Outcome, Refused, Reply};
+use crate::reply::{Outcome, Refused};
 
 pub(super) fn ask(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
@@ -75,18 +75,23 @@ pub(super) async fn put(mut call: Call) -> Result<Outcome, Refused> {
         _ => KeyVerb::Set(value),
     };
     let held = apply(&call, KeyOperation { key, verb }).await?;
-    Ok(flag(&call, is_plain || held))
+    Ok(Outcome::Ready(call.json(&(is_plain || held))))
 }
 
 /// Reads the value of a key.
 pub(super) async fn take_value(call: &mut Call) -> Result<Bytes, Refused> {
-    const SEE: &str = "https://www.consul.io/docs/agent/config/config-files#kv_max_value_size";
     let bytes_max = call.server.in_force().terms.kv_value_bytes_max;
-    let too_large = |announced: Option<u64>| {
+    call.take_body(bytes_max, too_large(bytes_max, "kv_max_value_size")).await
+}
+
+/// Makes Consul's refusal of a body that is larger than a setting allows, given its announced length.
+pub(super) fn too_large(bytes_max: usize, setting: &'static str) -> impl Fn(Option<u64>) -> Refused {
+    const SEE: &str = "https://www.consul.io/docs/agent/config/config-files";
+    move |announced| {
         let announced = announced.map(|bytes| format!("({bytes} bytes)")).unwrap_or_default();
-        Refused::too_large(format!("Request body{announced} too large, max size: {bytes_max} bytes. See {SEE}."))
-    };
-    call.take_body(bytes_max, too_large).await
+        let text = format!("Request body{announced} too large, max size: {bytes_max} bytes. See {SEE}#{setting}.");
+        Refused::too_large(text)
+    }
 }
 
 pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
@@ -105,7 +110,7 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
         (None, false) => KeyVerb::Delete,
     };
     let held = apply(&call, KeyOperation { key, verb }).await?;
-    Ok(flag(&call, cas.is_none() || held))
+    Ok(Outcome::Ready(call.json(&(cas.is_none() || held))))
 }
 
 pub(super) async fn apply(call: &Call, operation: KeyOperation) -> Result<bool, Refused> {
@@ -123,10 +128,4 @@ fn refuse(refusal: &Refusal) -> Refused {
         Refusal::NotPrimary | Refusal::Fenced | Refusal::InvalidSession(_) => refusal.to_string(),
         Refusal::Invalid(reason) => format!("raft apply failed: {reason}"),
     })
-}
-
-/// A boolean answer.
-fn flag(call: &Call, held: bool) -> Outcome {
-    let reply: Reply = call.json(&held);
-    Outcome::Ready(reply)
 }

@@ -6,7 +6,6 @@ use quorate_api as api;
 use quorate_filter::AGENT_MEMBERS;
 use quorate_protocol::{self as protocol, PoolMember, PoolStatistics, Presence, Refusal, calls};
 
-use super::agent_services::done;
 use super::filtering::{Filtering, own_answer};
 use crate::call::Call;
 use crate::encode;
@@ -113,7 +112,7 @@ pub(super) async fn join(call: Call) -> Result<Outcome, Refused> {
     let address = call.rest_text().into_owned();
     tracing::info!(address, client = %ClientAddress(call.peer), "join requested over HTTP");
     change(&call, !call.parameters.first("wan").is_empty(), calls::join(vec![address]), "join WAN cluster").await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 pub(super) async fn force_leave(call: Call) -> Result<Outcome, Refused> {
@@ -124,5 +123,5 @@ pub(super) async fn force_leave(call: Call) -> Result<Outcome, Refused> {
     tracing::info!(node, prune, client = %ClientAddress(call.peer), "force-leave requested over HTTP");
     let request = calls::force_leave(node, prune);
     change(&call, call.parameters.has("wan"), request, "force-leave a node from the WAN cluster").await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }

@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use hyper::StatusCode;
 use quorate_api::query as api;
 use quorate_protocol::{self as protocol, Body, Execute, Query, Reply, calls};
 use quorate_state::{Operation, PreparedQuery, Refusal, SessionId, parse_id, validate_query};
@@ -11,7 +10,7 @@ use uuid::Uuid;
 use crate::ask::{self, Ask};
 use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
-use crate::reply::{self, Outcome, Refused};
+use crate::reply::{Outcome, Refused};
 use crate::{go, prepared};
 
 pub(super) fn ask_list(call: &Call) -> Result<Ask, Refused> {
@@ -46,12 +45,12 @@ pub(super) async fn create(mut call: Call) -> Result<Outcome, Refused> {
 pub(super) async fn update(mut call: Call) -> Result<Outcome, Refused> {
     let sent = if call.has_sized_body() { call.take_decoded(DECODE_FAILED).await? } else { Default::default() };
     write(&call, Operation::QueryUpdate(checked(&call, sent, id(&call)?).await?)).await?;
-    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+    Ok(Outcome::empty())
 }
 
 pub(super) async fn delete(call: Call) -> Result<Outcome, Refused> {
     write(&call, Operation::QueryDelete(id(&call)?)).await?;
-    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+    Ok(Outcome::empty())
 }
 
 async fn write(call: &Call, operation: Operation) -> Result<(), Refused> {

@@ -6,7 +6,6 @@ use quorate_api as api;
 use quorate_protocol::{Access, Consistency, Govern, Refusal, Resource, Server, ServerHealth, calls};
 use serde::Serialize;
 
-use super::agent_services::done;
 use super::status::cluster_status;
 use crate::call::Call;
 use crate::go;
@@ -101,7 +100,7 @@ pub(super) async fn remove(call: Call) -> Result<Outcome, Refused> {
     let client = ClientAddress(call.peer);
     tracing::info!(server = server.name, id = %server.id, %client, "removal of a server requested over HTTP");
     call.ask(calls::govern(Govern::Remove(server.id))).await?;
-    Ok(done())
+    Ok(Outcome::empty())
 }
 
 pub(super) async fn transfer(call: Call) -> Result<Outcome, Refused> {

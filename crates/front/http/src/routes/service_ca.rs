@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
 use hyper::StatusCode;
-use hyper::header::{AGE, CONTENT_TYPE, HeaderValue};
+use hyper::header::{CONTENT_TYPE, HeaderValue};
 use quorate_node::{IdentityRequest, Leaf};
 use quorate_protocol::{Access, Ask, Query, Resource, ServiceRoots, Wait, calls};
 use quorate_state::{Secret, ServiceCaConfig, ServiceRoot};
@@ -61,10 +61,7 @@ async fn agent_roots(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
     let (known, is_hit) = call.server.node.identities().roots(identity_request(&call, wait)).await?;
     let mut reply = call.json(&roots_view(&known.roots));
     reply::show_freshness(&mut reply, known.index, known.freshness);
-    reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static(if is_hit { "HIT" } else { "MISS" }));
-    if is_hit {
-        reply.headers_mut().insert(AGE, known.age().as_secs().into());
-    }
+    reply::show_cache(&mut reply, is_hit.then(|| known.age().as_secs()));
     Ok(reply)
 }
 
@@ -82,7 +79,7 @@ async fn leaf(call: Call, wait: Option<Wait>) -> Result<Reply, Refused> {
     let mut reply = call.json(&leaf_view(&service, &leaf));
     reply.headers_mut().insert(reply::INDEX, leaf.index.into());
     // Each request checks whether the leaf is due, which Consul reports as a miss.
-    reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static("MISS"));
+    reply::show_cache(&mut reply, None);
     Ok(reply)
 }
 
@@ -126,7 +123,7 @@ pub(super) async fn configure(mut call: Call) -> Result<Outcome, Refused> {
     let config = ServiceCaConfig { provider, settings, force_without_cross_signing, create_index, modify_index };
     call.ask(calls::configure_ca(config)).await?;
     tracing::info!(client = %ClientAddress(call.peer), "the services' CA was configured over HTTP");
-    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+    Ok(Outcome::empty())
 }
 
 fn bundle(roots: &[ServiceRoot]) -> Reply {

@@ -4,7 +4,6 @@ use std::io::{self, Write as _};
 
 use bytes::Bytes;
 use flate2::write::GzDecoder;
-use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use quorate_node::Restore;
 use quorate_protocol::{Archive, Consistency, RestoreError, calls};
@@ -90,7 +89,7 @@ pub(super) async fn receive(
     let restored = restore.finish().await.map_err(refused)?;
     tracing::info!(index = restored.index, client = %ClientAddress(call.peer), "snapshot restored");
     restored.log_losses();
-    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+    Ok(Outcome::empty())
 }
 
 impl From<RestoreError> for Refused {

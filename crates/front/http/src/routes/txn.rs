@@ -11,7 +11,7 @@ use quorate_protocol::{Freshness, InvalidStep, Txn, TxnAnswer, calls, validate};
 use quorate_state::{CatalogVerb, Check, KeyOperation, KeyValue, KeyVerb, TxnError, TxnOperation, TxnResult};
 use serde::{Serialize, Serializer};
 
-use super::registration;
+use super::{kv, registration};
 use crate::call::Call;
 use crate::encode;
 use crate::go::go_quoted;
@@ -136,16 +136,11 @@ fn reply(body: Vec<u8>, failed: bool) -> Reply {
 }
 
 async fn take_body(call: &mut Call) -> Result<Bytes, Refused> {
-    const SEE: &str = "https://www.consul.io/docs/agent/config/config-files#txn_max_req_len";
     let bytes_max = {
         let in_force = call.server.in_force();
         in_force.terms.txn_body_bytes_max.max(in_force.terms.kv_value_bytes_max)
     };
-    let too_large = |announced: Option<u64>| {
-        let announced = announced.map(|bytes| format!("({bytes} bytes)")).unwrap_or_default();
-        Refused::too_large(format!("Request body{announced} too large, max size: {bytes_max} bytes. See {SEE}."))
-    };
-    call.take_body(bytes_max, too_large).await
+    call.take_body(bytes_max, kv::too_large(bytes_max, "txn_max_req_len")).await
 }
 
 fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused> {

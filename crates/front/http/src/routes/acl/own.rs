@@ -13,7 +13,7 @@ use quorate_state::{Feed, Policy};
 use crate::acl;
 use crate::call::{Call, DECODE_FAILED};
 use crate::go;
-use crate::reply::{self, Outcome, Refused};
+use crate::reply::{Outcome, Refused};
 use crate::routes::{Action, HandlerFuture};
 use crate::stream::ClientAddress;
 
@@ -145,5 +145,5 @@ pub(crate) async fn agent_token(mut call: Call) -> Result<Outcome, Refused> {
         None => call.server.node.tokens().set(purpose, &sent.token),
     }
     tracing::info!(token = purpose.word(), client = %ClientAddress(call.peer), "Updated agent's ACL token");
-    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+    Ok(Outcome::empty())
 }
