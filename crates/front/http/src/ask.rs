@@ -7,7 +7,7 @@ use quorate_api::query::Meta;
 use quorate_base::duration::GoDuration;
 use quorate_mesh::ConfigQuery;
 use quorate_protocol as protocol;
-use quorate_protocol::{Answer, Answered, Consistency, Query, Reply as NodeReply, Served, Wait, Waiting};
+use quorate_protocol::{Answer, Answered, Consistency, Query, Reply as NodeReply, Served, Waiting};
 use quorate_state::Key;
 
 use crate::answers::Rendered;
@@ -48,8 +48,7 @@ pub(crate) async fn answer(
         },
         _ => None,
     };
-    let is_waiting = options.index > 0 && !call.server.is_draining();
-    let wait = is_waiting.then(|| Wait { seen: options.index, at_most: call.server.longest_wait(options.wait) });
+    let wait = call.server.wait(&options);
     let consistency = match options.consistency {
         // A server has its own state. A client agent has what it follows, for the routes that Consul caches, too.
         Consistency::Default if options.cached && form.extra_headers().shows_cache && !call.server.node.is_server() => {

@@ -14,7 +14,7 @@ use quorate_base::clients::{ClientGuard, Clients};
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::{Counter, Gauge, Registry};
 use quorate_node::{Handle, Permits};
-use quorate_protocol::{Answer, translate};
+use quorate_protocol::{Answer, Wait, translate};
 use tokio::sync::watch;
 
 use crate::answers::RenderedAnswers;
@@ -25,6 +25,7 @@ use crate::intention_cache::IntentionCache;
 use crate::large::LargeAnswers;
 use crate::local::Local;
 use crate::measure::{Gauges, REQUESTS, RouteMetrics, Timers};
+use crate::options::Options;
 use crate::reply::{Refused, Reply};
 use crate::rules::Rules;
 use crate::settings::{Settings, Terms};
@@ -166,6 +167,12 @@ impl Shared {
         let turn = self.decoding.take().await.map_err(|busy| Refused::overloaded(busy.to_string()))?;
         let decoded = self.node.host().offload(turn.during(move || decode(&body))).await;
         decoded.unwrap_or_else(|| Err(Refused::internal("the server is stopping")))
+    }
+
+    /// What a read waits for. `None` if it names no index, or the server is stopping.
+    pub(crate) fn wait(&self, options: &Options) -> Option<Wait> {
+        let is_waiting = options.index > 0 && !self.is_draining();
+        is_waiting.then(|| Wait { seen: options.index, at_most: self.longest_wait(options.wait) })
     }
 
     /// How long to let a client wait for a change: what it asked for, within the limits, and up to a sixteenth more, so

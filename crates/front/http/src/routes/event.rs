@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use hyper::header::HeaderValue;
 use quorate_api as api;
-use quorate_protocol::{AskEvents, Event, EventList, Refusal, Served, Wait, calls};
+use quorate_protocol::{AskEvents, Event, EventList, Refusal, Served, calls};
 
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused, Reply};
@@ -54,8 +54,7 @@ fn view(event: &Event) -> api::UserEvent<'_> {
 
 pub(super) async fn list(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
-    let is_waiting = options.index > 0 && !call.server.is_draining();
-    let wait = is_waiting.then(|| Wait { seen: options.index, at_most: call.server.longest_wait(options.wait) });
+    let wait = call.server.wait(&options);
     let events = calls::events(AskEvents { name: (&*call.parameters.first("name")).into(), wait });
     // Each agent has its own events, so the datacenter is ignored.
     let (request, reader) = events.by(call.caller()).charged_to(call.peer).split();

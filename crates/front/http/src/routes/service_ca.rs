@@ -26,11 +26,9 @@ type Reader = fn(Call, Option<Wait>) -> BoxFuture<'static, Result<Reply, Refused
 
 /// Answers a read, or parks it.
 async fn read(call: Call, reader: Reader) -> Result<Outcome, Refused> {
-    let options = call.options()?;
-    if options.index == 0 || call.server.is_draining() {
+    let Some(wait) = call.server.wait(&call.options()?) else {
         return reader(call, None).await.map(Outcome::Ready);
-    }
-    let wait = Wait { seen: options.index, at_most: call.server.longest_wait(options.wait) };
+    };
     let reply = reader(call, Some(wait));
     Ok(Outcome::Parked(Box::pin(async move { reply.await.unwrap_or_else(Refused::into_reply) })))
 }
