@@ -28,12 +28,11 @@ pub(crate) struct Ask {
     pub(crate) form: Form,
 }
 
+/// Turns a request into its query. It is no type parameter, so that the large future of [`answer`] is compiled once.
+type Parse<'a> = &'a (dyn Fn(&Call) -> Result<Ask, Refused> + Sync);
+
 /// Answers a request that asks a query, or parks it.
-pub(crate) async fn answer(
-    call: Call,
-    parse: impl FnOnce(&Call) -> Result<Ask, Refused>,
-    accepts_gzip: bool,
-) -> Outcome {
+pub(crate) async fn answer(call: Call, parse: Parse<'_>, accepts_gzip: bool) -> Outcome {
     let Ask { query, options, form } = match parse(&call) {
         Ok(ask) => ask,
         Err(refused) => return Outcome::Ready(refused.into_reply()),

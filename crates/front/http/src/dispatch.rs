@@ -104,7 +104,7 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
     }
     let outcome = match (check_own_permission(&call, route, place).await, action) {
         (Err(refused), _) => Outcome::Ready(refused.into_reply()),
-        (Ok(()), Action::Ask(parse)) => ask::answer(call, parse, common.gzip).await,
+        (Ok(()), Action::Ask(parse)) => ask::answer(call, &parse, common.gzip).await,
         (Ok(()), Action::Do(handler)) => {
             handler(call).await.unwrap_or_else(|refused| Outcome::Ready(refused.into_reply()))
         }

@@ -103,12 +103,7 @@ fn health_of<'a>(
 type Found = (StatusCode, String, Bytes);
 
 /// The answer with its reason, as JSON or, on request, as the reason alone.
-async fn answer(
-    call: &Call,
-    is_long: bool,
-    find: impl FnOnce(&Shared, bool) -> Result<Found, Refused> + Send + 'static,
-) -> Result<Outcome, Refused> {
-    let (status, reason, json) = produce(call, is_long, find).await?;
+fn answer(call: &Call, (status, reason, json): Found) -> Outcome {
     let mut reply = if call.parameters.first("format") == "text" {
         let mut reply = reply::whole(status, Bytes::from(reason.clone()));
         reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
@@ -120,7 +115,7 @@ async fn answer(
     if let Ok(reason) = HeaderValue::from_str(&reason) {
         reply.headers_mut().insert(reply::REASON, reason);
     }
-    Ok(Outcome::Ready(reply))
+    Outcome::Ready(reply)
 }
 
 pub(super) async fn by_id(call: Call) -> Result<Outcome, Refused> {
@@ -147,7 +142,7 @@ pub(super) async fn by_id(call: Call) -> Result<Outcome, Refused> {
             Ok((StatusCode::NOT_FOUND, format!("ServiceId {id} not found"), json))
         }
     };
-    answer(&call, is_long, find).await
+    Ok(answer(&call, produce(&call, is_long, find).await?))
 }
 
 fn named<'a>(entries: &'a Entries, name: &str) -> impl Iterator<Item = &'a ServiceEntry> {
@@ -178,5 +173,5 @@ pub(super) async fn by_name(call: Call) -> Result<Outcome, Refused> {
             None => (StatusCode::NOT_FOUND, format!("ServiceName {name} Not Found"), json),
         })
     };
-    answer(&call, is_long, find).await
+    Ok(answer(&call, produce(&call, is_long, find).await?))
 }

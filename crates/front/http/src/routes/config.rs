@@ -89,6 +89,7 @@ pub(super) async fn chain(mut call: Call) -> Result<Outcome, Refused> {
         "{}".into()
     };
     let options = chain_options(&overrides, &call.parameters.first("compile-dc")).map_err(Refused::bad_request)?;
-    let parse = |call: &Call| query(call, ConfigQuery::Chain { service, options }, ConfigForm::Derived);
-    Ok(ask::answer(call, parse, false).await)
+    let chain = ConfigQuery::Chain { service, options };
+    let parse = |call: &Call| query(call, chain.clone(), ConfigForm::Derived);
+    Ok(ask::answer(call, &parse, false).await)
 }

@@ -73,7 +73,7 @@ pub(super) fn ask_of_gateway(call: &Call) -> Result<Ask, Refused> {
 pub(super) async fn topology(call: Call) -> Result<Outcome, Refused> {
     let query = ask_topology(&call)?.query;
     if !mesh::is_enabled(&call).await {
-        return Ok(answer(call, ask_topology, false).await);
+        return Ok(answer(call, &ask_topology, false).await);
     }
     // A missing permission is reported first.
     call.read(query).await?;

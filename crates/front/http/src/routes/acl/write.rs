@@ -14,8 +14,8 @@ use crate::reply::{Outcome, Refused};
 use crate::routes::{Action, HandlerFuture};
 
 pub(crate) const DELETE_TOKEN: Action = Action::Do(|call| {
-    let invalid = || Refused::internal("Accessor ID is missing or an invalid UUID");
-    delete(call, "Missing token ID", move |text| parse_id(text).map(AclId::Token).ok_or_else(invalid))
+    const INVALID: &str = "Accessor ID is missing or an invalid UUID";
+    delete(call, "Missing token ID", |text| parse_id(text).map(AclId::Token).ok_or_else(|| Refused::internal(INVALID)))
 });
 pub(crate) const DELETE_POLICY: Action =
     Action::Do(|call| delete(call, "Missing policy ID", |text| id(text, "policy").map(AclId::Policy)));
@@ -40,11 +40,7 @@ async fn write(call: &Call, request: Result<AclRequest, String>) -> Result<Outco
     Ok(Outcome::Ready(call.json(&entry.as_ref().map(acl::whole))))
 }
 
-fn delete(
-    call: Call,
-    missing: &'static str,
-    id: impl FnOnce(&str) -> Result<AclId, Refused> + Send + 'static,
-) -> HandlerFuture {
+fn delete(call: Call, missing: &'static str, id: fn(&str) -> Result<AclId, Refused>) -> HandlerFuture {
     Box::pin(async move {
         let named = call.named(missing)?;
         call.refuse_namespace()?;
