@@ -39,7 +39,7 @@ use crate::ui;
 pub(crate) async fn answer(server: Arc<Shared>, peer: Peer, request: Request<RequestBody>) -> Outcome {
     let last_step = LastStep {
         log: RequestLog::new(&request, peer, &server.node),
-        permission: server.in_force().rules.permission(&request),
+        permission: server.in_force().rules.pages.permission(&request),
     };
     let outcome = contain(pin!(answer_without_headers(server.clone(), peer, request))).await;
     let answer = match outcome.unwrap_or_else(|panicked| Outcome::Ready(internal_error(panicked))) {
@@ -166,7 +166,7 @@ fn admit(server: &Shared, peer: Peer, head: &Parts) -> Result<Admitted, Box<Repl
         .map_err(|_| refused(reply::empty(StatusCode::INTERNAL_SERVER_ERROR)))?;
     let (place, action) =
         route.action(&head.method).ok_or_else(|| refused(reply::allowed_methods(&head.method, &route.allow())))?;
-    let refusal = in_force.rules.refuse_write(&head.method, peer).or_else(|| in_force.rules.refuse_page(head));
+    let refusal = in_force.rules.refuse_write(&head.method, peer).or_else(|| in_force.rules.pages.refuse(head));
     match refusal {
         Some(refusal) => Err(refused(refusal)),
         None => Ok(Admitted { route, rest_at, place, action, parameters, common }),

@@ -4,11 +4,10 @@
 use std::str::FromStr;
 
 use hyper::header::{HeaderName, HeaderValue};
-use hyper::http::request::Parts;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, StatusCode};
 
 use crate::networks::Network;
-use crate::origins::{AllowedPages, Permission};
+use crate::origins::AllowedPages;
 use crate::path;
 use crate::reply::{self, Reply};
 use crate::settings::Terms;
@@ -24,7 +23,7 @@ pub(crate) struct Rules {
     headers: Vec<(HeaderName, HeaderValue)>,
     blocked: Vec<Vec<u8>>,
     writers: Vec<Network>,
-    pages: AllowedPages,
+    pub(crate) pages: AllowedPages,
 }
 
 impl Rules {
@@ -58,16 +57,6 @@ impl Rules {
         }
         let is_allowed = peer.is_some_and(|peer| self.writers.iter().any(|network| network.contains(peer)));
         (!is_allowed).then(|| reply::text(StatusCode::FORBIDDEN, "Access is restricted"))
-    }
-
-    /// The answer for a web page that may not use the API.
-    pub(crate) fn refuse_page(&self, head: &Parts) -> Option<Reply> {
-        self.pages.refuse(head)
-    }
-
-    /// What the browser needs to know about a request from a web page that may use the API.
-    pub(crate) fn permission<B>(&self, request: &Request<B>) -> Option<Permission> {
-        self.pages.permission(request)
     }
 
     /// Whether there are headers for every answer.
