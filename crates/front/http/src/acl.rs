@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use base64::Engine as _;
-use hyper::StatusCode;
 use quorate_api::acl::{self as api, Time};
 use quorate_base::duration::GoDuration;
 use quorate_node::Handle;
@@ -36,22 +35,15 @@ pub(crate) enum AclForm {
 }
 
 impl AclForm {
-    /// The JSON of an answer, or the status and the text that say that there is none.
-    pub(crate) fn render(
-        self,
-        entries: &[AclEntry],
-        node: &Handle,
-        pretty: bool,
-    ) -> Result<Vec<u8>, (StatusCode, &'static str)> {
-        match (self, entries) {
-            (Self::List, _) => Ok(encode::list(entries.iter().map(listed), pretty)),
-            (Self::One, []) => Err((StatusCode::NOT_FOUND, "")),
-            (_, []) => Err((StatusCode::FORBIDDEN, "ACL not found")),
+    /// The JSON of an answer; `None` if the entry does not exist.
+    pub(crate) fn render(self, entries: &[AclEntry], node: &Handle, pretty: bool) -> Option<Vec<u8>> {
+        Some(match (self, entries) {
+            (Self::List, _) => encode::list(entries.iter().map(listed), pretty),
             (Self::Expanded, [AclEntry::Token(own), ..]) => {
-                Ok(encode::json(&Named { name: own.name.clone(), token: expanded(own, entries, node) }, pretty))
+                encode::json(&Named { name: own.name.clone(), token: expanded(own, entries, node) }, pretty)
             }
-            (_, [entry, ..]) => Ok(encode::json(&whole(entry), pretty)),
-        }
+            _ => encode::json(&whole(entries.first()?), pretty),
+        })
     }
 }
 

@@ -196,9 +196,9 @@ impl Form {
     ) -> Encoded {
         match (self, answer) {
             (Self::Acl(form), Answer::Acl(entries)) => match form.render(entries, node, pretty) {
-                Ok(json) => Encoded::json(json),
-                Err((_, "")) => Encoded::not_found(),
-                Err((status, text)) => Encoded::text(status, text),
+                Some(json) => Encoded::json(json),
+                None if form == AclForm::One => Encoded::not_found(),
+                None => Encoded::text(StatusCode::FORBIDDEN, "ACL not found"),
             },
             (Self::Summary(form), _) => form.render(answer, datacenter, meta, pretty),
             (Self::HealthInvalidPassing, _) => Encoded::text(StatusCode::BAD_REQUEST, "Invalid value for ?passing"),

@@ -9,9 +9,6 @@ use crate::error::Error;
 /// The pause after a chore has failed, if its own is shorter. The cause is mostly a missing privilege.
 const FAILURE_PAUSE_MS: u64 = 1_000;
 
-/// What the audit says about a chore that has nothing else to report.
-const DONE: &str = "done";
-
 impl Controller {
     pub(super) fn start_chores(&self, chores: Vec<(Chore, Task)>, picture: &Picture) {
         for (chore, task) in chores {
@@ -58,7 +55,7 @@ impl Controller {
         self.metrics().chores.increment();
         let acted = async {
             self.check_new_sources(task).await?;
-            let mut notes = vec![DONE.to_owned()];
+            let mut notes = Vec::new();
             for action in actions {
                 let outcome = match &reservation {
                     Some(reservation) => reservation.act(key, action).await,
@@ -69,15 +66,16 @@ impl Controller {
                     outcome => notes.extend(outcome?),
                 }
             }
-            Ok::<_, Error>(notes.join("; "))
+            Ok::<_, Error>(notes)
         };
         let outcome = acted.await;
         drop(self.probe(key).await);
         drop(reservation);
         match outcome {
             // It is repeated, and mostly finds nobody.
-            Ok(message) if chore == Chore::Evict && message == DONE => true,
-            Ok(message) => {
+            Ok(notes) if chore == Chore::Evict && notes.is_empty() => true,
+            Ok(notes) => {
+                let message = notes.iter().fold("done".to_owned(), |all, note| all + "; " + note);
                 info!(server = %key, chore = chore.name(), "{message}");
                 let who = String::new();
                 let operation = chore.name().to_owned();
