@@ -14,6 +14,7 @@ use std::task::Poll;
 use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
 use quorate_node::Handle;
+use quorate_state::Index;
 use quorate_topology::{
     Action, ClusterId, Code, Databases, Instance, InstanceKey, Observations, ObserverId, Picture, Policy, Probed,
     Refused, Registry, Sighting, Target,
@@ -21,7 +22,6 @@ use quorate_topology::{
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-use self::store::Stored;
 use crate::error::Error;
 use crate::messages::{Orders, Report};
 use crate::metrics::Metrics;
@@ -48,8 +48,9 @@ struct Inner {
     ended: tokio::sync::watch::Receiver<()>,
     /// A moment, and the time at it. A wall clock that is stepped later changes no deadline.
     clock: (Instant, u64),
-    /// Held while the registry is changed.
-    stored: tokio::sync::Mutex<Stored>,
+    /// Which version of the documents the registry in memory is; `None` if it has to be read again. Held while the
+    /// registry is changed.
+    stored: tokio::sync::Mutex<Option<Index>>,
     memory: Mutex<Memory>,
     /// Something has happened that should be looked at now.
     news: Notify,

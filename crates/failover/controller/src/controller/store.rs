@@ -10,7 +10,7 @@ use quorate_node::{Handle, View};
 use quorate_protocol::{Caller, Consistency, Proposal, calls};
 use quorate_state::{DocumentChange, Index, Operation, Response, State, TxnOperation};
 use quorate_topology::{ClusterId, Refused, Registry};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{MutexGuard, Notify, watch};
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -19,15 +19,20 @@ use crate::error::Error;
 use crate::progress::Moves;
 use crate::publish;
 
-/// Which version of the documents the registry in memory is; `None` if it has to be read again.
-pub(super) struct Stored(Option<Index>);
+/// A change under way. No other can begin until this is committed or dropped.
+struct Draft<'a> {
+    stored: MutexGuard<'a, Option<Index>>,
+    state: View,
+    old: Arc<Registry>,
+    new: Registry,
+}
 
 impl Controller {
     /// The controller of a term, once the leader's state has all that was committed before.
     pub(crate) async fn load(context: Arc<Context>, term: u64, ended: watch::Receiver<()>) -> Result<Self, Error> {
         let state = view(&context.node, Consistency::Consistent).await?;
         let clock = (Instant::now(), context.host.wall.now_ms().max(state.clock_ms()));
-        let stored = Stored(Some(state.documents_changed())).into();
+        let stored = tokio::sync::Mutex::new(Some(state.documents_changed()));
         let memory = Memory { registry: Arc::new(read(&state)?), ..Memory::default() }.into();
         let news = Notify::new();
         let key_changes = watch::Sender::new(());
@@ -46,7 +51,11 @@ impl Controller {
 
     /// Edits a copy of the registry and commits it, together with what is to be published. `edit` gets the time.
     pub async fn change<T>(&self, edit: impl FnOnce(&mut Registry, u64) -> Result<T, Refused>) -> Result<T, Error> {
-        self.change_and_write(edit, Vec::new()).await
+        // This is compiled for each caller, so the work is in functions that are not generic.
+        let mut draft = self.begin_change().await?;
+        let result = edit(&mut draft.new, self.now_ms())?;
+        self.commit_change(draft, Vec::new()).await?;
+        Ok(result)
     }
 
     /// Writes the keys of one cluster, or of all, and returns them.
@@ -57,11 +66,11 @@ impl Controller {
         for id in ids {
             let Some(cluster) = self.registry().cluster(id).filter(|it| it.is_confirmed).cloned() else { continue };
             let keys = publish::keys(&cluster, self.settings()).await;
-            let is_same = |registry: &mut Registry, _| match registry.cluster(id) {
-                Some(now) if *now == cluster => Ok(()),
-                _ => Err(Refused(format!("the cluster {} has just changed; try again", cluster.alias))),
-            };
-            self.change_and_write(is_same, keys.iter().cloned().map(publish::set).collect()).await?;
+            let draft = self.begin_change().await?;
+            if draft.new.cluster(id) != Some(&cluster) {
+                return Err(Refused(format!("the cluster {} has just changed; try again", cluster.alias)).into());
+            }
+            self.commit_change(draft, keys.iter().cloned().map(publish::set).collect()).await?;
             written.extend(keys);
         }
         Ok(written)
@@ -78,22 +87,24 @@ impl Controller {
         Ok(registry.clusters().filter_map(|cluster| Some((cluster.id, keys(cluster)?))).collect())
     }
 
-    async fn change_and_write<T>(
-        &self,
-        edit: impl FnOnce(&mut Registry, u64) -> Result<T, Refused>,
-        mut steps: Vec<TxnOperation>,
-    ) -> Result<T, Error> {
+    async fn begin_change(&self) -> Result<Draft<'_>, Error> {
         let mut stored = self.0.stored.lock().await;
         let state = view(self.node(), Consistency::Default).await?;
         let since = state.documents_changed();
-        if stored.0 != Some(since) {
-            (self.memory().registry, stored.0) = (Arc::new(read(&state)?), Some(since));
+        if *stored != Some(since) {
+            (self.memory().registry, *stored) = (Arc::new(read(&state)?), Some(since));
             self.0.key_changes.send_replace(());
         }
         let old = self.registry();
         let mut new = Registry::clone(&old);
         new.adjust_to_restore(state.restored(), self.now_ms());
-        let result = edit(&mut new, self.now_ms())?;
+        Ok(Draft { stored, state, old, new })
+    }
+
+    /// Commits a draft together with `steps`, and with what is to be published.
+    async fn commit_change(&self, draft: Draft<'_>, mut steps: Vec<TxnOperation>) -> Result<(), Error> {
+        let Draft { mut stored, state, old, new } = draft;
+        let since = state.documents_changed();
         let new = Arc::new(new);
         let documents = new.changes_since(&old).into_iter();
         let documents: Vec<_> =
@@ -102,16 +113,16 @@ impl Controller {
         let key_steps = steps.len();
         steps.extend(publish::catalog_steps(&self.picture_of(new.clone()), &state, self.settings()));
         if documents.is_empty() && steps.is_empty() {
-            return Ok(result);
+            return Ok(());
         }
         // If this is dropped or fails from here on, nobody knows whether the change is committed.
-        stored.0 = None;
+        *stored = None;
         self.commit(DocumentChange { since, documents, steps }, key_steps).await?;
         self.memory().registry = new;
         self.0.key_changes.send_replace(());
         let after = self.node().view_now(&Caller::itself(), Consistency::STALE);
-        stored.0 = after.filter(|after| after.restored() == state.restored()).map(|after| after.documents_changed());
-        Ok(result)
+        *stored = after.filter(|after| after.restored() == state.restored()).map(|after| after.documents_changed());
+        Ok(())
     }
 
     /// Commits a change. If the catalog refuses its steps, which follow those for keys, they are left out: a failover
