@@ -43,8 +43,8 @@ impl Controller {
         let other = refactoring.destination().map(cluster).transpose()?;
         // Killing a statement may be just what a recovery is waiting for, and locating changes nothing.
         let needs_reservation = !matches!(refactoring, Refactoring::Kill(..) | Refactoring::LocateErrant(_));
-        let reserved =
-            Reserved { controller: self, reservation: needs_reservation.then(|| self.reserve(own)).transpose()? };
+        let reservation = needs_reservation.then(|| self.reserve(own)).transpose()?;
+        let reserved = Reserved { controller: self, reservation, move_id: None };
         let other = other.filter(|other| *other != own).map(|other| self.reserve(other)).transpose()?;
         let result = Work::new(&reserved).perform(&refactoring).await;
         drop((reserved, other));
@@ -93,6 +93,8 @@ impl Controller {
 struct Reserved<'a> {
     controller: &'a Controller,
     reservation: Option<Reservation>,
+    /// The planned move whose progress shows the actions.
+    move_id: Option<&'a str>,
 }
 
 impl Access for Reserved<'_> {
@@ -105,10 +107,14 @@ impl Access for Reserved<'_> {
     }
 
     async fn act(&self, key: &InstanceKey, action: &Action) -> Result<Vec<String>, Error> {
-        match &self.reservation {
-            Some(reservation) => reservation.act(key, action).await,
-            None => self.controller.act(key, action).await,
+        let notes = match &self.reservation {
+            Some(reservation) => reservation.act(key, action).await?,
+            None => self.controller.act(key, action).await?,
+        };
+        if let Some(id) = self.move_id {
+            self.controller.note_step(id, key, action, &notes);
         }
+        Ok(notes)
     }
 
     async fn start_later(&self, key: &InstanceKey, channel: &str) -> Result<(), Error> {

@@ -6,7 +6,7 @@ use quorate_topology::{Action, AuditEntry, Channel, ClusterId, Instance, Instanc
 
 use super::method::{Means, Method, Threads, choose, source_of};
 use super::moves::check_move;
-use super::work::{Access, Work, refused};
+use super::work::{Work, refused};
 use super::{Refactored, Refactoring, Reserved};
 use crate::{Controller, Error, Plan, Reservation};
 
@@ -63,7 +63,7 @@ impl Controller {
     }
 
     async fn decide_move(&self, key: &InstanceKey, below: &InstanceKey) -> Result<Move, Error> {
-        let access = Reserved { controller: self, reservation: None };
+        let access = Reserved { controller: self, reservation: None, move_id: None };
         let (replica, method) = Work::new(&access).decide_move(key, below, Means::Any).await?;
         if source_of(&self.picture(), key) == Some(below) {
             return Err(refused(format!("{key} already replicates from {below}")));
@@ -73,7 +73,7 @@ impl Controller {
 
     async fn make_move(self, id: String, who: String, decided: Move, reservation: Reservation) {
         let Move { key, below, replica, method } = &decided;
-        let access = Watched { id: &id, reserved: Reserved { controller: &self, reservation: Some(reservation) } };
+        let access = Reserved { controller: &self, reservation: Some(reservation), move_id: Some(&id) };
         let work = Work::new(&access);
         let result = work.make_move(key, below, replica, method.clone()).await;
         let result = result.map(|()| Refactored { lines: work.into_lines(), ..Refactored::of(&[key]) });
@@ -82,6 +82,18 @@ impl Controller {
         drop(self.probe(key).await);
         self.note_refactoring(&who, key, &decided.refactoring(), &result).await;
         self.moves().update(&id, |it| it.outcome = Some(result.map(drop).map_err(|error| error.to_string())));
+    }
+
+    /// Adds an action that has succeeded to the progress of a move.
+    pub(super) fn note_step(&self, id: &str, key: &InstanceKey, action: &Action, notes: &[String]) {
+        self.moves().update(id, |progress| {
+            for line in describe(key, action).into_iter().chain(notes.iter().cloned()) {
+                // A move starts the threads once more at its end, to be sure.
+                if progress.steps.last().is_none_or(|(_, last)| *last != line) {
+                    progress.steps.push((self.now_ms(), line));
+                }
+            }
+        });
     }
 }
 
@@ -134,40 +146,6 @@ impl Move {
             Threads::Neither => format!("Leave replication on {key} stopped, as before"),
         };
         vec![format!("Point {key} at {below}{instead}, by {means}"), last]
-    }
-}
-
-/// Adds each action that has succeeded to the progress of a move.
-struct Watched<'a> {
-    id: &'a str,
-    reserved: Reserved<'a>,
-}
-
-impl Access for Watched<'_> {
-    fn picture(&self) -> Arc<Picture> {
-        self.reserved.picture()
-    }
-
-    async fn probe(&self, key: &InstanceKey) -> Result<Arc<Instance>, Error> {
-        self.reserved.probe(key).await
-    }
-
-    async fn act(&self, key: &InstanceKey, action: &Action) -> Result<Vec<String>, Error> {
-        let notes = self.reserved.act(key, action).await?;
-        let controller = self.reserved.controller;
-        controller.moves().update(self.id, |progress| {
-            for line in describe(key, action).into_iter().chain(notes.clone()) {
-                // A move starts the threads once more at its end, to be sure.
-                if progress.steps.last().is_none_or(|(_, last)| *last != line) {
-                    progress.steps.push((controller.now_ms(), line));
-                }
-            }
-        });
-        Ok(notes)
-    }
-
-    async fn start_later(&self, key: &InstanceKey, channel: &str) -> Result<(), Error> {
-        self.reserved.start_later(key, channel).await
     }
 }
 
