@@ -7,17 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use quorate_base::Host;
 use quorate_base::panics::OrAbort as _;
-use quorate_node::Handle;
-use quorate_topology::{Databases, Heartbeat, Instance, InstanceKey, ProbeError, Probed, Target};
+use quorate_topology::{Heartbeat, Instance, InstanceKey, ProbeError, Probed, Target};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{info, warn};
 
-use crate::controller::Controller;
+use crate::controller::{Context, Controller};
 use crate::messages::{Message, Orders, Report};
-use crate::metrics::Metrics;
 
 /// The pause between reports, and so the longest that new orders take to arrive.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,11 +30,7 @@ const ORDERS_VALID: Duration = Duration::from_millis(500);
 const COMPLAIN_AFTER: Duration = Duration::from_secs(10);
 
 pub(crate) struct Observer {
-    node: Handle,
-    host: Host,
-    databases: Arc<dyn Databases>,
-    metrics: Arc<Metrics>,
-    probe_timeout: Duration,
+    context: Arc<Context>,
     started: Instant,
     shared: Mutex<Shared>,
     /// A server has begun or ceased to answer.
@@ -66,24 +59,9 @@ struct Outcome {
 }
 
 impl Observer {
-    pub(crate) fn new(
-        node: Handle,
-        host: Host,
-        databases: Arc<dyn Databases>,
-        metrics: Arc<Metrics>,
-        probe_timeout: Duration,
-    ) -> Arc<Self> {
+    pub(crate) fn new(context: Arc<Context>) -> Arc<Self> {
         let shared = Mutex::new(Shared { watched: BTreeMap::new(), ordered_at: Instant::now() });
-        Arc::new(Self {
-            node,
-            host,
-            databases,
-            metrics,
-            probe_timeout,
-            started: Instant::now(),
-            shared,
-            news: Notify::new(),
-        })
+        Arc::new(Self { context, started: Instant::now(), shared, news: Notify::new() })
     }
 
     /// Reports and takes orders, until dropped. `own` has this server's controller while it leads.
@@ -94,11 +72,11 @@ impl Observer {
         let mut has_complained = false;
         loop {
             let sent_ms = ordered_ms + self.shared().ordered_at.elapsed().as_millis() as u64;
-            let observer = self.node.id().as_u128();
+            let observer = self.context.node.id().as_u128();
             let probes = self.take_results();
             let is_full = probes.len() >= REPORT_PROBES_MAX;
             let report = Report { observer, digest, term, sent_ms, probes };
-            let controller = own.borrow().clone().filter(|_| self.node.leads());
+            let controller = own.borrow().clone().filter(|_| self.context.node.leads());
             let answered = match controller {
                 Some(controller) => Ok(controller.take_report(report)),
                 None => self.report(report).await,
@@ -132,7 +110,7 @@ impl Observer {
     }
 
     async fn report(&self, report: Report) -> Result<Orders, String> {
-        let asked = timeout(REPORT_TIMEOUT, self.node.ask_controller(Message::Report(report).encode())).await;
+        let asked = timeout(REPORT_TIMEOUT, self.context.node.ask_controller(Message::Report(report).encode())).await;
         let answer = asked.map_err(|_| "no answer in time".to_owned())?.map_err(|refusal| refusal.to_string())?;
         match Message::decode(&answer) {
             Message::Orders(orders) => Ok(orders),
@@ -163,7 +141,7 @@ impl Observer {
         for target in targets {
             let watched = old.remove(&target.key).unwrap_or_else(|| {
                 let (sender, receiver) = watch::channel(target.clone());
-                self.host.spawn(self.clone().watch(receiver));
+                self.context.host.spawn(self.clone().watch(receiver));
                 Watched { target: sender, last: None, last_success: None, is_reported: true }
             });
             let key = target.key.clone();
@@ -176,7 +154,7 @@ impl Observer {
     async fn watch(self: Arc<Self>, mut orders: watch::Receiver<Target>) {
         // Observers that probe at different moments notice a failure sooner, and spread the load.
         let interval_ms = orders.borrow().interval_ms;
-        let mut head_start = Duration::from_millis(self.host.random.below(interval_ms.max(1)));
+        let mut head_start = Duration::from_millis(self.context.host.random.below(interval_ms.max(1)));
         loop {
             let target = orders.borrow_and_update().clone();
             let began = Instant::now();
@@ -186,7 +164,7 @@ impl Observer {
                 tokio::select! {
                     biased;
                     changed = orders.changed() => if changed.is_err() {
-                        return self.databases.forget(&target.key);
+                        return self.context.databases.forget(&target.key);
                     },
                     () = sleep_until(self.tick_before(began + interval.saturating_sub(head_start), interval)) => break,
                 }
@@ -207,17 +185,17 @@ impl Observer {
         let has_orders = self.shared().ordered_at.elapsed() < ORDERS_VALID;
         let heartbeat = if has_orders { target.heartbeat } else { Heartbeat::Skip };
         if let Some(address) = &target.address {
-            self.databases.remember(&target.key, address);
+            self.context.databases.remember(&target.key, address);
         }
-        let result = self.databases.probe(&target.key, heartbeat).await.map(Arc::new);
-        self.metrics.probes.increment();
-        self.metrics.probe_time.record_duration(began.elapsed());
+        let result = self.context.databases.probe(&target.key, heartbeat).await.map(Arc::new);
+        self.context.metrics.probes.increment();
+        self.context.metrics.probe_time.record_duration(began.elapsed());
         if result.is_err() {
-            self.metrics.failed_probes.increment();
+            self.context.metrics.failed_probes.increment();
         }
+        let probe_timeout = Duration::from_millis(self.context.settings.policy.probe_timeout_ms);
         // Until the next one has been reported, even if the interval is about to grow and that probe times out.
-        let valid =
-            began.elapsed() + Duration::from_millis(target.interval_ms) * 2 + self.probe_timeout + REPORT_TIMEOUT;
+        let valid = began.elapsed() + Duration::from_millis(target.interval_ms) * 2 + probe_timeout + REPORT_TIMEOUT;
         let mut shared = self.shared();
         let Some(watched) = shared.watched.get_mut(&target.key) else { return };
         let is_success = result.is_ok();

@@ -66,9 +66,8 @@ impl Failover {
         metrics: &Registry,
     ) -> Self {
         let metrics = Arc::new(Metrics::new(metrics));
-        let probe_timeout = Duration::from_millis(settings.policy.probe_timeout_ms);
-        let observer = Observer::new(node.clone(), host.clone(), databases.clone(), metrics.clone(), probe_timeout);
         let context = Arc::new(Context { node: node.clone(), host: host.clone(), settings, databases, metrics });
+        let observer = Observer::new(context.clone());
         let service =
             Arc::new(Service { context, handler, controller: watch::Sender::new(None), calls: Mutex::default() });
         let weak: Weak<Service> = Arc::downgrade(&service);
