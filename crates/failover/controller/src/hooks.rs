@@ -39,12 +39,6 @@ impl Facts {
         } else {
             "intermediate-master"
         };
-        let command = match recovery.kind {
-            Kind::Takeover => "graceful-master-takeover",
-            Kind::Forced if recovery.designated.is_some() => "force-master-takeover",
-            Kind::Forced => "force-master-failover",
-            Kind::Detection | Kind::Failover | Kind::Rehome => "",
-        };
         let is_downtimed = picture.registry.server(&recovery.failed).is_some_and(|server| server.downtime.is_some());
         let replicas = || recovery.members.keys().filter(|key| **key != recovery.failed);
         let is_successful = kind > HookKind::Fence && recovery.failure.is_none();
@@ -58,7 +52,7 @@ impl Facts {
             ("instanceType", "INSTANCE_TYPE", role.to_owned()),
             ("isMaster", "IS_MASTER", (is_primary && !is_co_primary).to_string()),
             ("isCoMaster", "IS_CO_MASTER", is_co_primary.to_string()),
-            ("command", "COMMAND", command.to_owned()),
+            ("command", "COMMAND", command_hint(recovery).to_owned()),
             ("failureCluster", "FAILURE_CLUSTER", name.clone()),
             ("failureClusterAlias", "FAILURE_CLUSTER_ALIAS", recovery.alias.clone()),
             ("failureClusterDomain", "FAILURE_CLUSTER_DOMAIN", recovery.domain.clone()),
@@ -131,6 +125,16 @@ impl Facts {
             command.env(format!("ORC_{variable}"), &value).env(format!("QUORATE_{variable}"), &value);
         }
         Some(command)
+    }
+}
+
+/// The command of orchestrator that would have begun a recovery; empty for a failover of its own accord.
+pub fn command_hint(recovery: &Recovery) -> &'static str {
+    match recovery.kind {
+        Kind::Takeover => "graceful-master-takeover",
+        Kind::Forced if recovery.designated.is_some() => "force-master-takeover",
+        Kind::Forced => "force-master-failover",
+        Kind::Detection | Kind::Failover | Kind::Rehome => "",
     }
 }
 

@@ -29,6 +29,7 @@ mod takeover;
 
 pub use controller::{Controller, Reservation};
 pub use error::Error;
+pub use hooks::command_hint;
 pub use lease::Lease;
 pub use mirror::Mirror;
 pub use plan::Plan;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_failover::command_hint;
 use quorate_topology::{
     BinlogFormat, Code, Finding, Flavor, Instance, InstanceKey, Kind, Picture, Policy, Recovery, Role, Thread,
     hindrance,
@@ -136,12 +137,6 @@ pub(crate) fn recovery(recovery: &Recovery, picture: &Picture, policy: &Policy) 
 /// The part of the analysis that a recovery keeps.
 fn cause(recovery: &Recovery) -> Value {
     let replicas = || recovery.members.keys().filter(|member| **member != recovery.failed);
-    let command = match recovery.kind {
-        Kind::Takeover => "graceful-master-takeover",
-        Kind::Forced if recovery.designated.is_some() => "force-master-takeover",
-        Kind::Forced => "force-master-failover",
-        Kind::Detection | Kind::Failover | Kind::Rehome => "",
-    };
     json!({
         "AnalyzedInstanceKey": key(&recovery.failed),
         "AnalyzedInstanceDataCenter": recovery.place.datacenter,
@@ -159,6 +154,6 @@ fn cause(recovery: &Recovery) -> Value {
         "CountReplicas": replicas().count(),
         "Replicas": keys(replicas()),
         "SlaveHosts": keys(replicas()),
-        "CommandHint": command,
+        "CommandHint": command_hint(recovery),
     })
 }
