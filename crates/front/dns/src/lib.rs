@@ -27,6 +27,7 @@ mod finder;
 mod follow;
 mod foreign;
 mod health;
+mod limits;
 mod measure;
 mod name;
 mod ports;

@@ -14,6 +14,7 @@ use quorate_node::Handle;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, ipproto, socket_with, sockopt};
 use tokio::sync::mpsc;
 
+use crate::limits::Limit;
 use crate::respond::Transport;
 use crate::service::Service;
 use crate::tcp;
@@ -110,9 +111,7 @@ impl Server {
         let runtime = runtime.enable_all().event_interval(TASKS_BETWEEN_EVENTS).build()?;
         let (running, ended) = mpsc::channel(1);
         let inner = service.clone();
-        thread("dns", move || {
-            runtime.block_on(serve(inner, tcp, tcp::ConnectionLimits::new(sockets_max), waiting, ended))
-        })?;
+        thread("dns", move || runtime.block_on(serve(inner, tcp, tcp::connection_limit(sockets_max), waiting, ended)))?;
         Ok(Self { service, _running: running })
     }
 
@@ -137,7 +136,7 @@ fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
 async fn serve(
     service: Service,
     listeners: Vec<TcpListener>,
-    tcp_limits: tcp::ConnectionLimits,
+    tcp_limits: Limit,
     mut waiting: mpsc::UnboundedReceiver<Waiting>,
     mut ended: mpsc::Receiver<()>,
 ) {

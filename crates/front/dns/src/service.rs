@@ -19,13 +19,14 @@ use quorate_protocol::{Caller, Consistency, Execute, Refusal, calls};
 use crate::fetch::fetch;
 use crate::foreign::Foreign;
 use crate::health::Health;
+use crate::limits::Permit;
 use crate::measure::Metrics;
 use crate::random::Shuffle;
 use crate::recursor::{RecursorTransport, Recursors};
 use crate::remote::{ALL, Fetched, RemoteName, translate_instances};
 use crate::respond::{self, Asked, Outcome, Responder, Transport};
 use crate::source::{Executed, WithQueries};
-use crate::waits::{WaitPermit, Waits};
+use crate::waits::Waits;
 use crate::zone::{CurrentZone, Zone};
 
 /// The age from which an answer counts as stale in the metrics. The value is Consul's.
@@ -84,7 +85,7 @@ pub(crate) struct Wait {
     zone: Zone,
     outcome: Option<Outcome>,
     client: IpAddr,
-    _place: WaitPermit,
+    _place: Permit,
 }
 
 impl Service {
@@ -170,10 +171,10 @@ impl Worker {
         let inner = &*self.service.0;
         let zone = self.responder.zone();
         let place = match outcome {
-            Some(Outcome::Forward) => inner.waits.outside(client),
-            Some(Outcome::Execute(_)) => inner.waits.query(client),
-            Some(Outcome::Fetch(_)) => inner.waits.remote(client),
-            _ => inner.waits.zone(client),
+            Some(Outcome::Forward) => inner.waits.outside.take(client),
+            Some(Outcome::Execute(_)) => inner.waits.queries.take(client),
+            Some(Outcome::Fetch(_)) => inner.waits.remote.take(client),
+            _ => inner.waits.zone.take(client),
         };
         match place {
             Some(place) => Handled::Later(Wait { zone: zone.clone(), outcome, client, _place: place }),

@@ -1,14 +1,11 @@
 //! Accepts connections, and limits their number in total and per client.
 
-use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::clients::{ClientGuard, Clients};
 use tokio::net::TcpListener;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::connection::{Connection, SharedWorker};
+use crate::limits::Limit;
 use crate::service::Service;
 
 /// It takes this many clients to use up all connections. A client is an address, or a /64 with IPv6. Even a host whose
@@ -17,35 +14,13 @@ const CLIENTS_MIN: usize = 4;
 /// How long to pause after an error that does not go away by itself, such as too many open files.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
 
-/// The limits on connections, shared by all listeners.
-#[derive(Clone)]
-pub(crate) struct ConnectionLimits {
-    all: Arc<Semaphore>,
-    clients: Arc<Clients>,
-}
-
-/// Counts one connection against the limits until it is dropped.
-pub(crate) struct ConnectionPermit {
-    _of_all: OwnedSemaphorePermit,
-    _of_client: ClientGuard,
-}
-
-impl ConnectionLimits {
-    /// Connections beyond `max`, over all addresses, are closed immediately.
-    pub(crate) fn new(max: usize) -> Self {
-        Self { all: Arc::new(Semaphore::new(max)), clients: Arc::new(Clients::new(max / CLIENTS_MIN)) }
-    }
-
-    /// A permit for a connection from this client, if one is free.
-    fn take(&self, client: IpAddr) -> Option<ConnectionPermit> {
-        let of_client = self.clients.enter(Some(client))?;
-        let of_all = self.all.clone().try_acquire_owned().ok()?;
-        Some(ConnectionPermit { _of_all: of_all, _of_client: of_client })
-    }
+/// The limit that all listeners share. Connections beyond `max`, over all addresses, are closed immediately.
+pub(crate) fn connection_limit(max: usize) -> Limit {
+    Limit::new(max, max / CLIENTS_MIN)
 }
 
 /// Accepts connections until it is dropped.
-pub(crate) async fn serve(service: Service, listener: TcpListener, limits: ConnectionLimits, worker: SharedWorker) {
+pub(crate) async fn serve(service: Service, listener: TcpListener, limits: Limit, worker: SharedWorker) {
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -55,7 +30,7 @@ pub(crate) async fn serve(service: Service, listener: TcpListener, limits: Conne
                 continue;
             }
         };
-        let Some(permit) = limits.take(SocketAddr::ip(&peer)) else {
+        let Some(permit) = limits.take(peer.ip()) else {
             service.metrics().refused_connections.increment();
             tracing::debug!(%peer, "a DNS connection was refused: there are too many");
             continue;
@@ -71,11 +46,13 @@ pub(crate) async fn serve(service: Service, listener: TcpListener, limits: Conne
 
 #[cfg(test)]
 mod tests {
+    use std::net::IpAddr;
+
     use super::*;
 
     #[test]
     fn one_client_can_not_have_all_permits() {
-        let limits = ConnectionLimits::new(64);
+        let limits = connection_limit(64);
         let client = |number: u8| IpAddr::from([10, 0, 0, number]);
         let mut held = Vec::new();
         for number in 1..=4 {
