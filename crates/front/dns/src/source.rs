@@ -11,22 +11,10 @@ use crate::remote::{Fetched, RemoteName};
 
 /// A catalog, of which some parts may not be known yet.
 pub trait Source {
-    /// A state that has everything about a service. `None` if that is not known yet.
-    fn service(&self, name: &str) -> Option<&State>;
-    /// A state that has everything about a service, and its edition: a number that changes whenever the state may
-    /// differ although its indices don't.
-    fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
-        Some((self.service(name)?, 0))
-    }
-    /// A state that has the proxies and the native instances of a service, and its edition.
-    fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)>;
-    /// One of those two.
-    fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
-        match reach {
-            Reach::Direct => self.edition_of_service(name),
-            Reach::Mesh => self.edition_of_mesh(name),
-        }
-    }
+    /// A state that has these instances of a service, and its edition: a number that changes whenever the state may
+    /// differ although its indices don't. `None` if they are not known yet.
+    fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)>;
+
     /// A state that has a node, if it exists. `None` if that is not known yet.
     fn node(&self, name: &str) -> Option<&State>;
     /// A state that has the nodes and services at an address. `None` if that is not known yet.
@@ -63,11 +51,7 @@ pub(crate) fn subject(reach: Reach, name: &str) -> Subject {
 }
 
 impl Source for State {
-    fn service(&self, _: &str) -> Option<&State> {
-        Some(self)
-    }
-
-    fn edition_of_mesh(&self, _: &str) -> Option<(&State, u64)> {
+    fn instances(&self, _: Reach, _: &str) -> Option<(&State, u64)> {
         Some((self, 0))
     }
 
@@ -89,16 +73,11 @@ impl Source for View {
         None
     }
 
-    fn service(&self, name: &str) -> Option<&State> {
-        self.about_service(name)
-    }
-
-    fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
-        self.edition_of_service(name)
-    }
-
-    fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
-        self.edition_of_mesh(name)
+    fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
+        match reach {
+            Reach::Direct => self.edition_of_service(name),
+            Reach::Mesh => self.edition_of_mesh(name),
+        }
     }
 
     fn node(&self, name: &str) -> Option<&State> {
@@ -135,16 +114,8 @@ impl Source for WithQueries<'_> {
         self.2.iter().find(|(asked, _)| asked == name).map(|(_, fetched)| fetched).or_else(|| self.0.remote(name))
     }
 
-    fn service(&self, name: &str) -> Option<&State> {
-        self.0.service(name)
-    }
-
-    fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
-        self.0.edition_of_service(name)
-    }
-
-    fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
-        self.0.edition_of_mesh(name)
+    fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
+        self.0.instances(reach, name)
     }
 
     fn node(&self, name: &str) -> Option<&State> {

@@ -22,8 +22,8 @@ use quorate_dns::{
 use quorate_node::{Subject, Templates};
 use quorate_protocol::Execute;
 use quorate_state::{
-    Changes, Check, CheckStatus, Command, Node, Operation, PreparedQuery, Registration, Service, ServiceAddress, State,
-    Weights, parse_id,
+    Changes, Check, CheckStatus, Command, Node, Operation, PreparedQuery, Reach, Registration, Service, ServiceAddress,
+    State, Weights, parse_id,
 };
 
 use crate::transcripts::print;
@@ -45,12 +45,12 @@ pub(crate) struct Machine {
 struct Parts<'a>(&'a State, &'a [Subject]);
 
 impl Source for Parts<'_> {
-    fn service(&self, name: &str) -> Option<&State> {
-        self.1.contains(&Subject::service(name)).then_some(self.0)
-    }
-
-    fn edition_of_mesh(&self, name: &str) -> Option<(&State, u64)> {
-        self.1.contains(&Subject::mesh(name)).then_some((self.0, 0))
+    fn instances(&self, reach: Reach, name: &str) -> Option<(&State, u64)> {
+        let subject = match reach {
+            Reach::Direct => Subject::service(name),
+            Reach::Mesh => Subject::mesh(name),
+        };
+        self.1.contains(&subject).then_some((self.0, 0))
     }
 
     fn node(&self, name: &str) -> Option<&State> {
