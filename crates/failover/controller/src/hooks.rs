@@ -128,7 +128,7 @@ impl Facts {
     }
 }
 
-/// The command of orchestrator that would have begun a recovery; empty for a failover of its own accord.
+/// orchestrator's name for the command that began a recovery. Empty unless it is a takeover or was forced.
 pub fn command_hint(recovery: &Recovery) -> &'static str {
     match recovery.kind {
         Kind::Takeover => "graceful-master-takeover",

@@ -28,7 +28,7 @@ pub(crate) struct Ask {
     pub(crate) form: Form,
 }
 
-/// Turns a request into its query. It is no type parameter, so that the large future of [`answer`] is compiled once.
+/// Turns a request into its query. A trait object, so that the large future of [`answer`] is compiled once.
 type Parse<'a> = &'a (dyn Fn(&Call) -> Result<Ask, Refused> + Sync);
 
 /// Answers a request that asks a query, or parks it.
