@@ -14,6 +14,7 @@ use x509_parser::nom::Parser as _;
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::X509Version;
 
+use crate::policies::Policies;
 use crate::public_key::{Algorithm, PublicKey};
 use crate::refusal::{Purpose, Refusal, date};
 
@@ -75,6 +76,7 @@ struct Extensions<'a> {
     purposes: Option<ExtendedKeyUsage<'a>>,
     names: Vec<GeneralName<'a>>,
     name_constraints: Option<X509Extension<'a>>,
+    policies: Policies<'a>,
     /// The identifier of a critical one that can't be honoured.
     unhandled: Option<String>,
 }
@@ -94,21 +96,18 @@ impl<'a> Extensions<'a> {
                 [85, 29, 19] => read.basic_constraints = Some(whole(extension)?),
                 [85, 29, 30] => read.name_constraints = Some(extension.clone()),
                 [85, 29, 37] => read.purposes = Some(whole(extension)?),
-                // Where revocation lists are, which Go doesn't fetch either. And policies, their mappings and limits:
-                // any policy will do, so they only matter if a CA requires an explicit one.
-                [85, 29, 31 | 32 | 33 | 54] => {}
-                [85, 29, 36] if !requires_policy(extension.value) => {}
+                [85, 29, 32] => read.policies.asserted = Some(extension.value),
+                [85, 29, 33] => read.policies.mappings = Some(extension.value),
+                [85, 29, 36] => read.policies.constraints = Some(extension.value),
+                [85, 29, 54] => read.policies.inhibit_any = Some(extension.value),
+                // Where revocation lists are, which Go doesn't fetch either.
+                [85, 29, 31] => {}
                 _ if extension.critical => read.unhandled = Some(extension.oid.to_id_string()),
                 _ => {}
             }
         }
         Ok(read)
     }
-}
-
-/// Whether policy constraints have anything but their second field, `inhibitPolicyMapping`.
-fn requires_policy(value: &[u8]) -> bool {
-    !matches!(value, [0x30, _, 0x81, ..])
 }
 
 fn whole<'a, T: FromDer<'a, X509Error>>(extension: &X509Extension<'a>) -> Result<T, Refusal> {
@@ -160,6 +159,10 @@ impl<'a> Certificate<'a> {
 
     pub(crate) fn name_constraints(&self) -> Option<&X509Extension<'a>> {
         self.extensions.name_constraints.as_ref()
+    }
+
+    pub(crate) fn policies(&self) -> Policies<'a> {
+        Policies { is_self_issued: self.subject() == self.issuer(), ..self.extensions.policies }
     }
 
     pub(crate) fn key(&self) -> Result<PublicKey<'a>, Refusal> {

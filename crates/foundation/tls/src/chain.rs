@@ -9,8 +9,8 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 
 use crate::certificate::Certificate;
 use crate::constraints::Constraints;
-use crate::names;
 use crate::refusal::{Purpose, Refusal, Unusable, seconds};
+use crate::{names, policies};
 
 /// The most intermediates in a path. Real ones have up to three.
 const INTERMEDIATES_MAX: usize = 10;
@@ -177,7 +177,8 @@ impl<'s> Search<'s> {
             checked.map_err(|refusal| ca.blame(refusal))?;
         }
         let checked = root.check_as_root(path.len() - 1).and_then(|()| self.check_issuer(root, path));
-        checked.map_err(|refusal| root.blame(refusal))
+        checked.map_err(|refusal| root.blame(refusal))?;
+        policies::check(path[1..].iter().rev().map(|ca| ca.policies()), path[0].policies())
     }
 
     fn check_issuer(&mut self, ca: &Certificate<'_>, below: &[&Certificate<'_>]) -> Result<(), Refusal> {

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use x509_parser::asn1_rs::{Any, Class, FromDer as _, Tag};
 use x509_parser::extensions::{GeneralName, X509Extension};
 
+use crate::der::elements;
 use crate::names::ip_address;
 use crate::refusal::Refusal;
 
@@ -21,7 +22,12 @@ impl<'a> Constraints<'a> {
     pub(crate) fn read(extension: &X509Extension<'a>) -> Result<Self, Refusal> {
         let mut read = Self::default();
         let Ok(([], lists)) = Any::from_der(extension.value) else { return Err(Refusal::Malformed) };
-        for list in elements(lists.data)? {
+        let lists = elements(lists.data)?;
+        // The RFC forbids an extension without subtrees, and Go rejects it.
+        if lists.iter().all(|list| list.data.is_empty()) {
+            return Err(Refusal::Malformed);
+        }
+        for list in lists {
             let bases = match (list.class(), list.tag()) {
                 (Class::ContextSpecific, Tag(0)) => &mut read.permitted,
                 (Class::ContextSpecific, Tag(1)) => &mut read.excluded,
@@ -65,16 +71,6 @@ impl<'a> Constraints<'a> {
     }
 }
 
-fn elements(mut bytes: &[u8]) -> Result<Vec<Any<'_>>, Refusal> {
-    let mut elements = Vec::new();
-    while !bytes.is_empty() {
-        let (rest, element) = Any::from_der(bytes).map_err(|_| Refusal::Malformed)?;
-        elements.push(element);
-        bytes = rest;
-    }
-    Ok(elements)
-}
-
 /// Whether a name is within a subtree of its kind; `None` if the name is too odd to tell.
 fn contains(base: &GeneralName<'_>, name: &GeneralName<'_>) -> Option<bool> {
     match (base, name) {
@@ -84,7 +80,7 @@ fn contains(base: &GeneralName<'_>, name: &GeneralName<'_>) -> Option<bool> {
             IpAddr::V6(address) => in_network(network, &address.octets()),
         }),
         (GeneralName::RFC822Name(base), GeneralName::RFC822Name(name)) => {
-            let (user, host) = name.rsplit_once('@')?;
+            let (user, host) = name.rsplit_once('@').filter(|(user, _)| !user.contains('@'))?;
             match base.rsplit_once('@') {
                 Some((base_user, base_host)) => Some(user == base_user && host.eq_ignore_ascii_case(base_host)),
                 None => in_domain(base, host),
@@ -130,6 +126,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn constraints_without_subtrees_are_malformed() {
+        let read = |value: &[u8]| {
+            let oid = x509_parser::oid_registry::OID_X509_EXT_NAME_CONSTRAINTS;
+            let extension = X509Extension::new(oid, true, value, x509_parser::extensions::ParsedExtension::Unparsed);
+            Constraints::read(&extension).map(|constraints| constraints.count())
+        };
+        assert_eq!(read(&[0x30, 0]), Err(Refusal::Malformed));
+        assert_eq!(read(&[0x30, 4, 0xa0, 0, 0xa1, 0]), Err(Refusal::Malformed));
+        assert_eq!(read(&[0x30, 9, 0xa0, 5, 0x30, 3, 0x82, 1, b'a', 0xa1, 0]), Ok(1));
+    }
+
+    #[test]
     fn a_name_is_permitted_by_the_subtree_that_would_exclude_it() {
         const NETWORK: &[u8] = &[10, 1, 0, 0, 255, 255, 0, 0];
         const MAPPED: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 10, 1, 2, 3];
@@ -155,6 +163,7 @@ mod tests {
             (IPAddress(NETWORK), IPAddress(&[10, 1]), never),
             (RFC822Name("b.c"), RFC822Name("a@b.c"), inside),
             (RFC822Name("a@b.c"), RFC822Name("x@b.c"), outside),
+            (RFC822Name("b.c"), RFC822Name("a@x@b.c"), never),
             (URI("consul"), URI("spiffe://x@1.consul:80/a"), inside),
             (URI("consul"), URI("spiffe://example/a.consul"), outside),
             (URI("consul"), URI("urn:consul"), never),

@@ -16,11 +16,13 @@
 mod certificate;
 mod chain;
 mod constraints;
+mod der;
 pub mod files;
 mod key_exchange;
 mod names;
 mod own;
 pub mod pem;
+mod policies;
 mod private_key;
 mod public_key;
 mod refusal;

@@ -83,6 +83,9 @@ pub enum Refusal {
     /// Its name constraints rule out this name.
     #[error("certificate is not authorized to sign for the name {0:?}")]
     NameConstraint(String),
+    /// The chain lacks a policy that a CA requires, or maps policies in a way that is not allowed.
+    #[error("certificate chain has invalid policies")]
+    Policy,
     /// Verifying the chain would take too long.
     #[error("too many certificates or names to verify")]
     TooLarge,
@@ -116,6 +119,7 @@ impl Refusal {
             }
             Self::PathLength => "issue it again with a larger pathlen, or shorten the chain".to_owned(),
             Self::NameConstraint(_) => "leave that name out, or use a CA whose nameConstraints allow it".to_owned(),
+            Self::Policy => "issue it again with the certificatePolicies that its CAs require".to_owned(),
             Self::TooLarge => "present only the certificate and the CAs that lead to its root".to_owned(),
             Self::Ca(_, refusal) => refusal.remedy(),
         }
