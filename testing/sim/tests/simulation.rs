@@ -67,6 +67,13 @@ fn a_relay_log_with_the_only_copy_keeps_a_replica_from_rejoining() {
     assert!(output.status.success(), "{}", text(&output));
 }
 
+/// A failover begins while we reconnect a replica, and is rolled back. That replica must not stay stopped.
+#[test]
+fn a_reconnecting_replica_is_not_taken_for_a_stopped_one() {
+    let output = simulate(&["--failover=slow-reconnects", "--seed=8"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
 #[test]
 fn each_broken_failover_is_noticed() {
     for (variant, property, first) in [

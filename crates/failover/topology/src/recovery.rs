@@ -364,6 +364,14 @@ impl Recovery {
         (self.epoch, self.owner, self.waiting_since_ms) = (epoch, owner.to_owned(), now_ms);
     }
 
+    /// Corrects what a probe has shown in the middle of a reconnect, when the receiver is stopped for a moment. That
+    /// member would count as stopped on purpose, and a failed recovery would leave it so.
+    pub fn note_reconnects(&mut self, is_reconnecting: impl Fn(&InstanceKey) -> bool) {
+        for (key, member) in &mut self.members {
+            member.was_receiving |= is_reconnecting(key);
+        }
+    }
+
     /// Ends it without another action.
     pub(crate) fn abandon(&mut self, reason: &str, now_ms: u64) {
         self.say(now_ms, format!("abandoned: {reason}"));

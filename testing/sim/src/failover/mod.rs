@@ -167,7 +167,7 @@ impl Run {
         let is_replaced = |run: &Self| {
             run.published().is_some_and(|it| it != primary && run.world.lock().databases.all[it].is_writable)
         };
-        self.until("progress", |run| !is_dead || is_replaced(run)).await?;
+        self.until("progress", |run| !is_dead || run.world.lock().has_thawed || is_replaced(run)).await?;
         self.mend_databases(None);
         self.converge().await
     }
@@ -329,6 +329,7 @@ impl Run {
         self.pass(2_000).await?;
         let mut world = self.world.lock();
         world.databases.all.iter_mut().for_each(|server| server.pause = Pause::None);
+        world.has_thawed = false;
         (world.troubled, world.is_taking_over, self.written_to) = ([].into(), false, [world.primary].into());
         Ok(())
     }

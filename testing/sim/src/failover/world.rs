@@ -1,6 +1,6 @@
 //! The way from each observer to the models, and the properties that are checked whenever a server is made writable.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -9,19 +9,24 @@ use quorate_topology::{
     Action, ActionError, Call, Gtids, Heartbeat, Instance, InstanceKey, LastAddress, ProbeError, Symptom, Thread,
     ThreadError, Writes,
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::model::{Databases, End, Power, TICK_MS, Transaction, number_of};
 use crate::run::Violation;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const ACTION_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long MySQL may take to stop a receiver.
+const SLOW_RECONNECT: Duration = Duration::from_secs(2);
 
 /// How failover is broken, to prove that the properties notice. The first three are faults of orchestrator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Variant {
     /// Not at all.
     Intact,
+    /// Not at all, but a reconnect takes as long as on MySQL. Meanwhile, probes show a stopped receiver. And a
+    /// frozen primary thaws as soon as a failover stops a receiver, so that it is rolled back.
+    SlowReconnects,
     /// Relay logs look empty, and no applier is started. `received` notices.
     BlindToRelayLogs,
     /// A refused account looks like a dead server to observers and to replicas. `needless` notices.
@@ -48,12 +53,16 @@ pub(super) struct World {
     /// The servers that have failed or been cut off in this episode. What only they have received may be lost.
     pub(super) troubled: BTreeSet<usize>,
     pub(super) is_taking_over: bool,
+    /// Whether a frozen primary has come back by itself in this episode, so that it need not be replaced.
+    pub(super) has_thawed: bool,
     /// The server to which a client with all privileges keeps writing.
     pub(super) privileged: Option<usize>,
     /// Whether each database has an agent that holds its lease.
     pub(super) has_leases: bool,
     /// What earlier promotions have lost.
     written_off: BTreeSet<Transaction>,
+    /// When the last slow reconnect of each server ends.
+    reconnects: BTreeMap<usize, Instant>,
     pub(super) promotions: u64,
     pub(super) violation: Option<Violation>,
     variant: Variant,
@@ -70,9 +79,11 @@ impl Shared {
             primary: 0,
             troubled,
             is_taking_over: false,
+            has_thawed: false,
             privileged: None,
             has_leases,
             written_off,
+            reconnects: BTreeMap::new(),
             promotions: 0,
             violation: None,
             variant,
@@ -122,10 +133,25 @@ impl World {
                     self.violate("purged", format!("server {number} is pointed at {source}"));
                 }
             }
+            Action::Reconnect(_) if self.variant == Variant::SlowReconnects => {
+                self.reconnects.insert(number, Instant::now() + SLOW_RECONNECT);
+            }
+            Action::StopReceiver(_) if self.variant == Variant::SlowReconnects => {
+                let primary = &mut self.databases.all[self.primary];
+                if primary.power == Power::Frozen {
+                    primary.power = Power::On;
+                    self.has_thawed = true;
+                }
+            }
             Action::SetWritable if number != self.primary => self.promote(number),
             _ => {}
         }
         self.databases.act(number, action)
+    }
+
+    /// When a server's slow reconnect ends, if one is under way.
+    fn reconnect_end(&self, number: usize) -> Option<Instant> {
+        self.reconnects.get(&number).copied().filter(|end| Instant::now() < *end)
     }
 
     fn promote(&mut self, number: usize) {
@@ -167,7 +193,9 @@ impl World {
         }
         let is_refused = self.databases.all[self.primary].refuses_account;
         for channel in &mut instance.channels {
-            if self.variant == Variant::BlindToRelayLogs {
+            if self.reconnect_end(number).is_some() {
+                (channel.receiver, channel.receiver_error) = (Thread::Stopped, None);
+            } else if self.variant == Variant::BlindToRelayLogs {
                 (channel.received, channel.is_applier_idle) = (Gtids::default(), true);
             } else if self.variant == Variant::Credulous && is_refused && channel.receiver != Thread::Stopped {
                 let error = ThreadError { code: 2003, text: String::new() };
@@ -229,6 +257,10 @@ impl quorate_topology::Databases for Access {
     fn act<'a>(&'a self, key: &'a InstanceKey, action: &'a Action) -> Call<'a, Result<Vec<String>, ActionError>> {
         Box::pin(async move {
             let reach = async || {
+                let reconnect_end = number_of(key).and_then(|number| self.world.lock().reconnect_end(number));
+                if let Some(end) = reconnect_end {
+                    sleep_until(end).await;
+                }
                 let reached = timeout(ACTION_TIMEOUT, self.reach(key)).await.unwrap_or(Err(Symptom::Silent));
                 reached.map_err(|symptom| ActionError(format!("{symptom:?}")))
             };

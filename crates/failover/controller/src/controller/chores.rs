@@ -1,6 +1,6 @@
 //! Carries out what [upkeep](quorate_topology::upkeep) asks for. Each chore has a task, so none waits for another.
 
-use quorate_topology::{Action, AuditEntry, Chore, Picture, Task};
+use quorate_topology::{Action, AuditEntry, Chore, InstanceKey, Picture, Task};
 use tracing::{info, warn};
 
 use super::{Controller, Reservation};
@@ -8,6 +8,8 @@ use crate::error::Error;
 
 /// The pause after a chore has failed, if its own is shorter. The cause is mostly a missing privilege.
 const FAILURE_PAUSE_MS: u64 = 1_000;
+/// The time before which a chore is not tried again while it runs.
+const UNDER_WAY: u64 = u64::MAX;
 
 impl Controller {
     pub(super) fn start_chores(&self, chores: Vec<(Chore, Task)>, picture: &Picture) {
@@ -22,7 +24,7 @@ impl Controller {
                 Some(cluster) if let Ok(reservation) = self.reserve(cluster.id) => Some(reservation),
                 _ => continue,
             };
-            self.memory().chores.insert(id.clone(), u64::MAX);
+            self.memory().chores.insert(id.clone(), UNDER_WAY);
             let this = self.clone();
             self.spawn(async move {
                 let pause_ms = if this.do_chore(chore, &task, reservation).await { 0 } else { FAILURE_PAUSE_MS };
@@ -30,6 +32,12 @@ impl Controller {
                 this.0.news.notify_one();
             });
         }
+    }
+
+    /// Whether a chore is restarting a server's receiver. It ends with a probe, so later pictures are right again.
+    pub(super) fn is_reconnecting(&self, key: &InstanceKey) -> bool {
+        let memory = self.memory();
+        [Chore::Reconnect, Chore::Retry].into_iter().any(|it| memory.chores.get(&(key.clone(), it)) == Some(&UNDER_WAY))
     }
 
     /// What other observers say that a server has purged may be seconds old, and a move discards the relay log.

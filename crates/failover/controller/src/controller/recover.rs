@@ -106,6 +106,7 @@ impl Controller {
                 recovery.votes.push(self.memory().observations.vote(key, id, &server.name, self.now_ms()));
             }
         }
+        recovery.note_reconnects(|key| self.is_reconnecting(key));
         recovery.take_over(self.0.term, self.node().name(), self.now_ms());
         let entry = audit_entry(&recovery, self.now_ms(), format!("{} has begun", recovery.cause));
         let id = registry.begin(recovery)?;
