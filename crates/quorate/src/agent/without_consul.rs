@@ -9,10 +9,11 @@ use quorate_cli::HandedBack;
 use quorate_config::Settings;
 use quorate_config::settings::Mode;
 use quorate_gossip::MEMBERS_FILE;
-use quorate_node::extension::Migrations;
+use quorate_node::extension::{Migrations, Migrator};
 use quorate_node::{Cluster, ClusterConfig, Config, Enrolment, Handle};
 use quorate_peer::Tls;
 use quorate_protocol::migration::{ANY_POOL_FILE, MIGRATION_FILE, OWN_POOL_FILE};
+use quorate_protocol::{Access, BoxFuture, Caller, Refusal, Resource};
 
 use super::data_directory::{Adopted, directory_of_consul, gossip_directory};
 
@@ -58,7 +59,7 @@ pub(super) fn extend_enrolment(enrolment: Enrolment, _: &Path) -> Enrolment {
 }
 
 #[derive(Clone)]
-pub(super) struct Consul;
+pub(super) struct Consul(Handle);
 
 impl Consul {
     pub(super) async fn start_node(
@@ -69,14 +70,24 @@ impl Consul {
         listening: &Host,
     ) -> anyhow::Result<(Handle, Cluster, Self)> {
         let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), listening).await?;
-        Ok((node, cluster, Self))
+        Ok((node.clone(), cluster, Self(node)))
     }
 
     pub(super) fn migrations(&self) -> Option<Arc<dyn Migrations>> {
-        None
+        Some(Arc::new(self.clone()))
     }
 
     pub(super) fn reload(&self, _: &Settings, _: &Arc<Tls>) {}
 
     pub(super) fn drain(&self) {}
+}
+
+impl Migrations for Consul {
+    /// A caller without the permission is denied, as in any build.
+    fn direct(&self, caller: Caller) -> BoxFuture<'_, Result<Box<dyn Migrator>, Refusal>> {
+        Box::pin(async move {
+            self.0.cluster_permissions(&caller).await?.require(Resource::Acl, Access::Write, "")?;
+            Err(Refusal::Other(format!("a migration {NEEDED}")))
+        })
+    }
 }
