@@ -55,6 +55,10 @@ else:
 LAX = ["--skip-gtid-strict-mode"] * IS_MARIADB
 if IS_MYSQL_8:
     OPTIONS += ["--plugin-load-add=mysql_clone.so"]
+    # Half of a start goes into allocating these. Quorate reads none of the tables.
+    UNUSED = ["digests", "error", "events-statements-history", "events-statements-history-long"]
+    OPTIONS += [f"--performance-schema-{table}-size=0" for table in UNUSED]
+    OPTIONS += ["--innodb-log-buffer-size=2M", "--innodb-log-writer-threads=OFF"]
 if FLAVOR == "mysql-5.7":
     OPTIONS += ["--master-info-repository=TABLE", "--relay-log-info-repository=TABLE"]
     OPTIONS += [f"--plugin-dir={CONDA}/lib/plugin", f"--lc-messages-dir={CONDA}/share/mysql"]
