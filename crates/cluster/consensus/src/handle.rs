@@ -101,7 +101,10 @@ impl<A: Application> Consensus<A> {
         let first: BTreeMap<RaftId, Member> = members.into_iter().map(|(id, member)| (RaftId(id), member)).collect();
         match server.raft.initialize(first).await {
             Ok(()) => Ok(()),
-            Err(RaftError::APIError(InitializeError::NotInMembers(_))) => Err(BootstrapError::NotIncluded),
+            // All members vote, so only an empty list is invalid.
+            Err(RaftError::APIError(InitializeError::NotInMembers(_) | InitializeError::InvalidMembership(_))) => {
+                Err(BootstrapError::NotIncluded)
+            }
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
                 let metrics = server.metrics.borrow_watched();
                 let present = convert::membership(metrics.membership_config.membership());

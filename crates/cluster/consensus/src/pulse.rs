@@ -33,6 +33,7 @@ fn missed_after(config: &Config) -> u64 {
 /// Sends heartbeats as a leader, and checks after each one whether the others can still be heard.
 pub(crate) async fn listen(server: Weak<Server>, heartbeat: Duration, mut stop: Stop) {
     let mut silence = Silence { newest: (None, None, None), beats: 0 };
+    let mut may_run = None;
     loop {
         tokio::select! {
             _ = stop.changed() => return,
@@ -45,7 +46,15 @@ pub(crate) async fn listen(server: Weak<Server>, heartbeat: Duration, mut stop: 
         };
         match leading {
             Some((term, acked)) => server.listen_to_followers(term, silence.count((Some(term), acked, None))).await,
-            None => server.listen_to_leader(silence.count((None, None, server.promise.contact()))).await,
+            None => {
+                let may_run_now =
+                    !server.is_removed() && !server.awaits_first_leader() && server.stalls.own().is_none();
+                // Each call wakes openraft.
+                if may_run.replace(may_run_now) != Some(may_run_now) {
+                    server.raft.runtime_config().elect(may_run_now);
+                }
+                server.listen_to_leader(silence.count((None, None, server.promise.contact()))).await;
+            }
         }
     }
 }
@@ -62,9 +71,7 @@ impl Server {
 
     /// A silent leader is either gone or no longer talking to this server.
     async fn listen_to_leader(&self, silent_beats: u64) {
-        let is_removed = self.is_removed();
-        self.raft.runtime_config().elect(!is_removed && !self.awaits_first_leader() && self.stalls.own().is_none());
-        if silent_beats == 0 || !silent_beats.is_multiple_of(missed_after(&self.config)) || is_removed {
+        if silent_beats == 0 || !silent_beats.is_multiple_of(missed_after(&self.config)) || self.is_removed() {
             return;
         }
         let leader = self.current_vote();

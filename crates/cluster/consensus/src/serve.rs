@@ -139,7 +139,7 @@ impl Server {
         // openraft would still refuse, because its own lease is longer. It decides alone only for a leader.
         let vote = self.current_vote();
         request.leadership_transfer |= !(vote.committed && vote.node == self.config.id);
-        let reply = self.raft.vote(convert::raft_vote_request(request)).await;
+        let reply = self.raft.vote(convert::raft_vote_request(request, vote)).await;
         reply.map(convert::vote_reply).map_err(|error| self.rpc_error(error))
     }
 
@@ -147,7 +147,7 @@ impl Server {
     /// started, it waits until the promise expires.
     pub(crate) async fn serve_pre_vote(&self, request: VoteRequest) -> Result<VoteReply, RpcError> {
         let candidate = request.vote.node;
-        let reply = self.raft.pre_vote(convert::raft_vote_request(request)).await;
+        let reply = self.raft.pre_vote(convert::raft_vote_request(request, self.current_vote())).await;
         let reply = reply.map(convert::vote_reply).map_err(|error| self.rpc_error(error))?;
         Ok(if reply.granted && !self.promise.run_out(candidate).await { self.refusal() } else { reply })
     }

@@ -194,7 +194,7 @@ async fn start_raft(
     if failed {
         // Until it is stopped, openraft must neither apply what could not be read nor start an election.
         storage = storage.committed_up_to(machine.last_applied());
-        raft_config.enable_tick = false;
+        raft_config.enable_elect = false;
     }
     let started = openraft::Raft::new(RaftId(config.id), Arc::new(raft_config), network, storage, state_machine);
     let raft = started.await.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
@@ -254,7 +254,7 @@ pub(crate) fn check_log_matches_snapshot(
 fn raft_config(config: &Config) -> Result<openraft::Config, StartError> {
     let raft = openraft::Config {
         cluster_name: "quorate".to_owned(),
-        // To openraft this is also how long an answer to a heartbeat may take. `pulse` triggers heartbeats more often.
+        // This is also how long an answer to a heartbeat may take. `pulse` triggers heartbeats more often.
         heartbeat_interval: config.election_ms_min / 2,
         election_timeout_min: config.election_ms_min,
         election_timeout_max: config.election_ms_max,
@@ -264,7 +264,7 @@ fn raft_config(config: &Config) -> Result<openraft::Config, StartError> {
         // We shorten the log, also by its size: see `chores::shorten_log`.
         max_in_snapshot_log_to_keep: u64::MAX,
         api_channel_size: Some(config.proposals_max as u64 + 1024),
-        backoff: format!("{}ms ..{}ms", config.heartbeat_ms, config.election_ms_max),
+        backoff: Some(format!("{}ms ..{}ms", config.heartbeat_ms, config.election_ms_max)),
         // Only openraft's feature `runtime-stats` would use this, and it is off.
         log_stage_capacity: Some(1),
         enable_pre_vote: Some(true),

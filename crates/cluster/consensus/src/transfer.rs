@@ -160,7 +160,7 @@ impl Server {
         let request = VoteRequest {
             vote: convert::raft_vote(nobody),
             last_log_id: Some(convert::raft_log_id(longest)),
-            leadership_transfer: true,
+            leadership_transfer_from: Some(convert::raft_vote(standing)),
         };
         // An error means that the server has stopped, and then it doesn't lead either.
         let _ = self.raft.vote(request).await;

@@ -24,7 +24,6 @@ const FOR_ALL: &str = "json";
 /// What each crate may depend on, from the bottom up. Dependencies of tests do not count.
 const CRATES: &[(&str, &[&str])] = &[
     ("base", &[]),
-    ("base2histogram", &[]),
     ("filter", &[]),
     ("grpc", &[]),
     ("hcl", &[]),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest as RaftVoteRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest as RaftVoteRequest,
     VoteResponse as RaftVoteResponse,
 };
 
@@ -73,15 +73,17 @@ pub(crate) fn vote_request(request: RaftVoteRequest<TypeConfig>) -> VoteRequest 
     VoteRequest {
         vote: vote(&request.vote),
         last_log: request.last_log_id.as_ref().map(log_id),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
-pub(crate) fn raft_vote_request(request: VoteRequest) -> RaftVoteRequest<TypeConfig> {
+/// A transfer overrides the lease of `standing`, the receiver's vote. The wire doesn't say which leader handed over, and
+/// need not: the candidate runs in the term after that leader's, so it can't displace a newer one.
+pub(crate) fn raft_vote_request(request: VoteRequest, standing: Vote) -> RaftVoteRequest<TypeConfig> {
     RaftVoteRequest {
         vote: raft_vote(request.vote),
         last_log_id: request.last_log.map(raft_log_id),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer_from: request.leadership_transfer.then(|| raft_vote(standing)),
     }
 }
 
@@ -111,21 +113,26 @@ pub(crate) fn raft_append(request: AppendEntries) -> AppendEntriesRequest<TypeCo
     }
 }
 
-pub(crate) fn append_reply(reply: AppendEntriesResponse<TypeConfig>) -> AppendReply {
+/// openraft accepts all entries of a request, or none.
+pub(crate) fn append_reply(reply: AppendResult<TypeConfig>) -> AppendReply {
     match reply {
-        AppendEntriesResponse::Success => AppendReply::Success,
-        AppendEntriesResponse::PartialSuccess(id) => AppendReply::PartialSuccess(id.as_ref().map(log_id)),
-        AppendEntriesResponse::Conflict => AppendReply::Conflict,
-        AppendEntriesResponse::HigherVote(higher) => AppendReply::HigherVote(vote(&higher)),
+        Ok(_) => AppendReply::Success,
+        Err(AppendError::Conflict { log_id: _, hint: _ }) => AppendReply::Conflict,
+        Err(AppendError::HigherVote(higher)) => AppendReply::HigherVote(vote(&higher)),
     }
 }
 
-pub(crate) fn raft_append_reply(reply: AppendReply) -> AppendEntriesResponse<TypeConfig> {
-    match reply {
-        AppendReply::Success => AppendEntriesResponse::Success,
-        AppendReply::PartialSuccess(id) => AppendEntriesResponse::PartialSuccess(id.map(raft_log_id)),
-        AppendReply::Conflict => AppendEntriesResponse::Conflict,
-        AppendReply::HigherVote(higher) => AppendEntriesResponse::HigherVote(raft_vote(higher)),
+/// The reply to a request for the entries after `previous` up to `last`. `None` if it can't be one.
+pub(crate) fn raft_append_reply(
+    reply: &AppendReply,
+    previous: Option<LogId>,
+    last: Option<LogId>,
+) -> Option<AppendResult<TypeConfig>> {
+    match *reply {
+        AppendReply::Success => Some(Ok(last.map(raft_log_id))),
+        AppendReply::PartialSuccess(id) => (previous..=last).contains(&id).then(|| Ok(id.map(raft_log_id))),
+        AppendReply::Conflict => Some(Err(AppendError::Conflict { log_id: raft_log_id(previous?), hint: None })),
+        AppendReply::HigherVote(higher) => Some(Err(AppendError::HigherVote(raft_vote(higher)))),
     }
 }
 

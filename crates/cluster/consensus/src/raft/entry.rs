@@ -4,9 +4,9 @@ use std::fmt;
 
 use openraft::entry::{RaftEntry, RaftPayload};
 
-use crate::protocol::{Command, Entry, Member, Payload};
+use crate::protocol::{Command, Entry, Payload};
 use crate::raft::convert;
-use crate::raft::type_config::{RaftId, RaftLogId, RaftMembership};
+use crate::raft::type_config::{RaftLogId, RaftMembership};
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -28,8 +28,7 @@ impl fmt::Display for Entry {
 
 impl RaftPayload for Payload {
     type D = Command;
-    type NodeId = RaftId;
-    type Node = Member;
+    type Membership = RaftMembership;
 
     fn blank() -> Self {
         Self::Blank
@@ -61,10 +60,6 @@ impl RaftEntry for Entry {
 
     fn log_id_parts(&self) -> (&u64, u64) {
         (&self.id.term, self.id.index)
-    }
-
-    fn set_log_id(&mut self, id: RaftLogId) {
-        self.id = convert::log_id(&id);
     }
 
     fn get_membership(&self) -> Option<RaftMembership> {

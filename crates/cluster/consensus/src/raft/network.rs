@@ -10,8 +10,8 @@ use bytes::Bytes;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
@@ -240,20 +240,27 @@ impl RaftNetworkV2<TypeConfig> for Network {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, CallError> {
+        option: RPCOption,
+    ) -> Result<AppendResult<TypeConfig>, CallError> {
         let mut request = convert::append(rpc);
         let previous = request.previous;
         let last = request.entries.last().map(|entry| entry.id).or(request.previous);
         request.committed = self.committed_to_tell(&request).await;
-        let rpc = if self.heartbeats { Rpc::Heartbeat(request) } else { Rpc::AppendEntries(request) };
-        let reply = match self.call(rpc).await? {
+        let reply = if self.heartbeats {
+            // openraft sends no further heartbeat until this one ends, so a lost one must end before the lease does.
+            let reply = tokio::time::timeout(option.hard_ttl(), self.call(Rpc::Heartbeat(request))).await;
+            reply.map_err(|elapsed| NetworkError::new(&elapsed))?
+        } else {
+            self.call(Rpc::AppendEntries(request)).await
+        };
+        let reply = match reply? {
             RpcReply::Heartbeat(reply) if self.heartbeats => reply,
             RpcReply::AppendEntries(reply) if !self.heartbeats => reply,
             _ => return Err(wrong_reply()),
         };
+        let result = convert::raft_append_reply(&reply, previous, last).ok_or_else(wrong_reply)?;
         self.check_log(previous, last, &reply)?;
-        Ok(convert::raft_append_reply(reply))
+        Ok(result)
     }
 
     async fn vote(

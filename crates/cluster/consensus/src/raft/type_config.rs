@@ -101,9 +101,9 @@ impl RaftLeaderId for LeaderId {
 pub(crate) type RaftVote = openraft::Vote<LeaderId>;
 pub(crate) type RaftLogId = openraft::LogId<u64>;
 pub(crate) type RaftMembership = openraft::Membership<RaftId, Member>;
-pub(crate) type StoredMembership = openraft::StoredMembership<u64, RaftId, Member>;
-pub(crate) type RaftSnapshotMeta = openraft::SnapshotMeta<u64, RaftId, Member>;
-pub(crate) type RaftSnapshot<D> = openraft::Snapshot<u64, RaftId, Member, D>;
+pub(crate) type StoredMembership = openraft::StoredMembership<u64, RaftMembership>;
+pub(crate) type RaftSnapshotMeta = openraft::SnapshotMeta<u64, RaftMembership>;
+pub(crate) type RaftSnapshot<D> = openraft::Snapshot<u64, RaftMembership, D>;
 
 impl RaftTypeConfig for TypeConfig {
     type D = Command;
@@ -111,6 +111,8 @@ impl RaftTypeConfig for TypeConfig {
     type R = Option<Response>;
     type NodeId = RaftId;
     type Node = Member;
+    type Membership = RaftMembership;
+    type MembershipEdit = openraft::ChangeMembers<RaftId, Member>;
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = RaftVote;
