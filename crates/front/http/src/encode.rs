@@ -4,37 +4,33 @@
 //! embedded in a web page; indented answers use four spaces and end with a line feed; and whole numbers have no
 //! fraction.
 
-mod raw;
-
 use std::cell::RefCell;
 use std::io;
 
 use serde::Serialize;
-use serde_json::ser::{CompactFormatter, Formatter, PrettyFormatter};
+use serde_json::ser::Formatter;
 
 use crate::go;
+
+/// How many levels are indented. Each level adds four bytes to every line, so deeper values stay on one line.
+const INDENTED_LEVELS_MAX: usize = 20;
 
 /// Encodes a value. This can't fail for wire types: their keys are strings and their numbers finite.
 pub(crate) fn json<T: Serialize + ?Sized>(value: &T, pretty: bool) -> Vec<u8> {
     // Most answers are one small object; larger ones grow the buffer by doubling.
     let mut out = Vec::with_capacity(512);
-    let written = match pretty {
-        false => value.serialize(&mut serde_json::Serializer::with_formatter(
-            &mut out,
-            GoFormatter { inner: CompactFormatter, indents: false },
-        )),
-        true => {
-            let formatter = GoFormatter { inner: PrettyFormatter::with_indent(b"    "), indents: true };
-            let written = value.serialize(&mut serde_json::Serializer::with_formatter(&mut out, formatter));
-            out.push(b'\n');
-            written
-        }
-    };
+    let written = value.serialize(&mut serde_json::Serializer::with_formatter(&mut out, GoFormatter));
+    finish(out, written, pretty)
+}
+
+/// The part of [`json`] that needn't be compiled for each type.
+fn finish(json: Vec<u8>, written: serde_json::Result<()>, pretty: bool) -> Vec<u8> {
     if let Err(error) = written {
         // Only raw text that is not JSON leads here, and no request can put that into the state.
         tracing::error!(%error, "an answer could not be encoded");
     }
-    escaped(out)
+    let json = escaped(json);
+    if pretty { indented(&json) } else { json }
 }
 
 /// Encodes a list without collecting its elements first.
@@ -89,58 +85,60 @@ fn escaped(json: Vec<u8>) -> Vec<u8> {
     out
 }
 
-/// A formatter that writes numbers as Go does, and indents raw values too.
-struct GoFormatter<F> {
-    inner: F,
-    indents: bool,
+/// Indents JSON that has no spaces between its tokens.
+fn indented(json: &[u8]) -> Vec<u8> {
+    let new_line = |out: &mut Vec<u8>, depth: usize| {
+        out.push(b'\n');
+        out.resize(out.len() + 4 * depth, b' ');
+    };
+    let mut out = Vec::with_capacity(2 * json.len());
+    let mut depth = 0;
+    let mut rest = json;
+    while !rest.is_empty() {
+        let (token, after) = rest.split_at(token_length(rest));
+        rest = after;
+        depth += usize::from(matches!(token, b"{" | b"["));
+        let is_indented = depth <= INDENTED_LEVELS_MAX;
+        if matches!(token, b"}" | b"]") {
+            depth = depth.saturating_sub(1);
+            if is_indented {
+                new_line(&mut out, depth);
+            }
+        }
+        out.extend_from_slice(token);
+        match token {
+            b"{" | b"[" | b"," if is_indented => new_line(&mut out, depth),
+            b":" if is_indented => out.push(b' '),
+            _ => {}
+        }
+    }
+    out.push(b'\n');
+    out
 }
 
-impl<F: Formatter> Formatter for GoFormatter<F> {
-    fn write_raw_fragment<W: ?Sized + io::Write>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()> {
-        if self.indents {
-            return raw::write(self, writer, fragment);
+/// The length of the string, empty list or empty object at the start. Anything else is taken byte by byte.
+fn token_length(json: &[u8]) -> usize {
+    match json {
+        [b'"', text @ ..] => {
+            let mut is_escaped = false;
+            let end = text.iter().position(|byte| {
+                let ends = *byte == b'"' && !is_escaped;
+                is_escaped = *byte == b'\\' && !is_escaped;
+                ends
+            });
+            end.map_or(json.len(), |at| at + 2)
         }
-        writer.write_all(fragment.as_bytes())
+        [b'[', b']', ..] | [b'{', b'}', ..] => 2,
+        _ => 1,
     }
+}
 
+/// Writes numbers as Go does.
+struct GoFormatter;
+
+impl Formatter for GoFormatter {
     fn write_f64<W: ?Sized + io::Write>(&mut self, writer: &mut W, number: f64) -> io::Result<()> {
         writer.write_all(go::float(number).as_bytes())
-    }
-
-    fn begin_array<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.inner.begin_array(writer)
-    }
-
-    fn end_array<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.inner.end_array(writer)
-    }
-
-    fn begin_array_value<W: ?Sized + io::Write>(&mut self, writer: &mut W, first: bool) -> io::Result<()> {
-        self.inner.begin_array_value(writer, first)
-    }
-
-    fn end_array_value<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.inner.end_array_value(writer)
-    }
-
-    fn begin_object<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.inner.begin_object(writer)
-    }
-
-    fn end_object<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.inner.end_object(writer)
-    }
-
-    fn begin_object_key<W: ?Sized + io::Write>(&mut self, writer: &mut W, first: bool) -> io::Result<()> {
-        self.inner.begin_object_key(writer, first)
-    }
-
-    fn begin_object_value<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.inner.begin_object_value(writer)
-    }
-
-    fn end_object_value<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.inner.end_object_value(writer)
     }
 }
 
@@ -167,6 +165,13 @@ mod tests {
             "{\n    \"a\": [\n        1,\n        {\n            \"b\": []\n        }\n    ],\n    \"c\": {}\n}\n";
         assert_eq!(String::from_utf8(json(&value, true)).unwrap(), expected);
         assert_eq!(json("x", true), b"\"x\"\n");
+    }
+
+    #[test]
+    fn punctuation_in_strings_is_not_indented() {
+        let value = serde_json::json!({"[a:": ["x,]}:\"\\", "", "{}", [[]], -1.25, null]});
+        let expected = serde_json::to_string_pretty(&value).unwrap().replace("  ", "    ") + "\n";
+        assert_eq!(String::from_utf8(json(&value, true)).unwrap(), expected);
     }
 
     #[test]
