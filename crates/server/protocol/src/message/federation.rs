@@ -5,30 +5,12 @@ use std::sync::Arc;
 
 use quorate_gossip::KeyReport;
 
-use crate::FederationRequest;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 use crate::federation::{Amendment, FederationReply, Heartbeat, LinkState, LinkStatus, ReplicationStatus};
 use crate::pool::KeyRequest;
 use crate::query::Execution;
 use crate::replication::{Delta, Pull};
 
-wire_enum!(FederationRequest {
-    1 = Heartbeat(fingerprint),
-    2 = Overview,
-    3 = Replication,
-    4 = Coordinates,
-    5 = Keys { is_wan, request, relay_factor },
-    6 = Execute(query, execute, consistency),
-    7 = Resolve(datacenter),
-    8 = Pull(pull),
-    9 = LastDeletion,
-    10 = Revoke(revocations),
-    11 = Amend(amendment),
-    12 = Promote,
-    13 = ForcePromote,
-    14 = Accept(feed),
-    15 = IsRevoked(revocation),
-});
 wire_enum!(Amendment {
     1 = HandOver(datacenter),
     2 = Remove(datacenter),

@@ -2,7 +2,6 @@
 
 use quorate_mesh::{ConfigQuery, ConfigRequest, IntentionId};
 
-use crate::ServiceCaRequest;
 use crate::codec::wire::{Malformed, Reader, Wire, Writer, wire_enum, wire_field, wire_struct};
 use crate::config::Configured;
 use crate::service_ca::{ServiceCaReply, ServiceRoots};
@@ -28,12 +27,6 @@ wire_enum!(ConfigQuery {
     8 = Chain { service, options },
     9 = ServiceDefaults(service),
     10 = ProxyDefaults { service, upstreams },
-});
-wire_enum!(ServiceCaRequest {
-    1 = Configuration(consistency),
-    2 = Configure(config),
-    3 = SignLeaf { service, public_key, private_key },
-    4 = SignIntermediate { datacenter, public_key, private_key },
 });
 wire_enum!(ServiceCaReply { 1 = Configuration(config), 2 = Signed { chain, roots_index }, 3 = RateLimited });
 wire_struct!(ServiceRoots { cluster_id, roots });

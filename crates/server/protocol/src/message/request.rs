@@ -1,7 +1,6 @@
 //! The layout of requests.
 
 use super::plain::{NEVER_SENT, put_hint, take_hint};
-use crate::CaRequest;
 use crate::PoolRequest;
 use crate::caller::Caller;
 use crate::certificates::{Applicant, CertificateNames, LocalKey};
@@ -9,42 +8,10 @@ use crate::codec::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, 
 use crate::events::Event;
 use crate::execute::Execute;
 use crate::freshness::Consistency;
-use crate::request::{
-    AclRequest, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Request, StatusFreshness, Wait,
-};
+use crate::request::{AclRequest, Ask, AskEvents, Govern, Login, LoginStep, Proposal, Request, StatusFreshness, Wait};
 use crate::txn::Txn;
 
 wire_struct!(Request { datacenter, caller, client, body });
-wire_enum!(Body {
-    1 = Propose(proposal),
-    2 = Txn(txn),
-    3 = Ask(ask),
-    4 = RenewSession(id),
-    5 = Fire(event),
-    6 = Events(ask),
-    7 = Save(consistency),
-    8 = Status(freshness),
-    9 = Counts,
-    10 = Datacenters,
-    11 = ReadIndex(consistency),
-    12 = Govern(change),
-    13 = Servers,
-    14 = Pool(request),
-    15 = ReportCoordinate(coordinate) since 3,
-    16 = Explain(name, consistency) since 4,
-    17 = Execute(execute, consistency) since 4,
-    18 = Acl(request) since 5,
-    19 = Resolve since 5,
-    20 = Control(message) since 6,
-    21 = Federation(request) since 7,
-    22 = Inspect(inspect, consistency) since 8,
-    23 = Failover(access, message) since 8,
-    24 = ServiceCa(request) since 9,
-    25 = Config(request) since 9,
-    30 = Login(login) since 5,
-    31 = Logout since 5,
-    40 = Ca(request) since 5,
-});
 wire_struct!(Login { method, meta, step });
 wire_enum!(LoginStep {
     1 = Bearer(token),
@@ -60,7 +27,6 @@ wire_enum!(AclRequest {
 });
 wire_struct!(Execute { name, near, agent, address, limit, only_mesh });
 wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
-wire_enum!(CaRequest { 1 = Roots, 2 = Rotate, 3 = Sign(applicant), 4 = Introduce(applicant, intro_token) });
 wire_struct!(Applicant { names, public_key, private_key });
 wire_struct!(CertificateNames { node, dns_names, ip_addresses });
 wire_struct!(Proposal { operation, term });

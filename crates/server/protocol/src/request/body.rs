@@ -31,11 +31,13 @@ requests! {
         /// Commits an operation. Consul's servers choose the id of a new prepared query themselves, and answer with
         /// that query in [`Reply::Answered`].
         Propose(proposal: Proposal) => {
+            tag: 1,
             call: propose -> Response = Reply::Written(response) => response,
             rules: Rules::new(Write, proposal.limit(), Data, proposal.checked_by(), Need::Operation(&proposal.operation)),
         }
         /// Carries out a transaction, or only reads it.
         Txn(txn: Txn) => {
+            tag: 2,
             call: txn -> TxnAnswer = Reply::Txn(answer) => answer,
             rules: match txn.writes {
                 true => Rules::new(Write, WriteRate, Data, Leader, Need::Txn(txn)),
@@ -44,16 +46,19 @@ requests! {
         }
         /// Reads, and may wait for a change.
         Ask(ask: Ask) => {
+            tag: 3,
             call: ask -> Answered = Reply::Answered(answered) => answered,
             rules: Rules::new(Read, ask.limit(), ask.scope(), Server(ask.consistency), Need::Query(&ask.query)),
         }
         /// Gives a session its full time to live again. The reply is the session, if there is one.
         RenewSession(id: SessionId) => {
+            tag: 4,
             call: renew_session -> Option<Arc<Session>> = Reply::Session(session) => session,
             rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::Session(*id)),
         }
         /// Fires a user event, for all agents that its filters match.
         Fire(event: Event) => {
+            tag: 5,
             call: fire -> () = Reply::Done => (),
             rules: {
                 let need = Need::Permission(Resource::Event, Access::Write, &event.name);
@@ -62,71 +67,85 @@ requests! {
         }
         /// Lists the user events seen, and may wait for a new one.
         Events(ask: AskEvents) => {
+            tag: 6,
             call: events -> EventList = Reply::Events(events) => events,
             rules: Rules::new(Idempotent, Unlimited, Cluster, Agent, Need::CheckedLater),
         }
         /// Saves the whole state.
         Save(consistency: Consistency) => {
+            tag: 7,
             call: save -> Archive = Reply::Archive(archive) => archive,
             rules: Rules::new(Idempotent, Unlimited, Data, Server(*consistency), Need::ACL_WRITE),
         }
         /// The leader and the membership.
         Status(freshness: StatusFreshness) => {
+            tag: 8,
             call: status -> Status = Reply::Status(status) => *status,
             rules: Rules::new(Idempotent, Unlimited, Cluster, Nobody, Need::Nothing),
         }
         /// The number of entries of each kind.
         Counts => {
+            tag: 9,
             call: counts -> Counts = Reply::Counts(counts) => counts,
             rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
         }
         /// The datacenters that can be asked: this one, then the others by distance.
         Datacenters => {
+            tag: 10,
             call: datacenters -> Vec<Box<str>> = Reply::Datacenters(names) => names,
             rules: Rules::new(Idempotent, Unlimited, Data, Nobody, Need::Nothing),
         }
         /// The read index for a read of this consistency. Servers ask the leader.
         ReadIndex(consistency: Consistency) => {
+            tag: 11,
             call: read_index -> u64 = Reply::ReadIndex(index) => index,
             rules: Rules::new(Idempotent, Unlimited, Cluster, Nobody, Need::Nothing),
         }
         /// Changes the membership or the leader. It is answered when that has happened.
         Govern(change: Govern) => {
+            tag: 12,
             call: govern -> () = Reply::Done => (),
             rules: Rules::new(Write, Unlimited, Cluster, Leader, Need::OPERATOR_WRITE),
         }
         /// The health of all servers, as the leader sees it.
         Servers => {
+            tag: 13,
             call: servers -> Vec<ServerHealth> = Reply::Servers(servers) => servers,
             rules: Rules::new(Idempotent, Unlimited, Cluster, Leader, Need::OPERATOR_READ),
         }
         /// Reports a node's network coordinate, which a server will write to the catalog together with others.
         ReportCoordinate(report: NodeCoordinate) => {
+            tag: 15 since 3,
             call: report_coordinate -> () = Reply::Done => (),
             rules: Rules::new(Idempotent, Unlimited, Data, Server(Consistency::STALE), Need::Node(&report.node)),
         }
         /// Finds the prepared query for a name or id, and fills it in if it is a template. The answer is
         /// [`Answer::Queries`](crate::Answer::Queries).
         Explain(name: Box<str>, consistency: Consistency) => {
+            tag: 16 since 4,
             call: explain -> Answered = Reply::Answered(answered) => answered,
             rules: Rules::new(Read, ReadRate, Data, Server(*consistency), Need::CheckedLater),
         }
         /// Runs a prepared query, whose own token may stand in for the caller's. The answer is
         /// [`Answer::Execution`](crate::Answer::Execution).
         Execute(execute: Box<Execute>, consistency: Consistency) => {
+            tag: 17 since 4,
             call: execute -> Answered = Reply::Answered(answered) => answered,
             rules: Rules::new(Read, ReadRate, Data, Nobody, Need::CheckedLater),
         }
         /// A request to the agent's own gossip pool.
         Pool(request: PoolRequest) => {
+            tag: 14,
             rules: request.rules(),
         }
         /// A request to the built-in CA.
         Ca(request: CaRequest) => {
+            tag: 40 since 5,
             rules: request.rules(),
         }
         /// Changes the ACL system. The reply is the entry that was written; `None` after a delete.
         Acl(request: AclRequest) => {
+            tag: 18 since 5,
             call: change_acl -> Option<AclEntry> = Reply::Acl(entry) => entry,
             rules: {
                 let checked_by = if let AclRequest::Bootstrap(_) = request { Nobody } else { Leader };
@@ -135,30 +154,36 @@ requests! {
         }
         /// The rules of the caller's own token. Client agents ask servers.
         Resolve => {
+            tag: 19 since 5,
             call: resolve -> Holder = Reply::Holder(holder) => holder,
             rules: Rules::new(Read, Unlimited, Data, Nobody, Need::Nothing),
         }
         /// A step of logging in.
         Login(login: Box<Login>) => {
+            tag: 30 since 5,
             call: log_in -> LoginOutcome = reply @ (Reply::Acl(_) | Reply::AuthUrl(_)) => LoginOutcome::of(reply)?,
             rules: Rules::new(Write, WriteRate, Global, Nobody, Need::Nothing),
         }
         /// Deletes the caller's token, if it came from a login.
         Logout => {
+            tag: 31 since 5,
             call: log_out -> () = Reply::Done => (),
             rules: Rules::new(Write, WriteRate, Global, Nobody, Need::Nothing),
         }
         /// A message from a server to the leader's failover controller.
         Control(message: Bytes) => {
+            tag: 20 since 6,
             call: control -> Bytes = Reply::Control(answer) => answer,
             rules: Rules::new(Write, Unlimited, Data, OnlyServers, Need::Forbidden),
         }
         /// A request about several datacenters.
         Federation(request: Box<FederationRequest>) => {
+            tag: 21 since 7,
             rules: request.rules(),
         }
         /// Searches or explains something.
         Inspect(inspect: Box<Inspect>, consistency: Consistency) => {
+            tag: 22 since 8,
             call: inspect -> (Inspected, Freshness) = Reply::Inspected(found, freshness) => (*found, freshness),
             rules: match &**inspect {
                 // Somebody whose token has expired must still find the way to log in.
@@ -174,6 +199,7 @@ requests! {
         /// An operator's request about databases, which may do no more than this access to `operator` allows. Any server
         /// answers it. The reply is empty if that server runs no failover.
         Failover(access: Access, message: Bytes) => {
+            tag: 23 since 8,
             call: failover -> Bytes = Reply::Control(answer) => answer,
             // Reads go on without a leader. For a change, a token that was just revoked must not count.
             rules: match *access == Access::Read {
@@ -183,10 +209,12 @@ requests! {
         }
         /// A request to the CA of services.
         ServiceCa(request: Box<ServiceCaRequest>) => {
+            tag: 24 since 9,
             rules: request.rules(),
         }
         /// Changes a config entry or an intention, in the primary datacenter. The permission depends on the entry.
         Config(request: Box<ConfigRequest>) => {
+            tag: 25 since 9,
             call: configure -> Configured = Reply::Configured(outcome) => outcome,
             rules: Rules::new(Write, WriteRate, Global, Leader, Need::CheckedLater),
         }

@@ -15,11 +15,13 @@ requests! {
     pub enum ServiceCaRequest {
         /// Reads the configuration. That takes write access, because it may hold a key.
         Configuration(consistency: Consistency) => {
+            tag: 1,
             call: ca_configuration -> ServiceCaConfig = ServiceCaReply::Configuration(config) in ServiceCa => config,
             rules: Rules::new(Read, Unlimited, Data, Server(*consistency), Need::OPERATOR_WRITE),
         }
         /// Replaces the configuration.
         Configure(config: ServiceCaConfig) => {
+            tag: 2,
             call: configure_ca -> () = Reply::Done => (),
             rules: Rules::new(Write, Unlimited, Data, Leader, Need::OPERATOR_WRITE),
         }
@@ -32,6 +34,7 @@ requests! {
             /// The other half.
             private_key: LocalKey,
         } => {
+            tag: 3,
             call: sign_leaf -> Option<Signed> = Reply::ServiceCa(reply) => Signed::of(*reply)?,
             rules: {
                 let need = Need::Permission(Resource::Service, Access::Write, service);
@@ -47,6 +50,7 @@ requests! {
             /// The other half.
             private_key: LocalKey,
         } => {
+            tag: 4,
             call: sign_intermediate -> String = ServiceCaReply::Signed { chain, .. } in ServiceCa => chain,
             rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::OPERATOR_WRITE),
         }

@@ -1,14 +1,17 @@
 //! The macro that declares requests.
 
-/// Declares an enum of requests. Each variant says all that there is to know about it, except its bytes:
+/// Declares an enum of requests. Each variant says all that there is to know about it:
 ///
 /// ```text
 /// RenewSession(id: SessionId) => {
+///     tag: 4,
 ///     call: renew_session -> Option<Arc<Session>> = Reply::Session(session) => session,
 ///     rules: Rules::new(Idempotent, Unlimited, Data, Leader, Need::Session(*id)),
 /// }
 /// ```
 ///
+/// - `tag` is its first byte between nodes, and the fields follow in order. So neither may ever change. A request that
+///   was added later names its first format: `tag: 25 since 9`. An enum that is never sent has no tags.
 /// - `call` becomes a function in [`calls`](crate::calls), which takes the variant's fields. It names the type of the
 ///   reply, and where that is found in a [`Reply`]. For a boxed reply, write `PATTERN in VARIANT`.
 /// - `rules` are the request's [`Rules`](super::Rules). They see its fields by reference.
@@ -21,6 +24,7 @@ macro_rules! requests {
             $(( $($part:ident: $part_type:ty),+ ))?
             $({ $($(#[$field_doc:meta])* $field:ident: $field_type:ty,)+ })?
             => {
+                $(tag: $tag:literal $(since $since:literal)?,)?
                 $(call: $call:ident -> $reply:ty = $pattern:pat $(in $outer:ident)? => $value:expr,)?
                 rules: $rules:expr,
             }
@@ -45,6 +49,11 @@ macro_rules! requests {
             }
         }
 
+        requests! {
+            @wire $name
+            $([$($tag $(since $since)?)?] [$variant $(( $($part),+ ))? $({ $($field),+ })?])+
+        }
+
         pub(crate) mod calls {
             use super::*;
 
@@ -55,6 +64,11 @@ macro_rules! requests {
                 $($call -> $reply = $pattern $(in $outer)? => $value)?
             })+
         }
+    };
+    (@wire $name:ident $([] $variant:tt)+) => {};
+    (@wire $name:ident $([$tag:literal $(since $since:literal)?] [$($variant:tt)+])+) => {
+        use $crate::codec::wire::{Malformed, Reader, Wire, Writer};
+        $crate::codec::wire::wire_enum!($name { $($tag = $($variant)+ $(since $since)?),+ });
     };
     (@call $docs:tt $parameters:tt $request:tt) => {};
     (
